@@ -1,5 +1,6 @@
 // What scenarios, workloads and the nemesis run against: a live cluster (harness/runs/live-system.ts), a
-// simulated one (simulated-system.ts), or a user's program (harness/maelstrom/program-system.ts).
+// simulated one (simulation/cluster/simulated-system.ts), or a user's program
+// (harness/maelstrom/program-system.ts).
 
 import { assert } from '../core/model/assert.ts';
 import type { ConsensusName } from '../core/model/configuration.ts';
@@ -10,7 +11,7 @@ import type { LiveEffect } from '../foundation/faults/kinds.ts';
 import { groupOfKey } from '../foundation/wire/key-hash.ts';
 import type { Register } from './workloads/operations.ts';
 
-/** `power-cut`: everything that is not synced is lost. */
+/** An action on a process. With `power-cut`, everything that is not synced is lost. */
 export type ProcessAction =
   | 'kill'
   | 'power-cut'
@@ -20,25 +21,31 @@ export type ProcessAction =
   | 'pause'
   | 'resume';
 
-/** What random faults need: nodes that can be broken, whatever they do. */
+/** The minimal interface for injecting faults: a set of nodes that can be broken, whatever they run. */
 export interface SystemUnderTest {
-  /** Absent: the nodes are not a store. */
+  /** A client of the cluster. Absent if the nodes are not a dsys or etcd store. */
   readonly db?: Db;
   readonly nodes: readonly string[];
   readonly consensus: ConsensusName;
   /** The nodes that are ready, on a system under test without `db`. */
   ready?(): Promise<readonly string[]>;
-  /** Only servers of the user that have a client adapter. */
+  /** Set only for a user's servers that have a client adapter. */
   readonly adapter?: Adapted;
   nowMs(): number;
   sleep(ms: number): Promise<void>;
-  /** Resolves when the effect can be seen. `all`: every node to which the action applies. */
+  /**
+   * Applies the action, and resolves when it is in effect. The node `all` means every node to which it
+   * applies.
+   */
   act(action: ProcessAction, node: string): Promise<void>;
-  /** Returns what ends the fault. With `forMs`, it ends by itself if nobody does. */
+  /**
+   * Starts a fault, and returns a function that ends it. With `forMs`, it also ends by itself after that
+   * time.
+   */
   inject(effect: LiveEffect, forMs?: number): Promise<() => Promise<void>>;
   /** Ends all faults. */
   heal(): Promise<void>;
-  /** False if a fault that `inject` has started has met no traffic so far. */
+  /** Has this fault, started by `inject`, affected any traffic so far? */
   hasHit?(effect: LiveEffect): boolean;
   /** Why the faults so far may have missed their target, in sentences. */
   warnings?(): readonly string[];
@@ -49,17 +56,20 @@ export interface Adapted {
   /** The nodes that say that they lead, the most likely one first. */
   leaders(): Promise<readonly string[]>;
   followers(): Promise<readonly string[]>;
-  /** What is missing until all nodes have joined and the expected number of them lead; null: nothing. */
+  /**
+   * Describes what is missing until all nodes have joined and the expected number of them lead. Null if
+   * nothing is.
+   */
   missing(): Promise<string | null>;
   /** How long it may take until another node leads. */
   readonly failoverMs: number;
-  /** A new client. Without `node`, it turns to the leader of each moment. */
+  /** Creates a client for a register. Without `node`, it always uses the current leader. */
   register(node?: string): Register;
 }
 
 /**
- * The nodes of a store confirm each fault, and never stop sending to each other. So a fault takes effect
- * unless it needs a link and there is only one node, or the system under test has seen that it missed.
+ * Did the fault take effect? The nodes of a store confirm each fault and always exchange messages, so it
+ * did unless it needs a link in a one-node cluster, or the system saw it miss.
  */
 export function tookEffect(system: SystemUnderTest, effect: LiveEffect): boolean {
   return (system.nodes.length > 1 || !needsLink(effect)) && (system.hasHit?.(effect) ?? true);
@@ -78,7 +88,7 @@ export interface StoreUnderTest extends SystemUnderTest {
   join(node: string): Promise<void>;
 }
 
-/** For steps that need a store. Whoever plays them has checked that there is one. */
+/** Narrows the system to a store. The caller must have checked that it is one. */
 export function storeOf(system: SystemUnderTest): StoreUnderTest {
   assert(system.db !== undefined, 'this step needs a store');
   return system as StoreUnderTest;
@@ -101,7 +111,7 @@ export async function repeatUntil<Result>(
   }
 }
 
-/** What the nodes that answer say about their part in the control group. */
+/** Returns the control group status of each node that responds. */
 export async function controlStatuses({
   db,
 }: SystemUnderTest): Promise<ReadonlyMap<string, GroupStatus>> {
@@ -112,7 +122,7 @@ export async function controlStatuses({
   return new Map(statuses);
 }
 
-/** The leader of the control group, by its own account; the latest one if there are two. */
+/** Returns the node that claims to lead the control group. If two do, returns the one with the later term. */
 export async function leaderOf(system: SystemUnderTest): Promise<string | null> {
   if (system.adapter !== undefined) return (await system.adapter.leaders())[0] ?? null;
   const claims = [...(await controlStatuses(system))].filter(([, { role }]) => role === 'leader');
@@ -147,7 +157,7 @@ export function isGoal(word: string): word is Goal {
   return goals.some((goal) => goal === word);
 }
 
-/** What is missing until the goal is reached; empty when it is. */
+/** Describes what is missing until the goal is reached. Empty once it is. */
 export async function unmetCondition(system: SystemUnderTest, goal: Goal): Promise<string> {
   if (goal === 'leader') return (await leaderOf(system)) === null ? 'there is no leader' : '';
   if (goal === 'all-up')
@@ -157,7 +167,8 @@ export async function unmetCondition(system: SystemUnderTest, goal: Goal): Promi
   if (system.adapter !== undefined)
     return (await unmetCondition(system, 'all-up')) || ((await system.adapter.missing()) ?? '');
   const store = storeOf(system);
-  // In this order: a write that is merged in between could be missing on a replica.
+  // Check the pending writes before the hashes, or a write that is merged in between could be missing on a
+  // replica.
   if ((await pendingWrites(store)) > 0) return 'writes at `one` are not merged yet';
   return disagreement(await store.db.hashes({ timeoutMs: 1000 }));
 }

@@ -5,10 +5,12 @@ import type { NodeAnswer } from '../database/client/api.ts';
 import { DsysError } from '../foundation/errors.ts';
 import { millisecondsIn } from '../foundation/home/settings.ts';
 
-/** All jumps of a cluster together: a hundred years. */
+/** The limit for the sum of all jumps of a cluster: a hundred years. */
 const aheadMsMax = 36_500 * 86_400_000;
 
-/** `time`: such as `1h`, or a number of milliseconds. `aheadMs`: the sum of earlier jumps. */
+/**
+ * Validates a jump, given as milliseconds or a string such as `1h`. `aheadMs` is the sum of earlier jumps.
+ */
 export function jumpOf(time: string | number, aheadMs: number): number {
   const ms = typeof time === 'string' ? millisecondsIn(time) : time;
   if (Number.isInteger(ms) && ms > 0 && aheadMs + ms <= aheadMsMax) return ms;

@@ -22,22 +22,22 @@ import { maskEvents, maskJsonReplay, maskScenario, maskSummary } from './masked-
 import { maskHistory } from './masked-history.ts';
 import { Secrets } from './secrets.ts';
 
-/** Anything but a pass. A kind of run leaves out the parts that it does not have. */
+/** The report of a run that did not pass. Each kind of run leaves out the parts that it does not have. */
 export interface FailureReport {
-  /** Such as `test lin-kv`. The name of the directory is made from it. */
+  /** A title such as `test lin-kv`, from which the name of the directory is made. */
   readonly title: string;
   readonly verdict: 'invalid' | 'unknown';
-  /** For people: the reason first, then the evidence. */
+  /** The text for the user: first the reason, then the evidence. */
   readonly lines: readonly string[];
   /** The timeline with its verdict. Without one, the page shows only `lines`. */
   readonly events?: () => readonly TimelineEvent[] | Promise<readonly TimelineEvent[]>;
   readonly history?: { readonly text: HistoryText; readonly summary: HistorySummary };
-  /** By the names of their nodes or programs. */
+  /** The logs, by the name of their node or program. */
   readonly logs?: Readonly<Record<string, { readonly path: string } | { readonly text: string }>>;
   readonly replay?: { readonly format: 'json' | 'yaml'; readonly text: string };
   /** All steps of a simulation. */
   readonly trace?: string;
-  /** Never written. It is searched for secrets, like the environment and the command line. */
+  /** Searched for secrets to mask, like the environment and the command line. It is never written. */
   readonly configuration?: unknown;
 }
 
@@ -48,7 +48,7 @@ export interface HistorySummary extends RunFindings {
 }
 
 export interface WrittenArtifacts {
-  /** null: the directory could not be created. */
+  /** The directory with the artifacts, or null if it could not be created. */
   readonly path: string | null;
   /** One for each part that could not be written. */
   readonly warnings: readonly string[];
@@ -59,7 +59,10 @@ const summaryFile = 'history.summary.json';
 const nameLengthMax = 80;
 const logBytesMax = 32 << 20;
 
-/** Absolute; null: no artifacts are wanted. Throws if it cannot be written, but does not create it yet. */
+/**
+ * Returns the absolute artifacts directory, or null if none is wanted. Throws if it is not writable, but
+ * does not create it.
+ */
 export function artifactsDirectory(given: string | undefined): string | null {
   const wanted = given ?? process.env.DSYS_ARTIFACTS;
   if (!wanted) return null;
@@ -73,7 +76,10 @@ export function artifactsDirectory(given: string | undefined): string | null {
   });
 }
 
-/** Never rejects, because the verdict matters more. A part that fails does not keep the others out. */
+/**
+ * Writes the artifacts of a failure. Never rejects, because the verdict matters more: a part that fails
+ * becomes a warning.
+ */
 export async function writeArtifacts(
   directory: string,
   failure: FailureReport,
@@ -103,7 +109,7 @@ export async function writeArtifacts(
   return { path, warnings };
 }
 
-/** Never throws. The name of the suite is a title, which is made unique. */
+/** Writes a JUnit report, and never throws. The suite's name is made unique. */
 export function writeJunit(
   directory: string,
   suite: TestSuite,
@@ -129,13 +135,13 @@ export function writeJunit(
   }
 }
 
-/** Empty unless the path is that of a history among artifacts. */
+/** Reads the summary that was saved next to a history in an artifacts directory. Empty for any other path. */
 export function summaryBeside(path: string): HistorySummary {
   const isKept = resolve(path) === resolve(dirname(path), historyFile);
   return (isKept && readJsonObjectIfAny(join(dirname(path), summaryFile))) || {};
 }
 
-/** A run that has ended with an error. Few errors say something about the system under test. */
+/** Creates the report for a run that ended with an error. Only a few error codes count as violations. */
 export function reportOfError(title: string, error: DsysError): FailureReport {
   const { code, message, details, hint } = error;
   const isViolation = ['not-as-expected', 'program-failed'].includes(code);
@@ -154,7 +160,7 @@ export async function errorWithArtifacts(
 ): Promise<DsysError> {
   const { path, warnings } = await writeArtifacts(directory, failure);
   const lines = [error.message, ...(path === null ? [] : [`artifacts: ${path}`]), ...warnings];
-  // Some details are not enumerable.
+  // Copy the descriptors, because some details are not enumerable.
   const details = Object.defineProperties(
     path === null ? {} : { artifacts: path },
     Object.getOwnPropertyDescriptors(error.details),
@@ -166,7 +172,10 @@ function secretsOf(configuration: unknown): Secrets {
   return new Secrets([process.argv, configuration], process.env);
 }
 
-/** This comes before any masking, so that a secret gets the same mask in all files. */
+/**
+ * Reserves the masks that already occur in the data. It runs before any masking, so a secret gets the same
+ * mask in all files.
+ */
 function avoidMasksOf({ lines, replay, history }: FailureReport, secrets: Secrets): void {
   for (const text of [...lines, replay?.text ?? '']) secrets.avoidMasksIn(text);
   const text = history?.text ?? '';
@@ -178,7 +187,10 @@ function avoidMasksOf({ lines, replay, history }: FailureReport, secrets: Secret
   }
 }
 
-/** `create` fails with EEXIST if the name is taken, so processes that share a directory need no lock. */
+/**
+ * Creates a file or directory with a unique name. `create` fails with EEXIST if the name is taken, so no
+ * lock is needed.
+ */
 function createUnique(directory: string, title: string, create: (name: string) => string): string {
   const words = title.toLowerCase().match(/[a-z0-9]+/g) ?? ['failure'];
   const name = words.join('-').slice(0, nameLengthMax);

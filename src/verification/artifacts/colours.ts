@@ -7,8 +7,8 @@ export interface Span {
 }
 
 /**
- * The escape character may itself be escaped, as JSON and other notations do it. Reports that quote a log
- * have replaced it by a space.
+ * Matches a colour code. Its escape character may be escaped itself, as in JSON, or replaced by a space in
+ * a quoted log.
  */
 const colourCode = new RegExp(
   [
@@ -18,7 +18,10 @@ const colourCode = new RegExp(
   'g',
 );
 
-/** `find` gets the text without colour codes, and returns spans in order. The codes around them stay. */
+/**
+ * Replaces the spans that `find` returns, in order, for the text without colour codes. The codes around
+ * them are kept.
+ */
 export function replaceSpans(
   text: string,
   find: (plain: string) => Iterable<Span>,

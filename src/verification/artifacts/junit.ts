@@ -8,7 +8,7 @@ export interface TestCase {
   /** `skipped`: the command has succeeded, but was not asked to check anything. */
   readonly result: 'valid' | 'invalid' | 'unknown' | 'skipped';
   readonly message: string;
-  /** GitLab shows this, and not the message. */
+  /** The details of the result. GitLab shows this instead of the message. */
   readonly text: string;
 }
 
@@ -76,7 +76,10 @@ const entities: Readonly<Record<string, string>> = {
   '"': '&quot;',
 };
 
-/** XML has no way to write most control characters or half of a surrogate pair, not even as references. */
+/**
+ * Escapes text for XML, which cannot represent most control characters or lone surrogates, even as
+ * references.
+ */
 function escaped(text: string): string {
   return text.replace(
     /[&<>"\p{Cs}\uFFFE\uFFFF]|[^\P{Cc}\t\n]/gu,

@@ -21,11 +21,14 @@ function mapStrings<Data>(
   return copy as Data;
 }
 
-/** Their values come from a fixed list. */
+/** Fields that are not masked, because their values come from a fixed list. */
 const wordFields =
   `kind source consensus condition role belief outcome level phase verdict shape of verb
   encoding reason rule how operation`.split(/\s+/);
-/** Their values name nodes, programs, clients and faults, which events refer to. */
+/**
+ * Fields that are not masked, because they name the nodes, programs, clients and faults that events refer
+ * to.
+ */
 const nameFields =
   `id node nodes from to peer leader candidate votedFor voters groups cuts disturbed
   programs client`.split(/\s+/);
@@ -51,10 +54,10 @@ export function maskSummary<Summary>(summary: Summary, secrets: Secrets): Summar
 }
 
 const replayTexts = ['why', 'story', 'message', 'args', 'command'];
-/** A replay compares these with what it sees, but they may quote a request or an error. */
+/** Fields that a replay compares with what it sees, but that may quote a request or an error. */
 const replayNames = ['cue', 'symptom', 'test', 'containing'];
 
-/** A file with a checksum gets a new one. */
+/** Masks a JSON replay file, and recomputes its checksum if it has one. */
 export function maskJsonReplay(text: string, secrets: Secrets): string {
   secrets.avoidMasksIn(text);
   const file = jsonObjectIn(text);
@@ -70,11 +73,11 @@ export function maskJsonReplay(text: string, secrets: Secrets): string {
     : formatCheckedFile(content);
 }
 
-/** Keys, values and prose. */
+/** The fields of a scenario that hold free text: keys, values and prose. */
 const scenarioTexts =
   'put get vector del incr conflicts lock of value containing name about say why'.split(' ');
 
-/** What a step expects is either a value, or a word such as `unavailable`. */
+/** Masks a scenario. An expectation is masked only if it is a value, not a word such as `unavailable`. */
 export async function maskScenario(text: string, secrets: Secrets): Promise<string> {
   secrets.avoidMasksIn(text);
   const values = new Set<string>();

@@ -16,7 +16,10 @@ const field = new RegExp(
 const number = /^:?[+-]?\d[\d.eE+-]*[NM]?$/;
 const logEvent = /\s:(invoke|ok|fail|info)\s/;
 
-/** Checkers know these words, although they may never be the name of a field or an operation. */
+/**
+ * Words that are never masked because the checkers rely on them, even if no field or operation has their
+ * name.
+ */
 const fixedWords = ['append', 'nemesis', 'jepsen.util', 'null', 'true', 'false'];
 const fieldsWithWords = ['f', 'type', 'Type'];
 
@@ -32,14 +35,20 @@ export function maskHistory(text: string, secrets: Secrets): string {
 
 class HistoryMasker {
   readonly #secrets: Secrets;
-  /** These stay wherever they are, also as keys or values, because those may be compared with them. */
+  /**
+   * The words of the format. They are never masked, even as keys or values, which may be compared with
+   * them.
+   */
   readonly #words = new Set(fixedWords);
-  /** These are replaced as a whole. */
+  /** The texts that are replaced as a whole. */
   readonly #hidden = new Set<string>();
-  /** In a history that appends strings, a read returns several written strings as one. */
+  /**
+   * The appended strings. In a history that appends strings, a read returns several of them joined
+   * together.
+   */
   readonly #pieces = new Set<string>();
   readonly #pieceLengths: readonly number[];
-  /** These say what each changed piece has become, so that no two pieces become the same. */
+  /** The replacement of each changed piece. No two pieces may get the same one. */
   readonly #replacements = new Map<string, string>();
   readonly #taken = new Set<string>();
 
@@ -75,21 +84,22 @@ class HistoryMasker {
   }
 
   #maskPiece(text: string): string {
-    // A counter may continue from a number that was written as a string.
+    // Keep numeric strings in a history with increments, because a counter may continue from one.
     const isCount = this.#words.has('incr') && number.test(text);
     if (isCount || this.#words.has(text)) return text;
     const known = this.#replacements.get(text);
     if (known !== undefined) return known;
     let masked = this.#hidden.has(text) ? this.#secrets.maskWhole(text) : this.#secrets.mask(text);
     if (masked === text) return text;
-    // The first secret followed by the digit 2 would look like the second secret.
+    // Avoid collisions: the mask of the first secret followed by the digit 2 would look like the mask of
+    // the second.
     while (this.#taken.has(masked)) masked = this.#secrets.newMask();
     this.#taken.add(masked);
     this.#replacements.set(text, masked);
     return masked;
   }
 
-  /** A secret may only appear when pieces are joined. Then each of those pieces is hidden. */
+  /** If a secret appears only when several pieces are joined, hides each of those pieces. */
   #hideIfSpread(text: string): void {
     const masked = this.#secrets.mask(text);
     if (masked === text) return;
@@ -98,7 +108,7 @@ class HistoryMasker {
     for (const piece of pieces) this.#hidden.add(piece);
   }
 
-  /** Takes the longest piece first. A rest that nobody has written stays together. */
+  /** Splits a text into known pieces, longest first. A remainder that nobody wrote stays in one piece. */
   #split(text: string): readonly string[] {
     const pieces: string[] = [];
     for (let at = 0; at < text.length; ) {

@@ -5,9 +5,9 @@ import { unescape as unescapeUrl } from 'node:querystring';
 import { inspect } from 'node:util';
 import { replaceSpans, type Span } from './colours.ts';
 
-/** Masking shorter values would hit ordinary words and numbers. */
+/** The shortest value that is masked. Shorter ones would match ordinary words and numbers. */
 const lengthMin = 6;
-/** For each line of a secret that has several, such as a private key. */
+/** The shortest line of a multi-line secret, such as a private key, that is masked on its own. */
 const lineLengthMin = 16;
 
 const secretName = new RegExp(
@@ -17,10 +17,13 @@ const secretName = new RegExp(
   ].join('|'),
   'i',
 );
-/** These say where a secret is. */
+/** Matches names that say where a secret is stored, and so do not hold one. */
 const placeName = /[_.-](file|path|dir|sock)$/i;
 
-/** `HOST:PORT/` is no login. The password ends at the last `@` before the host, and never spans two URLs. */
+/**
+ * Matches the password in a URL, but not the port in `HOST:PORT/`. It ends at the last `@` before the host,
+ * and never spans two URLs.
+ */
 const urlPassword =
   /(:\/\/[^\s:/"[]*:)(?!\d{1,5}[/?,…])((?:(?!:\/\/)[^\s"])+?)(?=@(?![^\s/"@]*@)|…)/g;
 /** Such as `name: `, `"name":`, `'name' => ` or `name=`. In a JSON string, the quotes are escaped. */
@@ -31,7 +34,7 @@ const anyLabel = new RegExp(`${fieldLabel.source}|${flagLabel.source}`, 'g');
 const listStart = /\s{0,8}\[/y;
 /** What may precede a text in a list: separators, escaped line breaks, numbers, nulls and empty texts. */
 const listGap = /[\s,\d.-]+|\\{1,4}n|null|nil|None|(\\{0,3}["'])\1/y;
-/** Python puts `b` before bytes. A value that has no end was cut off. */
+/** Matches a quoted value, including Python's `b'…'` and a value whose closing quote was cut off. */
 const quotedValue = /(b?(\\{0,3})(["'`]))((?:(?!\2\3)(?:\\.|[^\n…])){1,4096})/y;
 const bareValue = /(?:(?:Bearer|Basic) )?([^\s'"`\\&,;…(){}[\]<>=][^\s'"`\\&…]*)/y;
 const noValue = /^(?:null|nil|none|undefined|true|false|\*+)$/i;
@@ -40,11 +43,11 @@ const passwordName = /pass(?:word|wd|phrase)$/i;
 const variableLabel = /(?<!\w)(\w+)(?:\\?"|')?[=:] ?(?:\\?"|')?/g;
 
 export class Secrets {
-  /** With their encoded forms; the longest first, because one may contain another. */
+  /** The secrets and their encoded forms, longest first, because one may contain another. */
   readonly #values: readonly string[];
   readonly #environment: ReadonlyMap<string, string | undefined>;
   readonly #masks = new Map<string, string>();
-  /** The data already contains these, so they cannot stand for a secret. */
+  /** Masks that cannot be used, because the data already contains them. */
   readonly #reserved = new Set<string>();
   #maskCount = 0;
 
@@ -61,7 +64,7 @@ export class Secrets {
     return this.#mask(text, this.#values);
   }
 
-  /** For a text that must match another one later. Secrets that are plain words stay in it. */
+  /** Masks a text that must still match another one later. Secrets that are plain words are left in it. */
   maskName(text: string): string {
     const unusual = this.#values.filter((value) => !isWord(value));
     return this.#mask(text, unusual);
@@ -71,7 +74,10 @@ export class Secrets {
     return isSecretField(name, value) ? this.maskWhole(value) : this.mask(value);
   }
 
-  /** Letters and digits need no quotes in JSON, YAML or a URL. */
+  /**
+   * Returns the mask for a secret. It has only letters and digits, so it needs no quotes in JSON, YAML or a
+   * URL.
+   */
   maskWhole(secret: string): string {
     if (/^REDACTED\d*$/.test(secret)) return secret;
     const known = this.#masks.get(secret);
@@ -114,7 +120,9 @@ export class Secrets {
     return replaceSpans(text, findSecretFields, (value) => this.maskWhole(value));
   }
 
-  /** Checkers shorten a long value in its middle, so the end of a secret may follow `… `. */
+  /**
+   * Masks the end of a secret after `… `, which appears when a checker shortens a long value in the middle.
+   */
   #withoutEndings(text: string, values: readonly string[]): string {
     return text.replace(/(?<=… )[^\n…]{6,40}/g, (rest) => {
       for (let length = rest.length; length >= lengthMin; length--) {
@@ -193,7 +201,7 @@ function* findSecretFields(text: string): Iterable<Span> {
   }
 }
 
-/** The secrets among the quoted texts of a list with this name, if a list begins at this place. */
+/** If a list with a secret name begins at `start`, returns its quoted items. */
 export function findSecretItems(name: string, text: string, start: number): readonly Span[] {
   if (!isSecretName(name)) return [];
   const items: Span[] = [];
@@ -221,7 +229,10 @@ function findQuoted(text: string, at: number): (Span & { readonly quote: string 
   return { at: at + opening.length, value, quote: escapes + quote };
 }
 
-/** `mayBeProse`: the label ends with a colon and a space, as in `wrong password: please try again`. */
+/**
+ * Finds the value after a label. `mayBeProse` is true if the label ends with `: `, as in `wrong password:
+ * please try again`.
+ */
 function findValue(text: string, at: number, mayBeProse: boolean): Span | null {
   const quoted = findQuoted(text, at);
   if (quoted !== null) return quoted;
@@ -239,13 +250,16 @@ function withoutPunctuation(value: string): string {
   return value.slice(0, end);
 }
 
-/** Other fields than passwords are often harmless, such as the number of a fencing token. */
+/**
+ * Should this field be masked? Passwords always are. Other secret names often hold harmless values, such as
+ * a fencing token.
+ */
 export function isSecretField(name: string, value: string): boolean {
   if (passwordName.test(name)) return value !== '';
   return isSecretName(name) && value.length >= lengthMin && !/^[\d.]+$/.test(value);
 }
 
-/** The words of formats look like this, and generated secrets do not. */
+/** Is this a plain word? The keywords of formats look like this, and generated secrets do not. */
 export function isWord(text: string): boolean {
   return /^[a-z][a-z_?-]*$/i.test(text);
 }
@@ -264,7 +278,10 @@ function secretsIn(data: unknown, name = ''): readonly string[] {
   return data.flatMap((word, at) => secretsIn(word, flagOf(data[at - 1]) || name));
 }
 
-/** In URLs, in `NAME=VALUE`, and in lines of configuration files such as `requirepass VALUE`. */
+/**
+ * Finds secrets inside a text: in URLs, in `NAME=VALUE`, and in configuration lines such as `requirepass
+ * VALUE`.
+ */
 function embeddedIn(text: string): readonly string[] {
   const named = [
     ...text.matchAll(/(?<![\w.-])([\w.-]+)=['"]?([^\s'"&]+)/g),
@@ -277,7 +294,10 @@ function embeddedIn(text: string): readonly string[] {
   ];
 }
 
-/** As programs print it: as it is, in a URL or a form, and escaped once or twice by JSON or by Node. */
+/**
+ * Returns the forms in which programs print a secret: plain, URL- or form-encoded, and escaped once or
+ * twice by JSON or Node.js.
+ */
 function formsOf(secret: string): readonly string[] {
   const inJson = (text: string) => JSON.stringify(text).slice(1, -1);
   const lines = secret.split(/\r?\n/).filter((line) => line.length >= lineLengthMin);
@@ -288,7 +308,10 @@ function formsOf(secret: string): readonly string[] {
   return [secret, inUrl, inForm, ...once, ...once.flatMap(escaped), ...lines];
 }
 
-/** Whether Node escapes a single quote depends on the rest of the string that contains the text. */
+/**
+ * Returns the text as `inspect` prints it, with and without escaped single quotes, which depends on the
+ * surrounding string.
+ */
 function inspectedForms(text: string): readonly string[] {
   const options = { breakLength: Number.POSITIVE_INFINITY, maxStringLength: null, colors: false };
   const parts = text.split("'").map((part) => inspect(part, options).slice(1, -1));

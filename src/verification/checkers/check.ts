@@ -61,7 +61,7 @@ export interface CheckOptions {
   readonly allowNegative?: boolean;
   /** Reads may return values that the history never wrote. Default: only if it says that it is partial. */
   readonly allowUnwritten?: boolean | undefined;
-  /** Values are pairs of a key and a value. Default: decided by the history. */
+  /** True if the values are pairs of a key and a value. Default: detected from the history. */
   readonly isKeyed?: boolean;
   readonly budget: Budget;
 }
@@ -185,10 +185,13 @@ interface CheckCase {
   readonly options: CheckOptions;
 }
 
-/** The second check only adds a hint, so it gets little time. */
+/** The budget of the second check, which is small because it only adds a hint. */
 const blameQuestionsMax = 2000;
 
-/** Says so if a violation rests on an adapter's claim that some writes had no effect. */
+/**
+ * Checks the history, and adds a hint if a violation depends on an adapter's claim that some writes had no
+ * effect.
+ */
 function checkAndBlame(whole: CheckCase): CheckerResult {
   const { history, options } = whole;
   const result = checkNodes(whole);
@@ -205,7 +208,7 @@ function checkAndBlame(whole: CheckCase): CheckerResult {
     options: lenient,
   });
   if (verdict !== 'valid') return result;
-  // A sum does not show which writes it has.
+  // A sum does not show which writes it contains, so the server may be at fault instead.
   const isSum = whole.workload === 'counter' || whole.workload === 'bank';
   const otherwise = isSum ? '; if it is right, the server has lost or repeated writes' : '';
   const blame =

@@ -10,7 +10,7 @@ import { stepsOf } from './store/accesses.ts';
 /** Returns why the result of the operation is not checked; null if it is. */
 type Omits = (operation: Operation) => string | null;
 
-/** `workload`: null if no model was applied. */
+/** Counts which operations the model checks. `workload` is null if no model was applied. */
 export function coverageOf(
   history: OperationHistory,
   workload: Workload | null,
@@ -53,7 +53,7 @@ function omitsOf(history: OperationHistory, workload: Workload | null): Omits {
   };
 }
 
-/** For operations that succeeded. */
+/** Like `omitsOf`, for operations that succeeded. */
 function omitsResultOf(
   { operations, conventions }: OperationHistory,
   workload: Workload | null,

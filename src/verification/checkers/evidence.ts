@@ -14,7 +14,7 @@ export interface Evidence {
   /** Operations whose result was checked. If there are none, the verdict is not `valid`. */
   readonly checked: number;
   readonly omitted: readonly Omission[];
-  /** null if that is not known, as for a history that another tool has written. */
+  /** The faults of the run, or null if they are unknown, as for a history from another tool. */
   readonly faults: FaultEvidence | null;
   /** Why the verdict may prove less than expected, in sentences. */
   readonly warnings: readonly string[];
@@ -24,7 +24,10 @@ export interface Evidence {
 
 /** How a cluster has coped with a workload and its faults. */
 export interface Recovery {
-  /** From the end of the workload until all nodes agreed. null: they never did, or were not compared. */
+  /**
+   * The time from the end of the workload until all nodes agreed. Null if they never did, or were not
+   * compared.
+   */
   readonly convergedMs: number | null;
   /** The longest time of the workload in which no write succeeded. */
   readonly longestOutageMs: number;
@@ -50,7 +53,7 @@ export interface RunContext
   extends Partial<Pick<Evidence, 'run' | 'faults' | 'warnings' | 'recovery'>> {
   /** Operations that are not in the history. */
   readonly omitted?: readonly Omission[];
-  /** How many of them were answered. */
+  /** How many of the omitted operations got a definite response. */
   readonly answered?: number;
 }
 
@@ -84,7 +87,7 @@ export function countsOf(kinds: readonly string[]): Readonly<Record<string, numb
   return sumCounts(kinds.map((kind) => ({ [kind]: 1 })));
 }
 
-/** One omission for each reason. */
+/** Merges omissions that have the same reason. */
 export function mergeOmissions(all: readonly Omission[]): readonly Omission[] {
   const merged = new Map<string, { operations: number; readonly keys: string[] }>();
   for (const { reason, operations, keys = [] } of all) {
@@ -119,7 +122,7 @@ export function withContext(evidence: Evidence, context: RunContext): Evidence {
   };
 }
 
-/** Of a run that is saved for `dsys check`. */
+/** Creates the evidence of a run that was saved for `dsys check` but not checked yet. */
 export function uncheckedEvidence(
   counts: Pick<Evidence, 'operations' | 'answered'>,
   context: RunContext,
@@ -134,7 +137,10 @@ export function withNothingChecked(evidence: Evidence, reason: string): Evidence
   return { ...evidence, checked: 0, omitted };
 }
 
-/** The counts of several runs together. A warning about one run says little about all, so none is kept. */
+/**
+ * Adds up the evidence of two runs. Warnings are dropped, because one about a single run says little about
+ * all.
+ */
 export function sumEvidence(one: Evidence, other: Evidence): Evidence {
   const faults = [one.faults, other.faults].filter((each) => each !== null);
   return {

@@ -17,7 +17,10 @@ export function isOffset(value: Json | undefined): value is Offset {
   return Number.isInteger(value) || isLargeInteger(value);
 }
 
-/** A number beyond 2^53 stands for the digits with which it is printed, not for its binary value. */
+/**
+ * Converts an offset to a bigint. Beyond 2^53, a number stands for its printed digits, not its binary
+ * value.
+ */
 export function exactOffset(offset: Offset): bigint {
   return BigInt(Math.abs(Number(offset)) < 1e21 ? String(offset) : offset);
 }
@@ -26,7 +29,7 @@ export function larger(a: bigint, b: bigint): bigint {
   return a > b ? a : b;
 }
 
-/** null is an empty list. */
+/** The messages that a poll returned for each key. Null counts as an empty list. */
 export type Polled = Readonly<
   Record<string, readonly (readonly [offset: Offset, msg: Json])[] | null>
 >;
@@ -76,7 +79,7 @@ function isUnderstood({ f, input, output, outcome }: Operation): boolean {
   return f !== 'poll' || (isMap(input) && (outcome !== 'ok' || isPolled(output)));
 }
 
-/** An operation has shown that the message has this offset. */
+/** Records that an operation showed a message at this offset. */
 interface Sighting {
   readonly offset: bigint;
   readonly msg: string;
@@ -87,7 +90,7 @@ class MessageLog {
   readonly commits: Operation[] = [];
   readonly #key: string;
   readonly #anomalies = new Map<string, Anomaly>();
-  /** By message, unless they have failed. */
+  /** The sends that did not fail, by message. */
   readonly #sends = new Map<string, Operation>();
   readonly #polls: Operation[] = [];
   readonly #byOffset = new Map<bigint, Sighting>();
@@ -115,7 +118,7 @@ class MessageLog {
       );
   }
 
-  /** After all sends. */
+  /** Checks a poll. All sends must have been added first. */
   onPoll(by: Operation): void {
     this.#polls.push(by);
     let least = this.#offsetIn(by.input);
@@ -138,7 +141,10 @@ class MessageLog {
     }
   }
 
-  /** A consumer that begins behind the next offset would miss messages. */
+  /**
+   * Checks a committed offset. If it is beyond the next offset, a consumer that starts there would miss
+   * messages.
+   */
   onList(by: Operation): void {
     const earlier = this.commits.filter(({ call }) => call < (by.return ?? 0));
     const most = earlier.reduce((max, { input }) => larger(max, this.#offsetIn(input)), 0n);

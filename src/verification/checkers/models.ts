@@ -49,7 +49,7 @@ export const functionsOf: Readonly<Record<Workload, readonly string[]>> = {
   kafka: ['send', 'poll', 'commit_offsets', 'list_committed_offsets'],
 };
 
-/** What a valid history of each workload has kept, for users. */
+/** The guarantee that a valid history of each workload shows, as a sentence for users. */
 export const guarantees: Readonly<Record<Workload, string>> = {
   register: 'every key is a linearizable register',
   'multi-register': 'registers that are read and written together are linearizable',
@@ -122,7 +122,10 @@ function readsLists(operations: readonly Operation[]): boolean {
   return operations.some(({ f, output }) => f === 'read' && isList(output));
 }
 
-/** Other tools mark reads as final if the others may return old values. */
+/**
+ * Detects a set or counter workload. Other tools mark some reads as final if the rest may return stale
+ * values.
+ */
 function additive(operations: readonly Operation[]): Workload {
   const isConverging = operations.some(
     ({ f, isFinal, incarnation }) => f === 'read' && isFinal === true && incarnation === undefined,

@@ -29,7 +29,7 @@ export function resultLines(result: HistoryResult, detail = brief): readonly str
   ];
 }
 
-/** More operations than this are only counted. */
+/** The most operations that are shown. Any others are only counted. */
 const shownMax = 40;
 
 function operationLines(operations: readonly Operation[]): readonly string[] {
@@ -84,7 +84,10 @@ export function summarizeRead(
 const addingFunctions = ['add', 'append', 'write', 'broadcast'];
 const elementsShownMax = 8;
 
-/** Milliseconds, as everywhere else, unless they would hide the order of two events. */
+/**
+ * Returns how many decimals of a second to show: milliseconds, unless that would hide the order of two
+ * events.
+ */
 function digitsFor(micros: readonly (number | null)[]): number {
   const times = new Set(micros.filter((time) => time !== null));
   return new Set([...times].map((time) => (time / 1e6).toFixed(3))).size < times.size ? 6 : 3;
@@ -104,7 +107,7 @@ export function showOperation(operation: Operation): string {
   if (isMap(input) && 'Type' in input) return showRequest(operation);
   const name = operation.request ?? f;
   const asked = input === null ? name : `${name} ${show(input)}`;
-  // An addition has no result; histories repeat its input.
+  // Show no result for an `add`, because histories only repeat its input there.
   return outcome === 'ok' && output !== null && f !== 'add' ? `${asked} → ${show(output)}` : asked;
 }
 

@@ -45,7 +45,7 @@ export interface HistoryResult extends CheckerResult {
   readonly evidence: Evidence;
 }
 
-/** What a run knows that its history does not show. */
+/** What dsys knows about a run that its history does not show. */
 export interface RunFindings extends RunContext {
   /** A violation, such as replicas that differ. */
   readonly difference?: string | null;
@@ -64,7 +64,10 @@ export function unknownResult(about: Subject, why: string): CheckerResult {
   return { ...about, verdict: 'unknown', why };
 }
 
-/** The verdict on a run. `dsys check` and the command that made the run both get it here. */
+/**
+ * Combines the checker's result with the findings into a run's verdict. `dsys check` and the commands that
+ * make runs share this.
+ */
 export function withFindings(result: HistoryResult, findings: RunFindings): HistoryResult {
   const { difference = null, doubt = null, distrust } = findings;
   const evidence = withContext(result.evidence, findings);

@@ -97,7 +97,8 @@ function findLost(add: Operation, reads: readonly SetRead[]): readonly Anomaly[]
   if (missing === undefined) return [];
   const { isFinal, line, node } = missing.read;
   const read = `${isFinal ? 'final ' : ''}read${node === undefined ? '' : ` at ${node}`}`;
-  // The final reads of other nodes may have it.
+  // Do not mention later reads after a final one, because the final reads of other nodes may have the
+  // element.
   const others = isFinal || missing === reads.at(-1) ? '' : ' and all later reads';
   const why = `${element}, added on line ${add.line}, is missing from the ${read} on line ${line}${others}`;
   return [{ name: 'lost-element', why, story: [], witness: [add, missing.read] }];
@@ -134,7 +135,10 @@ export function findDuplicate(
   return [{ name: 'duplicate-element', why, story: [], witness }];
 }
 
-/** A set or counter that stays empty proves nothing, unless an addition was acknowledged before a read. */
+/**
+ * Creates the result for a set or counter. One that stays empty proves nothing, unless an add was
+ * acknowledged before a read.
+ */
 export function additiveResult(
   about: Pick<CheckerResult, 'model' | 'operations'>,
   anomalies: readonly Anomaly[],

@@ -23,7 +23,9 @@ interface FaultSite {
   readonly kind: BasicFaultKind;
   readonly at: Tick;
   readonly members: readonly NodeId[];
-  /** Nodes that the fault must hit: the first alone, or all of them. Absent: any. */
+  /**
+   * The nodes that the fault must hit: only the first, or all of them, depending on its kind. Default: any.
+   */
   readonly victims?: readonly NodeId[];
 }
 
@@ -118,7 +120,7 @@ function generateLinkFault(
       return { kind, ...lasting, delayMs, jitterMs: random.between(0, delayMs) };
     }
     case 'flaky':
-      // A link that loses everything is cut, although both ends reach the other nodes.
+      // Sometimes lose everything, which cuts this link while both ends still reach the other nodes.
       return { kind, ...lasting, share: random.chance(0.3) ? 1 : share };
     case 'dup':
       return { kind, ...lasting, share };
@@ -148,7 +150,7 @@ function generateLength(random: Random, min: number, max: number): number {
   );
 }
 
-/** Small errors that must be tolerated, and much larger ones. */
+/** Returns a clock offset: either a small one that must be tolerated, or a much larger one. */
 function generateOffset(random: Random): number {
   const size = random.chance(0.5) ? random.between(1, 450) : random.between(451, 20_000);
   return random.chance(0.5) ? size : -size;

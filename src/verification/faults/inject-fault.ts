@@ -7,7 +7,9 @@ import { type ClusterEffect, isProcessEffect } from './planned-fault.ts';
 /** Ends the fault, and starts the nodes that it has stopped. */
 export type EndFault = () => Promise<void>;
 
-/** Resolves when the effect can be seen. `limitMs`: a fault of links or disks then ends by itself. */
+/**
+ * Starts a fault, and resolves when it is in effect. After `limitMs`, a link or disk fault ends by itself.
+ */
 export async function injectFault(
   system: SystemUnderTest,
   effect: ClusterEffect,
@@ -34,7 +36,7 @@ export type FaultCounts = Readonly<
 
 export type InjectedEffect = ClusterEffect | { readonly kind: 'power-cut' };
 
-/** An action on a process always takes effect. */
+/** Counts the injected faults and those that took effect. An action on a process always does. */
 export function countFaults(system: SystemUnderTest, all: readonly InjectedEffect[]): FaultCounts {
   const hit = all.filter(
     (effect) =>

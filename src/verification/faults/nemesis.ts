@@ -1,5 +1,6 @@
-// Plays planned faults: waits for the trigger of each, injects its effect, and ends it after its duration.
-// Faults may overlap. The run reports what can trigger one: new types of messages, and successes.
+// Injects planned faults: waits for the trigger of each, starts its effect, and ends it after its duration.
+// Faults may overlap. The run reports the events that can trigger one: new types of messages, and
+// successful requests.
 
 import { assert } from '../../core/model/assert.ts';
 import { countsOf } from '../checkers/evidence.ts';
@@ -47,7 +48,7 @@ export class TriggerNemesis {
   readonly #started: NodeEffect[] = [];
   /** Nodes that are killed, paused or starting, or whose disk fails. Further such faults skip them. */
   readonly #down = new Set<string>();
-  /** For each active fault: what ends it, and the promise of its end. */
+  /** For each active fault: the function that ends it, and a promise that resolves once it has ended. */
   readonly #active = new Map<() => void, Promise<void>>();
   #atMessages: MessageFault[] = [];
   #onSuccess: (() => void) | null = null;
@@ -89,7 +90,7 @@ export class TriggerNemesis {
     return this.#isDisarmed;
   }
 
-  /** Time triggers count from now. */
+  /** Schedules the faults. Time triggers count from now. */
   arm(faults: readonly PlannedFault[]): void {
     this.#atMessages = faults.filter(
       (fault): fault is MessageFault => fault.trigger.kind === 'message',
@@ -111,7 +112,7 @@ export class TriggerNemesis {
     await Promise.all(this.#active.values());
   }
 
-  /** The node sends a type of message that it has not sent for a while. */
+  /** Called when a node sends a type of message that it has not sent for a while. */
   onNewMessageType(node: string, type: string): void {
     const [fault] = this.#atMessages;
     if (fault?.trigger.type !== type) return;
@@ -122,12 +123,12 @@ export class TriggerNemesis {
     else fire();
   }
 
-  /** A request of a client has succeeded. */
+  /** Called when a client's request has succeeded. */
   onSuccess(): void {
     this.#onSuccess?.();
   }
 
-  /** Starts a fault now. Returns what ends it early. */
+  /** Starts a fault now. Returns a function that ends it early. */
   start(effect: NodeEffect, durationMs: number, cause?: MessageCause): () => void {
     let end = (): void => undefined;
     if (isExclusive(effect) && this.#down.has(effect.node)) return end;
@@ -155,7 +156,7 @@ export class TriggerNemesis {
     sinceMs: number,
   ): void {
     this.#onSuccess = null;
-    // Two events, so that the previous fault has ended when this one starts.
+    // Use two events, so that the previous fault has ended when this one starts.
     this.#clock.after(trigger.afterMs, () => this.#endMessageFault());
     this.#clock.after(trigger.afterMs, () => {
       if (this.#isDisarmed || !isNodeEffect(effect)) return;
@@ -183,7 +184,7 @@ export class TriggerNemesis {
   }
 }
 
-/** A node has only one of these at a time. */
+/** Is this a process or disk fault? A node has only one of those at a time. */
 function isExclusive(effect: NodeEffect): effect is ProcessEffect | DiskEffect {
   return isProcessEffect(effect) || effect.kind === 'disk';
 }

@@ -1,5 +1,5 @@
 // A fault as a search plans it: when it starts, what it does, and how long it lasts. The generators of
-// `simulate` and `dsys test --simulate` produce these, and nemesis.ts plays them.
+// `simulate` and `dsys test --simulate` produce these, and nemesis.ts injects them.
 
 import type { NodeId } from '../../core/model/ids.ts';
 import type { Effect } from '../../foundation/faults/fault.ts';
@@ -16,7 +16,7 @@ export type Trigger = TimeTrigger | MessageTrigger | CallTrigger;
 
 export interface TimeTrigger {
   readonly kind: 'time';
-  /** Since the workload began. */
+  /** The time since the workload began. */
   readonly afterMs: number;
 }
 
@@ -28,7 +28,7 @@ export interface TimeTrigger {
 export interface MessageTrigger {
   readonly kind: 'message';
   readonly type: string;
-  /** True: it then also waits until a request of a client succeeds. */
+  /** If true, the fault also waits until a client's request succeeds. */
   readonly awaitsSuccess: boolean;
   readonly afterMs: number;
 }
@@ -38,7 +38,7 @@ export interface CallTrigger {
   readonly kind: 'call';
   /** The name of the injection point. */
   readonly point: string;
-  /** The first, second, … time that the program reaches it. */
+  /** At which visit of the point the fault fires, counted from 1. */
   readonly occurrence: number;
   /** Before or after the call takes effect. */
   readonly when: 'before' | 'after';
@@ -66,11 +66,11 @@ export interface DiskEffect {
 
 /** Just before a call that changes the disk. */
 export interface DiskMoment {
-  /** The type of a message that the node has sent in the same event; null: the call is an `fsync`. */
+  /** The type of a message that the node has sent in the same event, or null if the call is an `fsync`. */
   readonly afterSending: string | null;
 }
 
-/** Hits the program that has reached the trigger. `lose` hits the request, or `after` it the response. */
+/** Hits the program that reached the trigger. `lose` drops the request or, with `after`, the response. */
 export type ProgramEffect =
   | { readonly kind: 'lose' | 'delay' | 'crash' }
   /** `outlastsLock`: the pause is extended by the TTL of the program's lock. */

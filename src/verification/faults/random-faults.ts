@@ -1,5 +1,5 @@
 // The faults of a workload: one after the other, at random, until the workload is over. Unlike a plan, each
-// is chosen when it starts, because half of them aim at the leader of that moment.
+// is chosen when it starts, because half of them target the current leader.
 
 import { quorumOf } from '../../core/model/configuration.ts';
 import { type NodeId, nodeId, tick } from '../../core/model/ids.ts';
@@ -38,7 +38,7 @@ export const randomFaultKinds = kindsIn('workload', [
   'disk-full',
 ]);
 
-/** `text`: the value of --faults. */
+/** Parses the value of --faults. */
 export function parseFaultKinds(text: string | undefined): readonly RandomFaultKind[] {
   if (text === undefined) return [];
   if (text === 'all') return randomFaultKinds;
@@ -55,14 +55,14 @@ export function parseFaultKinds(text: string | undefined): readonly RandomFaultK
   });
 }
 
-/** They occur together with others, because some bugs need both. */
+/** Network faults that are also injected alongside others, because some bugs need both. */
 const noises: readonly RandomFaultKind[] = ['slow', 'flaky', 'dup', 'reorder'];
 
 const lastsMs = [500, 3000] as const;
-/** If nobody ends a fault, it ends by itself. */
+/** A fault ends by itself after this time, in case nobody ends it. */
 const lastsMsMax = 2 * lastsMs[1];
 const restMs = [200, 1500] as const;
-/** Before a power cut, most of the disks are busy, so that they have something to lose. */
+/** How long most disks are slowed down before a power cut, so that they have unsynced data to lose. */
 const busyMs = 200;
 
 /** Resolves when `isOver` is true and the last fault has ended. */
@@ -70,7 +70,10 @@ export async function injectRandomFaults(options: {
   readonly system: SystemUnderTest;
   readonly random: Random;
   readonly kinds: readonly RandomFaultKind[];
-  /** Set for faults as in Jepsen: they last, and pause, this long on average, and splits have its shapes. */
+  /**
+   * If set, faults work as in Jepsen: they and the pauses between them last this long on average, and
+   * splits have Jepsen's shapes.
+   */
   readonly intervalMs?: number | undefined;
   readonly isOver: () => boolean;
 }): Promise<FaultCounts> {
@@ -190,7 +193,7 @@ async function beginSymmetricSplit(system: SystemUnderTest, random: Random): Pro
   return { end: await injectFault(system, effect), effect };
 }
 
-/** Of all nodes at once: only synced data survives. */
+/** Cuts the power of all nodes at once, so only synced data survives. */
 async function cutPower(system: SystemUnderTest, busy: readonly NodeId[]): Promise<EndFault> {
   const ends: (() => Promise<void>)[] = [];
   for (const node of busy)
@@ -203,7 +206,7 @@ async function cutPower(system: SystemUnderTest, busy: readonly NodeId[]): Promi
   };
 }
 
-/** A minority. It often has the leader, whose faults matter most. */
+/** Picks a minority of the nodes. It often includes the leader, whose faults matter most. */
 async function generateVictims(
   system: SystemUnderTest,
   random: Random,

@@ -17,8 +17,9 @@ const toleranceMs = 2000;
 type Window = readonly [earliest: number, latest: number | null];
 
 /**
- * A value may outlive its TTL for as long as its partition has no leader. So it only has a latest time if
- * a jump has made it due, and the cluster has confirmed that everything due has expired.
+ * Returns a function that gives the expiry window of a write. A value may outlive its TTL while its
+ * partition has no leader, so the window has an end only if a time jump made it due and the cluster
+ * confirmed that.
  */
 export function expiryWindows(
   calls: readonly RecordedCall[],
@@ -36,7 +37,7 @@ export function expiryWindows(
   const latestOf = ({ return: end }: RecordedCall, ttl: number): number | null => {
     let due = (end ?? Infinity) + ttl + slack;
     for (const jump of jumps.filter((each) => each.call > (end ?? Infinity))) {
-      // One that has not ended may not have happened.
+      // Count only jumps that have returned, because the others may not have happened.
       if (jump.return !== null) due -= lengthOf(jump);
       if (jump.outcome === 'ok' && due < jump.call) return jump.return;
     }

@@ -15,13 +15,13 @@ import { type ClockFacts, expiryWindows } from './expiry-windows.ts';
 
 export interface RecordedOperations {
   readonly operations: readonly WrittenOperation[];
-  /** The calls that are not among them. */
+  /** Describes the calls that were left out of the operations. */
   readonly context: RunContext;
   /** Keys of which nothing can be checked, sorted. */
   readonly excluded: readonly string[];
 }
 
-/** The last line of each call, in the order of the calls. */
+/** Keeps only the last recorded line of each call, in call order. */
 export function latestCalls(lines: readonly RecordedCall[]): readonly RecordedCall[] {
   const calls = new Map(lines.map((line) => [`${line.client} ${line.id}`, line]));
   return [...calls.values()].sort((a, b) => a.call - b.call);
@@ -45,7 +45,7 @@ export function mayHaveWritten({ outcome, accesses }: RecordedCall): boolean {
   return (outcome === 'ok' || outcome === 'unknown') && accesses.some(isChange);
 }
 
-/** `calls`: from `latestCalls`. Times in the result are microseconds since `startMicros`. */
+/** Converts the result of `latestCalls` to operations, with times in microseconds since `startMicros`. */
 export function operationsOf(
   calls: readonly RecordedCall[],
   { startMicros, ...clocks }: ClockFacts & { readonly startMicros: number },
@@ -93,7 +93,7 @@ export function operationsOf(
   return { operations, context, excluded: [...exclusions.keys()].sort() };
 }
 
-/** Keys that are no registers, each with the reason. */
+/** Returns the keys that cannot be checked as registers, each with the reason. */
 function exclusionsOf(calls: readonly RecordedCall[]): ReadonlyMap<string, string> {
   const exclusions = new Map<string, string>();
   for (const { f, consistency, outcome, accesses } of calls)
@@ -111,7 +111,8 @@ function omissionOf(
   exclusions: ReadonlyMap<string, string>,
 ): string | null {
   if (f === 'lock' || f === 'watch') return 'locks and watches are not checked';
-  // Another version may have the same value, so only a refusal to create a key says something.
+  // A version conflict says nothing about the value, which another version may share. Only a refusal to
+  // create a key does.
   const foundKey = outcome === 'conflict' && f === 'write' && all[0]?.ifVersion === 0;
   if (outcome === 'failed' || (outcome === 'conflict' && !foundKey)) return omissionReasons.failed;
   if (accesses.length > 0) return null;
@@ -119,7 +120,10 @@ function omissionOf(
   return exclusions.get(all[0]?.key ?? '') ?? 'transactions that read and wrote no value';
 }
 
-/** A write at `one` is merged at any later time, and may lose against another one. */
+/**
+ * Returns the outcome for the history. A write at `one` is unknown: it is merged at any later time, and may
+ * lose a conflict.
+ */
 function outcomeOf({ f, outcome, consistency }: RecordedCall): WrittenOperation['outcome'] {
   if (outcome === 'conflict' || outcome === 'failed') return 'fail';
   return consistency === 'one' && f !== 'read' ? 'unknown' : outcome;
@@ -157,7 +161,7 @@ function withCondition(access: KeyAccess, valueAt: ValueAt): KeyAccess {
 }
 
 function valuesByVersion(calls: readonly RecordedCall[]): ValueAt {
-  /** undefined: calls disagree. */
+  /** The value of each version. Undefined if calls disagree about it. */
   const values = new Map<string, string | null | undefined>();
   const nameOf = (key: string, version: number): string => `${version} ${key}`;
   for (const { accesses } of calls.filter(({ consistency }) => consistency !== 'one'))

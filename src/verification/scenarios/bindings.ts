@@ -21,7 +21,7 @@ export class Bindings {
   readonly #names: Map<string, string>;
   readonly #waitMs: number;
 
-  /** `waitMs`: how long a role may be vacant. */
+  /** `waitMs` is how long to wait for some node to take a role such as `leader`. */
   constructor(system: SystemUnderTest, names: Names, waitMs: number) {
     this.#system = system;
     this.#names = new Map(Object.entries(names));
@@ -54,7 +54,7 @@ export class Bindings {
     return nodes;
   }
 
-  /** `key`: of which a `replica` is meant. */
+  /** Resolves a word to a node. For the word `replica`, `key` says whose replica is meant. */
   async node(word: string, key = ''): Promise<string> {
     const { nodes } = this.#system;
     // After some have left and joined, the second node of a cluster may be called node4.
@@ -75,7 +75,10 @@ export class Bindings {
     return repeatUntil(this.#system, this.#waitMs, find, (node) => node !== null);
   }
 
-  /** A follower or replica is one that runs and has no name yet. */
+  /**
+   * Finds a node with this role. For `follower` and `replica`, it is a running node that no step has named
+   * yet.
+   */
   async #find(role: string, key: string): Promise<string | null> {
     const leader = await leaderOf(this.#system);
     if (role === 'leader' || leader === null) return leader;
@@ -89,7 +92,7 @@ export class Bindings {
   }
 }
 
-/** Replaces `{old}` by what has this name. */
+/** Replaces placeholders such as `{old}` with the values that steps have given these names. */
 export function fillPlaceholders(text: string, names: Names): string {
   return text.replaceAll(placeholder, (found, name: string) => names[name] ?? found);
 }

@@ -12,13 +12,13 @@ import type { StoreUnderTest } from '../system-under-test.ts';
 import type { Bindings } from './bindings.ts';
 import type { Step, StepOf, StepResult } from './scenario.ts';
 
-/** Short, so that nobody waits long for a holder that is frozen. */
+/** A short TTL, so that nobody waits long for a frozen lock holder. */
 const lockTtlMs = 2000;
 const lockWaitMs = 30_000;
-/** Without a limit of time, so that a seed has the same verdict on every machine. */
+/** The check has no time limit, so that a seed gets the same verdict on every machine. */
 const budget = { memoryBytesMax: 100_000_000, isOver: () => false };
 
-/** The words for errors; all others are `failed` or `unknown`. */
+/** The words that `expect` uses for errors. All other errors are `failed` or `unknown`. */
 const failures: Readonly<Partial<Record<ErrorCode, string>>> = {
   unavailable: 'unavailable',
   timeout: 'unavailable',
@@ -32,7 +32,7 @@ export class ScenarioClients {
   readonly #system: StoreUnderTest;
   readonly #bindings: Bindings;
   readonly #retryForMs: number;
-  /** One for each node that steps name with `via`, and each holder. None has seen what the others did. */
+  /** One client for each `via` node and each lock holder, so that none has seen what the others did. */
   readonly #clients = new Map<string, Promise<Db>>();
   /** What each open transaction has read and wants to write. */
   readonly #transactions = new Map<string, readonly BatchOperation[]>();
@@ -46,8 +46,8 @@ export class ScenarioClients {
   }
 
   /**
-   * Finds the outcome of a write, or the value of a read. `isComplete`: the cluster was empty, and only these
-   * clients have written.
+   * Runs a client step, and returns a write's outcome or a read's value. `isComplete` means that only these
+   * clients have ever written.
    */
   async call(step: StepOf<'call'>, isComplete: boolean): Promise<StepResult> {
     const { verb, options } = step;
@@ -97,12 +97,12 @@ export class ScenarioClients {
       case 'lock':
         return this.#lock(step);
       case 'freeze':
-        // The lease is no longer renewed, but the lock is not released.
+        // Closing the client stops the renewal of its lease without releasing the lock.
         return ok((await this.#clientOf(step.subject)).close());
     }
   }
 
-  /** Steps do not overlap, so their positions are their times. */
+  /** Checks the calls so far. Steps never overlap, so their positions serve as their times. */
   #check(isComplete: boolean): StepResult {
     const calls = latestCalls(this.#calls).map((each, at) => ({
       ...each,
@@ -143,7 +143,7 @@ export class ScenarioClients {
   }
 }
 
-/** The step `check`. */
+/** Implements the step `check`. */
 export function checkSteps(history: string): StepResult {
   const result = checkText(history, { model: 'register', budget });
   assert('verdict' in result, 'dsys can read its own histories');
@@ -189,7 +189,7 @@ function valuesOf({ text, siblings }: ReadResult): string {
   return texts.map(String).sort().join(' | ');
 }
 
-/** For example `[log 2, node1 1]`, without the disks that are part of the writers' names. */
+/** Formats a version vector, such as `[log 2, node1 1]`, without the storage ids in the writers' names. */
 function vectorOf({ version }: ReadResult): string {
   const counts = Object.entries(version?.vector ?? {});
   const entries = counts.map(([writer, count]) => `${writer.split('@')[0]} ${count}`);

@@ -58,7 +58,10 @@ async function count(what: string, system: SystemUnderTest): Promise<StepResult>
   return { asked: 'running nodes', found: String(length), isUndecided };
 }
 
-/** How many elections were needed differs from run to run, so scenarios compare terms. */
+/**
+ * Implements the step `term`. The number of elections differs between runs, so scenarios compare terms
+ * instead of naming them.
+ */
 function termOf(step: Step, { term }: GroupStatus, bindings: Bindings): Omit<StepResult, 'asked'> {
   const { since } = step.options;
   const before = since === undefined ? null : Number(bindings.recall(since));
@@ -68,7 +71,7 @@ function termOf(step: Step, { term }: GroupStatus, bindings: Bindings): Omit<Ste
   return { found, shown: String(term) };
 }
 
-/** Finds the share of all replicas that moved, such as `25%`. */
+/** Adds a node, and reports the share of all replicas that moved, such as `25%`. */
 async function join(node: string, system: StoreUnderTest): Promise<StepResult> {
   const before = await placementOf(system);
   await system.join(node);

@@ -12,7 +12,7 @@ export interface LoadResult {
   readonly ok: number;
   readonly failed: number;
   readonly unknown: number;
-  /** Reads that returned something else than the last write. */
+  /** The number of reads that did not return the last write. */
   readonly lost: number;
 }
 

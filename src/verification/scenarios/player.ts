@@ -1,7 +1,7 @@
-// Plays a scenario step by step. The first expectation that is not met ends it.
+// Runs a scenario step by step. The first expectation that is not met ends it.
 //
 //   step ─► Player ─► SystemUnderTest (act, inject, wait)
-//             ├─────► Callers (what clients do), surveys (what the cluster looks like) ─► Finding
+//             ├─────► clients.ts (what clients do), cluster-queries.ts (its state) ─► StepResult
 //             └─────► Bindings (which node or client a word stands for)
 
 import type { ConsensusName } from '../../core/model/configuration.ts';
@@ -30,7 +30,7 @@ import { Load, type LoadResult } from './load.ts';
 import { isRegisterStep, RegisterSteps } from './register-steps.ts';
 import { isOf, type Scenario, type Step, type StepOf, type StepResult } from './scenario.ts';
 
-/** `isFresh`: the cluster is empty, and nobody else uses it. */
+/** Runs the scenario. `isFresh` means that the cluster is empty and nobody else uses it. */
 export async function playScenario(
   scenario: Scenario,
   system: SystemUnderTest,
@@ -56,7 +56,10 @@ export async function playScenario(
   }
 }
 
-/** What a cluster must be able to do for the step, so that it can refuse before the first one. */
+/**
+ * Returns the capabilities that a step needs, so that an unsuitable cluster is rejected before the first
+ * step.
+ */
 export function capabilitiesFor(step: Step): readonly Capability[] {
   const { verb, subject, steps } = step;
   if (verb === 'say') return [];
@@ -81,9 +84,12 @@ const nodeMsMax = 5000;
 const reads: readonly string[] = ['get', 'vector', 'conflicts'];
 
 interface PlayerOptions {
-  /** How long a busy cluster may leave a step undecided. Default: the timeouts of the library. */
+  /**
+   * How long to retry a step that a busy cluster leaves undecided. Default: the timeouts of the client
+   * library.
+   */
   readonly retryForMs?: number;
-  /** The names that an earlier player has given. */
+  /** The names that earlier steps have assigned, when continuing from another player. */
   readonly names?: Names;
   readonly isFresh?: boolean;
 }
@@ -94,11 +100,11 @@ export class Player {
   readonly #retryForMs: number;
   /** Nodes that steps have ended or paused. */
   readonly #down = new Set<string>();
-  /** Actions on processes by their verbs, and the other faults. */
+  /** The faults injected so far: the verb of a process action, or the effect of any other fault. */
   readonly #faults: (string | LiveEffect)[] = [];
   readonly #counts = { answered: 0, checked: 0, unchecked: 0 };
   readonly #warnings = new Set<string>();
-  /** True while the steps that `check` knows are the only writes that the cluster has ever had. */
+  /** True as long as the cluster has had no writes other than those that `check` knows about. */
   #isComplete: boolean;
   #callers: ScenarioClients | RegisterSteps | null = null;
   #load: Load | null = null;
@@ -113,7 +119,7 @@ export class Player {
     this.bindings = new Bindings(system, names, retryForMs || waitMsDefault);
   }
 
-  /** Operations are the steps that look at the cluster, and the requests of a load. */
+  /** The evidence so far. The steps that query the cluster and the requests of a load count as operations. */
   get evidence(): Evidence {
     const { answered, checked, unchecked } = this.#counts;
     const warnings = [...this.#warnings, ...(this.#system.warnings?.() ?? [])];
@@ -147,7 +153,7 @@ export class Player {
     }
   }
 
-  /** Nodes that do not answer, although no step has ended or paused them. */
+  /** Returns the nodes that do not respond, although no step has stopped or paused them. */
   missingNodes(): Promise<readonly string[]> {
     const look = async (): Promise<readonly string[]> => {
       const up = await respondingNodes(this.#system);
@@ -160,7 +166,7 @@ export class Player {
     await this.#stopLoad();
   }
 
-  /** Returns what was done. */
+  /** Executes a step, and returns a description of what was done. */
   async #execute(step: Step): Promise<string> {
     if (isOf(step, 'call')) return this.#expect(step, () => this.#call(step));
     if (isOf(step, 'survey'))
@@ -208,7 +214,7 @@ export class Player {
     this.#counts.answered += Number(isAnswered);
   }
 
-  /** Asks again until the finding is as expected, or the time is over. */
+  /** Repeats a query until its result is as expected, or time runs out. */
   async #expect(step: Step, ask: () => Promise<StepResult>): Promise<string> {
     const { options, line } = step;
     const { expect, within = 0 } = options;

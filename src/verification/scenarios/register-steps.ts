@@ -9,7 +9,7 @@ import type { Bindings } from './bindings.ts';
 import { askedOf, checkSteps } from './clients.ts';
 import type { Step, StepOf, StepResult } from './scenario.ts';
 
-/** Other options need a store. */
+/** The options that work on a user's servers. All others need a dsys or etcd cluster. */
 const plainOptions: readonly string[] = ['value', 'via', 'expect', 'within', 'why'];
 
 export function isRegisterStep({ verb, options }: Step): boolean {
@@ -20,7 +20,7 @@ export function isRegisterStep({ verb, options }: Step): boolean {
 export class RegisterSteps {
   readonly #adapter: Adapted;
   readonly #bindings: Bindings;
-  /** Steps do not overlap, so their positions are their times. */
+  /** Steps never overlap, so a counter serves as the clock. */
   readonly #recorder = new Recorder(() => ++this.#time);
   #time = 0;
 

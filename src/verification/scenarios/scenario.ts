@@ -15,15 +15,15 @@ import { effectsOf, type FaultOptions, faultVerbs, scenarioClientWays } from './
 export interface ScenarioHeader {
   readonly name: string;
   readonly about: string;
-  /** Smallest cluster on which it makes sense. */
+  /** The smallest cluster on which the scenario makes sense. */
   readonly nodes: number;
-  /** How its nodes must agree; null: it makes sense for every cluster. */
+  /** The consensus algorithm that the scenario needs, or null if any will do. */
   readonly consensus: ConsensusName | null;
 }
 
 export interface Scenario extends ScenarioHeader {
   readonly steps: readonly Step[];
-  /** The file has `nodes`. The default does not apply to servers of the user. */
+  /** True if the file sets `nodes` itself. The default does not apply to a user's servers. */
   readonly namesSize?: boolean;
   /** For `dsys replay`: the seed with which it has failed, and the deliberate bug of the nodes. */
   readonly replay?: { readonly seed: string; readonly bug: string | undefined };
@@ -36,46 +36,46 @@ export interface Step {
   readonly subject: string;
   readonly options: Options;
   readonly line: number;
-  /** Only of `repeat`. */
+  /** The nested steps of a `repeat`. */
   readonly steps: readonly Step[];
 }
 
 interface Options extends FaultOptions {
   readonly value?: string;
   readonly consistency?: 'one' | 'quorum' | 'all';
-  /** A node that answers, by name or role. */
+  /** The node to send the request to, by name or role. */
   readonly via?: string;
   readonly ifVersion?: number;
   /** The holder of a lock, whose token is sent along. */
   readonly fence?: string;
-  /** A transaction. It begins with its first step, and ends with `commit`. */
+  /** The name of a transaction. It begins with its first step, and ends with `commit`. */
   readonly in?: string;
-  /** What must be found; one of several. */
+  /** The acceptable results of the step. */
   readonly expect?: readonly string[];
-  /** Milliseconds in which it must happen; the step is repeated until then. */
+  /** How long the expected result may take, in milliseconds. The step is repeated until then. */
   readonly within?: number;
-  /** The key of which a `replica` is meant. */
+  /** The key whose `replica` the step refers to. */
   readonly of?: string;
   /** An earlier term to compare with. */
   readonly since?: string;
   /** Remembers the node, term or holder under this name. */
   readonly as?: string;
-  /** What the step shows, for whoever watches. */
+  /** An explanation of the step for the reader. */
   readonly why?: string;
 }
 
 /** What a step has found out about the cluster. */
 export interface StepResult {
   readonly asked: string;
-  /** What `expect` is compared with. */
+  /** The result that is compared with `expect`. */
   readonly found: string;
-  /** For people, if there is more to say. */
+  /** A more detailed result to show to the user. */
   readonly shown?: string;
-  /** It ends the scenario, unless the step expects it. */
+  /** True if this result ends the scenario, unless the step expects it. */
   readonly isFailure?: boolean;
-  /** A busy machine could be the reason, and asking again does no harm. */
+  /** True if a busy machine could have caused this result, and retrying is harmless. */
   readonly isUndecided?: boolean;
-  /** Of `check`: why it has no verdict, and what it has assumed. */
+  /** For `check`: why it has no verdict. `warnings` lists what it has assumed. */
   readonly doubt?: string | undefined;
   readonly warnings?: readonly string[];
 }
@@ -140,7 +140,7 @@ const verbs = Object.keys(optionsOf) as readonly Verb[];
 const [oldPowerCut] = faultTable['power-cut'].oldNames;
 const stepWords = [...verbs, oldPowerCut];
 
-/** `word`: a name or a path. */
+/** Reads a scenario, given its name or a path. */
 export function readScenario(word: string): Promise<Scenario> {
   const { text, file } = readTemplate('scenario', word);
   return parseScenario(text, file);
@@ -183,12 +183,15 @@ export function headingOf(root: YamlValue, file: string): ScenarioHeader {
 
 const whole = (text: string): number => parseWhole(text, { min: 0, max: Number.MAX_SAFE_INTEGER });
 
-/** Reads steps in the order in which they are played, so it knows which names exist by then. */
+/** Reads steps in the order in which they run, so it knows which names exist by then. */
 export class StepReader {
   readonly #named: Record<'node' | 'term' | 'lock' | 'transaction', string[]>;
   readonly #fixed: readonly string[] | undefined;
 
-  /** `nodes`: all words for nodes, if the cluster is known. Then nodes and placeholders are checked, too. */
+  /**
+   * If the cluster is known, `nodes` lists all valid words for nodes, and node names and placeholders are
+   * checked too.
+   */
   constructor(nodes?: readonly string[]) {
     this.#named = { node: [], term: [], lock: [], transaction: [] };
     this.#fixed = nodes;
@@ -198,7 +201,7 @@ export class StepReader {
     return list.items('a list of steps, such as `- kill: leader`').map((each) => this.#step(each));
   }
 
-  /** A text for people. */
+  /** Reads a text for the user, and checks its placeholders. */
   prose(found: YamlValue): string {
     const text = found.text().trim();
     const { node, term, lock } = this.#named;
@@ -233,7 +236,7 @@ export class StepReader {
       line: found.line,
       steps,
     };
-    // Options that do not fit together are reported with their line, before the first step.
+    // Build the effects now, so that conflicting options are reported with their line before any step runs.
     if (isOf(step, 'fault'))
       found
         .at(verb)

@@ -25,7 +25,7 @@ export function isAcknowledgedWrite(operation: Recorded): boolean {
   return isAcknowledged(operation) && writes(operation);
 }
 
-/** In microseconds, on the clock of the recorder. */
+/** A period in microseconds, on the recorder's clock. */
 export interface Period {
   readonly from: number;
   readonly until: number;
@@ -53,7 +53,7 @@ export interface AnsweredWhileDown {
   readonly isRedirected: boolean;
 }
 
-/** null: no killed node has acknowledged a write. */
+/** Finds writes that a node acknowledged while it was killed. Returns null if there are none. */
 export function findAnsweredWhileDown(
   operations: readonly Recorded[],
   downtimes: readonly Downtime[],
@@ -70,7 +70,9 @@ export function findAnsweredWhileDown(
   return { node, count, isRedirected: during.some(hasReadData) };
 }
 
-/** An adapter that swallows errors can make up an empty result, but no data. */
+/**
+ * Did the read return actual data? An adapter that swallows errors can fake an empty result, but not data.
+ */
 function hasReadData(operation: Recorded): boolean {
   const { f, output } = operation;
   if (!isAcknowledged(operation) || !reads(operation)) return false;

@@ -26,7 +26,7 @@ export interface Operations {
 export interface Register {
   read(key: string): Promise<string | null>;
   write(key: string, value: string): Promise<unknown>;
-  /** Absent: the system has no compare-and-set. */
+  /** Absent if the system has no compare-and-set. */
   readonly cas?: CompareAndSet | undefined;
 }
 
@@ -37,7 +37,7 @@ interface CompareAndSet {
   swap(key: string, old: string | null, value: string): Promise<unknown>;
 }
 
-/** As in Jepsen's list-append. The list of a read is null until it is known. */
+/** A step of a transaction, as in Jepsen's list-append. A read's list is null until it is known. */
 export type ListStep =
   | readonly [f: 'r', key: string, list: readonly number[] | null]
   | readonly [f: 'append', key: string, element: number];

@@ -1,5 +1,5 @@
-// What the clients of a system under test were told, operation by operation. Every call and every return
-// has its time on one clock, so a checker knows what came before what.
+// Records what the clients of a system under test observed, operation by operation. All calls and returns
+// are timed on one clock, so a checker knows their order.
 
 import type { Outcome } from '../checkers/history/history.ts';
 import type { Json } from '../checkers/history/json.ts';
@@ -12,16 +12,19 @@ export interface Recorded {
   readonly key: string | null;
   /** The value written, [old, new] of a cas, the steps of a transaction. */
   readonly input: Json;
-  /** A read at the end, when all nodes should agree. */
+  /** True for a read at the end, when all nodes should agree. */
   isFinal?: boolean;
   readonly call: number;
-  /** null while it is open. If the outcome is unknown: when the client gave up. */
+  /**
+   * The time of the return, or null while pending. For an unknown outcome, the time at which the client
+   * gave up.
+   */
   return: number | null;
   outcome: Outcome;
   output: Json;
   /** The node that was asked, or that has responded. */
   node?: string;
-  /** These three are as in a history. */
+  /** This field and the next two are described in `Operation` (checkers/history/history.ts). */
   incarnation?: number;
   error?: string;
   hadNoEffect?: true;
@@ -30,7 +33,7 @@ export interface Recorded {
 /** What is known when the client begins. */
 export type Invocation = Pick<Recorded, 'client' | 'f' | 'key' | 'input' | 'isFinal'>;
 
-/** `More`: what else is recorded of each operation. */
+/** Records operations. `More` is the type of any extra fields that are stored with each. */
 export class Recorder<More extends object = object> {
   readonly operations: (Recorded & More)[] = [];
   readonly now: () => number;
@@ -39,7 +42,7 @@ export class Recorder<More extends object = object> {
     this.now = now;
   }
 
-  /** `call`: the time of the call, if it was before. */
+  /** Records the start of an operation. Pass `call` if it was called earlier than now. */
   begin(asked: Invocation & More, call = this.now()): Recorded & More {
     const recorded = {
       call,
@@ -58,22 +61,22 @@ export class Recorder<More extends object = object> {
     recorded.output = output;
   }
 
-  /** The outcome stays unknown. */
+  /** Records that the client gave up. The outcome stays unknown. */
   giveUp(recorded: Recorded): void {
     recorded.return = this.now();
   }
 
-  /** It has succeeded, but its effect may have been undone. */
+  /** Changes a success to an unknown outcome, because its effect may have been undone. */
   doubt(recorded: Recorded): void {
     recorded.outcome = 'unknown';
   }
 
-  /** As if the client had never asked. */
+  /** Removes the operation, as if the client had never called it. */
   forget(recorded: Recorded & More): void {
     this.operations.splice(this.operations.lastIndexOf(recorded), 1);
   }
 
-  /** The operation certainly had no effect. */
+  /** Records that the operation certainly had no effect. */
   fail(recorded: Recorded): void {
     recorded.return = this.now();
     recorded.outcome = 'fail';

@@ -10,9 +10,9 @@ interface StoreClient {
   readonly db: Db;
   readonly consistency: Consistency;
   readonly random: Random;
-  /** Those that may be asked alone. */
+  /** The nodes to which a request may be sent directly. */
   readonly nodes: readonly string[];
-  /** Is told which node has responded to a read or a write of one key. */
+  /** Called with the node that responded to a single-key read or write. */
   readonly onResponse?: (node: string) => void;
 }
 
@@ -42,7 +42,10 @@ export function storeOperations(client: StoreClient): Operations {
   };
 }
 
-/** Returns the same promise, so that the order of events in a simulation does not depend on it. */
+/**
+ * Reports which node responded. It returns the original promise, so it does not change the order of events
+ * in a simulation.
+ */
 function noted<Result extends { readonly via: string }>(
   { onResponse }: StoreClient,
   response: Promise<Result>,
@@ -56,7 +59,7 @@ function noted<Result extends { readonly via: string }>(
 
 function register(client: StoreClient): Register {
   const { db, consistency, random, nodes } = client;
-  // It stands for the value, because every value is written once.
+  // The version stands in for the expected value, because every value is written only once.
   let ifVersion = 0;
   const cas = {
     async read(key: string) {
@@ -69,7 +72,7 @@ function register(client: StoreClient): Register {
   };
   return {
     async read(key) {
-      // Some reads go through a random node, because it may not know what the others know.
+      // Send some reads through a random node, which may be behind the others.
       const via = nodes.length > 0 && random.chance(viaShare) ? { via: pick(random, nodes) } : {};
       return (await noted(client, db.get(key, { consistency, ...via }))).text;
     },
@@ -80,7 +83,7 @@ function register(client: StoreClient): Register {
 
 async function transact(db: Db, steps: readonly ListStep[]): Promise<readonly ListStep[]> {
   const [[f, key] = []] = steps;
-  // A plain read must fit among the transactions, too.
+  // Run a single read without a transaction, to check that plain reads are consistent with transactions.
   if (f === 'r' && key !== undefined && steps.length === 1)
     return [[f, key, await readList(db, key)]];
   return db.transaction(async (tx) => {
@@ -134,7 +137,7 @@ async function incrementWithLock(db: Db, key: string, lock: string): Promise<voi
     const { text } = await db.get(key, { fence: held });
     await db.put(key, String(Number(text ?? 0) + 1), { fence: held });
   } finally {
-    // If the lock was lost, the fence has protected the counter.
+    // Ignore a failed release. If the lock was lost, the fence has protected the counter.
     await held.release().catch(() => undefined);
   }
 }

@@ -17,12 +17,12 @@ import { type Consistency, storeOperations } from './store-operations.ts';
 export interface BaseClientOptions {
   readonly random: Random;
   readonly number: number;
-  /** Of the whole workload. */
+  /** The number of clients in the whole workload. */
   readonly clients: number;
   readonly recorder: Recorder;
   /** The node of the operation that has just ended, if it is known. */
   readonly lastNode?: () => string | undefined;
-  /** The history gets the texts of errors, and every operation that has failed. */
+  /** If true, the history includes error messages and every failed operation. */
   readonly keepsErrors?: boolean;
   readonly onEnd?: (operation: Recorded) => void;
 }
@@ -41,7 +41,7 @@ export class BaseClient {
     this.#process = options.number;
   }
 
-  /** Its number in the history. It gets a new one after an operation with unknown outcome. */
+  /** The client's number in the history. It gets a new one after an operation with an unknown outcome. */
   get process(): number {
     return this.#process;
   }
@@ -105,9 +105,9 @@ export class WorkloadClient extends BaseClient {
 
 export interface Workload<Client = WorkloadClient> {
   readonly format: HistoryFormat;
-  /** For `dsys check --model`. */
+  /** The model that checks the history, as in `dsys check --model`. */
   readonly model: string;
-  /** Before the clients start. */
+  /** Runs before the clients start. */
   readonly setUp?: (client: Client) => Promise<unknown>;
   /** One operation of a client. `number` counts the operations of all clients. */
   readonly step: (client: Client, number: number) => Promise<unknown>;
@@ -117,15 +117,15 @@ export interface Workload<Client = WorkloadClient> {
 
 /** A workload whose data can be compared between nodes. */
 export interface ReadableWorkload extends Workload {
-  /** Reads all that this many steps can have written. It stops at the first error. */
+  /** Reads everything that this many steps can have written. Stops at the first error. */
   readonly readAll: (client: WorkloadClient, steps: number) => Promise<unknown>;
-  /** What that reads right after `setUp`. */
+  /** What `readAll` returns right after `setUp`. */
   readonly initial?: Json;
 }
 
 export const workloadNames = ['register', 'append', 'bank', 'lock', 'counter', 'set'] as const;
 export type WorkloadName = (typeof workloadNames)[number];
-/** These need neither transactions nor locks. */
+/** The workloads that need neither transactions nor locks. */
 export const singleKeyWorkloads: readonly WorkloadName[] = ['register', 'counter', 'set'];
 
 /** `prefix` separates the keys of this run from all others. */
@@ -142,7 +142,10 @@ const kinds: Readonly<Record<WorkloadName, (prefix: string) => ReadableWorkload>
   set,
 };
 
-/** Checking a key takes longer with every operation, so new keys replace the old ones. */
+/**
+ * How many operations a key gets before a new one replaces it. Checking a key takes longer with every
+ * operation.
+ */
 const operationsPerKey = 200;
 const keysAtOnce = 4;
 
@@ -294,7 +297,7 @@ function readNumber(client: WorkloadClient, key: string): Promise<unknown> {
   return client.execute({ f: 'read', input: null }, () => client.operations.counter.read(key));
 }
 
-/** Its steps only add, because a read takes longer with every element. */
+/** Adds elements to a set. The steps never read, because a read takes longer with every element. */
 function set(prefix: string): ReadableWorkload {
   const read = (client: WorkloadClient): Promise<unknown> =>
     client.execute({ f: 'read', input: null }, () => client.operations.set.read(prefix));
@@ -318,7 +321,7 @@ export interface WorkloadPlan extends LoadPlan {
 }
 
 export interface LoadPlan {
-  /** A client that waits looks this often whether the workload is over. Default: 100. */
+  /** How often a waiting client checks whether the workload is over. Default: 100. */
   readonly watchMs?: number;
   /** Operations per second of all clients together. */
   readonly rate: number;
@@ -360,14 +363,14 @@ export interface PlayedWorkload {
   readonly steps: number;
 }
 
-/** Ends early when `signal` aborts. All faults are over afterwards. */
+/** Runs the workload, ending early if `signal` aborts. All faults are healed afterwards. */
 export async function playWorkload<Client extends BaseClient>(options: {
   readonly system: SystemUnderTest;
   readonly workload: Workload<Client>;
   readonly clients: readonly Client[];
   readonly plan: LoadPlan;
   readonly signal: AbortSignal;
-  /** Default: 0. */
+  /** The number of the first step. Default: 0. */
   readonly firstStep?: number;
 }): Promise<PlayedWorkload> {
   const { system, workload, clients, plan, signal } = options;
@@ -385,7 +388,7 @@ export async function playWorkload<Client extends BaseClient>(options: {
       const waitMs = dueMs - system.nowMs();
       if (waitMs > 0) await system.sleep(Math.min(waitMs, watchMs));
       if (waitMs > watchMs) continue;
-      // At an even pace, the operations of different clients would never overlap.
+      // Vary the pause, because at an even pace the operations of different clients would never overlap.
       const pauseMs = (everyMs * client.random.between(0, 200)) / 100;
       dueMs = Math.max(dueMs + pauseMs, system.nowMs() - everyMs);
       await workload.step(client, number++);
@@ -396,7 +399,7 @@ export async function playWorkload<Client extends BaseClient>(options: {
     injectRandomFaults({ system, random, kinds, intervalMs, isOver }),
     ...clients.map(serve),
   ];
-  // The others end before the error is thrown.
+  // Wait for all tasks to end before throwing the error of any.
   for (const each of work) each.catch(() => (hasFailed = true));
   await Promise.allSettled(work);
   const [faults] = await Promise.all(work);

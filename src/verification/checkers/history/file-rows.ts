@@ -19,7 +19,7 @@ export interface Row {
 
 export type Rows = { readonly kind: 'rows'; readonly rows: readonly Row[] } | Malformed;
 
-/** Parses a line when it is needed, and skips empty ones. No line is divided between two pieces. */
+/** Parses JSON lines lazily, skipping empty ones. Each piece must consist of whole lines. */
 export function* eachJsonLine(pieces: Iterable<string>): Iterable<Row | Malformed> {
   let line = 0;
   for (const piece of pieces) {
@@ -64,7 +64,7 @@ export function jsonObjectRows(text: string): Rows {
     if (lines.length === 0) from = index + 1;
     if (lines.length === 0 && line.trim() === '') continue;
     lines.push(line);
-    // An object ends where a line closes it, and only then is it worth parsing.
+    // Try to parse only at a line that starts with `}`, where an object can end.
     if (!/^\}/.test(line)) continue;
     const map = parsedJson(lines.join('\n'));
     if (!isMap(map))
@@ -173,7 +173,7 @@ interface Open {
   discards: number;
 }
 
-/** Code that processes the values later may recurse, so nesting is limited. */
+/** The maximum nesting depth. Code that processes the values later may recurse. */
 const depthMax = 200;
 
 const token = /[^\s,()[\]{}";\\]+/y;
@@ -189,7 +189,7 @@ export function parseEdn(source: string): readonly Form[] | Malformed {
 
 class EdnReader {
   readonly #source: string;
-  /** Most files are plain ASCII, and their tokens need no closer look. */
+  /** True if the file is plain ASCII, as most are, so its tokens need no check for stray characters. */
   readonly #isPlain: boolean;
   #at = 0;
   #line = 1;

@@ -253,7 +253,10 @@ export function hasCalls(rows: readonly Row[]): boolean {
   return rows.length === 0 || rows.some(({ map }) => map.type === 'invoke');
 }
 
-/** Each operation may have begun as soon as its process had finished the one before. */
+/**
+ * Converts a history that has only returns. Each operation is assumed to begin as soon as its process
+ * finished the previous one.
+ */
 function operationsWithoutCalls(events: readonly Event[]): readonly Operation[] {
   const ends = new Map<string | null, number>();
   const timed = events.flatMap((event, at) => {
@@ -398,13 +401,13 @@ const messageLine = new RegExp(String.raw`^(?:\S+\s+){0,4}?(?:${levels})\s`);
 const eventLine =
   /(?:^|\s)(-?\d+|:?nemesis)\s+:(invoke|ok|fail|info)\s+(:\S+|"[^"]*"|nil)(?:\s+(.*))?$/;
 const looksLikeEvent = /(?:^|jepsen\.util(?: -|:)?\s)\s*(?:\d+|:nemesis)\s+:\w/;
-/** In these logs of 2014, a failed cas means that its comparison failed. */
+/** Matches Jepsen's log format of 2014, in which a failed cas means that its comparison failed. */
 const earlyLine = /^INFO\s+jepsen\.util - /;
 /** After this message, Jepsen analyzes the history. Later events belong to another test. */
 const endOfTest = /jepsen\.core\b.*\b(?:Run complete|Analyzing)/;
 const colors = new RegExp(String.raw`${String.fromCharCode(27)}\[[\d;]*m`, 'g');
 
-/** The first lines decide, because a console may begin with the output of other programs. */
+/** How many lines are inspected to detect a log. A console may begin with the output of other programs. */
 const inspectedLines = 2000;
 
 export function isLog(text: string): boolean {
@@ -419,7 +422,7 @@ interface Log {
   readonly kind: 'log';
   readonly operations: readonly Operation[];
   readonly skipped: readonly Skipped[];
-  /** A failed cas tells that the register had another value. */
+  /** True for the log format of 2014, in which a failed cas means that the register had another value. */
   readonly isEarly: boolean;
 }
 
@@ -491,7 +494,7 @@ function eventOfLine(line: string, number: number): LoggedEvent | Malformed | nu
   return { event, hasError };
 }
 
-/** A character without width could hide an event, which would then be skipped as a message. */
+/** Detects a zero-width character that would hide an event, so that it would be skipped as a log message. */
 function strayInEvent(line: string, number: number): Malformed | null {
   if (!/\p{Cf}/u.test(line)) return null;
   const headOf = (text: string) => eventLine.exec(text)?.slice(1, 4).join();

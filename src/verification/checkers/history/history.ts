@@ -18,7 +18,7 @@ export interface Operation {
   readonly node?: string;
   /** read, write, cas, append, delete, acquire, txn, add, transfer, … */
   readonly f: string;
-  /** What the file calls it, if that is another word than `f`. */
+  /** The operation's name in the file, if that differs from `f`. */
   readonly request?: string;
   /** null if the history has only one object. */
   readonly key: string | null;
@@ -34,7 +34,10 @@ export interface Operation {
   readonly line: number;
   /** Call and return times as given in the file, or ranks if it has no times. */
   readonly times: readonly [call: number, end: number | null];
-  /** Since the start of a run that dsys has recorded. Only its witness has them, for reports. */
+  /**
+   * The times since the start of a run that dsys recorded. Set only on the operations of a witness, for
+   * reports.
+   */
   readonly micros?: readonly [call: number, end: number | null];
   /** Set for reads after the end of a test, when all replicas should have converged. */
   readonly isFinal?: boolean;
@@ -46,7 +49,7 @@ export interface Operation {
   readonly hadNoEffect?: true;
   /** The version of the value that was read or written. Only a hint for the order of the operations. */
   readonly version?: number;
-  /** For each key whose value has a TTL. */
+  /** When the written values expire, for each key that has a TTL. */
   readonly expires?: Readonly<Record<string, Expiry>>;
 }
 
@@ -71,7 +74,7 @@ export function serverDetailsOf(
  */
 export type Expiry = readonly [earliest: number, latest: number | null] | 'keep';
 
-/** How to interpret what a file leaves open. This depends on its format. */
+/** How to interpret what a history does not state. This depends on its format. */
 export interface Conventions {
   /** Possible initial values. The history is valid if it is valid for one of them. */
   readonly initials: readonly Json[];
@@ -84,7 +87,7 @@ export interface Conventions {
   readonly failedCas: 'comparison' | 'nothing';
 }
 
-/** A long file comes in pieces of whole lines, which can be read several times. */
+/** The text of a history. A long file comes in pieces of whole lines, which can be iterated several times. */
 export type HistoryText = string | Iterable<string>;
 
 export const wholeText = (text: HistoryText): string =>
@@ -97,13 +100,13 @@ export interface Skipped {
   /** For example `events of the nemesis`. */
   readonly what: string;
   readonly count: number;
-  /** The first one. */
+  /** The first line that was skipped. */
   readonly line: number;
   /** False if they may have been operations. The history is then never valid. */
   readonly isUnderstood: boolean;
 }
 
-/** `lines`: those that were skipped. */
+/** Summarizes the skipped `lines` as one entry, or none if there are no lines. */
 export function skippedLines(
   lines: readonly number[],
   { what, isUnderstood }: Pick<Skipped, 'what' | 'isUnderstood'>,
@@ -144,7 +147,7 @@ interface ReplicaHistory {
 /** The file is not a valid history. */
 export interface Malformed {
   readonly kind: 'malformed';
-  /** Starts at 1. */
+  /** The line of the error, counted from 1. */
   readonly line: number;
   readonly expected: string;
   readonly found: string;

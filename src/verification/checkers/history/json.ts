@@ -13,7 +13,7 @@ export type JsonMap = { readonly [name: string]: Json };
 
 /** JSON with sorted member names. */
 export function canonical(value: Json): string {
-  // Most values are numbers, and this is faster.
+  // Fast path for numbers, which most values are.
   if (typeof value === 'number') return String(value);
   if (typeof value !== 'object' || value === null) return JSON.stringify(value);
   if (isList(value)) return `[${value.map(canonical).join(',')}]`;
@@ -38,7 +38,7 @@ export function show(value: Json): string {
 
 /** Assigns small numbers to values, starting at 0. Equal values get the same number. */
 export class Interner {
-  /** Most values are no lists or maps, and need no canonical text. */
+  /** Ids of primitive values. Most values are primitive, and need no canonical text. */
   readonly #byValue = new Map<Json, number>();
   readonly #byText = new Map<Json, number>();
   readonly #values: Json[] = [];

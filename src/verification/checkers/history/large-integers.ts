@@ -7,7 +7,10 @@ import type { Row } from './file-rows.ts';
 import { type Malformed, malformed, type Operation } from './history.ts';
 import { isList, isMap, type Json } from './json.ts';
 
-/** A shifted time keeps its last 15 digits, by which a reader finds it in the file. */
+/**
+ * The origin is a multiple of this, so a shifted time keeps its last 15 digits and can still be found in
+ * the file.
+ */
 const originStep = 10n ** 15n;
 
 /** What to subtract from all times of a file, given its first one. */

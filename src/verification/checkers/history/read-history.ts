@@ -48,13 +48,14 @@ const conventions: Readonly<Record<Format, Conventions>> = {
 };
 
 export interface ReadingOptions {
-  /** The values are pairs of a key and a value. Default: decided by the history. */
+  /** True if the values are pairs of a key and a value. Default: detected from the history. */
   readonly isKeyed?: boolean;
 }
 
 /** An empty text is an empty history. */
 export function readHistory(given: HistoryText, options: ReadingOptions = {}): History | Malformed {
-  // The text and the rows of a long run would need more memory than its operations.
+  // Stream dsys's own format, because the text and rows of a long run would need more memory than its
+  // operations.
   const pieces = typeof given === 'string' ? [given] : given;
   if (hasIntervalLines(pieces))
     return withMark(
@@ -115,7 +116,7 @@ function rowsOf(text: string): Rows {
 }
 
 function historyOf(all: readonly Row[]): History | Malformed {
-  // Without what happened to the cluster meanwhile.
+  // Drop the nemesis rows, which describe what happened to the cluster.
   const rows = all.filter((row) => !isNemesis(row));
   const [first] = rows;
   if (first === undefined) {
@@ -168,7 +169,7 @@ type Keys =
   | { readonly kind: 'none' }
   | { readonly kind: 'ambiguous'; readonly why: string };
 
-/** `isKeyed`: what the user says. undefined: decide by the history. */
+/** Splits `[key value]` pairs. `isKeyed` is the user's choice; if it is undefined, the history decides. */
 function splitKeys(
   operations: readonly Operation[],
   isKeyed: boolean | undefined,
@@ -199,7 +200,10 @@ function canBeKeyed({ f, input }: Operation): boolean {
   return input.length === 3 || (input.length === 2 && isList(value) && value.length === 2);
 }
 
-/** A read is called without a value, so `[key nil]` must contain a key. */
+/**
+ * Must this operation's value contain a key? A read is called without a value, for example, so `[key nil]`
+ * must.
+ */
 function isCertainlyKeyed(operation: Operation): boolean {
   const { f, input } = operation;
   if (!isList(input) || !canBeKeyed(operation)) return false;
@@ -208,7 +212,7 @@ function isCertainlyKeyed(operation: Operation): boolean {
   return f !== 'write' && input[1] === null && !isList(input[0] ?? null);
 }
 
-/** If no read returned its key, the pairs in the calls mean something else. */
+/** Do the reads return their key? If none does, the pairs in the calls mean something else. */
 function namesKeys(operations: readonly Operation[]): boolean {
   const reads = operations.filter(({ f, output }) => f === 'read' && output !== null);
   return reads.length === 0 || reads.some((read) => respondTo(read) !== undefined);
@@ -217,7 +221,10 @@ function namesKeys(operations: readonly Operation[]): boolean {
 const isObserved = (operations: readonly Operation[]): boolean =>
   operations.some(({ f }) => f !== 'write');
 
-/** One register could not have had the value that a successful cas expected. */
+/**
+ * Is the history impossible for a single register, because a successful cas expected a value that it never
+ * had?
+ */
 function isImpossibleAsOne(operations: readonly Operation[]): boolean {
   const written = new Set(
     operations.flatMap(({ f, input }) =>
@@ -248,7 +255,7 @@ function keyed(operations: readonly Operation[]): Keys | Malformed {
   return { kind: 'keys', operations: split };
 }
 
-/** The response without its key. undefined: it has another key or none. */
+/** Returns the response without its key, or undefined if it has a different key or none. */
 function respondTo({ f, input, output }: Operation): Json | undefined {
   if (output === null) return null;
   if (!isList(output) || !isList(input)) return undefined;

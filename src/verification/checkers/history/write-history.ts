@@ -1,4 +1,4 @@
-// Writes what clients were told as a file that `dsys check` and other checkers read, with the faults and
+// Writes what clients observed as a file that `dsys check` and other checkers read, with the faults and
 // leaders of the cluster on the same time line. formats.ts reads the two formats.
 
 import { type Operation, type ServerDetails, serverDetailsOf } from './history.ts';

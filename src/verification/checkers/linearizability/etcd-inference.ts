@@ -1,5 +1,5 @@
-// What the responses of etcd prove about requests without a response. A range shows at which revision
-// each key was changed last, so most of these requests can have taken effect at one revision only.
+// What the responses of etcd prove about requests without a response. A range response shows at which
+// revision each key was changed last, so most of these requests can have taken effect at one revision only.
 // Without this, a search would notice a wrong guess only thousands of operations later.
 
 import { isLargeInteger } from '../../../foundation/input/exact-json.ts';
@@ -22,16 +22,16 @@ interface Version {
 }
 
 export class EtcdInference {
-  /** No response depends on what happened after it. */
+  /** The newest revision in any response. No response depends on what happened after it. */
   readonly #newest: number;
   readonly #written: ReadonlySet<number>;
   /** The number of responses with this revision or a newer one. */
   readonly #responsesFrom: readonly number[];
-  /** By key, the oldest first. */
+  /** The observed versions of each key, oldest first. */
   readonly #versions = new Map<string, readonly Version[]>();
   /** The keys that were read as changed at a revision. */
   readonly #keysAt = new Map<number, Set<string>>();
-  /** By key and content: the revision that wrote it. null if several requests can have written it. */
+  /** The revision that wrote each key and content, or null if several requests could have written it. */
   readonly #revisionOf = new Map<string, number | null>();
 
   constructor(operations: readonly Operation[]) {
@@ -128,7 +128,7 @@ function addVersions(versions: Map<string, Map<number, Version>>, operation: Ope
 interface FoundRange {
   readonly asked: JsonMap;
   readonly found: JsonMap;
-  /** What was found was there at this revision. */
+  /** The revision at which the result was current. */
   readonly seenAt: number;
 }
 
@@ -144,12 +144,15 @@ function rangesOf(operation: Operation): readonly FoundRange[] {
   }));
 }
 
-/** The revisions that belong to operations with a known answer, so that no other can have them. */
+/** The revisions that belong to operations with a known response, so that no other can have them. */
 function writtenRevisions(operations: readonly Operation[]): ReadonlySet<number> {
   return new Set(operations.filter(writes).map(({ output }) => numberOf(mapOf(output).Revision)));
 }
 
-/** Finds a response that is older than one that was returned before its call, and both of them. */
+/**
+ * Finds a response with an older revision than one that had returned before its call. Returns both
+ * operations.
+ */
 export function findOldRevision(operations: readonly Operation[]): readonly Operation[] | null {
   const revisionOf = ({ output }: Operation): number => numberOf(mapOf(output).Revision);
   const answered = operations.filter(({ outcome }) => outcome === 'ok');
@@ -199,7 +202,7 @@ export function missingWrites(operations: readonly Operation[]): string | null {
   return `${why}, so clients are missing; check the directory that contains all clients`;
 }
 
-// The requests and answers of etcd's API as its robustness tests write them, and how they are printed.
+// The requests and responses of etcd's API as its robustness tests write them, and how they are printed.
 
 export const mapOf = (value: Json | undefined): JsonMap => (isMap(value) ? value : {});
 export const listOf = (value: Json | undefined): readonly JsonMap[] =>
@@ -208,7 +211,7 @@ export const textOf = (value: Json | undefined): string => (typeof value === 'st
 export const numberOf = (value: Json | undefined): number =>
   typeof value === 'number' ? value : 0;
 
-/** Has 64 bits, so it may be a string of digits. 0: no lease. */
+/** A lease id, or 0 for none. It has 64 bits, so it may be a string of digits. */
 export type LeaseId = number | string;
 export const leaseOf = (value: Json | undefined): LeaseId =>
   isLargeInteger(value) ? value : numberOf(value);
@@ -246,7 +249,10 @@ function writes(operation: Operation): boolean {
   );
 }
 
-/** Its response does not tell whether it made a new revision. A put does nothing if its lease has ended. */
+/**
+ * Could the operation have made a new revision without its response showing it? A put does nothing if its
+ * lease has expired.
+ */
 function mayWrite(operation: Operation): boolean {
   const { f, input, outcome } = operation;
   if (f === 'leaseRevoke' || (outcome === 'unknown' && !isRead(input))) return true;

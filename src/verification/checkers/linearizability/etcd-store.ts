@@ -54,7 +54,7 @@ interface State {
   readonly before: State | null;
 }
 
-/** Results are remembered to save time only. */
+/** The size of the result cache, which only saves time. */
 const knownMax = 100_000;
 
 class EtcdModel implements Model {
@@ -92,7 +92,10 @@ class EtcdModel implements Model {
     return isSame || requiredLeft <= this.#evidence.responsesFrom(revision);
   }
 
-  /** A response names its revision, so most operations need not be executed. */
+  /**
+   * Could this response come from this state? It names its revision, which rules out most operations
+   * without executing them.
+   */
   #isNear(state: number, kind: number): boolean {
     const [, answer = null] = this.#kinds.valueOf(kind) as readonly Json[];
     const ahead = numberOf(mapOf(answer).Revision) - (this.#states[state]?.revision ?? 0);
@@ -134,7 +137,7 @@ class EtcdModel implements Model {
   }
 }
 
-/** What etcd must answer. Absent fields are not compared. */
+/** The response that etcd must give. Absent fields are not compared. */
 interface ExpectedResponse {
   readonly revision: number;
   readonly isFailure?: boolean;

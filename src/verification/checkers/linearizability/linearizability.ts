@@ -102,7 +102,7 @@ function checkObject(
   return gaveUp ?? smallestViolation(entries, options);
 }
 
-/** More of them would not help to understand what follows. */
+/** How many operations to show before the one that is blocked. More would not help the reader. */
 const shownBefore = 3;
 
 /** Shows the end of the longest valid order, and the operation that should have come next. */
@@ -145,7 +145,10 @@ function smallestViolation(
   };
 }
 
-/** With a value that was read, the explanation is closer to what happened. */
+/**
+ * Picks the initial value for the explanation, preferring one that was read, because that is closer to what
+ * happened.
+ */
 function likelyInitial(all: readonly Operation[], initials: readonly Json[]): Json {
   const read = new Set(all.flatMap((each) => observedBy(each) ?? []).map(canonical));
   return initials.find((each) => each !== null && read.has(canonical(each))) ?? initials[0] ?? null;
@@ -182,7 +185,7 @@ interface ReductionOptions {
   readonly budget: Budget;
 }
 
-/** Budget of one attempt, in calls of `isOver`. */
+/** The budget of one attempt, in calls of `isOver`. */
 const questionsPerAttempt = 48;
 /**
  * Budget of all attempts together: the verdict is known and should not wait long for its
@@ -285,7 +288,7 @@ interface ExplainedViolation {
   readonly key: string | null;
   /** All operations on the object. */
   readonly all: readonly Operation[];
-  /** Those that are reported to have had no effect. */
+  /** The operations that are reported to have had no effect. */
   readonly failed: readonly Operation[];
   readonly initial: Json;
   readonly witness: readonly Operation[];
@@ -390,7 +393,7 @@ function explainUnwrittenValue({ witness, all, initial }: ExplainedViolation): s
   return `${clientOf(read)} read ${show(value)} before any write of it had started`;
 }
 
-/** A pattern in a larger witness would be too hard to follow. */
+/** The largest witness that is searched for patterns. In a larger one, they would be too hard to follow. */
 const explainedMax = 60;
 
 /** Detects an old value that was read after a newer one had replaced it. */

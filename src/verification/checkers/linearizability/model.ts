@@ -13,8 +13,8 @@ export interface Model {
   /** Returns the state after an operation of `kind` in `state`, or `impossible`. */
   step(state: number, kind: number): number;
   /**
-   * Returns false if the state `after` `before` would rule out one of the `requiredLeft` operations
-   * that must still take effect. Absent if only `step` can tell.
+   * Returns false if moving from state `before` to `after` rules out one of the `requiredLeft` operations
+   * that must still take effect. Absent if only `step` can decide that.
    */
   canFollow?(before: number, after: number, requiredLeft: number): boolean;
   /** Returns true if operations of this kind never change the state. */

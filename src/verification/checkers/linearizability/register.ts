@@ -53,10 +53,10 @@ const noStep: Transition = { needs: null, rejects: null, makes: null, appends: n
 class RegisterModel implements Model {
   readonly initial: number;
   readonly roles: Roles | null;
-  /** By kind. */
+  /** The transition of each kind of operation. */
   readonly #steps: Transition[] = [];
   readonly #kindOf: readonly number[];
-  /** Those that were observed, or lead to one by appends. The state of a value is its id plus 1. */
+  /** The values that were observed, or that lead to one by appends. The state of a value is its id plus 1. */
   readonly #values = new Interner();
   readonly #observedTexts: string[] = [];
   readonly #hasAppends: boolean;
@@ -251,7 +251,7 @@ class MultiRegisterModel implements Model {
     return after;
   }
 
-  /** A register that was written may have the value null. */
+  /** Returns a register's value. It tests for presence, because a register that was written may hold null. */
   #valueIn(state: JsonMap, key: string): Json {
     return Object.hasOwn(state, key) ? (state[key] ?? null) : this.#initialValue;
   }

@@ -64,7 +64,7 @@ class Search {
   readonly #pending: PendingEvents;
   /** One bit per operation: whether it has been linearized. */
   readonly #bits: Int32Array;
-  /** The position of each operation in the bits. */
+  /** The position of each operation in `#bits`. */
   readonly #bitOf: Int32Array;
   readonly #memo: Memo;
   readonly #trail: Trail;
@@ -84,7 +84,7 @@ class Search {
    */
   #latestCall = -1;
   #state: number;
-  /** null if the model has no roles. */
+  /** Tracks which states are still needed. Null if the model has no roles. */
   readonly #supply: Supply | null;
   #observersLeft = 0;
   #requiredLeft = 0;
@@ -168,7 +168,9 @@ class Search {
     );
   }
 
-  /** Also returns `impossible` if the step is not worth trying. */
+  /**
+   * Returns the state after the operation, or `impossible` if it cannot take effect or is not worth trying.
+   */
   #stateAfter(operation: number): number {
     const { intervals, model } = this.#problem;
     const interval = intervals[operation];
@@ -182,7 +184,10 @@ class Search {
     return observersAfter > 0 ? impossible : state;
   }
 
-  /** The twin goes first because it can take effect in the same places and has less time left. */
+  /**
+   * Must this operation wait for its twin? The twin can take effect in the same places, and has less time
+   * left.
+   */
   #waitsForTwin(operation: number): boolean {
     const twin = this.#twins[operation] ?? -1;
     return twin >= 0 && !this.#isLinearized(twin);
@@ -264,7 +269,7 @@ class Search {
     }
   }
 
-  /** Undoes `enter`. The trail must have the same length as then. */
+  /** Undoes `#apply`. The trail must have the same length as it had then. */
   #undo(): void {
     const trail = this.#trail;
     const at = trail.length;
@@ -326,8 +331,8 @@ function scatter(operation: number): number {
 }
 
 /**
- * Operations that never returned come first, in words of their own. The others are linearized
- * almost in their order, so the memory can store few words of them.
+ * Assigns a bit to each operation. Those that never returned come first, in their own words. The others are
+ * linearized almost in order, so the memo needs to store only a few of their words.
  */
 function layoutOf(intervals: readonly Interval[]): {
   readonly bitOf: Int32Array;
@@ -360,7 +365,7 @@ class PendingEvents {
   readonly #operations: Int32Array;
   readonly #isCall: Uint8Array;
   readonly #callOf: Int32Array;
-  /** -1 if the operation never returned. */
+  /** The return event of each operation, or -1 if it never returned. */
   readonly #returnOf: Int32Array;
 
   constructor(intervals: readonly Interval[]) {

@@ -5,7 +5,7 @@ import type { Operation } from '../history/history.ts';
 import { isMap } from '../history/json.ts';
 import type { Anomaly } from '../result.ts';
 
-/** A transfer may decide on a snapshot that lacks the latest incoming transfers. */
+/** A safety margin, because a transfer may decide on a snapshot that lacks the latest incoming transfers. */
 const reserve = 20;
 
 interface Transfer {
@@ -65,7 +65,10 @@ export function findWrongBalances(
   });
 }
 
-/** Empty unless the history begins with a read of the first balances. */
+/**
+ * Returns each account with the bounds of its final balance. Empty unless the history begins with a read of
+ * the balances.
+ */
 function accountsAfter(operations: readonly Operation[]): ReadonlyMap<string, Account> {
   const opening = operations.find(({ outcome }) => outcome !== 'fail')?.output;
   const balances = Object.entries(isMap(opening) && !('amount' in opening) ? opening : {});

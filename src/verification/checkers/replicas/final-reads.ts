@@ -30,7 +30,10 @@ export function readsEveryNode(operations: readonly Operation[]): boolean {
   return operations.some(({ incarnation }) => incarnation !== undefined);
 }
 
-/** Finds nothing for a register, because linearizability already demands all of this. */
+/**
+ * Checks the final reads. Finds nothing for a register, because linearizability already implies all of
+ * this.
+ */
 export function checkFinalReads(
   model: string,
   operations: readonly Operation[],
@@ -94,7 +97,7 @@ function stepsIn(steps: Json): readonly (readonly Json[])[] {
 interface Loss {
   readonly write: Operation;
   readonly what: string;
-  /** The reads that lack it. Invariant: at least one. */
+  /** The reads that lack the write. Invariant: there is at least one. */
   readonly missing: readonly Operation[];
 }
 
@@ -116,7 +119,10 @@ function describeLosses(
   return [{ name: `lost-${unit}`, why, story: [], witness, count: losses.length }];
 }
 
-/** A write with an unknown outcome may take effect or not, but in the same way at every node. */
+/**
+ * Finds final reads that disagree. A write with an unknown outcome may or may not take effect, but must do
+ * the same at every node.
+ */
 function findDivergence(reads: readonly Operation[], isUnordered: boolean): readonly Anomaly[] {
   const contentOf = ({ output }: Operation): string =>
     canonical(isUnordered ? [...new Set(elementsOf(output))].sort() : output);

@@ -53,14 +53,17 @@ export function stepsOf({ input }: Operation): readonly (readonly Json[])[] {
   return isList(input) ? input.filter(isList) : [];
 }
 
-/** A missing key counts as 0. null if the value is no integer. */
+/** Parses a counter's value. A missing key counts as 0, and anything but an integer gives null. */
 export function integerOf(value: Json): number | null {
   if (value === null) return 0;
   const isInteger = typeof value !== 'object' && /^-?\d+$/.test(String(value));
   return isInteger ? Number(value) : null;
 }
 
-/** The values of which the access has certainly found one. Empty if it has not looked. */
+/**
+ * Returns the candidates for the value that the access saw; it certainly saw one of them. Empty if it read
+ * nothing.
+ */
 export function valuesFound(access: Operation): readonly Json[] {
   if (access.f !== 'incr') {
     const value = observedBy(access);
@@ -75,7 +78,10 @@ export function isWrite({ f, outcome }: Operation): boolean {
   return outcome !== 'fail' && f !== 'read' && f !== 'read-one';
 }
 
-/** undefined for an increment without a response, which may write any number. */
+/**
+ * Returns the written value. Undefined for an increment without a response, which may have written any
+ * number.
+ */
 export function valueWritten(access: Operation): Json | undefined {
   if (access.f !== 'incr') return writtenBy(access);
   return access.outcome === 'ok' ? String(access.output) : undefined;
@@ -93,7 +99,7 @@ export function endOf({ times }: Operation): number {
   return times[1] ?? Number.POSITIVE_INFINITY;
 }
 
-/** The first position at which `isPast` holds, which it must do for all later items too. */
+/** Binary search for the first item for which `isPast` holds. It must hold for all later items too. */
 export function firstWhere<Item>(items: readonly Item[], isPast: (item: Item) => boolean): number {
   let low = 0;
   let high = items.length;
@@ -106,8 +112,8 @@ export function firstWhere<Item>(items: readonly Item[], isPast: (item: Item) =>
 }
 
 /**
- * `writes`: in the order of their calls. Returns a function that gives the earliest time by which one of
- * them has both begun and succeeded after a given time, so that every older value is gone.
+ * Given writes in call order, returns a function that maps a time to the earliest moment by which a later
+ * write has succeeded. By then, every older value is gone.
  */
 export function overwriteTimes(writes: readonly Operation[]): (after: number) => number {
   const done = writes.filter(({ outcome }) => outcome === 'ok');

@@ -23,12 +23,12 @@ import {
 
 /** A key whose accesses are linearizable. */
 export interface CheckedKey {
-  /** With the implied ones, in the order of their calls. */
+  /** The key's accesses, including the implied ones, in call order. */
   readonly accesses: readonly Access[];
   readonly initials: readonly Json[];
 }
 
-/** The order in real time costs an edge for each pair of operations that follow each other directly. */
+/** The most real-time edges to add. Each pair of operations that directly follow each other needs one. */
 const realtimeEdgesMax = 2_000_000;
 
 /** The keys of transactions that have more than one. */
@@ -42,7 +42,8 @@ export function checkAtomicity(keys: readonly CheckedKey[], budget: Budget): Che
   const steps = new Map<Operation, Json[]>();
   let ambiguous = 0;
   for (const key of keys) ambiguous += addSteps(key, steps);
-  // A client of the library runs many operations at once, so their order is that of real time only.
+  // Drop the client names: a client of the library runs many operations at once, so only real time orders
+  // them.
   const operations = [...steps]
     .map(([origin, input]) => ({ ...origin, f: 'txn', client: null, input, output: null }))
     .sort((a, b) => a.call - b.call);
@@ -77,7 +78,7 @@ function addSteps({ accesses, initials }: CheckedKey, steps: Map<Operation, Json
   return ambiguous;
 }
 
-/** undefined if that is not certain. */
+/** Returns the label of the version that the access saw, or undefined if that is ambiguous. */
 function versionSeenBy(
   access: Access,
   writes: VisibleWrites,
@@ -100,16 +101,16 @@ function initialLabel(value: Json): Json {
 const plain = (value: Json): string =>
   typeof value === 'string' ? shortened(value, 60) : show(value);
 
-/** What an increment without a response writes. No value has this canonical text. */
+/** Marks what an increment without a response writes. No real value has this canonical text. */
 const anyNumber = '';
 
 /** Finds the writes whose values a key may have held during an access. */
 class VisibleWrites {
-  /** Those that have ended, in the order of their calls. */
+  /** The writes that have ended, in call order. */
   readonly #ended: readonly Access[];
-  /** For each of them, the latest time at which its value or that of an earlier one is gone. */
+  /** For each ended write, the latest time by which its value and those of all earlier writes are gone. */
   readonly #goneBy: number[] = [];
-  /** Those without a response, which may take effect at any later time, by the text of their value. */
+  /** The writes without a response, by the text of their value. They may take effect at any later time. */
   readonly #open = new Map<string, Access[]>();
   readonly #overwrittenAt: (after: number) => number;
   readonly #labels = new Map<Access, Json>();
@@ -136,7 +137,7 @@ class VisibleWrites {
     }
   }
 
-  /** Unique for the key, and never null. */
+  /** Returns a label for the write that is unique within the key, and never null. */
   labelOf(write: Access): Json {
     return this.#labels.get(write) ?? '';
   }
@@ -146,13 +147,16 @@ class VisibleWrites {
     return this.#overwrittenAt(-Infinity) >= call;
   }
 
-  /** At least two of them, if there are that many. */
+  /**
+   * Returns writes of these values that the access may have seen. The list may be cut short, but has two if
+   * two exist.
+   */
   ofValues(values: readonly Json[], access: Access): readonly Access[] {
     const call = access.times[0];
     const end = endOf(access);
     const from = firstWhere(this.#goneBy, (time) => time >= call);
     const until = firstWhere(this.#ended, ({ times }) => times[0] > end);
-    // The access itself may be one of the first three.
+    // Take three of each, so that two remain if one of them is the access itself.
     const open = [...values.map(canonical), anyNumber].flatMap(
       (text) => this.#open.get(text)?.slice(0, 3) ?? [],
     );
@@ -167,7 +171,7 @@ class VisibleWrites {
   }
 }
 
-/** `operations`: in the order of their calls. */
+/** Counts the real-time edges that these operations would need. They must be in call order. */
 function countRealtimeEdges(operations: readonly Operation[]): number {
   const returnOf = (each: Operation | undefined): number => each?.return ?? Infinity;
   const byReturn = operations.toSorted((a, b) => returnOf(a) - returnOf(b) || 0);

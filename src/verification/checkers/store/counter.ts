@@ -26,9 +26,9 @@ export const counter: ObjectKind = {
 };
 
 /**
- * Tries only the order that the versions in the responses suggest. If there is one, the history is valid,
- * whatever the versions mean. If there is none, that proves nothing. Many callers that add and subtract
- * have more plausible orders than the full search can try.
+ * A fast path that tries only the order suggested by the versions in the responses. If that order works,
+ * the history is valid, whatever the versions mean; if not, that proves nothing. It is needed because many
+ * callers that add and subtract allow more orders than the full search can try.
  */
 export const counterByVersions: ObjectKind = {
   ...counter,
@@ -51,7 +51,7 @@ class CounterModel implements Model {
   readonly initial: number;
   readonly roles = null;
   readonly #states = new Interner();
-  /** By kind. */
+  /** The operation of each kind. */
   readonly #steps: CounterOperation[] = [];
   readonly #kindOf: readonly number[];
   readonly #lastRun: MonotonicRun;
@@ -104,7 +104,7 @@ class CounterModel implements Model {
     return show(this.#states.valueOf(state));
   }
 
-  /** null if the value is no integer. */
+  /** Returns the counter's value in this state, or null if it is not an integer. */
   numberIn(state: number): number | null {
     return integerOf(this.#states.valueOf(state));
   }
@@ -122,7 +122,10 @@ class CounterModel implements Model {
   }
 }
 
-/** Its state is that of the counter, and how many operations with a version have taken effect. */
+/**
+ * A model whose state is the counter's state plus the number of versioned operations that have taken
+ * effect.
+ */
 class VersionOrderModel implements Model {
   readonly initial: number;
   readonly roles = null;
@@ -196,13 +199,13 @@ class VersionOrderModel implements Model {
 }
 
 /**
- * After the last write of another kind, a counter whose increments all have the same sign never returns
- * to a number. An increment without a response then cannot skip a number that an operation has found, nor
- * leave one that another increment has left. Without this rule, the search would try each of them in
- * place of each concurrent increment.
+ * A pruning rule for the search. After the last write that is not an increment, a counter whose increments
+ * all have the same sign never returns to a number. An increment without a response then cannot skip a
+ * number that an operation has found, nor leave one that another increment has left. Without this rule, the
+ * search would try each of them in place of each concurrent increment.
  */
 class MonotonicRun {
-  /** In the time of the file. Infinite if the counter is not monotonic. */
+  /** When the counter becomes monotonic, in the time of the file. Infinite if it never does. */
   readonly #start: number;
   readonly #sign: number;
   /** The numbers that were found, times the sign, in ascending order. */

@@ -4,7 +4,10 @@
 
 import { type Access, endOf, isWrite, overwriteTimes, valueWritten } from './accesses.ts';
 
-/** `initialExpires`: the key had a value before the history began, which may have had a TTL. */
+/**
+ * Returns the implied expiries of a key. `initialExpires` means that its value from before the history may
+ * have had a TTL.
+ */
 export function expiriesOf(
   accesses: readonly Access[],
   initialExpires: boolean,
@@ -37,7 +40,7 @@ export function expiriesOf(
   return expiries;
 }
 
-/** For a read: the value has a TTL that an earlier write has set. */
+/** Does the access keep a TTL that an earlier write has set? For a read: does it show such a TTL? */
 export function keepsTtl({ f, expiry }: Access): boolean {
   return f === 'incr' || expiry === 'keep';
 }

@@ -44,7 +44,7 @@ export function needsStoreCheck({ f, expires }: Operation): boolean {
 
 interface StoreOptions {
   readonly conventions: Conventions;
-  /** Keys may have had values before, and other clients may have written. */
+  /** True if keys may have had values before the history, and other clients may have written. */
   readonly allowUnwritten: boolean;
   readonly budget: Budget;
 }
@@ -105,7 +105,8 @@ function checkKey(
 ): CheckedKey & { readonly result: CheckerResult } {
   const strong = recorded.filter(({ f }) => f !== 'read-one');
   const explicit = [...strong, ...writes].sort((a, b) => a.times[0] - b.times[0]);
-  // Only a read shows that a value has no TTL.
+  // The initial value may expire only if some access keeps a TTL or has failed. Otherwise the reads show
+  // that it has none.
   const mayExpire =
     allowUnwritten && recorded.some((each) => keepsTtl(each) || each.outcome === 'fail');
   const accessesFrom = (initial: Json): readonly Access[] => {
@@ -145,12 +146,15 @@ function checkAccesses(
       budget: limit,
     });
   if (!operations.some(({ f }) => f === 'incr')) return check(register, budget);
-  // Enough for a thousand steps per operation.
+  // Try the fast path first, with a budget of a thousand steps per operation.
   const quick = check(counterByVersions, within(budget, operations.length));
   return quick.verdict === 'valid' ? quick : check(counter, budget);
 }
 
-/** Unlike a write without a response, an expiry cannot happen after the value was overwritten. */
+/**
+ * Bounds expiries in time. Unlike a write without a response, an expiry cannot happen after the value was
+ * overwritten.
+ */
 function withBoundedExpiries(kind: ObjectKind): ObjectKind {
   return {
     ...kind,
@@ -167,7 +171,7 @@ function isExpiry(operation: Operation): boolean {
   return 'isImplied' in operation && operation.f !== 'write';
 }
 
-/** A read at `one` may return any older value, but none that nobody has written. */
+/** Finds reads at `one` of values that nobody wrote. Any older value is allowed at that level. */
 function unwrittenWeakReads(
   accesses: readonly Access[],
   initials: readonly Json[],
@@ -192,7 +196,7 @@ function anomalyOf(read: Access): Anomaly {
   return { name: 'unwritten-read', why, story: [], witness: [read] };
 }
 
-/** Shows the operations as the history has them. */
+/** Replaces the accesses in the witness with the operations of the history that they came from. */
 function withOrigins(result: CheckerResult): CheckerResult {
   const witness = ((result.witness ?? []) as readonly Access[]).map((each): Operation => {
     if (!each.isImplied) return each.origin;
@@ -241,7 +245,10 @@ function hasCheckedRead(
   );
 }
 
-/** Reads that only an assumption explains. Further reads of an initial value must repeat the first. */
+/**
+ * Returns the reads that only an assumption explains. Later reads of an initial value are checked against
+ * the first.
+ */
 function uncheckedReads(keys: readonly KeyAssumptions[]): ReadonlyMap<Operation, string> {
   const unchecked = new Map<Operation, string>();
   for (const { accesses, inherited, writes, weakReads } of keys) {

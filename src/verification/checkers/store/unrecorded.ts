@@ -16,9 +16,12 @@ export interface Assumptions {
   /** The values that the key may have had at first, the most likely one first. */
   readonly initials: readonly Json[];
   readonly unwritten: readonly UnwrittenValue[];
-  /** The one of them that may be the initial value. */
+  /** The unwritten value that may be the key's initial value. */
   readonly inherited: UnwrittenValue | undefined;
-  /** For the others. None for a counter, where they would excuse every lost or repeated increment. */
+  /**
+   * Assumed writes for the other unwritten values. None for a counter, where they would excuse every lost
+   * or repeated increment.
+   */
   readonly writes: readonly Access[];
 }
 
@@ -27,7 +30,7 @@ const unreadValue = { unread: true };
 
 export function assumptionsOf(accesses: readonly Access[]): Assumptions {
   const done = accesses.filter(({ f, outcome }) => outcome === 'ok' && f !== 'read-one');
-  // The first of them to take effect was called before any had returned.
+  // The first operation to take effect was called before any had returned.
   const firstEnd = done.reduce((first, each) => Math.min(first, endOf(each)), Infinity);
   const isEarly = ({ times }: Access): boolean => times[0] <= firstEnd;
   const isCounter = accesses.some(({ f }) => f === 'incr');
@@ -53,7 +56,7 @@ export function assumptionsOf(accesses: readonly Access[]): Assumptions {
       output: null,
       expiry: undefined,
       outcome: 'unknown',
-      // Until it is read, only a failed comparison can depend on it.
+      // Until the value is read, only a failed comparison can depend on it.
       times: [Math.min(access.times[0], failedCas?.times[0] ?? Infinity), null],
       isImplied: true,
     })),
@@ -76,7 +79,7 @@ function unwrittenValues(
   return [...unwritten.values()];
 }
 
-/** By the canonical text of the value. */
+/** Returns the first write of each value, by its canonical text. */
 export function firstWritesOf(accesses: readonly Access[]): ReadonlyMap<string, Access> {
   const first = new Map<string, Access>();
   for (const write of accesses.filter(isWrite).reverse()) {

@@ -214,7 +214,7 @@ export function forbids({ family }: Isolation, { phenomenon, isFutureRead }: Fin
   return isFutureRead === true || phenomena[family].includes(phenomenon);
 }
 
-/** The most serious first. */
+/** Returns the shapes of cycles that the level forbids, most serious first. */
 export function forbiddenShapes({ family }: Isolation): readonly CycleShape[] {
   return shapes[family];
 }

@@ -183,7 +183,7 @@ export type CycleFinding =
 interface Plan {
   readonly must: number;
   readonly rest: number;
-  /** 2 if two rw edges must not follow each other. */
+  /** The number of graph layers in the search: 2 if two rw edges must not follow each other. */
   readonly layers: 1 | 2;
 }
 
@@ -238,8 +238,8 @@ function* edgesOnCycles(
 }
 
 /**
- * With one layer, a state is a node. With two layers, it also tells whether an rw edge led to the
- * node; the next edge must then be a different one.
+ * Yields the successors of a search state. With one layer, a state is a node. With two, it also records
+ * whether an rw edge led to the node, in which case the next edge must be of another kind.
  */
 function* moves(graph: DependencyGraph, state: number, plan: Plan): Generator<number> {
   const { layers, must, rest } = plan;

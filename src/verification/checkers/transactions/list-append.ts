@@ -22,7 +22,7 @@ import {
 interface Append {
   readonly transaction: Transaction;
   readonly value: Json;
-  /** The last append of its transaction to that key. */
+  /** True if this is its transaction's last append to the key. */
   readonly isFinal: boolean;
   /** The canonical text of the element that its transaction appended to that key just before. */
   readonly previous: string | undefined;
@@ -184,7 +184,10 @@ function findIntermediateRead({ key, appends }: KeyHistory, read: Read): readonl
   return [{ phenomenon: 'G1b', why, transactions: [append.transaction, read.transaction] }];
 }
 
-/** The graph has no edges within a transaction, so no cycle shows that its own appends are out of order. */
+/**
+ * Finds a transaction's own appends out of order. No cycle shows that, because the graph has no edges
+ * within a transaction.
+ */
 function findReorderedAppends({ key, appends }: KeyHistory, read: Read): readonly Finding[] {
   const seen = new Set<string>();
   for (const text of elementsOf(read).map(canonical)) {

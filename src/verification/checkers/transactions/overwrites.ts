@@ -1,5 +1,5 @@
-// The order of writes to a register that the steps of a single transaction show. It needs no order of
-// versions, so it also works where transactions see each other's uncommitted writes, and finds G0 there.
+// Infers the order of writes to a register from the steps of single transactions. It needs no version
+// order, so it also finds G0 where transactions see each other's uncommitted writes.
 
 import { componentsOf, type DependencyGraph } from './dependency-graph.ts';
 import type { Transaction, TransactionStep } from './steps.ts';
@@ -10,7 +10,7 @@ interface Overwrite {
   readonly why: string;
 }
 
-/** `writerOf`: the committed transaction whose value a read has returned, if there is one. */
+/** Adds the ww edges. `writerOf` returns the committed transaction whose value a read returned, if any. */
 export function addOverwrites(
   graph: DependencyGraph,
   transactions: readonly Transaction[],
@@ -45,8 +45,9 @@ export function addOverwrites(
 }
 
 /**
- * A transaction that reads another value after its own write has been overwritten, or has read a stale
- * value, which the weak levels allow. But the values in a cycle of such reads cannot all be stale.
+ * Keeps only the overwrites that lie on a cycle. A transaction that reads another value after its own write
+ * was either overwritten or read a stale value, which weak levels allow. But the reads in a cycle cannot
+ * all be stale.
  */
 function withinCycles(overwrites: readonly Overwrite[], size: number): readonly Overwrite[] {
   if (overwrites.length === 0) return [];

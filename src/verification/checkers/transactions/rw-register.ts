@@ -25,7 +25,7 @@ import {
 interface Write {
   readonly transaction: Transaction;
   readonly value: Json;
-  /** The last write of its transaction to that key. */
+  /** True if this is its transaction's last write to the key. */
   readonly isFinal: boolean;
 }
 
@@ -245,7 +245,7 @@ interface Access {
   readonly read: string | undefined;
   /** Canonical text of the value written. undefined if it did not write. */
   readonly written: string | undefined;
-  /** Use time only to order what it wrote, not what it read. */
+  /** If true, time is used to order only what the transaction wrote, not what it read. */
   readonly isTimedByWriteOnly?: boolean;
 }
 

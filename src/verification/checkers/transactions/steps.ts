@@ -114,8 +114,8 @@ export function finalWrites({ steps }: Transaction): readonly TransactionStep[] 
   return [...last.values()];
 }
 
-// A response must fit its call: a transaction returns the steps that it was called with, and only
-// reads have a new value. A client that answers a read as a write would otherwise hide what it read.
+// A response must fit its call: a transaction returns the steps that it was called with, and only reads
+// have a new value. A client that reports a read as a write would otherwise hide what it read.
 
 export function findMalformed(operations: readonly Operation[]): Malformed | null {
   for (const { input, output, outcome, line } of operations) {
@@ -145,8 +145,8 @@ const synonyms: Readonly<Record<string, string>> = { r: 'read', w: 'write' };
 
 const kindOf = (f: Json): string => synonyms[String(f)] ?? String(f);
 
-// Edges that follow from time: the order in which one client ran its transactions, and real time.
-// Edges that follow from others are left out.
+// Edges that follow from time: the order in which one client ran its transactions, and real time. Edges
+// that are implied by other edges are left out.
 
 /** Connects consecutive transactions of each client. */
 export function addProcessOrder(
