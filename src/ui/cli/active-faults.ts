@@ -1,4 +1,5 @@
-// Tells the user which faults are active, for the commands that stop and start nodes: faults outlast both.
+// Tells the user which faults are active, for the commands that stop and start nodes, because faults remain
+// active across both.
 
 import { healAdvice } from '../../database/faults/diagnosis.ts';
 import { describeImpact } from '../../foundation/faults/impact.ts';
@@ -15,7 +16,7 @@ import { faultLine, hintLine } from '../terminal/status-view.ts';
 export interface FaultNotice {
   /** For the JSON output. */
   readonly faults: readonly (FaultReport & { readonly impact: string })[];
-  /** Empty if no fault is active. */
+  /** The text output. Empty if no fault is active. */
   readonly lines: readonly string[];
 }
 

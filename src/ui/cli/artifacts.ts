@@ -1,5 +1,5 @@
-// `--artifacts DIR`: a command hands over its failures as it finds them. When it ends, with a result or with
-// an error, its JUnit report is written, and its output says where everything is.
+// Implements `--artifacts DIR`. A command reports its failures as it finds them. When it ends, with a
+// result or an error, its JUnit report is written and its output says where the files are.
 
 import { stripVTControlCharacters } from 'node:util';
 import { type DsysError, exitCodes } from '../../foundation/errors.ts';
@@ -21,7 +21,9 @@ export interface ReportingOutput extends Output {
   readonly keepsArtifacts: boolean;
   /** Writes the artifacts of a failure now, if any are wanted. Never rejects. */
   keep(describe: Describe): Promise<void>;
-  /** The same for an error, with the parts that will be gone when it reaches the top of the command. */
+  /**
+   * Like `keep`, for an error. `parts` supplies what will be gone by the time the error leaves the command.
+   */
   keepError(cause: unknown, parts: () => Partial<FailureReport>): Promise<void>;
 }
 
@@ -32,11 +34,14 @@ interface ReportOptions {
   readonly subject?: () => string;
   readonly flags: { readonly artifacts: string | undefined };
   readonly output: Output;
-  /** Searched for secrets. */
+  /** Plain data that is searched for secrets to mask. */
   readonly configuration?: unknown;
 }
 
-/** A failure that `work` does not describe gets a report from its output or its error. */
+/**
+ * Runs `work` and writes its artifacts. If it fails without reporting why, a report is made from its output
+ * or error.
+ */
 export async function withArtifacts(
   options: ReportOptions,
   work: (output: ReportingOutput) => Promise<CommandResult>,
@@ -72,7 +77,7 @@ class CommandReport {
   readonly #cases: TestCase[] = [];
   readonly #paths: string[] = [];
   readonly #configurations: unknown[];
-  /** A command that goes on to serve its page has printed its result before. */
+  /** True once the result has been printed, as it is before a command goes on to serve its page. */
   #isFinished = false;
 
   constructor(directory: string, options: ReportOptions) {
@@ -97,7 +102,7 @@ class CommandReport {
     }
   }
 
-  /** A wrong command line has run nothing, so it gets only the JUnit report. */
+  /** Turns an error into a result. A usage error has run nothing, so it gets only the JUnit report. */
   resultOfError(cause: unknown): CommandResult {
     const failure = asDsysError(cause);
     if (this.#isFinished) throw cause;
@@ -166,7 +171,7 @@ function caseOf({ title, verdict, lines }: FailureReport, path: string | null): 
   return { name: title, result: verdict, message, text };
 }
 
-/** Also with --json and -q. */
+/** Prints a warning, even with --json and -q. */
 function warn(message: string): void {
   process.stderr.write(`warning: ${message}\n`);
 }

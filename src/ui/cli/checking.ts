@@ -5,7 +5,7 @@ import { DsysError } from '../../foundation/errors.ts';
 import { isolations } from '../../verification/checkers/transactions/anomalies.ts';
 import { Flags } from './command.ts';
 
-/** Unless `dsys check` is given others. */
+/** The default limits of `dsys check`. */
 export const checkLimits = { timeoutMs: 60_000, memoryBytes: 400_000_000 } as const;
 
 export const levelNames = isolations.map(({ name }) => name);

@@ -13,7 +13,7 @@ import { reportFailure } from './usage-error.ts';
 
 export { Args, type Config, Flags, type Interfaces, settings };
 
-/** Only the build needs this part of oclif. */
+/** Loads oclif's configuration module, which only the build needs. */
 export const importConfig = () => import('@oclif/core/config');
 
 const globalFlags = {
@@ -42,14 +42,17 @@ export abstract class DsysCommand<Class extends typeof Command> extends Command 
   /** Heading in `dsys --help --all`. */
   static group = 'more';
 
-  /** What Tab offers for arguments and flags, if neither their `options` nor their name tell. */
+  /**
+   * What Tab completion offers for arguments and flags, if neither their `options` nor their name determine
+   * it.
+   */
   static completions: Completions | undefined;
 
   /** Runs the command; the result is printed. */
   abstract execute(input: Input<Class>): Promise<CommandResult>;
 
   /**
-   * The static `run` of oclif would load its whole configuration first, which takes longer than most
+   * Runs the command without oclif's static `run`, which loads a configuration that takes longer than most
    * commands.
    */
   start(): Promise<void> {
@@ -57,7 +60,7 @@ export abstract class DsysCommand<Class extends typeof Command> extends Command 
   }
 
   override async run(): Promise<void> {
-    // oclif itself does not see arguments that a command has inherited.
+    // Pass the arguments explicitly, because oclif does not see those that a command has inherited.
     const { args: expected, flags: own, baseFlags, strict } = this.ctor as unknown as Class;
     const { flags: known, argv } = withLiteralValues(own, this.argv);
     const { flags, args } = await this.parse(
@@ -76,8 +79,8 @@ export abstract class DsysCommand<Class extends typeof Command> extends Command 
 }
 
 /**
- * oclif refuses `--prefix=--json`, because the value names a flag. So it gets such a value behind a null
- * character, which no real argument contains, and the parser of the flag removes that again.
+ * Lets a flag's value look like a flag, as in `--prefix=--json`, which oclif rejects. Such a value is
+ * prefixed with a null character, which no real argument contains, and the flag's parser removes it again.
  */
 function withLiteralValues(own: Interfaces.FlagInput, words: readonly string[]) {
   const flags = { ...own };

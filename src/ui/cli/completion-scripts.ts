@@ -7,7 +7,10 @@ import type { Candidate, Completion } from './completion.ts';
 export const shells = ['bash', 'zsh', 'fish'] as const;
 type Shell = (typeof shells)[number];
 
-/** Works with bash 3.2 of macOS, which has neither mapfile nor compopt, and then offers no files. */
+/**
+ * The script for bash. It also works with bash 3.2 of macOS, which lacks mapfile and compopt and so offers
+ * no files.
+ */
 const bash = `# Tab completion for dsys. In ~/.bashrc: eval "$(dsys completion bash)"
 _dsys() {
   local kind word

@@ -29,7 +29,7 @@ export interface Completion {
   readonly files: boolean;
 }
 
-/** `line`: from the name of the program up to the cursor. */
+/** Completes a command line, given from the program's name up to the cursor. */
 export async function complete(line: string): Promise<Completion> {
   const [, ...words] = wordsOf(line);
   const current = words.pop() ?? '';
@@ -57,7 +57,7 @@ async function completionAfter(words: readonly string[], current: string): Promi
   }
   const command = commands.find(({ id }) => id === name);
   if (command === undefined) return only([]);
-  // What follows -- is a program of the user.
+  // Everything after -- is the user's own command, so offer files.
   if (rest.includes('--')) return { candidates: [], files: true };
   const typed = parse(command, rest);
   if (typed.openFlag !== undefined) return valuesOf(typed.openFlag, typed, current);
@@ -70,7 +70,7 @@ async function completionAfter(words: readonly string[], current: string): Promi
   return only([...flagsOf(command), help]);
 }
 
-/** What the words before the cursor say. */
+/** The parsed words before the cursor. */
 interface Typed {
   readonly command: CommandDescription;
   readonly argumentCount: number;
@@ -109,7 +109,10 @@ function flagsOf(command: CommandDescription): readonly Candidate[] {
   ]);
 }
 
-/** For fields that mean the same in every command. A command's own `completions` come first. */
+/**
+ * Completions for arguments that mean the same in every command. A command's own `completions` take
+ * precedence.
+ */
 const usualArguments: Completions = {
   target: 'targets',
   link: 'targets',
@@ -152,7 +155,7 @@ const lookups: Readonly<Record<ValueSource, Lookup>> = {
   targets: async (cluster) => [...(await lookUp('nodes', cluster)), ...targetWords],
 };
 
-/** Without a cluster there is nothing to offer, which is no error. */
+/** Looks up the candidates. If that fails, as it does without a cluster, nothing is offered. */
 async function lookUp(
   source: ValueSource,
   cluster: string | undefined,

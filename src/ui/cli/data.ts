@@ -168,7 +168,7 @@ export async function readStandardInput(): Promise<Uint8Array> {
   return Buffer.concat(chunks);
 }
 
-/** Stops endless input. The client checks the actual limit. */
+/** Stops reading endless input at this size. The client checks the actual limit of a value. */
 const inputBytesMax = 16 << 20;
 
 function tooMuchInput(): DsysError {

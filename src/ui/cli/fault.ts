@@ -70,11 +70,11 @@ export interface FaultInput {
     readonly duration: number | undefined;
     readonly seed: string | undefined;
   };
-  /** Each word is resolved to nodes. */
+  /** The target arguments, each of which is resolved to nodes. */
   readonly words: readonly string[];
   /** An example of what may follow the nodes, such as `100ms`. */
   readonly amount?: string;
-  /** `redis` is a node, too. */
+  /** True if `redis`, the gateway, is a valid target too. */
   readonly acceptsGateway?: boolean;
   readonly effects: (drawn: SelectedNodes, cluster: Cluster) => readonly LiveEffect[];
   /** Additional lines of the output. */
@@ -125,7 +125,7 @@ export async function runFault({
   };
 }
 
-/** The last word may have been meant as an amount. */
+/** Improves an unknown-node error if the last word may have been meant as an amount. */
 function withAmount(cause: unknown, words: readonly string[], amount: string): unknown {
   const word = words.at(-1);
   const isLast = cause instanceof DsysError && cause.details.node === word && words.length > 1;
@@ -153,11 +153,11 @@ function splitAmount(
 
 const delayMsDefault = 100;
 
-/** `node1 100ms` */
+/** Splits off a trailing delay, as in `node1 100ms`. */
 export function withDelay(words: readonly string[]): {
   readonly words: readonly string[];
   readonly delayMs: number;
-  /** undefined: `delayMs` is the default. */
+  /** The delay that the user gave, or undefined if `delayMs` is the default. */
   readonly givenMs: number | undefined;
 } {
   const { words: nodes, amount } = splitAmount(words, /^\d+(\.\d+)?(ms|s|m|h)$/);
@@ -167,7 +167,7 @@ export function withDelay(words: readonly string[]): {
 
 const shareDefault = 0.2;
 
-/** `node1 30%` */
+/** Splits off a trailing share, as in `node1 30%`. */
 export function withShare(words: readonly string[]): {
   readonly words: readonly string[];
   readonly share: number;
@@ -183,7 +183,7 @@ export function withShare(words: readonly string[]): {
   });
 }
 
-/** One or two sets of nodes. */
+/** Checks that the words name one or two sets of nodes. */
 export function expectLink(words: readonly string[]): readonly string[] {
   if (words.length === 1 || words.length === 2) return words;
   throw new DsysError({

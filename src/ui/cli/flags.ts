@@ -71,7 +71,7 @@ export const fenceFlag = {
   })(),
 };
 
-/** The name of a lock may contain colons. */
+/** Parses `NAME:TOKEN`. The name of a lock may itself contain colons. */
 function parseFence(text: string): Fence {
   const [, name = '', token = ''] = /^(.+):(\d+)$/s.exec(text) ?? [];
   if (name !== '' && Number(token) >= 1 && Number.isSafeInteger(Number(token)))

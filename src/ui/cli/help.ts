@@ -40,7 +40,7 @@ interface Use {
   readonly heading: string;
   /** The name of a command, which is shown with its summary, or a row for one of its modes. */
   readonly commands: readonly (string | Row)[];
-  /** Names the library for this use, which a list of commands would hide. */
+  /** A note that names the library for this use, which the list of commands would not show. */
   readonly note?: string;
 }
 
@@ -206,7 +206,7 @@ function table(rows: readonly Row[]): readonly string[] {
   return rows.map(([name, text]) => wrapped(text, `  ${name.padEnd(nameWidth)}  `).trimEnd());
 }
 
-/** The following lines are indented as far as `opening` is long. */
+/** Wraps the text after `opening`, and indents the following lines to match. */
 function wrapped(text: string, opening = ''): string {
   const [first = '', ...others] = text.split(' ');
   const indent = ' '.repeat(opening.length);

@@ -9,7 +9,7 @@ import { type CommandResult, noOutput, type Output } from './output.ts';
 
 export interface HoldRequest {
   readonly lock: string;
-  /** null: a lock, not an election. */
+  /** The candidate's value in an election, or null for a plain lock. */
   readonly candidate: string | null;
   readonly command: readonly string[];
   readonly flags: {

@@ -19,7 +19,7 @@ export async function interruptible<Result>(
   }
 }
 
-/** Returns true if running work cleans up and then exits. */
+/** Aborts the running work. Returns true if it will clean up and then exit by itself. */
 export function interrupt(signal: NodeJS.Signals): boolean {
   const first = !controller.signal.aborted;
   controller.abort(signal);

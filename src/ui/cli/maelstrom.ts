@@ -89,7 +89,10 @@ export function clientsOf(concurrency: string, nodes: number): number {
   return parseWhole(factor === undefined ? concurrency : `${Number(factor) * nodes}`, clientsRange);
 }
 
-/** Maelstrom takes a bare name for a file in this directory, and never looks in the PATH. */
+/**
+ * Converts --bin to a command. Maelstrom treats a bare name as a file in this directory, and never searches
+ * the PATH.
+ */
 export function commandOfBin(bin: string, args: readonly string[]): readonly string[] {
   if (existsSync(bin)) return [bin.includes('/') ? bin : `./${bin}`, ...args];
   throw new DsysError({
@@ -122,15 +125,16 @@ function levelNamed(name: string): Isolation {
   });
 }
 
-/** `isolations` lists the families from the strongest to the weakest. */
+/** Does `level` imply `other`? This relies on `isolations` listing the families from strongest to weakest. */
 function implies(level: Isolation, other: Isolation): boolean {
   const rankOf = ({ family }: Isolation) => isolations.findIndex((each) => each.family === family);
   return rankOf(level) <= rankOf(other) && level.timeMasks.length >= other.timeMasks.length;
 }
 
 /**
- * Web pages turn `--` into a dash and spaces into no-break spaces; the line of challenge 6c is often
- * copied that way. Maelstrom would pass such a flag on to the program, and test without it.
+ * Repairs flags that were copied from a web page, where `--` became a dash and spaces became no-break
+ * spaces, as often happens with challenge 6c. Maelstrom would pass such a flag to the program and test
+ * without it.
  */
 export function withPlainFlags(words: readonly string[], names: readonly string[]): string[] {
   const end = words.includes('--') ? words.indexOf('--') : words.length;

@@ -47,7 +47,7 @@ export const noOutput: CommandResult = { json: {}, text: () => [], names: [] };
 interface OutputFlags {
   readonly json: boolean;
   readonly quiet: boolean;
-  /** Only some commands have it. */
+  /** The --verbose flag, which only some commands have. */
   readonly verbose?: boolean;
 }
 

@@ -14,7 +14,7 @@ export function presentRuns(): CommandResult {
 }
 
 interface Removal {
-  /** Default: all runs. */
+  /** Which runs to select. Default: all. */
   readonly name: string | undefined;
   readonly olderThan: { readonly text: string; readonly ms: number } | undefined;
   readonly yes: boolean;

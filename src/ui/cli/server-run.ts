@@ -1,4 +1,4 @@
-// What `dsys run` does with its cluster: keeps it until Ctrl-C, or plays a workload and checks the history.
+// What `dsys run` does with its cluster: keeps it until Ctrl-C, or runs a workload and checks the history.
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
@@ -69,7 +69,7 @@ function suggestedFault(
   return hasRoles ? ['kill', 'leader'] : ['isolate', name];
 }
 
-/** Servers that have ended on their own and were not started again are a failure. */
+/** Saves a failure report if servers have crashed and were not restarted. */
 export async function keepCrashes(cluster: Cluster, output: ReportingOutput): Promise<void> {
   const crashed = existsSync(cluster.paths.clusterFile) ? crashedNodes(cluster) : [];
   if (crashed.length === 0) return;
@@ -77,7 +77,10 @@ export async function keepCrashes(cluster: Cluster, output: ReportingOutput): Pr
   await output.keep((title) => ({ title, verdict: 'invalid', lines, ...partsOfCluster(cluster) }));
 }
 
-/** The history and the logs are stored with the runs of `dsys test`, because the cluster is deleted. */
+/**
+ * Runs the workload. Its history and logs are stored with the runs of `dsys test`, because the cluster is
+ * deleted.
+ */
 export async function recordOnServers(
   cluster: Cluster,
   plan: NamedPlan,

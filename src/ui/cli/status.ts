@@ -18,7 +18,7 @@ interface StatusRequest {
   /** Add the raft and links views. */
   readonly verbose?: boolean;
   readonly exitCode?: boolean;
-  /** Says more about the active faults, in place of the hint that ends them. */
+  /** Lines about the active faults, shown instead of the usual hint on how to end them. */
   readonly faultLines?: readonly string[];
 }
 

@@ -1,4 +1,4 @@
-// Runs the test of a program for `dsys test`, and says what came of it.
+// Runs the test of a program for `dsys test`, and formats its result.
 
 import { advice, dsys } from '../../foundation/errors.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
@@ -80,7 +80,7 @@ export function reportOfTestRun(title: string, result: TestResult): FailureRepor
   return { ...report, lines, events: () => explainedTimeline(history) };
 }
 
-/** Prints what the nodes log, until the result is called. A slow reader makes it fall behind. */
+/** Prints what the nodes log until the returned function is called. It falls behind if the reader is slow. */
 function printLogs(plan: TestPlan, run: Run): () => Promise<void> {
   const logs = nodeNames(plan).map((name) => new Tail({ name, path: logOf(run, name) }));
   function* newLines(): Iterable<FileLine> {
@@ -112,7 +112,7 @@ export function presentResult(
   const { workload, seed } = plan;
   const messagesPerOperation = Math.round((100 * messages) / Math.max(1, operations)) / 100;
   const figures = { operations, failed, messages, messagesPerOperation, latencyMs, faults };
-  // Unlike `operations`, it includes the final reads, as the verdict does.
+  // Unlike `operations`, this total includes the final reads, as the verdict does.
   const total = count(checked.evidence.operations, 'operation');
   const { median, max } = latencyMs;
   const until = result.isSpread ? ', until every read has an element' : '';
@@ -166,7 +166,8 @@ function verdictLines({ checked, run }: TestResult, detail: Detail): readonly st
   const { verdict, witness = [] } = checked;
   const wrapped = (line: string) =>
     wrapWords(oneLine(line).split(' '), { width: terminalWidth(), indent: '    ' });
-  // A write that was lost tells more than the read that misses it.
+  // Point to the last write in the witness, because a lost write explains more than the read that misses
+  // it.
   const line = (witness.findLast((each) => writtenBy(each) !== null) ?? witness.at(-1))?.line;
   const subject = line === undefined ? run.name : `${run.name}:${line}`;
   const next = [

@@ -11,7 +11,7 @@ const leave = '\u001B[?25h\u001B[?1049l';
 const home = '\u001B[H';
 const endOfLine = '\u001B[K';
 const endOfScreen = '\u001B[J';
-/** Between two updates, if the output is not a terminal. */
+/** The interval between updates if the output is not a terminal. */
 const plainMs = 1000;
 
 export async function showTop(cluster: Cluster, output: Output): Promise<CommandResult> {
@@ -53,11 +53,11 @@ function plainLines(view: TopView, now: number, palette: TopScreen['palette']): 
   return view.draw({ columns: 100, rows: 24, now, palette }).slice(0, -1);
 }
 
-/** Returns a function that gives the terminal back. */
+/** Takes over the terminal. Returns a function that restores it. */
 function openScreen(onQuit: () => void): () => void {
   const { stdin, stdout } = process;
   const onKey = (key: Buffer): void => {
-    // In raw mode, Ctrl-C is a key and no signal.
+    // In raw mode, Ctrl-C arrives as a key instead of a signal.
     if (['q', 'Q', '\u0003', '\u001B'].includes(key.toString())) onQuit();
   };
   stdout.write(enter);

@@ -61,7 +61,7 @@ function expectedError(cause: unknown, command: CommandFacts): DsysError {
   return error.code === 'usage' ? withPlainMessage(error) : error;
 }
 
-/** oclif adds text to errors thrown by flag parsers. */
+/** Removes the text that oclif adds to errors from flag parsers. */
 function withPlainMessage(error: DsysError): DsysError {
   const { code, advice: hint, details } = error;
   return new DsysError({ code, message: rephrased(error.message), hint, details });
@@ -126,7 +126,7 @@ function rephrased(message: string): string {
     .trim();
 }
 
-/** oclif begins a line with each missing argument, and indents the further lines of its description. */
+/** Rephrases oclif's list of missing arguments, in which each begins a line and descriptions are indented. */
 function missing(list: string): string {
   const names = list.match(/^\S+/gm) ?? [];
   return `missing argument${names.length === 1 ? '' : 's'}: ${names.join(', ').toUpperCase()}`;

@@ -13,7 +13,10 @@ import { numberFlag } from './flags.ts';
 import { interruptible, untilAborted } from './interrupt.ts';
 import { type CommandResult, noOutput, type Output } from './output.ts';
 
-/** `dependsOn`: the flag that opens the page, if the command does not always do it. */
+/**
+ * Creates the flags of the page. `dependsOn` names the flag that opens it, if the command does not always
+ * do so.
+ */
 export const viewerFlags = (dependsOn: string[] = []) => ({
   open: Flags.boolean({ description: 'open the page in the browser', dependsOn }),
   port: numberFlag({
@@ -80,7 +83,10 @@ export function finishedSource(events: readonly TimelineEvent[]): ViewerSource {
   };
 }
 
-/** A place that cannot be written is refused before the work begins. Missing directories are created. */
+/**
+ * The flag for writing a page. An unwritable path is rejected before the work begins, and missing
+ * directories are created.
+ */
 export const pageFlag = Flags.custom<string>({
   description: 'write a page that a browser can open offline',
   helpValue: 'FILE',
@@ -111,7 +117,7 @@ export function pageLines(path: string | undefined): readonly string[] {
   return path === undefined ? [] : [`PAGE    ${path}`];
 }
 
-/** The browser must not end with dsys. */
+/** Opens the browser detached, so that it does not exit with dsys. */
 function openBrowser(url: string, output: Output): void {
   const openers: Partial<Record<NodeJS.Platform, readonly string[]>> = {
     darwin: ['open', url],

@@ -87,7 +87,10 @@ export function planOf(workload: string, flags: WorkloadFlags): NamedPlan {
   };
 }
 
-/** On servers of the user, every node gets a client, and `all` means the faults that are possible. */
+/**
+ * Adapts a plan to a user's servers: every node gets a client, and `all` means the faults that are possible
+ * there.
+ */
 export async function fitted(
   plan: NamedPlan,
   servers: ServerFacts | undefined,

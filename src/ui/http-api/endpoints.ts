@@ -8,17 +8,17 @@ import { type Field, readManifest } from '../terminal/manifest.ts';
 export interface Endpoint {
   readonly verb: string;
   readonly summary: string;
-  /** Arguments first, in their order. */
+  /** The command's arguments in order, followed by its flags. */
   readonly fields: readonly Field[];
-  /** It changes nothing, so GET works too. */
+  /** True if the command changes nothing, so GET works too. */
   readonly isRead: boolean;
 }
 
 export interface CommandLine {
   readonly words: readonly string[];
-  /** For its standard input. */
+  /** The text for the command's standard input. */
   readonly input: string;
-  /** It prints a line for each event, and runs until the caller hangs up. */
+  /** True if the command prints a line for each event, and runs until the caller disconnects. */
   readonly isStream: boolean;
 }
 
@@ -32,7 +32,10 @@ const changes = [
 ].flatMap((line) => line.split(' '));
 export const streams = ['watch', 'logs', 'lock', 'elect'];
 
-/** The token gives power over one cluster, but not over files, programs, other clusters or the terminal. */
+/**
+ * Arguments that the API does not offer. The token controls one cluster, but not files, programs, other
+ * clusters or the terminal.
+ */
 const withheldArguments = ['file', 'command'];
 const withheldFlags = ['name', 'json', 'quiet', 'config', 'html', 'svg', 'foreground', 'watch'];
 
@@ -60,16 +63,21 @@ function kept(fields: Record<string, Field>, withheld: readonly string[]): reado
   return named.filter(({ name, hidden }) => !hidden && !withheld.includes(name));
 }
 
-/** It goes to the standard input, because it can be longer than a command line. */
+/**
+ * The value of `put`. It is passed on standard input, because it can be longer than a command line allows.
+ */
 const value: Field = { name: 'value', required: true, description: 'text of at most 1 MiB' };
 const isValue = (verb: string, { name }: Field): boolean => verb === 'put' && name === 'value';
 
 const seeDescription = 'see /openapi.json';
 
-/** Below what every system takes. */
+/** The longest command line, which is below the limit of every system. */
 const lineBytesMax = 100_000;
 
-/** Throws `usage`. The command checks the values. */
+/**
+ * Converts a request to a command line. Throws `usage` for unknown fields; the command itself checks the
+ * values.
+ */
 export function commandLineOf({ verb, fields }: Endpoint, given: unknown = {}): CommandLine {
   const names = fields.map(({ name }) => name);
   const listed =

@@ -113,7 +113,10 @@ function pathOf({ verb, summary, fields, isRead }: Endpoint): object {
   };
 }
 
-/** Earlier names are listed too, because the schema allows no other properties. */
+/**
+ * Returns the schema properties of a field. Its old names are listed too, because the schema allows no
+ * unknown ones.
+ */
 function propertiesOf(field: Field): readonly (readonly [name: string, schema: object])[] {
   const { name, aliases = [] } = field;
   const schema = bodySchemaOf(field);
@@ -121,13 +124,13 @@ function propertiesOf(field: Field): readonly (readonly [name: string, schema: o
   return [[name, schema], ...aliases.map((alias) => [alias, earlier] as const)];
 }
 
-/** In a query, everything is text, and a list repeats the name. */
+/** Returns the schema of a query parameter. All values are text there, and a list repeats the name. */
 function schemaOf({ type, multiple, options, description }: Field): object {
   const item = type === 'boolean' ? { type } : { ...text, enum: options };
   return { ...(multiple ? { type: 'array', items: item } : item), description };
 }
 
-/** A number stands for its text, and a single value for a list of one. */
+/** Returns the schema of a body field. A number is accepted for text, and a single value for a list. */
 function bodySchemaOf({ type, multiple, options, description }: Field): object {
   const word = options === undefined ? { type: ['string', 'number'] } : { ...text, enum: options };
   const item = type === 'boolean' ? { type } : word;

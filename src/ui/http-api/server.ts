@@ -24,7 +24,7 @@ import {
 import { type CommandLine, commandLineOf, readEndpoints, unknown, usage } from './endpoints.ts';
 import { openApiOf, statuses } from './open-api.ts';
 
-/** The longest value, with six bytes of JSON for each of its own. */
+/** The largest body. It fits the longest value, even if JSON needs six bytes for each of its bytes. */
 const bodyBytesMax = 8 << 20;
 const commandsMax = 64;
 
@@ -44,9 +44,9 @@ class Remote {
   readonly #cluster: string;
   readonly #token: string;
   readonly #menu = readEndpoints();
-  /** Ends the streams if this process is killed. One of them may hold a lock. */
+  /** Ends the streaming commands if this process is killed, because one of them may hold a lock. */
   readonly #reaper = newReaper();
-  /** Each with its end. */
+  /** The running commands, each with a promise for its exit. */
   readonly #running = new Map<ChildProcess, Promise<unknown>>();
 
   constructor(cluster: string, token: string) {
@@ -97,7 +97,7 @@ class Remote {
     );
   }
 
-  /** Commands that still run clean up as after Ctrl-C. */
+  /** Stops the running commands, which clean up as they do after Ctrl-C. */
   async close(): Promise<void> {
     for (const child of this.#running.keys()) if (!child.killed) child.kill();
     await Promise.allSettled(this.#running.values());
@@ -119,7 +119,7 @@ class Remote {
     });
     const ended = once(child, 'close').finally(() => this.#running.delete(child));
     this.#running.set(child, ended);
-    // Its response says more than a broken pipe.
+    // Ignore a broken pipe, because the command's response is the more useful error.
     child.stdin.on('error', () => undefined).end(input);
     if (isStream && child.pid !== undefined) {
       response.writeHead(200, { 'content-type': 'application/x-ndjson' }).flushHeaders();
@@ -130,7 +130,8 @@ class Remote {
       await ended.finally(this.#reaper.watchGroup(child.pid));
       return;
     }
-    // It runs to its end even if the caller hangs up: half a change is worse than one that nobody hears of.
+    // Let the command finish even if the caller disconnects. A half-done change is worse than an unreported
+    // one.
     const [json, [code]] = await Promise.all([buffer(child.stdout), ended]);
     if (json.length === 0)
       throw new DsysError({

@@ -76,7 +76,7 @@ const panels: readonly Panel[] = [
   },
 ];
 
-/** The same as an SVG chart. Readable on light and dark pages. */
+/** Draws the results as an SVG chart that is readable on light and dark pages. */
 export function levelsChart(results: readonly LevelResult[]): string {
   const panelHeight = (results.length + 1) * rowHeight + 18;
   const height = panels.length * panelHeight + 20;

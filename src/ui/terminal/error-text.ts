@@ -63,7 +63,7 @@ export function failureJson(error: DsysError): FailureJson {
 
 export function failureText(error: DsysError): string {
   const { red, dim } = paletteFor(process.stderr);
-  // Ctrl-C is what the user wanted.
+  // Ctrl-C is not an error from the user's point of view, so it gets no red mark.
   const mark = error.code === 'interrupted' ? '' : `${red('✖')} `;
   const lines = `${mark}${error.message}`.split('\n').map((line) => wrapped(line.split(' ')));
   if (error.hint !== '') lines.push(wrapped([dim('→'), ...commandWords(error.advice)], '  '));
@@ -73,7 +73,7 @@ export function failureText(error: DsysError): string {
 
 function wrapped(words: readonly string[], margin = ''): string {
   const { isTTY, columns } = process.stderr;
-  // Some terminals say 0.
+  // Some terminals report 0 columns.
   const width = isTTY ? columns || 80 : Number.POSITIVE_INFINITY;
   return margin + wrapWords(words, { width: width - margin.length, indent: `${margin}  ` });
 }

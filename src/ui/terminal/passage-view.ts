@@ -4,10 +4,10 @@ import { openingOf, type Passage } from '../../timeline/passage.ts';
 import { terminalWidth, wrapWords } from './columns.ts';
 import { oneLine, type Palette } from './text.ts';
 
-/** Longer lines are hard to read. */
+/** The maximum line width, because longer lines are hard to read. */
 const widthMax = 79;
 
-/** Returns what prints one passage after the other, with empty lines between paragraphs. */
+/** Returns a function that prints passages in turn, with empty lines between paragraphs. */
 export function passagePrinter(
   write: (line: string) => void,
   palette: Palette,
@@ -58,7 +58,7 @@ function linesOf(passage: Passage, { bold, dim, green, yellow }: Palette): reado
   }
 }
 
-/** `lead` stands before the first line, and the others are indented as far. */
+/** Wraps a paragraph. `lead` goes before the first line, and the others are indented to match. */
 function paragraph(text: string, lead = ''): readonly string[] {
   if (text === '') return [];
   const width = Math.min(widthMax, terminalWidth()) - lead.length;

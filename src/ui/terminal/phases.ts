@@ -10,7 +10,7 @@ export interface Phases extends WaitProgress {
 }
 
 const barWidth = 20;
-/** Without a terminal, a line is written after each quarter. */
+/** Without a terminal, progress is printed once for each of this many parts. */
 const parts = 4;
 
 export async function phases(options: { readonly silent: boolean }): Promise<Phases> {
@@ -83,7 +83,7 @@ export class RunProgress {
     if (!process.stderr.isTTY && this.#done % tenth === 0) this.#note(this.#words);
   }
 
-  /** Stands in for the count until the next run has ended. */
+  /** Shows this text instead of the count until the next run has ended. */
   remark(text: string): void {
     if (process.stderr.isTTY) this.#phases.begin(text);
     else this.#note(text);

@@ -11,7 +11,7 @@ import { oneLine } from './text.ts';
 
 type Responded = Extract<ReplicaReport, { readonly responded: true }>;
 
-/** Also in a pipe: `--json` has the whole values. */
+/** The table's width, even in a pipe. `--json` has the full values. */
 const width = 80;
 const valueLengthMax = 26;
 

@@ -39,20 +39,26 @@ export function sequenceLines(
   ];
 }
 
-/** The second line is indented by two columns. It is empty if one line is enough. */
+/**
+ * Splits a text into two lines. The second is shorter by its two-column indent, and empty if one line is
+ * enough.
+ */
 function inTwoLines(text: string, max: number): readonly [string, string] {
   const space = text.lastIndexOf(' ', max);
   if (text.length <= max || space < max / 3) return [shortened(text, max), ''];
   return [text.slice(0, space), shortened(text.slice(space + 1), max - 2)];
 }
 
-/** The lanes of a run have the same order as on its page. */
+/** Sorts the lanes in the same order as on the run's page. */
 function sorted(lanes: readonly string[]): readonly string[] {
   const nodes = lanes.filter((lane) => lane !== clientLane).sort(byNumber);
   return lanes.includes(clientLane) ? [clientLane, ...nodes] : nodes;
 }
 
-/** Steps that begin at 0 are those of a whole run, whose times are told in seconds everywhere. */
+/**
+ * Formats a step's time. Steps of a whole run begin at 0 and use seconds, as in all other output about
+ * runs.
+ */
 function timeText(t: number, began: number): string {
   return began === 0 ? `${(t / 1000).toFixed(3)} s` : `${(t - began).toFixed(1)} ms`;
 }
@@ -97,7 +103,7 @@ function shortened(text: string, max: number): string {
   return text.length <= max ? text : `${text.slice(0, Math.max(0, max - 1))}…`;
 }
 
-/** The same as a Mermaid diagram, for documents. */
+/** Formats the steps as a Mermaid diagram, for use in documents. */
 export function mermaidLines({ steps }: Pick<Explanation, 'steps'>): readonly string[] {
   const lanes = lanesOf(steps).map(nameOf);
   const all = [...new Set([lanes[0], lanes.at(-1)])].join(',');

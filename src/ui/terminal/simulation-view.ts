@@ -50,7 +50,7 @@ export function planLines(plan: PlanSummary, { bold }: Palette): string[] {
   ];
 }
 
-/** `3,080 ticks: 30.8 s of simulated time in 600 ms (51 × real time)`. */
+/** For example `3,080 ticks: 30.8 s of simulated time in 600 ms (51 × real time)`. */
 export function timeLine({ ticks, simulatedMs, elapsedMs }: TimeFacts): string {
   const factor = Math.round(simulatedMs / Math.max(1, elapsedMs));
   const simulated = durationText(simulatedMs);

@@ -84,7 +84,10 @@ function trialLines(trial: Trial | null, voters: Voters): readonly string[] {
   ];
 }
 
-/** Nodes of different services do not vote together, and a service of one node does not vote at all. */
+/**
+ * Describes each service on this side separately. Services do not vote together, and one with a single node
+ * does not vote.
+ */
 function serviceLines(side: Side, services: SplitFacts['services']): readonly string[] {
   const shares = services
     .filter(({ count }) => count > 1)

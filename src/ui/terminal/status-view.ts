@@ -49,7 +49,10 @@ export async function statusLines(report: ClusterReport, palette: Palette): Prom
   ];
 }
 
-/** Of the servers of `dsys run`, only the processes, the network and perhaps the roles are known. */
+/**
+ * Formats the status of `dsys run` servers, for which only the processes, the network and perhaps the roles
+ * are known.
+ */
 async function serverLines(report: ClusterReport, palette: Palette): Promise<string[]> {
   const { name, nodes, command = [], services = [], url, rolesProblem } = report.cluster;
   const hasRoles = report.nodes.some(({ role }) => role !== undefined);
@@ -103,7 +106,7 @@ function headLine(report: ClusterReport, palette: Palette): string {
   ].join('  ');
 }
 
-/** If running nodes do not answer, the state of the quorum may be unknown. */
+/** Describes the quorum. It may be unknown if running nodes do not respond. */
 function quorumText(report: ClusterReport, { green, red, yellow }: Palette): string {
   const { cluster, consensus, data, nodes } = report;
   const { quorum, control } = consensus;
@@ -121,12 +124,15 @@ function quorumText(report: ClusterReport, { green, red, yellow }: Palette): str
   return yellow(`quorum UNKNOWN ${share}, ${count(silent, 'node')} not answering`);
 }
 
-/** Beliefs change one peer at a time and take seconds. Phi reaches this level after about one second. */
+/**
+ * The suspicion level at which a peer counts as silent. Phi reaches it in about a second, whereas beliefs
+ * take several.
+ */
 const silentPhi = 8;
 
 /**
- * Counts the voters that answer and can work with the leader. Without a leader, each voter could become it,
- * so the one that reaches the most counts.
+ * Counts the voters that respond and can reach the leader. Without a leader, it uses the voter that reaches
+ * the most.
  */
 function connectedVoters({ consensus, membership }: ClusterReport): number {
   const { leader, voters, cutOff, nodes } = consensus.control;
@@ -299,7 +305,7 @@ export const raftLines: View = async (report, palette) => {
   };
   const rows = [controlRow, ...partitions];
   const words = vocabularyOf(report.consensus.algorithm);
-  // The first view is 0.
+  // PBFT views start at 0, so there 0 does not mean unknown.
   const hasViews = report.consensus.pbft !== null;
   return [
     headLine(report, palette),
@@ -354,7 +360,7 @@ type Share = ClusterReport['data']['shares'][number];
 
 const barWidth = 8;
 
-/** No column if no node has a zone. */
+/** Returns the ZONE column, or none if no node has a zone. */
 function zoneColumns({ nodes }: ClusterReport): Column<Share>[] {
   const zones = new Map(nodes.map(({ name, zone }) => [name, zone]));
   if ([...zones.values()].every((zone) => zone === '')) return [];
@@ -407,7 +413,7 @@ export const beliefsLines: View = async (report, palette) => {
   ];
 };
 
-/** Node names may collide with properties of Object, such as `constructor`. */
+/** Looks up own properties only, because a node may have a name such as `constructor`. */
 function cellOf<Value>(values: Matrix<Value>, observer: string, peer: string): Value | undefined {
   const row = Object.hasOwn(values, observer) ? values[observer] : undefined;
   return row !== undefined && Object.hasOwn(row, peer) ? row[peer] : undefined;
@@ -420,7 +426,7 @@ function phiText(phi: number): string {
   return phi > phiShownMax ? `>${phiShownMax}` : phi.toFixed(1);
 }
 
-/** `≠ node3: up says node1; dead say node2 node4` */
+/** For example `≠ node3: up says node1; dead say node2 node4`. */
 function disputeLine({ membership }: ClusterReport, peer: string): string {
   const observers = new Map<string, string[]>();
   for (const observer of Object.keys(membership.beliefs)) {
@@ -453,7 +459,7 @@ async function matrix(
   ]);
 }
 
-/** `1-4 7 9-10`. Takes ascending numbers. */
+/** Formats ascending numbers as ranges, such as `1-4 7 9-10`. */
 function ranges(numbers: readonly number[]): string {
   const parts: [number, number][] = [];
   for (const number of numbers) {
@@ -506,7 +512,7 @@ function lockText(lock: LockInfo): string {
   return `${printable(name)} held by ${holderText(lock)} for ${uptimeText(ageMs)}${queue}`;
 }
 
-/** The value of a candidate says more than the id of its client. */
+/** Describes the holder by its candidate value if it has one, which says more than its client id. */
 function holderText({ holder }: LockInfo): string {
   if (holder === null) return '-';
   return holder.value === '' ? holder.client : oneLine(holder.value);

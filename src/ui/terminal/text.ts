@@ -83,7 +83,7 @@ export function paletteFor(stream: { readonly isTTY?: boolean }): Palette {
   return wanted ? coloured : plain;
 }
 
-/** For stdout. */
+/** Formats a verdict in the colors of stdout. */
 export function verdictText(verdict: 'valid' | 'invalid' | 'unknown'): string {
   const { bold, green, red, yellow } = paletteFor(process.stdout);
   return bold({ valid: green, invalid: red, unknown: yellow }[verdict](verdict.toUpperCase()));

@@ -9,7 +9,7 @@ import { count, type Palette, sparkline } from './text.ts';
 export interface TopScreen {
   readonly columns: number;
   readonly rows: number;
-  /** On the clock of the timeline. */
+  /** The current time on the timeline. */
   readonly now: number;
   readonly palette: Palette;
 }
@@ -19,7 +19,7 @@ export interface NodeSummary {
   readonly state: string;
   readonly role: Role | null;
   readonly term: number | null;
-  /** Number of partitions. */
+  /** The number of partitions that the node leads. */
   readonly leads: number;
   readonly operationsPerSecond: number;
   readonly failedPerSecond: number;
@@ -29,7 +29,10 @@ export interface NodeSummary {
 const keptLines = 100;
 const keptMs = 120_000;
 const secondMs = 1000;
-/** Rates are measured in parts of a second, so the last full second is shown. */
+/**
+ * How far the display lags. Rates arrive in parts of a second, so this waits until the last second is
+ * complete.
+ */
 const delayMs = 500;
 const faultsShown = 3;
 
@@ -143,7 +146,7 @@ export class TopView {
     return this.#rates.filter((rate) => rate.node === node && rate.t > from && rate.t <= until);
   }
 
-  /** Operations in each of the last seconds, the latest last. */
+  /** Returns the number of operations in each of the last seconds, oldest first. */
   #history(node: string, seconds: number, now: number): readonly number[] {
     const counts = new Array<number>(seconds).fill(0);
     for (const { t, done } of this.#ratesOf(node, now - seconds * secondMs, now)) {

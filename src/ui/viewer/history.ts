@@ -12,7 +12,7 @@ export interface Chunk {
 
 const chunkEvents = 2000;
 const bytesMaxDefault = 64 << 20;
-/** As many as the page keeps. */
+/** The most events to keep, which is as many as the page keeps. */
 const eventsMax = 500_000;
 
 export class History {
@@ -20,7 +20,7 @@ export class History {
   #chunks: Chunk[] = [];
   #bytes = 0;
   #events = 0;
-  /** The cluster before the oldest chunk. */
+  /** The state of the cluster before the oldest chunk. */
   readonly #before = new ClusterState();
   #isComplete = false;
   #next = 1;
@@ -43,7 +43,7 @@ export class History {
     this.#wake();
   }
 
-  /** No more events will come. */
+  /** Marks that no more events will come. */
   complete(): void {
     this.#isComplete = true;
     this.#wake();

@@ -41,8 +41,8 @@ export async function listenLocally(
 }
 
 /**
- * Another name in Host means that a foreign name was made to lead to this machine (DNS rebinding). The port
- * may differ, because it can be forwarded.
+ * Is the request from a local page? Any other name in Host means DNS rebinding. The port may differ,
+ * because it can be forwarded.
  */
 export function isLocal({ headers }: IncomingMessage): boolean {
   const host = headers.host?.toLowerCase() ?? '';
@@ -62,8 +62,8 @@ export function isToken(token: string, given: string | null): boolean {
 }
 
 /**
- * undefined: the body is empty. One that is too long is read to its end, so that the refusal arrives.
- * Integers beyond 2^53 become strings of their digits.
+ * Reads a JSON body, or returns undefined if it is empty. An oversized body is still read to its end, so
+ * that the error reaches the client. Integers beyond 2^53 become strings.
  */
 export async function readJson(request: IncomingMessage, bytesMax: number): Promise<unknown> {
   const parts: Buffer[] = [];

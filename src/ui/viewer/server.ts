@@ -37,7 +37,7 @@ export interface ViewerSource {
 }
 
 export interface Viewer {
-  /** Contains the token. */
+  /** The page's URL, including the token. */
   readonly address: string;
   /** Pages that are loaded from now on show this source. */
   replace(source: ViewerSource): void;
@@ -153,7 +153,7 @@ function refuse(response: ServerResponse, status: number, message: string): void
   response.end(`${message}\n`);
 }
 
-/** In the same form as the result of a command. */
+/** Sends an error in the same form as the result of a command. */
 function fail(response: ServerResponse, cause: unknown): void {
   if (response.headersSent) return void response.destroy();
   const { message } = cause instanceof Error ? cause : new Error(String(cause));
@@ -167,8 +167,8 @@ function fail(response: ServerResponse, cause: unknown): void {
 const retryMs = 1000;
 
 /**
- * Sends the history to one browser as server-sent events, never more than it takes. `restart` clears the
- * page, `events` continues, and `end` says that no more will come.
+ * Sends the history to one browser as server-sent events, no faster than it reads them. `restart` clears
+ * the page, `events` continues, and `end` says that no more will come.
  */
 export async function streamHistory(options: {
   readonly request: IncomingMessage;
@@ -210,7 +210,10 @@ export async function streamHistory(options: {
   response.end();
 }
 
-/** Minimum and maximum number of arguments. Without them, `put` and `get` would ask for more. */
+/**
+ * The allowed commands, with their minimum and maximum number of arguments. With too few, `put` and `get`
+ * would prompt for more.
+ */
 const allowed: Readonly<Record<string, readonly [number, number]>> = {
   kill: [1, 9],
   pause: [1, 9],
@@ -233,8 +236,8 @@ const routingFlags: readonly (readonly [string, (value: string) => boolean])[] =
 const wordLengthMax = 4096;
 
 /**
- * Only what the buttons send is allowed, so that a stolen token cannot do more than they do. Returns the
- * words, or throws.
+ * Returns the words if they are a command that the buttons send, or else throws. A stolen token can
+ * therefore do no more than the buttons.
  */
 function expectAction(words: unknown): readonly string[] {
   if (!isTexts(words)) throw refused('expected a list of words');

@@ -1,4 +1,4 @@
-// The parts of `dsys learn` that ask nothing: the list of lessons, and the check, solution and end of a task.
+// The non-interactive parts of `dsys learn`: listing lessons, and checking, solving or ending a task.
 
 import { advice, DsysError, dsys, exitCodes } from '../../../foundation/errors.ts';
 import { formatAdvice, formatAdviceForProgram } from '../../../foundation/invocation.ts';
@@ -19,7 +19,7 @@ import { oneLine, paletteFor } from '../../terminal/text.ts';
 import type { CommandResult } from '../output.ts';
 
 interface Listed extends Attempt {
-  /** null: the lesson is a file of the user. */
+  /** The lesson's number, or null if it is the user's own file. */
   readonly number: number | null;
   readonly name: string;
   readonly title: string;
@@ -74,7 +74,7 @@ function waysOn(lessons: readonly Listed[], next: string | null): readonly strin
   ];
 }
 
-/** The first one after this that is not finished; null: all are. */
+/** Returns the first unfinished lesson after this one, or null if all are finished. */
 export function nextLesson(after = ''): string | null {
   const names = templateNames('lesson');
   const inOrder = [...names.slice(names.indexOf(after) + 1), ...names];
@@ -100,7 +100,10 @@ export function solvedPassage(lesson: string, isInBrowser = false): CheckedPassa
   return { kind: 'checked', isSolved: true, text: `The cluster is removed. ${way}:`, command };
 }
 
-/** A check looks only at the state of the cluster, which a careless solution may also reach. */
+/**
+ * Shows the intended solution, because the check only looks at the cluster's state, which a careless
+ * solution may also reach.
+ */
 export function solutionPassages({ solution }: OpenTask): readonly Passage[] {
   return [
     { kind: 'prose', text: 'Only the result was checked. Compare with the intended solution:' },
@@ -159,7 +162,7 @@ export async function presentQuit(): Promise<CommandResult> {
   };
 }
 
-/** `word`: the lesson that the user believes to be open. */
+/** Returns the open task. If `word` names a lesson, it must be the open one. */
 async function taskOf(word: string | undefined): Promise<OpenTask> {
   const meant = word === undefined ? null : (await readLesson(word)).id;
   const task = await openTask();

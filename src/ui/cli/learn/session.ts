@@ -1,4 +1,4 @@
-// `dsys learn LESSON`: the learner sits at a terminal or in front of the page, or is a script.
+// `dsys learn LESSON`: runs a lesson for a learner at a terminal or in the browser, or for a script.
 
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { formatAdvice, formatAdviceForProgram } from '../../../foundation/invocation.ts';
@@ -45,7 +45,7 @@ interface SittingFlags extends ViewerFlags {
   readonly html: string | undefined;
 }
 
-/** The same for everybody. */
+/** A fixed seed, so that every learner sees the same run. */
 const seedDefault = '1';
 const timeoutMs = 60_000;
 
@@ -100,7 +100,10 @@ export async function learnInTerminal(
   };
 }
 
-/** A person must see the questions, also if stdout is for a program. */
+/**
+ * Creates the printer for passages. Interactive questions go to stderr, so they are visible even if stdout
+ * is piped.
+ */
 function printerOf(output: Output, isAsked: boolean): ReturnType<typeof passagePrinter> {
   const stream = isAsked ? process.stderr : process.stdout;
   if (!isAsked && (output.json || output.quiet)) return () => undefined;
@@ -111,7 +114,10 @@ function answersIn(text: string, lesson: Lesson): readonly number[] {
   return wordsIn(text).map((word, at) => choiceOf(word, at, lesson));
 }
 
-/** Of a script, which cannot be asked again. `at`: the question, from 0. */
+/**
+ * Parses a script's answer to question `at`, counted from 0. Throws if it is invalid, because a script
+ * cannot be asked again.
+ */
 function choiceOf(word: string, at: number, { questions }: Lesson): number {
   const question = questions[at];
   const problem = question
@@ -125,7 +131,7 @@ function choiceOf(word: string, at: number, { questions }: Lesson): number {
   });
 }
 
-/** Takes an answer from stdin when a question is shown. After the end of stdin, it only watches. */
+/** Creates a learner that reads each answer from stdin. After stdin ends, it only watches. */
 function piped(emit: PassageListener, lesson: Lesson, signal: AbortSignal): Learner {
   const words = wordsOfStdin();
   return {
@@ -222,7 +228,8 @@ class LessonPage implements Learner, ViewerSource {
     const { id } = this.#lesson;
     const before = attemptAt(id).finishedAt;
     yield* followTimeline(this.#cluster, signal, { sampler: this.#sampler });
-    // The timeline of the cluster cannot say it: solving the task removes the cluster.
+    // Yield the final passages here. The cluster's timeline cannot carry them, because solving the task
+    // removes the cluster.
     if (attemptAt(id).finishedAt === before || this.#task === null) return;
     this.#next = nextLesson(id);
     const passages = [solvedPassage(id, true), ...solutionPassages(this.#task)];
@@ -231,7 +238,7 @@ class LessonPage implements Learner, ViewerSource {
     if (this.#next !== null) await untilAborted(signal);
   }
 
-  /** Resolves to the lesson that the learner goes on with; null after Ctrl-C. */
+  /** Shows the task. Resolves to the lesson that the learner continues with, or null after Ctrl-C. */
   async showTask(task: OpenTask): Promise<string | null> {
     this.#task = task;
     recordPassage(task.cluster.paths, taskPassage(task));
@@ -239,7 +246,7 @@ class LessonPage implements Learner, ViewerSource {
     return this.#signal.aborted ? null : this.#next;
   }
 
-  /** The viewer no longer shows this lesson. */
+  /** Called when the viewer no longer shows this lesson. */
   close(): void {
     this.#closing.abort();
   }
@@ -262,7 +269,7 @@ class LessonPage implements Learner, ViewerSource {
     await untilAborted(this.#closing.signal);
   }
 
-  /** A click counts only for the latest passage. */
+  /** Discards the last click, because a click applies only to the latest passage. */
   readonly emit = (): void => {
     this.#clicked = null;
   };

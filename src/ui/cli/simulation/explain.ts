@@ -33,7 +33,7 @@ export interface ExplainedFailure extends FailureFacts {
   readonly file: string | null;
   /** The smallest plan that was found; null if the failure is only listed. */
   readonly plan: Plan | null;
-  /** null if reducing was not attempted. */
+  /** The plan's size before and after shrinking, or null if it was not shrunk. */
   readonly sizes: { readonly from: PlanSize; readonly to: PlanSize; readonly runs: number } | null;
 }
 
@@ -155,7 +155,7 @@ function keep(plan: Plan, failure: Failure, { request, output }: Context): strin
   }
 }
 
-/** What is known without another run. */
+/** Describes a failure from its report alone, without running it again. */
 function named(
   { seed, nodes }: RunReport,
   failure: Failure,

@@ -10,10 +10,10 @@ import type { ExplainedFailure } from './explain.ts';
 import type { SimRequest } from './request.ts';
 import { timelineOfPlan } from './timeline.ts';
 
-/** One bug can make thousands of seeds fail. */
+/** The most failures to keep, because one bug can make thousands of seeds fail. */
 const keptMax = 10;
 
-/** Those that were reduced come first, because they are different from each other. */
+/** Saves the artifacts of failed seeds. Shrunk failures come first, because they differ from each other. */
 export async function keepFailedSeeds(
   failures: readonly ExplainedFailure[],
   { generator }: SimRequest,

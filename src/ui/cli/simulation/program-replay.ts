@@ -20,8 +20,8 @@ import { type CommandResult, verdictCodes } from '../output.ts';
 import { eventsOf, storyLines, wrapped } from './program.ts';
 
 /**
- * `command`: runs the test that has called `simulate`; empty: as it was run before. `port`: for a
- * debugger.
+ * Replays a program's failure. `command` runs the test that called `simulate`; if it is empty, the original
+ * command is used. If `port` is set, it waits for a debugger.
  */
 export async function replayProgram(
   saved: ProgramReplay,
@@ -48,9 +48,9 @@ export async function replayProgram(
 /** How a replay compares with the run in its file. */
 interface Comparison {
   readonly isSameRun: boolean;
-  /** Counted from 1; null: there is none, or the file does not tell. */
+  /** The first step that differs, from 1. Null if none does, or if the file has no step hashes. */
   readonly firstDifferentStep: number | null;
-  /** Files and packages; null: the file does not tell. */
+  /** The files and packages that have changed, or null if the file has no code hashes. */
   readonly changedCode: readonly string[] | null;
   readonly unreachedFaults: number;
 }
@@ -63,7 +63,7 @@ const verdictWords = {
 };
 const namesShown = 3;
 
-/** `command`: as for `replayProgram`. */
+/** Formats the result of a replay. `command` is the same as for `replayProgram`. */
 export function presentProgramReplay(
   file: string,
   { before, command }: { readonly before: ProgramReplay; readonly command: readonly string[] },
@@ -74,7 +74,7 @@ export function presentProgramReplay(
   const traceHash = hashOf(run);
   const directory = command.length === 0 && existsSync(before.directory) ? before.directory : '.';
   const comparison = compare(before, run, directory);
-  // If nothing was fixed, a pass only shows that the failure was not repeated.
+  // If the run differs although no code has changed, a pass only shows that the failure was not reproduced.
   const isUnexplained = !comparison.isSameRun && comparison.changedCode?.length === 0;
   const outcome = isUnexplained && run.verdict === 'valid' ? 'unknown' : run.verdict;
   const failing = failsAsBefore(before, run) ? 'fails-as-before' : 'fails-otherwise';
@@ -140,8 +140,8 @@ function describe(comparison: Comparison, run: RecordedResult): readonly string[
 }
 
 /**
- * The symptom of a failed assertion is its location, which changes when the program is edited or moved; its
- * message does not. Older files may have the symptom `invalid` or `error`, so only their message can tell.
+ * Is this the same failure as before? Messages are compared too: an assertion's symptom is its location,
+ * which changes when the program is edited, and older files have only `invalid` or `error` as the symptom.
  */
 function failsAsBefore(before: ProgramReplay, run: RecordedResult): boolean {
   if (run.symptom === before.symptom || run.why === before.why) return true;

@@ -97,7 +97,7 @@ function presentFinding(wanted: TestPlan, found: TestSearchResult, run: Run): Co
       ? `${verdictText(verdict)}  in ${count(seeds - undecided, 'run')}`
       : `${verdictText(verdict)}  seed ${plan.seed}: ${pace}`,
     ...(verdict === 'valid' ? [] : storyLines(story, why)),
-    // A failure is that of one run, and `dsys explain` and the page count only its operations.
+    // For a failure, show the evidence of that one run, as `dsys explain` and the page do.
     ...evidenceLines(verdict === 'valid' ? evidence : checkedRun.checked.evidence, detail).map(
       (line) => wrapped(line, 4),
     ),

@@ -24,7 +24,7 @@ import { timelineOfPlan } from './timeline.ts';
 interface ReplayOptions {
   /** Replaces the command in the file of a program. */
   readonly command: readonly string[];
-  /** For a debugger; null: none. */
+  /** The port on which to wait for a debugger, or null for none. */
   readonly port: number | null;
   readonly flags: PageFlags & { readonly trace: string | undefined };
 }

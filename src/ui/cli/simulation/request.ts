@@ -29,7 +29,7 @@ export interface SimFlags {
 }
 
 export interface SimRequest {
-  /** At least one. */
+  /** The seeds to run. There is at least one. */
   readonly seeds: readonly string[];
   /** True if the first seed was chosen at random. */
   readonly isFresh: boolean;

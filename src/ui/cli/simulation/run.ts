@@ -47,7 +47,7 @@ class Cancelled extends Error {
   override readonly name = 'Cancelled';
 }
 
-/** Reports are in the order of the seeds. */
+/** Runs all seeds, and returns their reports in seed order. */
 export async function simulateSeeds(
   request: SimRequest,
   output: Output,
@@ -95,7 +95,10 @@ async function runAlone(
   return runSeed(seed, { generator, trace });
 }
 
-/** Runs differ in length by a factor of fifty, and a long one must not leave the other workers idle. */
+/**
+ * How far each worker may run ahead. Runs differ in length by a factor of fifty, and a long one must not
+ * idle the others.
+ */
 const seedsAheadPerWorker = 64;
 
 async function runMany(

@@ -28,16 +28,16 @@ import { timelineOfScript } from './timeline.ts';
 
 export interface GivenScript extends Script {
   readonly kind: 'scenario' | 'lesson';
-  /** The name or path. */
+  /** The name or path of the scenario or lesson, as the user gave it. */
   readonly word: string;
-  /** A deliberate one, and the simulator that has it. */
+  /** A deliberate bug, with a simulator that has it built in. */
   readonly bug?: {
     readonly name: string;
     readonly simulate: (seed: string, emit: PassageListener) => Promise<Outcome>;
   };
 }
 
-/** null: none is given. */
+/** Reads the scenario or lesson that the flags name. Returns null if they name none. */
 export async function readScript(flags: {
   readonly scenario: string | undefined;
   readonly lesson: string | undefined;
@@ -86,7 +86,7 @@ export async function replayScenario(
   };
 }
 
-/** Once for each seed. */
+/** Runs the script once for each seed, and formats the result. */
 export async function presentScript(
   script: GivenScript,
   seeds: readonly string[],
@@ -125,7 +125,10 @@ function errorOf(
   });
 }
 
-/** The simulator with a deliberate bug records no timeline. */
+/**
+ * Creates the failure report of a script. With a deliberate bug it has no timeline, because that simulator
+ * records none.
+ */
 export async function reportOfScript(
   title: string,
   script: GivenScript,
@@ -141,7 +144,10 @@ export async function reportOfScript(
   };
 }
 
-/** The scenario with its seed and bug. null: they cannot be added to its text, as with one in JSON. */
+/**
+ * Returns the scenario's text with its seed and bug added. Null if they cannot be appended, as with a JSON
+ * file.
+ */
 async function replayOf({ word, bug }: GivenScript, seed: string): Promise<string | null> {
   const steps = readTemplate('scenario', word).text.replace(/^replay:.*(\r?\n[ \t].*)*/m, '');
   const fields = [`seed: ${seed}`, ...(bug === undefined ? [] : [`bug: ${bug.name}`])];

@@ -1,4 +1,5 @@
-// The whole page. `frame` changes while something moves; everything that is expensive depends on less.
+// The whole page. `frame` changes on every animation frame, so expensive parts depend on values that change
+// less often.
 
 import type { PageFacts } from '../../../timeline/packed-events.ts';
 import { CausePanel } from './cause.tsx';
@@ -24,7 +25,7 @@ interface AppProps {
   readonly state: State;
   readonly facts: PageFacts;
   readonly cluster: Omit<ClusterProps, 'group' | 'selected' | 'onSelect'>;
-  /** Changes a few times a second. */
+  /** Values that change only a few times a second, for the expensive parts of the page. */
   readonly slow: { readonly version: number; readonly window: Range };
   readonly run: RunCommand | null;
   readonly reply: Reply | null;
@@ -94,12 +95,12 @@ function ClusterView({ state, cluster, run }: AppProps) {
   );
 }
 
-/** On a narrow screen, commands and their results are below the picture. */
+/** Scrolls to the panel, which is below the picture on a narrow screen. */
 export function showPanel(): void {
   document.querySelector('.panel')?.scrollIntoView({ block: 'nearest' });
 }
 
-/** Those that have something to show. */
+/** Returns the tabs that have something to show. */
 function tabsOf({ story, view, hasNodes, eventStore }: State): readonly (readonly [Tab, string])[] {
   const tabs: readonly (readonly [Tab, string] | false)[] = [
     story !== null && ['story', story === 'lesson' ? 'Lesson' : 'Scenario'],
@@ -138,7 +139,7 @@ function Panel(props: AppProps) {
             tabIndex={state.tab === id ? 0 : -1}
             onClick={({ currentTarget, detail }) => {
               state.tab = id;
-              // After a click with the mouse, the arrow keys still move through the time.
+              // Drop the focus after a mouse click, so that the arrow keys still move through time.
               if (detail > 0) currentTarget.blur();
             }}
           >
@@ -164,7 +165,8 @@ function PanelContent({ state, cluster, run, reply, slow }: AppProps) {
   const { tab, playhead, selected, lines } = state;
   const { clusterState } = cluster;
   const onSeek = (t: number): void => state.seek(t);
-  // The line before this moment is the current one; it changes rarely.
+  // The current line is the last one before the playhead. It changes rarely, so the panel depends on it
+  // instead.
   const current = lines.findLast((line) => line.t <= playhead.t)?.t ?? 0;
   const events = useMemo(
     () => <EventsPanel lines={lines} opening={clusterState.opening} t={current} onSeek={onSeek} />,
@@ -188,7 +190,7 @@ function Timeline({ state, slow }: AppProps) {
   const { opening } = eventStore.latest;
   const { window } = slow;
   const all = useMemo(() => rates.series(), [slow.version]);
-  // The diagram needs the room, and a chart without operations says nothing.
+  // Hide the charts if the sequence diagram needs the room, or if there are no operations.
   const series = state.view === 'cluster' && !rates.isEmpty ? all : null;
   const ticks = useMemo(() => timeTicks(window, opening), [slow, opening]);
   const tracks = useMemo(

@@ -6,11 +6,11 @@ import { faultText, isImpliedByCondition } from '../../../timeline/format-event.
 export interface Band {
   readonly label: string;
   readonly start: number;
-  /** null: it has not ended. */
+  /** When the band ends, or null if it has not ended. */
   end: number | null;
-  /** From 0. */
+  /** The band's row, counted from 0. */
   readonly row: number;
-  /** All rows were in use, so it covers another band. */
+  /** True if all rows were in use, so this band covers another. */
   readonly isStacked: boolean;
 }
 
@@ -38,7 +38,7 @@ export class Bands {
       this.#end(node, t);
       if (!wellConditions.includes(condition)) this.#start(node, t, `${node} ${condition}`);
     }
-    // The bands of the nodes show the others.
+    // Skip faults that the band of a node's condition already shows.
     if (event.kind === 'fault' && !isImpliedByCondition(event) && event.effect?.kind !== 'wipe') {
       const { t, id, phase } = event;
       if (phase === 'end') this.#end(`fault ${id}`, t);

@@ -1,4 +1,4 @@
-// What has led to a violation, as a short list in order of time. Each item goes to its row of the diagram.
+// What has led to a violation, as a short list in order of time. Each item links to its row of the diagram.
 
 import type { Cause } from '../../../timeline/explain/findings.ts';
 import { timeText, visible } from './descriptions.ts';

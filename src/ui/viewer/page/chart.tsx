@@ -10,16 +10,16 @@ export interface Curve {
   readonly values: Numbers;
   /** A variable of style.css, such as `--accent`. */
   readonly color: string;
-  /** Of its line. 0: it is drawn as bars. */
+  /** The width of the line, or 0 to draw bars. */
   readonly width: number;
   readonly isFilled?: boolean;
 }
 
 interface ChartProps {
-  /** Seconds. */
+  /** The times of the values, in seconds. */
   readonly times: readonly number[];
   readonly curves: readonly Curve[];
-  /** Seconds. */
+  /** The start of the visible range, in seconds. */
   readonly from: number;
   readonly to: number;
   readonly max: number;

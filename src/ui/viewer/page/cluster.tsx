@@ -20,7 +20,7 @@ import type { ShownGroup } from './shown-group.ts';
 
 export interface ClusterProps extends Picture {
   readonly clusterState: ClusterState;
-  /** Where the nodes are now, on their way to their places in the layout. */
+  /** The current positions of the nodes, which may still be moving toward their places in the layout. */
   readonly places: ReadonlyMap<string, Point>;
   readonly traffic: Traffic;
   readonly group: ShownGroup;
@@ -165,7 +165,7 @@ const ringRadius = 34;
 /** The connections between nodes. A cut link has a cross, a disturbed one is a wave. */
 function Links(props: {
   readonly stateOf: LinkStates;
-  /** With the present places of the nodes. */
+  /** The layout, with the current positions of the nodes. */
   readonly layout: Layout;
   readonly traffic: Traffic;
   readonly topology: ClusterState['topology'];
@@ -269,7 +269,7 @@ function NodeMark(props: {
   );
 }
 
-/** Where a link cannot avoid the label, it ends at its background. */
+/** A node's label. It has a background, so a link that cannot avoid it is hidden behind it. */
 function Label({ side, name, role }: { side: LabelSide; name: string; role: string }) {
   const lines = [
     { text: name, kind: 'name', width: 8.6 * name.length },
@@ -325,7 +325,7 @@ const beliefSigns: Readonly<Record<string, string>> = {
 function Belief(props: {
   readonly observer: string | null;
   readonly peer: string;
-  /** Of the label, which it must not cover. */
+  /** The side of the node's label, which the belief must not cover. */
   readonly side: LabelSide;
   readonly clusterState: ClusterState;
 }) {
@@ -359,14 +359,17 @@ interface Traffic {
 }
 
 const dotsMax = 40;
-/** How long a dot takes, on the screen. */
+/** How long a dot takes to travel along a link, in screen time. */
 const flightMs = 420;
 
 function linkKey(a: string, b: string): string {
   return a < b ? `${a} ${b}` : `${b} ${a}`;
 }
 
-/** A message is recorded when it arrives, so the dots show messages that arrive soon. */
+/**
+ * Returns the traffic at time `t`. A message is recorded on arrival, so the dots are messages that arrive
+ * soon after.
+ */
 export function trafficAt(eventStore: EventStore, t: number, speed: number): Traffic {
   const window = flightMs * speed;
   const found: MessageEvent[] = [];
@@ -381,7 +384,7 @@ export function trafficAt(eventStore: EventStore, t: number, speed: number): Tra
   }
   const every = Math.ceil(found.length / dotsMax);
   const dots = found
-    // The choice depends on the message only, so that a dot does not vanish on its way.
+    // Sample by a hash of the message, so that a dot does not vanish on its way.
     .filter((event) => hashOf(event) % every === 0)
     .slice(0, dotsMax)
     .map(({ from, node: to, t: arrival }) => ({ from, to, progress: 1 - (arrival - t) / window }));

@@ -17,7 +17,7 @@ export const commandOf = (words: readonly string[]): string => adviceText(dsys`$
 export function CommandRow(props: {
   readonly label: string;
   readonly words: readonly string[];
-  /** null: the run cannot be changed, so the command is not offered. */
+  /** Runs a command. Null for a run that cannot be changed, in which case the command is not offered. */
   readonly run: RunCommand | null;
   readonly isReady?: boolean;
 }) {
@@ -79,7 +79,10 @@ export async function send(path: string, body: unknown, command: string): Promis
   }
 }
 
-/** Asks a live cluster for the replicas of this key. The header reports a server that has ended. */
+/**
+ * Asks a live cluster to sample the replicas of this key. Errors are ignored, because the header reports a
+ * lost server.
+ */
 export async function selectKey(key: string): Promise<void> {
   await send(`/select?token=${location.hash.slice(1)}`, key, '');
 }

@@ -9,7 +9,7 @@ import { shortText } from '../../../timeline/replica-event.ts';
 import { linkStates } from './layout.ts';
 import { controlGroup, hasPartialCopies, type ShownGroup } from './shown-group.ts';
 
-/** A suspected node answers us, but not the other nodes. */
+/** The conditions that count as running. A suspected node responds to dsys, though not to the other nodes. */
 const running: readonly NodeCondition[] = ['up', 'suspect'];
 
 /** For example `All 3 nodes are up. node1 leads in term 3. node2 is cut off from it.` */
@@ -39,7 +39,10 @@ export function summaryOf(clusterState: ClusterState): string {
     .join(' ');
 }
 
-/** The control group is named only where its leader may be taken for the leader of everything. */
+/**
+ * Returns the words for leadership. They name the control group only where its leader could be mistaken for
+ * the leader of everything.
+ */
 function leadershipWords(clusterState: ClusterState, group: ShownGroup) {
   const { leader, leads } = clusterState.words;
   if (group.key !== null || !hasPartialCopies(clusterState)) return { leader, leads };
@@ -61,10 +64,10 @@ function cutOffFrom(leader: string, clusterState: ClusterState): readonly string
 }
 
 interface Standing {
-  /** `former`: it still believes that it leads, but another node has a newer term. */
+  /** `former` means that the node still believes that it leads, but another node has a newer term. */
   readonly role: 'leader' | 'former' | 'follower' | 'candidate' | 'learner' | 'none';
   readonly term: number | null;
-  /** Partitions that it leads. */
+  /** The number of partitions that the node leads. */
   readonly leads: number;
   readonly words: string;
   readonly isDown: boolean;
@@ -159,7 +162,10 @@ function keyName(key: string): string {
   return visible(shortText(key, 24));
 }
 
-/** A cluster has the time of day. A run begins at 0, and has seconds, as in the terminal. */
+/**
+ * Should times be shown as the time of day? That is so for a cluster. A run starts at 0 and uses seconds,
+ * as in the terminal.
+ */
 export function hasTimeOfDay(opening: TimelineHeader | null): boolean {
   return opening !== null && opening.epochMs !== null && opening.t !== 0;
 }
@@ -178,7 +184,7 @@ export function laneName(lane: string): string {
   return visible(lane === clientLane ? 'clients' : lane === clusterLane ? 'cluster' : lane);
 }
 
-/** Control characters would be invisible, or change the direction of the text around them. */
+/** Escapes control characters, which would be invisible or change the direction of the surrounding text. */
 export function visible(text: string): string {
   return text.replace(/[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/gu, (character) =>
     character === '\t' ? ' ' : `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,

@@ -15,7 +15,7 @@ interface Segment {
 
 export interface EventStoreLimits {
   readonly segmentEvents: number;
-  /** When there are more, old segments lose their frequent events. */
+  /** Beyond this many events, old segments lose their frequent ones. */
   readonly eventsMax: number;
   /** When there are more segments, the oldest are dropped. */
   readonly segmentsMax: number;
@@ -40,7 +40,7 @@ export class EventStore {
   /** The cluster after the newest event. */
   readonly latest = new ClusterState();
   #events = 0;
-  /** The time of the first event, also if it was dropped. */
+  /** The time of the first event, even if it has been dropped. */
   #begin: number | null = null;
   /** Before this time, messages, log entries and operations are missing. */
   thinUntil: number | null = null;
@@ -126,7 +126,10 @@ export class EventStore {
     }
   }
 
-  /** What remains is added to the segment before it, as long as that is short. */
+  /**
+   * Removes the frequent events of a segment, and merges the rest into the previous segment if that is
+   * short.
+   */
   #thin(at: number): void {
     const segment = this.#segments[at];
     const previous = this.#segments[at - 1];

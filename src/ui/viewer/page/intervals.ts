@@ -10,7 +10,7 @@ export interface Interval {
 
 interface Place {
   readonly row: number;
-  /** Lines of the grid, from 0. */
+  /** The grid line at which the interval starts, counted from 0. */
   readonly from: number;
   readonly to: number;
 }
@@ -40,7 +40,7 @@ export function placeIntervals<Each extends Interval>(
   return { columns: Math.max(1, lines.length - 1), placed };
 }
 
-/** Also for infinite times. */
+/** Compares two times. Unlike plain subtraction, it also works if both are infinite. */
 function compare(a: number, b: number): number {
   return a === b ? 0 : a - b;
 }

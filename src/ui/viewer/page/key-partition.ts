@@ -1,4 +1,4 @@
-// Assigns keys to partitions, as src/foundation/wire/key-hash.ts does with the means of Node.
+// Assigns keys to partitions in the browser, as src/foundation/wire/key-hash.ts does with Node.js APIs.
 
 import murmurhash from 'murmurhash';
 

@@ -15,10 +15,10 @@ import type { State } from './shown-state.ts';
 
 const shownMax = 30;
 const keyLengthMax = 60;
-/** Enough for some minutes of a busy cluster. */
+/** How many events are searched, which covers some minutes of a busy cluster. */
 const searchedMax = 200_000;
 
-/** The way of a key: its partition, the replicas, and what was done with it. */
+/** Shows a key's partition, its replicas, and the operations on it. */
 export function KeysPanel(props: {
   readonly state: State;
   readonly clusterState: ClusterState;
@@ -75,7 +75,10 @@ export function KeysPanel(props: {
   );
 }
 
-/** Read and Write. A PBFT cluster has one level, and its clients ask all nodes. */
+/**
+ * The Read and Write buttons. A PBFT cluster has no choice of level or node, because its clients ask all
+ * nodes.
+ */
 function Requests(props: {
   readonly clusterState: ClusterState;
   readonly keyText: string;
@@ -186,7 +189,7 @@ interface Line {
   times: number;
 }
 
-/** Newest first. Repetitions, such as the retries of a client, share a line. */
+/** Returns the activity on a key, newest first. Repetitions, such as a client's retries, share a line. */
 function activityBefore(
   clusterState: ClusterState,
   eventStore: EventStore,
@@ -205,7 +208,7 @@ function activityBefore(
   return lines;
 }
 
-/** A node knows a client only by an id, so the line names the node. A history numbers its clients. */
+/** Describes an activity. Nodes know clients only by an id, so live events name the node instead. */
 function lineText(event: Activity, clusterState: ClusterState): string {
   const keys = event.keys.map((key) => shortText(key, keyLengthMax));
   const client = event.kind === 'operation' &&
@@ -213,7 +216,7 @@ function lineText(event: Activity, clusterState: ClusterState): string {
   return activityOf({ ...event, keys, ...client }, clusterState);
 }
 
-/** Suggestions for the input. */
+/** Returns recently used keys, as suggestions for the input. */
 function keysBefore(eventStore: EventStore, t: number): readonly string[] {
   const keys = new Set<string>();
   for (const event of recent(eventStore, t)) {

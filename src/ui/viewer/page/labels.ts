@@ -11,7 +11,7 @@ type Line = readonly [Point, Point];
 export interface Picture {
   readonly layout: Layout;
   readonly labels: ReadonlyMap<string, LabelSide>;
-  /** In units of the layout. */
+  /** The size of the picture, in layout units. */
   readonly size: Size;
   /** Pixels for each unit. */
   readonly scale: number;
@@ -23,7 +23,7 @@ export interface Scene {
   readonly topology: Topology | null;
   /** In pixels. */
   readonly size: Size;
-  /** Of the widest label. */
+  /** The width of the widest label. */
   readonly labelWidth: number;
 }
 
@@ -32,7 +32,7 @@ const scales = [1, 0.9, 0.8, 0.72, 0.65, 0.58];
 /** From the center of a node to its label. */
 const distance = 36;
 const labelHeight = 33;
-/** A collision is worse than any number of links. */
+/** The cost of a label that overlaps something, which is worse than crossing any number of links. */
 const collisionCost = 1000;
 
 export function pictureOf(scene: Scene): Picture {
@@ -50,7 +50,7 @@ export function pictureOf(scene: Scene): Picture {
   return candidates.reduce((best, each) => (each.collisions < best.collisions ? each : best));
 }
 
-/** Relative to the center of its node. */
+/** Returns a label's box, relative to the center of its node. */
 export function labelBox(side: LabelSide, width: number): Box {
   const x = { right: distance + 2, left: -distance - 2 - width }[side as string] ?? -width / 2;
   const y = { below: distance, above: -distance - labelHeight }[side as string] ?? -labelHeight / 2;
@@ -96,7 +96,7 @@ function contains(outer: Box, { x, y, width, height }: Box): boolean {
   return fitsAcross && y >= outer.y && y + height <= outer.y + outer.height;
 }
 
-/** Narrows the part of the line that lies within the box, first by x and then by y. */
+/** Does the line cross the box? It clips the line to the box, first by x and then by y. */
 function crosses([a, b]: Line, box: Box): boolean {
   let from = 0;
   let to = 1;

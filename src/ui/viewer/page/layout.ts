@@ -21,7 +21,7 @@ type Link = readonly [from: string, to: string];
 export interface Side {
   readonly nodes: readonly string[];
   readonly box: Point & Size;
-  /** Without its title. */
+  /** The area of the side without its title. */
   readonly room: Point & Size;
 }
 
@@ -36,7 +36,10 @@ export const crowd = 12;
 /** Room for a node with its texts above and below. */
 const margin = { x: 84, top: 70, bottom: 78 };
 
-/** In pixels, above each side of a split. The title of a narrow side takes more lines. */
+/**
+ * Returns the height in pixels of the title above a side of a split. A narrow side's title takes more
+ * lines.
+ */
 function titleHeightAt(width: number, isWide: boolean): number {
   // Sides stand one above the other on a narrow screen, where the title has smaller letters.
   if (!isWide) return 30;
@@ -53,7 +56,7 @@ export function layoutOf(
   const groups = sidesOf(nodes, cuts);
   const isWide = size.width >= size.height * 1.1;
   const length = isWide ? size.width : size.height;
-  // A side with one node needs more than its share.
+  // Add a constant to each weight, because a side with one node needs more than its proportional share.
   const weights = groups.map((group) => group.length + 1.5);
   const sum = weights.reduce((total, weight) => total + weight, 0);
   const places = new Map<string, Point>();
@@ -101,8 +104,8 @@ export function signShare(link: Link, { places, sides }: Layout): number {
 }
 
 /**
- * The angle of the first node, so that the nodes of two sides do not stand in one row. There, a cut link
- * would lie on a link that still works.
+ * Returns the angle of a side's first node, chosen so that the nodes of two sides do not line up. Otherwise
+ * a cut link would lie on top of a working one.
  */
 function firstAngleOf(
   nodes: number,
@@ -114,7 +117,10 @@ function firstAngleOf(
   return (isUpsideDown ? 1 : -1) * (Math.PI / 2) + (nodes % 4 === 0 ? halfStep : 0);
 }
 
-/** `first`: the angle of the first node; null: the one that gives the nodes the most room. */
+/**
+ * Places the nodes on a circle. `first` is the angle of the first node, or null for the one that gives the
+ * most room.
+ */
 function placeOnCircle(
   nodes: readonly string[],
   box: Point & Size & { readonly first: number | null },
@@ -164,14 +170,17 @@ function sidesOf(nodes: readonly string[], cuts: readonly Link[]): readonly stri
   return sides;
 }
 
-/** After this time, about two thirds of the way are done. */
+/** The time constant of the motion: after this time, a node has covered about two thirds of the distance. */
 const paceMs = 140;
 
 /** Moves the nodes smoothly from their old places to new ones. */
 export class Motion {
   #places = new Map<string, Point>();
 
-  /** Returns true while anything moves. `isInstant`: the user prefers no motion. */
+  /**
+   * Moves the nodes toward their goals, and returns true while any is moving. `isInstant` is for users who
+   * prefer no motion.
+   */
   advance(goals: ReadonlyMap<string, Point>, elapsedMs: number, isInstant: boolean): boolean {
     const share = isInstant ? 1 : 1 - Math.exp(-elapsedMs / paceMs);
     const next = new Map<string, Point>();

@@ -9,7 +9,7 @@ export type Reply = (clicked: number | 'proceed' | 'check' | 'next') => Promise<
 
 interface LessonProps {
   readonly passages: readonly Passage[];
-  /** null: the lesson is answered elsewhere, or is over. */
+  /** Sends the learner's click. Null if the lesson is answered elsewhere, or is over. */
   readonly reply: Reply | null;
   /** True if the timeline has later passages. */
   readonly hasMore: boolean;
@@ -43,7 +43,9 @@ export function LessonPanel({ passages, reply, hasMore }: LessonProps) {
   );
 }
 
-/** The server responds when it has the next lesson at the same address. */
+/**
+ * The button for the next lesson. It reloads the page once the server has that lesson at the same address.
+ */
 function NextLesson({ reply }: { readonly reply: Reply }) {
   const [isStarting, setStarting] = useState(false);
   const start = async (): Promise<void> => {
@@ -58,7 +60,7 @@ function NextLesson({ reply }: { readonly reply: Reply }) {
   );
 }
 
-/** The texts of two choices, as far as the passages that are shown have told them. */
+/** The texts of the chosen and the right answer, as far as the visible passages reveal them. */
 interface Marks {
   readonly chosen?: string | undefined;
   readonly right?: string | undefined;
@@ -72,7 +74,10 @@ function marksOf(passages: readonly Passage[], at: number): Marks {
   return { chosen: textOf('answer'), right: textOf('verdict') };
 }
 
-/** A learner reads on from the last click, so what came since then must not scroll away. */
+/**
+ * Scrolls to the newest passages. A learner reads on from the last click, so nothing since then may scroll
+ * out of view.
+ */
 function showLatest(story: HTMLElement | null, isLearning: boolean): void {
   const frame = story?.parentElement;
   if (!story || !frame) return;

@@ -27,7 +27,7 @@ const run: RunCommand = async (words) => {
   wake();
 };
 
-/** What comes of it is in the timeline, so only errors stay in view. */
+/** Sends a click. Its outcome appears in the timeline, so only errors are shown here. */
 const reply: Reply = async (clicked) => {
   const command = commandOf(clicked === 'check' ? ['learn', '--check'] : ['learn']);
   if (clicked === 'check') result = { command, isDone: false, isFailed: false, text: '' };
@@ -43,7 +43,7 @@ let slow = { version: -1, window: state.window };
 let slowAt = 0;
 let before = performance.now();
 
-/** The place for the picture, before the first drawing. */
+/** The size of the picture's area, with a default until it has been measured. */
 let size: Size = { width: 600, height: 400 };
 
 /** The page is drawn until this time, even if nothing moves. */
@@ -82,12 +82,12 @@ function draw(now: number, elapsed: number): void {
 
 let known: { readonly key: string; readonly picture: Picture } | null = null;
 
-/** It is computed again only when the nodes, the cuts or the size have changed. */
+/** Returns the layout, which is recomputed only when the nodes, the cuts or the size have changed. */
 function pictureFor(clusterState: ClusterState): Picture {
   const { sortedNodes, faults, topology, isForeign } = clusterState;
   const nodes = sortedNodes.map(({ name }) => name);
   const cuts = [...faults.values()].flatMap((fault) => fault.cuts);
-  // The width does not follow the roles, or the labels would change their sides all the time.
+  // Use a fixed label width. If it followed the roles, the labels would keep changing sides.
   const labelWidth = Math.max(isForeign ? 70 : 130, ...nodes.map(({ length }) => 9 * length));
   const scene = { nodes, cuts, size: { width: size.width, height: size.height }, labelWidth };
   const key = JSON.stringify([scene, topology?.shape]);
@@ -96,7 +96,7 @@ function pictureFor(clusterState: ClusterState): Picture {
 }
 
 const resized = new ResizeObserver(([entry]) => {
-  // It has no size while the sequence diagram is shown.
+  // Ignore a width of zero, which the picture has while the sequence diagram is shown.
   if (entry !== undefined && entry.contentRect.width > 0) size = entry.contentRect;
   wake();
 });
@@ -114,7 +114,7 @@ function onKey(event: KeyboardEvent): void {
     target instanceof HTMLSelectElement ||
     (target as Element).matches('summary');
   if (isTyping || (isControl && key === ' ')) return;
-  // The arrow keys of tabs and lists are their own.
+  // Tabs and lists handle the arrow keys themselves.
   if (event.defaultPrevented || target instanceof HTMLSelectElement) return;
   const action = {
     ' ': () => state.playhead.toggle(state.range),
@@ -157,7 +157,10 @@ async function readEvents(state: State, { packed }: PageFacts, token: string): P
   state.complete();
 }
 
-/** The browser connects again by itself, and says which events it has. */
+/**
+ * Follows the server's event stream. The browser reconnects by itself, and says which events it already
+ * has.
+ */
 function follow(state: State, token: string): void {
   const stream = new EventSource(`/events?token=${token}`);
   const become = (connection: State['connection']): void => {
@@ -165,7 +168,8 @@ function follow(state: State, token: string): void {
     state.version += 1;
   };
   stream.onopen = () => become('open');
-  // Without a new attempt, the server has refused the token: it is another one now.
+  // If the browser does not retry, the server has refused the token, which means that it is a different
+  // server now.
   stream.onerror = () => become(stream.readyState === EventSource.CLOSED ? 'refused' : 'lost');
   stream.addEventListener('restart', ({ data }) => {
     state.restart();

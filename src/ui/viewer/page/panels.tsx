@@ -191,7 +191,7 @@ function shortName(name: string): string {
   return /\d+$/.exec(name)?.[0] ?? name.slice(0, 3);
 }
 
-/** null: about itself, or the node is down and believes nothing. */
+/** Returns what the node believes about a peer. Null if the peer is the node itself, or the node is down. */
 function beliefOf(
   node: ObservedNode,
   peer: string,

@@ -5,7 +5,10 @@ export interface Range {
   readonly end: number;
 }
 
-/** Events of different nodes arrive a little later than they happen. */
+/**
+ * How far the playhead stays behind a live cluster, because the events of different nodes arrive a little
+ * late.
+ */
 const liveDelayMs = 600;
 /** If the page is further behind, for example because it was in the background, it jumps. */
 const behindMsMax = 2500;
@@ -38,13 +41,13 @@ export class Playhead {
     this.isPlaying = false;
   }
 
-  /** Stops to follow, but continues to play. */
+  /** Jumps to a time. This stops following a live cluster, but does not stop playback. */
   seek(t: number, { start, end }: Range): void {
     this.t = Math.max(start, Math.min(end, t));
     this.isFollowing = false;
   }
 
-  /** At the end, it plays again from the start. */
+  /** Plays or pauses. At the end, it plays again from the start. */
   toggle(range: Range): void {
     const isMoving = this.isPlaying || this.isFollowing;
     this.isFollowing = false;

@@ -12,7 +12,7 @@ interface Interval {
   p99: number;
 }
 
-/** One array each, as the charts need them. Times are in seconds. */
+/** The series for the charts, as one array per value. Times are in seconds. */
 export interface Series {
   readonly t: number[];
   readonly done: (number | null)[];
@@ -23,14 +23,17 @@ export interface Series {
 
 const intervalsMax = 2400;
 const firstMs = 200;
-/** An operation counts at its end. */
+/** The nominal length given to a single operation, which is counted at its end. */
 const momentMs = 0.001;
 
 export class Rates {
   #intervals = new Map<number, Interval>();
   #ms = firstMs;
   #first = Number.POSITIVE_INFINITY;
-  /** 0: counted from operations, 1: from rates of nodes, 2: from rates of the cluster. */
+  /**
+   * Where the numbers come from. 0: single operations, 1: the rates of nodes, 2: the rates of the whole
+   * cluster.
+   */
   #source = 0;
   /** True until an operation has ended. */
   isEmpty = true;
@@ -46,7 +49,7 @@ export class Rates {
     this.#source = source;
     const rate = isRate ? event : rateOf(event);
     this.isEmpty &&= rate.done + rate.failed === 0;
-    // The periods of the nodes begin at different times, so each counts partly for two intervals.
+    // The nodes' periods begin at different times, so split each one across the intervals that it overlaps.
     for (let from = rate.t - rate.ms; from < rate.t; ) {
       const interval = this.#at(from);
       const to = Math.min(rate.t, (Math.floor(from / this.#ms) + 1) * this.#ms);

@@ -13,11 +13,11 @@ export interface Sample extends ReplicaEvent {
 interface KeyHistory {
   /** Keys are numbered in the order in which they appear. */
   readonly number: number;
-  /** In the order of time. */
+  /** The samples of each node, in time order. */
   readonly byNode: Map<string, ReplicaEvent[]>;
 }
 
-/** Some minutes of a busy cluster. */
+/** How many samples are kept, which covers some minutes of a busy cluster. */
 const samplesMaxDefault = 40_000;
 /** Keys that were written this close to each other are equally recent. */
 const togetherMs = 500;
@@ -71,7 +71,9 @@ export class ReplicaHistory {
     return recent.sort((a, b) => numberOf(b) - numberOf(a))[0]?.key ?? null;
   }
 
-  /** The last of the dropped samples of a replica stays, because it is valid until the next one. */
+  /**
+   * Drops the older half of the samples, but keeps each replica's last one, which is valid until its next.
+   */
   #dropOlderHalf(): void {
     const all = [...this.#keys.values()].flatMap(({ byNode }) => [...byNode.values()].flat());
     const until = all.map(({ t }) => t).sort((a, b) => a - b)[all.length >> 1] ?? 0;
@@ -88,7 +90,10 @@ export class ReplicaHistory {
   }
 }
 
-/** Changes with every write of the key, but not with an election or the entries of other keys. */
+/**
+ * Returns a signature that changes with every write of the key, but not with elections or writes of other
+ * keys.
+ */
 function writesIn(sample: ReplicaEvent | undefined): string {
   if (!sample?.state) return '';
   const { version, unmergedCount, log, commitIndex } = sample.state;

@@ -22,9 +22,9 @@ interface ReplicasProps {
   readonly clusterState: ClusterState;
 }
 
-/** The server is not asked for every beginning of a key that is being typed. */
+/** Waits this long after a keystroke, so that the server is not asked for every prefix of a key. */
 const typingMs = 300;
-/** As in keys.css. */
+/** The width of a log entry in pixels. It must match keys.css. */
 const entryWidth = 68;
 const headWidth = 250;
 const narrowWidth = 520;

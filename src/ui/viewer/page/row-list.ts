@@ -5,9 +5,9 @@ import { lossText, type Row, type RowKind } from '../../../timeline/diagram.ts';
 import { allLanes } from '../../../timeline/explain/steps.ts';
 
 export interface Filter {
-  /** All of its words must occur in a row, in its text or as its lanes. */
+  /** The search text. Every word must occur in a row's text or lanes. */
   readonly query: string;
-  /** Faults and failures cannot be hidden. */
+  /** The kinds of rows to hide. Faults and failures cannot be hidden. */
   readonly hidden: readonly RowKind[];
   /** Only what this lane sends, receives or does; null: all lanes. */
   readonly lane: string | null;
@@ -18,10 +18,16 @@ export class RowList {
   #key = '';
   #scanned = 0;
   #rows: Row[] = [];
-  /** Several rows can have the same time, so the time alone does not say which one was chosen. */
+  /**
+   * The row that the user chose. Its time alone would not identify it, because several rows can have the
+   * same.
+   */
   chosen: Row | null = null;
 
-  /** `source` may have grown since the last call. Only its new rows are looked at then. */
+  /**
+   * Returns the rows that pass the filter. If `source` has only grown since the last call, just the new
+   * rows are tested.
+   */
   filter(source: readonly Row[], filter: Filter): readonly Row[] {
     const key = JSON.stringify(filter);
     if (source !== this.#source || key !== this.#key)
@@ -34,7 +40,10 @@ export class RowList {
     return this.#rows;
   }
 
-  /** The chosen row if it has this time, otherwise the last one until then; -1: none. */
+  /**
+   * Returns the index of the chosen row if it has this time, or else of the last row up to `t`. -1 if there
+   * is none.
+   */
   indexAt(t: number): number {
     const rows = this.#rows;
     let low = 0;

@@ -10,7 +10,7 @@ import type { State } from './shown-state.ts';
 
 /** In pixels, as in sequence.css. */
 const rowHeight = 26;
-/** Above and below the view, so that fast scrolling shows no gap. */
+/** Extra rows that are drawn above and below the view, so that fast scrolling shows no gap. */
 const spareRows = 12;
 
 interface SequenceProps {
@@ -139,7 +139,7 @@ function Filters({ state, shown }: { readonly state: State; readonly shown: numb
   );
 }
 
-/** Each shows what its node is at this moment. A click shows only its rows. */
+/** The lane headings. Each shows its node's current role, and a click on it shows only that lane's rows. */
 function Lanes({ state, clusterState }: SequenceProps) {
   return (
     <ul class="lanes" aria-label="Lanes">

@@ -13,13 +13,15 @@ export interface ShownGroup {
 
 export const controlGroup: ShownGroup = { id: 0, key: null };
 
-/** Returns the control group without a key, and for a cluster whose partitions elect no leaders. */
+/**
+ * Returns the key's partition. Without a key, or if partitions elect no leaders, returns the control group.
+ */
 export function groupToShow(key: string, clusterState: ClusterState): ShownGroup {
   if (key === '' || !hasPartitions(clusterState)) return controlGroup;
   return { id: partitionOfKey(key, clusterState.opening?.partitions ?? 1), key };
 }
 
-/** PBFT, etcd and the programs of users have only one group. */
+/** Do partitions elect their own leaders? PBFT, etcd and users' programs have only one group. */
 export function hasPartitions({ elected, isPbft }: ClusterState): boolean {
   return !isPbft && [...elected.keys()].some((group) => group > 0);
 }

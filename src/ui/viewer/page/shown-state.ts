@@ -25,7 +25,7 @@ const liveWindowMs = 120_000;
 const liveWindowMsMin = 20_000;
 const linesMax = 5000;
 const lanesMax = 7;
-/** Of the diagram. The page of a live cluster may stay open for days. */
+/** The most rows that the diagram keeps. The page of a live cluster may stay open for days. */
 const rowsMax = { store: 50_000, other: 600_000 };
 
 interface StateOptions {
@@ -47,7 +47,7 @@ export class State {
   /** The user's code, by its place. */
   readonly sources = new Map<string, string>();
   verdict: VerdictEvent | null = null;
-  /** Of a violation or an undecided run, once the timeline is complete. */
+  /** The cause of a violation or an undecided run. Set once the timeline is complete. */
   cause: Cause | null = null;
   connection: Connection = 'connecting';
   /** Changes with every batch of events. */
@@ -92,7 +92,7 @@ export class State {
     if (this.story !== story) this.#beginLesson();
   }
 
-  /** No more events will come. A run that has failed opens at its violation. */
+  /** Marks that no more events will come. A failed run opens at its violation. */
   complete(): void {
     const { verdict, diagram, eventStore } = this;
     this.connection = 'complete';
@@ -107,7 +107,10 @@ export class State {
     this.#goTo([...this.cause.failing].at(-1) ?? null, verdict.t);
   }
 
-  /** Histories of other databases have only operations, and many simulated programs need no cluster. */
+  /**
+   * Are there nodes to draw? Histories of other databases have only operations, and many simulated programs
+   * need no cluster.
+   */
   get hasNodes(): boolean {
     return this.connection !== 'complete' || this.eventStore.latest.nodes.size > 0;
   }
@@ -117,7 +120,7 @@ export class State {
     return this.eventStore.clusterStateAt(this.playhead.t);
   }
 
-  /** Those of the sequence diagram that pass the filter. */
+  /** The rows of the sequence diagram that pass the filter. */
   get rows(): readonly Row[] {
     const { cause, diagram, query, hiddenKinds: hidden, selected: lane } = this;
     const source = cause !== null && this.showsCauseOnly ? cause.rows : diagram.rows;
@@ -144,7 +147,7 @@ export class State {
     if (view === 'cluster' && this.tab === 'details') this.tab = 'events';
   }
 
-  /** A search looks through the whole run. */
+  /** Sets the search text. A search covers the whole run, not only the cause. */
   search(query: string): void {
     this.query = query;
     this.showsCauseOnly &&= query === '';
@@ -161,26 +164,29 @@ export class State {
     if (row !== undefined) this.#goTo(row, row.t);
   }
 
-  /** Ends the filters that hide it. Without a row, it goes to the time. */
+  /** Goes to a row, clearing any filters that hide it. Without a row, goes to the time. */
   showRow(row: Row | null, t: number): void {
     if (row !== null && !this.rows.includes(row))
       [this.query, this.hiddenKinds, this.selected] = ['', [], null];
     this.#goTo(row, t);
   }
 
-  /** What is played on the cluster; null: nothing. */
+  /** Whether a lesson or a scenario is running on the cluster. Null if neither is. */
   get story(): TitlePassage['of'] | null {
     const first = this.passages[0]?.passage;
     return first?.kind === 'title' ? first.of : null;
   }
 
-  /** A lesson has a cluster of its own, whose name means nothing to the learner. */
+  /**
+   * The page's title. For a lesson it is the lesson's name, because its cluster's name means nothing to the
+   * learner.
+   */
   get title(): string {
     const lesson = this.story === 'lesson' ? this.passages[0]?.passage.text : undefined;
     return lesson ?? this.eventStore.latest.opening?.cluster ?? 'dsys';
   }
 
-  /** The passages until the moment of the playhead, so that no response is given away. */
+  /** The passages up to the playhead, so that no answer is given away early. */
   get told(): readonly Passage[] {
     const until = this.playhead.isFollowing ? Number.POSITIVE_INFINITY : this.playhead.t;
     return this.passages
@@ -188,12 +194,15 @@ export class State {
       .map(({ passage }) => passage);
   }
 
-  /** Until its task, a lesson needs the cluster for itself. */
+  /** True while a lesson is asking its questions. Until its task begins, it needs the cluster for itself. */
   get isAsking(): boolean {
     return this.story === 'lesson' && !this.passages.some(({ passage }) => passage.kind === 'task');
   }
 
-  /** A finished run is drawn only when all of it is there, because its verdict decides what comes first. */
+  /**
+   * True while a finished run is loading. It is drawn only when complete, because its verdict decides what
+   * comes first.
+   */
   get isLoading(): boolean {
     const source = this.eventStore.latest.opening?.source ?? 'live';
     return source !== 'live' && this.connection === 'open';
@@ -203,7 +212,7 @@ export class State {
     return this.eventStore.latest.opening?.source === 'live' && this.connection !== 'complete';
   }
 
-  /** In a live cluster, time also passes when nothing happens. */
+  /** The time range of the timeline. For a live cluster, it also grows while nothing happens. */
   get range(): Range {
     const { start, end, latest } = this.eventStore;
     const epochMs = latest.opening?.epochMs ?? null;
@@ -217,7 +226,7 @@ export class State {
     const { start, end } = this.range;
     if (!this.isLive) return { start, end };
     const { t, isFollowing } = this.playhead;
-    // It stands still while the user looks at the past.
+    // The window stands still while the user looks at the past.
     this.#windowEnd = isFollowing ? end : Math.max(this.#windowEnd, t);
     const from = Math.max(start, Math.min(t, this.#windowEnd - liveWindowMs));
     return { start: from, end: Math.max(this.#windowEnd, from + liveWindowMsMin) };
@@ -227,7 +236,7 @@ export class State {
     this.playhead.seek(t, this.range);
   }
 
-  /** To the next or previous row of the diagram if that is shown, otherwise line of the events. */
+  /** Moves to the next or previous row of the diagram if that is shown, or else of the event list. */
   step(direction: 1 | -1): void {
     const { lines, playhead } = this;
     const { t } = playhead;
@@ -247,7 +256,9 @@ export class State {
     this.seek(row?.t ?? t);
   }
 
-  /** A live cluster is followed. A finished run begins when it has a leader. */
+  /**
+   * Sets the initial playhead. It follows a live cluster, and starts a finished run at its first election.
+   */
   #begin(): void {
     if (this.isLive) {
       this.playhead.follow();
@@ -257,7 +268,10 @@ export class State {
     this.playhead.isPlaying = this.#options.autoplay;
   }
 
-  /** A finished scenario waits at its title: it would play faster than anybody reads. */
+  /**
+   * Opens the lesson tab. A finished scenario pauses at its title, because it would play faster than anyone
+   * can read.
+   */
   #beginLesson(): void {
     this.tab = 'story';
     if (this.isLive) return;
@@ -265,7 +279,10 @@ export class State {
     this.seek(this.passages[0]?.t ?? 0);
   }
 
-  /** In a PBFT cluster, every running node answers every operation, so each counts for a part of them. */
+  /**
+   * Scales a node's rate in a PBFT cluster, where every running node responds to every operation and would
+   * count it again.
+   */
   #shared(rate: RateEvent): RateEvent {
     const { isPbft, nodes } = this.eventStore.latest;
     if (!isPbft || rate.node === null) return rate;

@@ -5,10 +5,10 @@ import { hasTimeOfDay, timeText } from './descriptions.ts';
 import type { Range } from './playhead.ts';
 
 export interface Tick {
-  /** Of the width of the window, from 0 to 1. */
+  /** The position, as a share of the window's width from 0 to 1. */
   readonly share: number;
   readonly text: string;
-  /** A narrow screen shows only every other one. */
+  /** True for every other tick, which a narrow screen hides. */
   readonly isMinor: boolean;
 }
 
@@ -34,7 +34,7 @@ export function timeTicks({ start, end }: Range, opening: TimelineHeader | null)
   const ticks: Tick[] = [];
   for (let count = Math.ceil((start + offset) / step); count * step - offset <= end; count++) {
     const t = count * step - offset;
-    // Half a millisecond keeps a rounding error from showing the second before.
+    // Add half a millisecond, so that a rounding error does not show the previous second.
     const text = timeText(isClock ? t + 0.5 : t, opening, digits);
     ticks.push({ share: (t - start) / length, text, isMinor: count % 2 !== 0 });
   }

@@ -17,7 +17,7 @@ interface TracksProps {
   readonly window: Range;
   readonly ticks: readonly Tick[];
   readonly bands: readonly Band[];
-  /** null: no charts. */
+  /** The data of the charts, or null to hide them. */
   readonly series: Series | null;
 }
 
@@ -68,7 +68,7 @@ function Charts({ window, series }: { readonly window: Range; readonly series: S
     { values: series.done, color: '--accent', width: 1.5, isFilled: true },
     { values: series.failed, color: '--bad', width: 1.5 },
   ];
-  // As a line, the latency of a few single operations would be hard to see.
+  // Draw latency as bars, because a few single operations would be hard to see as a line.
   const latency = [
     { values: series.p99, color: '--line-strong', width: 0 },
     { values: series.p50, color: '--accent', width: 0 },

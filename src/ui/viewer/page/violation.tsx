@@ -61,7 +61,10 @@ export function Violation(props: {
   );
 }
 
-/** An operation without a response may take effect at any later time. */
+/**
+ * Creates a bar for each operation. One without a response extends to the end, because it may take effect
+ * at any later time.
+ */
 function operationBars(verdict: VerdictEvent): readonly Bar[] {
   const witness = operationsOf(verdict);
   const last = lastOf(witness);
@@ -83,7 +86,7 @@ function operationBars(verdict: VerdictEvent): readonly Bar[] {
 
 function faultBars({ outages }: Cause): readonly Bar[] {
   return outages.map((outage): Bar => {
-    // A fault that begins when another one ends does not overlap it.
+    // Shorten the bar slightly, so that it does not overlap a fault that begins when this one ends.
     const start = outage.start.t;
     const end = Math.max(start, (outage.end?.t ?? Number.POSITIVE_INFINITY) - 0.0001);
     return { who: 'fault', text: outageName(outage), tone: 'fault', start, end, t: start };
