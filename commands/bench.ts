@@ -80,7 +80,7 @@ function durationOf(text: string): number {
   throw new DsysError({ code: 'usage', message, hint: 'use a time from 1s to 1h' });
 }
 
-/** More would only measure this process. */
+/** The maximum number of clients when levels are compared. More would only measure this process. */
 const clientsMax = 32;
 
 async function benchLevels(

@@ -66,7 +66,8 @@ export default class Check extends DsysCommand<typeof Check> {
 
   async execute({ flags, args, output }: Input<typeof Check>): Promise<CommandResult> {
     let name = args.file ?? 'the newest run';
-    // The same history may be checked against several models.
+    // Include the model in the name of the test case, because the same history may be checked against
+    // several.
     const subject = () => [name, flags.model, flags.isolation].filter(Boolean).join(' ');
     return withArtifacts({ title: 'check', subject, flags, output }, async (output) => {
       const startedAt = performance.now();

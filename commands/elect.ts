@@ -1,5 +1,5 @@
-// `dsys elect NAME --candidate VALUE`: waits until the candidate is elected, and stays in office. Without a
-// candidate it shows who is in office.
+// `dsys elect NAME --candidate VALUE`: waits until the candidate is elected, and holds the leadership.
+// Without a candidate it shows the current leader.
 
 import { openCluster } from '../src/harness/cluster/cluster.ts';
 import { withConnection } from '../src/harness/cluster/connection.ts';

@@ -1,4 +1,4 @@
-// `dsys events [-f]`: tells what happened to the cluster.
+// `dsys events [-f]`: shows what happened to the cluster.
 
 import { type Cluster, consensusOf, openCluster } from '../src/harness/cluster/cluster.ts';
 import { type ClusterEvent, followEvents, readEvents } from '../src/harness/cluster/events.ts';
@@ -47,7 +47,7 @@ export default class Events extends DsysCommand<typeof Events> {
   }
 }
 
-/** An event can change several nodes. Some events change nothing that is worth a line. */
+/** Prints cluster events as lines. One event can produce several lines, or none. */
 class EventPrinter {
   readonly #events: ClusterEvents;
   readonly #clusterState = new ClusterState();
@@ -64,7 +64,7 @@ class EventPrinter {
     return this.#linesOf(this.#events.translate(event));
   }
 
-  /** Faults that have ended by themselves until now. */
+  /** Describes the faults that have expired by now. */
   describeExpired(now: number): readonly string[] {
     return this.#linesOf(this.#events.expire(now));
   }

@@ -61,7 +61,7 @@ async function explanationOf(subject: string, name: string | undefined): Promise
   return (await explainRun(subject, name)) ?? explain(await openCluster(name), subject);
 }
 
-/** Other programs get one sentence in each line. */
+/** Wraps a sentence for a terminal. Other programs get one sentence per line. */
 function wrapped(sentence: string): string {
   const { isTTY, columns } = process.stdout;
   if (!isTTY) return sentence;

@@ -82,7 +82,7 @@ function jsonOf(
   };
 }
 
-/** One value in each line. */
+/** Formats the siblings of a key, one value per line. */
 function presentSiblings(
   key: string,
   options: {

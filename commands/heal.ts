@@ -41,7 +41,7 @@ export default class Heal extends DsysCommand<typeof Heal> {
       names: ended.map(({ id }) => id),
       warnings: [
         ...warnings.filter((warning) => ended.some(({ id }) => warning.faults.includes(id))),
-        // The proxy has just tried to open the addresses that a fault had closed.
+        // Warn about lost ports, because the proxy has just tried to reopen those that a fault had closed.
         ...faultWarnings(cluster).filter(({ kind }) => kind === 'port-lost'),
       ],
     };

@@ -1,5 +1,5 @@
-// `dsys learn [LESSON]`: lists the lessons, plays one on a cluster of its own, or checks its task. Exit
-// code 1 if the task is not solved.
+// `dsys learn [LESSON]`: lists the lessons, runs one on a cluster of its own, or checks its task. Exit code
+// 1 if the task is not solved.
 
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

@@ -1,4 +1,4 @@
-// `dsys play SCENARIO`: plays a scenario on the running cluster, or on one of its own, and says what each
+// `dsys play SCENARIO`: runs a scenario on the running cluster, or on one of its own, and says what each
 // step shows. Exit code 1 if an expectation is not met, 2 if it has done nothing.
 
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
@@ -71,7 +71,7 @@ export default class Play extends DsysCommand<typeof Play> {
 }
 
 interface Played {
-  /** Their texts. */
+  /** The texts of the steps that were run. */
   readonly steps: readonly string[];
   readonly evidence: Evidence;
 }
@@ -99,7 +99,7 @@ function shown(
   };
 }
 
-/** The page is also written if the scenario fails. */
+/** Runs the scenario. The page is written even if it fails. */
 async function play(
   scenario: Scenario,
   flags: FlagsOf<typeof Play>,
@@ -142,7 +142,9 @@ async function play(
   return { steps, evidence };
 }
 
-/** A scenario that only injects faults has done its job, but has no verdict. */
+/**
+ * Did the scenario do anything? One that only injects faults has done its job, although it has no verdict.
+ */
 function hasPassed({ checked, faults }: Evidence): boolean {
   return checked > 0 || Object.keys(faults?.effective ?? {}).length > 0;
 }
@@ -164,7 +166,7 @@ function verdictOfEvidence(evidence: Evidence): VerdictFacts {
   return { verdict: 'unknown', why, evidence: lines };
 }
 
-/** Only an expectation that was not met says something about the cluster. */
+/** Converts an error to a verdict. Only an unmet expectation says something about the cluster. */
 function verdictOfError(cause: unknown): VerdictFacts {
   const isUnmet = cause instanceof DsysError && cause.code === 'not-as-expected';
   return { verdict: isUnmet ? 'invalid' : 'unknown', why: String(Object(cause).message) };

@@ -41,7 +41,7 @@ export default class Put extends DsysCommand<typeof Put> {
   }
 }
 
-/** The client library checks the entries. */
+/** Parses --context as JSON. The client library validates its entries. */
 function parseContext(text: string): VersionVector {
   try {
     return JSON.parse(text) as VersionVector;

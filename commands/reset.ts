@@ -46,7 +46,7 @@ export default class Reset extends DsysCommand<typeof Reset> {
   }
 }
 
-/** What still makes the cluster differ from a new one. */
+/** Returns warnings about what still makes the cluster differ from a new one. */
 function warningsOf(cluster: Cluster): readonly Advice[] {
   const warnings: Advice[] = [];
   for (const node of cluster.nodes) {

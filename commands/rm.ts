@@ -58,7 +58,10 @@ export default class Rm extends DsysCommand<typeof Rm> {
   }
 }
 
-/** A bare number would mean seconds, and delete far more than somebody who means days expects. */
+/**
+ * Parses an age, which must have a unit. A bare number would mean seconds, and delete far more than a user
+ * who means days expects.
+ */
 function ageOf(text: string): { readonly text: string; readonly ms: number } {
   const ms = millisecondsIn(text);
   if (ms > 0 && /[a-z]/.test(text)) return { text, ms };

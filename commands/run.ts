@@ -157,7 +157,10 @@ function sourceOf(
   };
 }
 
-/** That the servers are ready is printed at once, but the report waits until they have stopped. */
+/**
+ * Runs the servers until Ctrl-C. Their readiness is printed at once, but the report waits until they have
+ * stopped.
+ */
 function serve(
   { servers, ...config }: ServerConfig,
   flags: RunFlags,
@@ -182,7 +185,7 @@ function serve(
   });
 }
 
-/** The cluster gets a name of its own, so that several runs can go on at once. */
+/** Runs a workload on the servers. The cluster gets a unique name, so that several runs can go on at once. */
 async function test(
   { servers }: ServerConfig,
   workload: string,

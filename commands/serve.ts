@@ -40,7 +40,7 @@ export default class Serve extends DsysCommand<typeof Serve> {
   }
 }
 
-/** The characters of RFC 6750. */
+/** Returns the given token or a new one. A token may contain only the characters of RFC 6750. */
 function tokenOf(given = ''): string {
   if (/^[\w.~+/=-]*$/.test(given)) return given || newToken();
   const message = 'DSYS_TOKEN has a character that a header cannot carry';

@@ -156,7 +156,9 @@ async function simulate(
   return presentSim({ request, totals, elapsedMs, failures });
 }
 
-/** In fewer runs, many events are missing by chance. */
+/**
+ * The fewest seeds for which missing coverage is meaningful. With fewer, many events are missing by chance.
+ */
 const coverageSeedsMin = 100;
 
 interface SimResult {

@@ -1,4 +1,4 @@
-// `dsys skew NODE TIME`: sets the clock of a node wrong.
+// `dsys skew NODE TIME`: shifts the clock of a node.
 
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { faultFlags, nodesArgument, runFault, withDelay } from '../src/ui/cli/fault.ts';

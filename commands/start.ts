@@ -1,4 +1,4 @@
-// `dsys start TARGET…`: starts nodes and waits until they answer.
+// `dsys start TARGET…`: starts nodes and waits until they respond.
 
 import { NodeCommand, waitingFlags } from '../src/ui/cli/node-action.ts';
 

@@ -45,7 +45,10 @@ import {
 
 const workloads = Object.keys(maelstromWorkloads) as readonly MaelstromWorkloadName[];
 const possible = randomFaultKinds.filter((kind) => kindsIn('test').some((each) => each === kind));
-/** A program can survive these without a disk, and without looking for duplicates. */
+/**
+ * The default faults of a simulation. A program can survive them without using a disk or detecting
+ * duplicates.
+ */
 const simulatedFaults = 'pause,split,isolate,slow,flaky,reorder';
 const operationsMax = 1_000_000;
 const rateMax = 100_000;
@@ -66,7 +69,8 @@ export default class Test extends DsysCommand<typeof Test> {
   static override usage = 'test WORKLOAD [FLAGS] -- PROGRAM...';
   static override group = 'code';
   static override args = {
-    // One argument, because oclif allows no optional one before a list.
+    // The workload and the program are one argument, because oclif allows no optional argument before a
+    // list.
     workload: Args.string({
       name: 'WORKLOAD',
       multiple: true,
@@ -223,7 +227,10 @@ function presentStarter(language: (typeof languages)[number] | 'samples'): Comma
 
 const usage = (message: string, hint: Advice) => new DsysError({ code: 'usage', message, hint });
 
-/** A bare number means seconds in dsys, but milliseconds in Maelstrom. */
+/**
+ * Parses --latency. A bare number would mean seconds in dsys but milliseconds in Maelstrom, so it is
+ * allowed only with Maelstrom's flags.
+ */
 function latencyOf(text: string, isMaelstrom: boolean): number {
   if (/^0(m?s)?$/.test(text)) return 0;
   if (!/^\d+(\.\d+)?$/.test(text.trim())) return parseDuration(text);
@@ -256,7 +263,7 @@ function parseTurnKinds(text: string): readonly TurnKind[] {
 
 type Target = Pick<TestPlan, 'workload' | 'command'>;
 
-/** With --bin, the words are the arguments of the program. */
+/** Finds the workload and the program. With --bin, the words are the program's arguments. */
 function targetOf(words: readonly string[], { workload, bin }: FlagsOf<typeof Test>): Target {
   const isFirst =
     workload === undefined && (bin === undefined || workloads.some((name) => name === words[0]));
@@ -327,7 +334,10 @@ function planOf(target: Target, flags: FlagsOf<typeof Test>): TestPlan {
   };
 }
 
-/** The defaults of Maelstrom count as given, and so does the timeout by which availability is measured. */
+/**
+ * Returns the settings that dsys may adjust. Maelstrom's defaults count as given, and so does the timeout
+ * when --availability is set.
+ */
 function openSettingsOf(flags: FlagsOf<typeof Test>): OpenSettings {
   const isOpen = (value: unknown): boolean => value === undefined && !usesMaelstromFlags(flags);
   return {
@@ -338,7 +348,7 @@ function openSettingsOf(flags: FlagsOf<typeof Test>): OpenSettings {
   };
 }
 
-/** `all` does not include the faults of disks, so that it means the same in a live test. */
+/** Parses --faults. `all` excludes disk faults, so that it means the same as in a live test. */
 function faultsOf(text: string, isSimulated: boolean): readonly TestFaultKind[] {
   if (text === 'none') return [];
   const faults = text.split(',').flatMap((word): readonly TestFaultKind[] => {

@@ -57,10 +57,10 @@ interface TransactionFlags {
   readonly del?: readonly string[] | undefined;
 }
 
-/** A person needs more time than a program. */
+/** The timeout of an interactive transaction, because a person needs more time than a program. */
 const conversationMs = 60 * 60 * 1000;
 
-/** null: ask the person at the terminal. */
+/** Reads the steps from the flags, a file or stdin. Returns null if they must be asked for interactively. */
 async function readSteps(
   file: string | undefined,
   flags: TransactionFlags,

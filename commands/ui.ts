@@ -47,7 +47,10 @@ export default class Ui extends DsysCommand<typeof Ui> {
   }
 }
 
-/** The run of `dsys test` that is meant. Without a word: the newest, if it runs or there is no cluster. */
+/**
+ * Finds the `dsys test` run to show. Without a name it is the newest, if that is still running or there is
+ * no cluster.
+ */
 async function testOf(word: string | undefined) {
   const { findRun, programTests } = await import('../src/harness/runs/runs.ts');
   const { followRun, isRunning } = await import('../src/harness/runs/run-timeline.ts');
@@ -71,7 +74,7 @@ async function liveSource(name: string | undefined): Promise<ViewerSource> {
   };
 }
 
-/** Of a recorded run, or what the nodes of the live cluster remember. */
+/** Returns the events of a recorded run, or else those that the live cluster's nodes still have. */
 async function eventsOf(
   run: string | undefined,
   name: string | undefined,

@@ -231,7 +231,7 @@ function presentResult(
   };
 }
 
-/** Without the default level, if the line would have more than 80 columns. */
+/** Returns the sample write command. The default level is omitted if the line would exceed 80 columns. */
 function firstWrite(): string {
   const line = (...level: readonly string[]) =>
     formatAdvice(advice`  write     ${dsys`put user:1001 '{"name":"Alice"}' ${level}`}`);
@@ -239,7 +239,7 @@ function firstWrite(): string {
   return whole.length <= 80 ? whole : line();
 }
 
-/** In one line of 80 columns, unless the commands are longer because of npx or --name. */
+/** Returns the suggested next commands, on one line unless npx or --name make it longer than 80 columns. */
 function nextSteps(): readonly string[] {
   const line = formatAdvice(
     advice`  break it  ${dsys`kill leader`}    watch  ${dsys`status --watch`}    stop  ${dsys`down`}`,
@@ -252,7 +252,7 @@ function nextSteps(): readonly string[] {
   ].map((step) => `  ${formatAdvice(step)}`);
 }
 
-/** For programs that use etcd. */
+/** Returns the line that tells etcd clients where to connect. */
 function endpointLines(endpoints: readonly string[] | undefined): string[] {
   return endpoints ? [`  connect   etcdctl --endpoints ${endpoints.join(',')}`] : [];
 }

@@ -72,7 +72,7 @@ async function* untilInterrupted(changes: Changes, signal: AbortSignal): AsyncGe
     yield* changes;
   } catch (cause) {
     if (!signal.aborted) throw cause;
-    // The cursor of all partitions is long.
+    // The cursor for all partitions is too long to print, so refer to the JSON output instead.
     const from = changes.cursor.includes('.') ? 'the cursor that --json shows' : changes.cursor;
     const hint = `continue after the last change with --from and ${from}`;
     throw new DsysError({ code: 'interrupted', message: 'stopped watching', hint });

@@ -45,7 +45,7 @@ export async function main(host: ProcessContext): Promise<void> {
   const argv = host.argv.slice(2);
   const context = { argv, command: {} };
   let settled = false;
-  // Without this check, Node would exit with code 0.
+  // Report a command that never settled. Without this check, Node.js would exit with code 0.
   host.once('beforeExit', () => {
     if (!settled) reportFailure(new Error('the command stopped before it finished'), context);
   });
@@ -58,7 +58,7 @@ export async function main(host: ProcessContext): Promise<void> {
   if (terminalIsGone) hangUp(host);
 }
 
-/** Node aborts if it exits in any other way after its terminal was closed. */
+/** Exits by SIGHUP, because Node.js aborts if it exits in any other way after its terminal was closed. */
 function hangUp(host: ProcessContext): void {
   host.kill(host.pid, 'SIGHUP');
 }
@@ -126,7 +126,7 @@ function watchStreams(host: ProcessContext): void {
   host.stderr.on('error', () => undefined);
 }
 
-/** Lets running work clean up, as after Ctrl-C. */
+/** Handles the loss of stdout. Running work gets to clean up, as after Ctrl-C. */
 function onOutputLost(error: NodeJS.ErrnoException, host: ProcessContext): void {
   const left = error.code === 'EPIPE';
   const failure = asDsysError(error);
