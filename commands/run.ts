@@ -6,7 +6,7 @@ import { ranges, serversName } from '../src/foundation/home/settings.ts';
 import { temporaryName } from '../src/harness/cluster/lifecycle/temporary-cluster.ts';
 import type { NodeReport } from '../src/harness/cluster/status/report.ts';
 import { partsOfCluster } from '../src/harness/runs/failure-reports.ts';
-import { assertPlayableOn, possibleFaults } from '../src/harness/runs/workload.ts';
+import { assertSupportedOn, possibleFaults } from '../src/harness/runs/workload.ts';
 import type { ServerConfig } from '../src/harness/servers/config-file.ts';
 import { findFileOfAnotherTool } from '../src/harness/servers/other-formats.ts';
 import {
@@ -196,7 +196,7 @@ async function test(
     ...(await fitted(planOf(workload, flags), servers, flags)),
     isolation: flags.isolation,
   };
-  await assertPlayableOn(servers, plan);
+  await assertSupportedOn(servers, plan);
   const name = flags.name ?? temporaryName('run');
   const result = await withProgress(output, flags.timeout ?? defaultTimeoutMs, (limit, progress) =>
     withServers(name, { servers, basePort: flags['base-port'], limit, progress }, (cluster) =>

@@ -117,7 +117,7 @@ async function measure(
       });
     }
   };
-  const faults = isQuiet ? Promise.resolve() : playSchedule(cluster, seconds, isOver);
+  const faults = isQuiet ? Promise.resolve() : injectScheduledFaults(cluster, seconds, isOver);
   try {
     await Promise.all([...connections.map(work), faults]);
   } finally {
@@ -134,7 +134,7 @@ async function measure(
 }
 
 /** Injects the scheduled faults: first isolates the leader, then slows down another node. */
-async function playSchedule(
+async function injectScheduledFaults(
   cluster: Cluster,
   seconds: number,
   isOver: () => boolean,

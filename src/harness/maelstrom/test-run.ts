@@ -29,7 +29,7 @@ import type { DiskEffect } from '../../verification/faults/planned-fault.ts';
 import type { RandomFaultKind } from '../../verification/faults/random-faults.ts';
 import { fillPlaceholders } from '../../verification/scenarios/bindings.ts';
 import { type Recorded, Recorder } from '../../verification/workloads/recorder.ts';
-import { type LoadPlan, playWorkload } from '../../verification/workloads/workloads.ts';
+import { type LoadPlan, runLoad } from '../../verification/workloads/workloads.ts';
 import { newReaper } from '../cluster/lifecycle/temporary-cluster.ts';
 import type { Reaper } from '../cluster/processes/child-process.ts';
 import { assertUnixLineEnds } from '../cluster/processes/line-ends.ts';
@@ -163,7 +163,7 @@ export async function runTest(
       epochMs: wallMs(),
     });
     const host = liveHost(plan, run, reaper);
-    const checkedRun = await new TestRun(plan, { host, timeline, signal }).play(progress);
+    const checkedRun = await new TestRun(plan, { host, timeline, signal }).run(progress);
     recordTestRun(plan, run, checkedRun);
     reaper.dismiss();
     return testResult(checkedRun, run);
@@ -221,7 +221,7 @@ export class TestRun {
     return this.#plan.invariants !== undefined || turnKindsOf(this.#plan).length > 0;
   }
 
-  async play(progress: WaitProgress): Promise<CheckedRun> {
+  async run(progress: WaitProgress): Promise<CheckedRun> {
     const facts = await this.#perform(progress).finally(async () => {
       await this.system.close();
       this.#context.timeline?.close();
@@ -327,7 +327,7 @@ export class TestRun {
     const latencyMs = { median: percentile(sorted, 0.5), max: percentile(sorted, 1) };
     const isSpread = workload.latencies !== undefined;
     const findings = {
-      difference: shortfallOf({ operations, failed, lastError }, plan.availability),
+      difference: describeShortfall({ operations, failed, lastError }, plan.availability),
       doubt:
         never ??
         silence ??
@@ -364,7 +364,7 @@ export class TestRun {
     const rate = Math.max(plan.rate, ratePerNodeMin * plan.nodes);
     const load = { ...plan, rate, clients: clients.length, faults: [], timeMs: Infinity };
     const [{ steps }, outage] = await Promise.all([
-      playWorkload({ system, workload, clients, plan: load, signal: over.signal }),
+      runLoad({ system, workload, clients, plan: load, signal: over.signal }),
       check().finally(() => over.abort()),
     ]);
     return { steps, faults: turns.counts, outage };
@@ -381,7 +381,7 @@ export class TestRun {
     const atRandom = plan.faults.filter((kind) => kind !== 'disk-error');
     const load = { ...plan, faults: nemesis === undefined ? atRandom : [] };
     const [played, faults = played.faults] = await Promise.all([
-      playWorkload({ system, workload, clients, plan: load, signal: system.signal, firstStep }),
+      runLoad({ system, workload, clients, plan: load, signal: system.signal, firstStep }),
       nemesis?.(),
     ]);
     return { steps: played.steps, faults };
@@ -481,7 +481,7 @@ export class TestRun {
 }
 
 /** Describes why too few requests succeeded, or returns null if enough did. */
-function shortfallOf(
+function describeShortfall(
   { operations, failed, lastError }: { operations: number; failed: number; lastError: string },
   availability = 0,
 ): string | null {
@@ -534,7 +534,7 @@ export function commandOf(
 const logLines = 15;
 const shownLengthMax = 300;
 
-export function failureOf(
+export function createProtocolError(
   { node, what, line, guess, ...known }: ProtocolViolation,
   run: Run,
 ): DsysError {

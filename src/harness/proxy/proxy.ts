@@ -113,7 +113,7 @@ export class FaultyProxy {
           serveEtcdCalls(route.to, route.target, this.#losses).on('error', this.#options.onError),
         );
     const connections = [...this.#connections];
-    for (const connection of connections) this.#treat(connection);
+    for (const connection of connections) this.#applyFaults(connection);
     if (!effects.some(isRefusal)) this.#sharingServices.clear();
     // `listen` must know whether nodes use the addresses for clients.
     else
@@ -184,7 +184,7 @@ export class FaultyProxy {
     }
     this.#connections.add(connection);
     if (this.#connections.size > connectionsMax) relay.reset();
-    else this.#treat(connection);
+    else this.#applyFaults(connection);
   }
 
   #hasKeyRule({ from, to }: Route): boolean {
@@ -193,7 +193,7 @@ export class FaultyProxy {
     return from === 'clients' && this.#effects.some(isHere);
   }
 
-  #treat(connection: Connection): void {
+  #applyFaults(connection: Connection): void {
     const { route, relay, caller } = connection;
     const apply = (known: Caller) =>
       relay.apply(this.#rules.rulesOf(connection, this.#partiesOf(route, known)));
@@ -256,7 +256,7 @@ export class FaultyProxy {
       );
       if (caller.kind === 'unknown') this.#watchUnknown(connection, caller.reason);
       if (caller.kind === 'none-of') this.#watchEarlyEnd(connection);
-      if (this.#connections.has(connection)) this.#treat(connection);
+      if (this.#connections.has(connection)) this.#applyFaults(connection);
       // Wait for any new lookup, because the faults may have changed meanwhile and involve other nodes.
       return connection.lookup;
     });

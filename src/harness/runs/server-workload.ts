@@ -18,7 +18,7 @@ import {
   reads,
 } from '../../verification/workloads/acknowledgments.ts';
 import type { Recorded } from '../../verification/workloads/recorder.ts';
-import { playWorkload, type WorkloadName } from '../../verification/workloads/workloads.ts';
+import { runLoad, type WorkloadName } from '../../verification/workloads/workloads.ts';
 import { warningAbout } from '../cluster/faults/fault-warnings.ts';
 import { findShortBypasses } from '../cluster/faults/short-connections.ts';
 import { crashedNodes } from '../cluster/status/probe.ts';
@@ -68,7 +68,7 @@ export function requestedFaults({ faults, lose }: ServerPlan): readonly string[]
   return lose === undefined ? faults : [...faults, 'lose'];
 }
 
-export function playOnServers(work: ServerWork): Promise<ServerRun> {
+export function runOnServers(work: ServerWork): Promise<ServerRun> {
   return new ServerWorkload(work).run();
 }
 
@@ -96,7 +96,7 @@ class ServerWorkload {
       const leader = await this.#system.leaderOrFirst();
       await this.#setUp(leader);
       this.#problems.push(await this.#reads.begin(leader));
-      await this.#play();
+      await this.#runLoad();
       if (!signal.aborted && recorder.operations.some(isAcknowledgedWrite)) await this.#finish();
     } catch (cause) {
       if (!(cause instanceof DsysError)) throw cause;
@@ -122,11 +122,11 @@ class ServerWorkload {
       }
   }
 
-  async #play(): Promise<void> {
+  async #runLoad(): Promise<void> {
     const { cluster, plan, workload, recorder } = this.#work;
     const from = recorder.now();
     const over = new AbortController();
-    const playing = playWorkload({
+    const load = runLoad({
       system: this.#system,
       workload,
       clients: this.#clients.all.map(({ client }) => client),
@@ -138,7 +138,7 @@ class ServerWorkload {
       over.abort();
     });
     const losing = plan.lose === undefined ? 0 : loseResponses(cluster, plan.lose, over.signal);
-    const all = [playing, losing, this.#reads.repeat(over.signal)] as const;
+    const all = [load, losing, this.#reads.repeat(over.signal)] as const;
     // Wait for all tasks to end before throwing the error of any.
     await Promise.allSettled(all);
     const [{ faults, steps }, lose] = await Promise.all(all);

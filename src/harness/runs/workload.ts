@@ -28,7 +28,7 @@ import { longestOutageMs } from '../../verification/workloads/acknowledgments.ts
 import { type Recorded, Recorder } from '../../verification/workloads/recorder.ts';
 import {
   connectClients,
-  playWorkload,
+  runLoad,
   settleMsDefault,
   singleKeyWorkloads,
   type WorkloadName,
@@ -53,8 +53,8 @@ import { createRun, type Run, type RunKeeper, saveHistory, saveSummary } from '.
 import type { ServerPlan, ServerWork } from './server-work.ts';
 import {
   expectWorkload,
-  playOnServers,
   requestedFaults,
+  runOnServers,
   type ServerRun,
 } from './server-workload.ts';
 
@@ -98,7 +98,7 @@ export async function runWorkload(
   plan: NamedPlan,
   { keeper = cluster, ...options }: WorkloadOptions,
 ): Promise<WorkloadResult> {
-  await assertPlayable(cluster, plan);
+  await assertSupported(cluster, plan);
   const run = createRun(keeper, plan.workload);
   const workload = workloadNamed(plan.workload, keyPrefix(cluster, run));
   const startedAt = wallMs();
@@ -116,10 +116,10 @@ export async function runWorkload(
       ? {
           settled: null,
           ...(await withAdapter(serversOf(cluster), (adapter) =>
-            playOnServers({ ...work, adapter }),
+            runOnServers({ ...work, adapter }),
           )),
         }
-      : await playOnStore(work, startedAt);
+      : await runOnStore(work, startedAt);
     const { faults, settled, errors, doubt, distrust } = played;
     const { model } = workload;
     const context = contextOf(work, played, startedAt);
@@ -179,7 +179,7 @@ function keyPrefix({ file: { servers, clusterId } }: Cluster, run: Run): string 
   return hasUpstream ? `${run.name}-${clusterId.slice(0, 8)}/` : `${run.name}/`;
 }
 
-function playOnStore(
+function runOnStore(
   work: Omit<ServerWork, 'adapter'> & { readonly plan: NamedPlan },
   startedAt: number,
 ): Promise<Played> {
@@ -190,7 +190,7 @@ function playOnStore(
     if (first !== undefined) await workload.setUp?.(first);
     const from = recorder.now();
     const { faults } = await whileNodesRun(cluster, signal, (any) =>
-      playWorkload({ system, workload, clients, plan, signal: any }),
+      runLoad({ system, workload, clients, plan, signal: any }),
     );
     const period = { from, until: Math.min(recorder.now(), from + 1000 * plan.timeMs) };
     progress.begin('waiting until all replicas are equal');
@@ -198,17 +198,17 @@ function playOnStore(
     if (first !== undefined) await workload.finish?.(first);
     const warnings = [...(system.warnings?.() ?? []), ...downWarnings(cluster)];
     const convergedMs = settled.verdict === 'equal' ? settled.afterMs : null;
-    const doubt = idleness(recorder.operations) ?? settled.silence;
+    const doubt = doubtIfIdle(recorder.operations) ?? settled.silence;
     return { faults, period, convergedMs, settled, doubt, warnings };
   });
 }
 
-async function assertPlayable(cluster: Cluster, plan: NamedPlan): Promise<void> {
+async function assertSupported(cluster: Cluster, plan: NamedPlan): Promise<void> {
   const { workload, consistency, faults } = plan;
   const kind = kindOf(cluster);
   if (consistency === 'one') expectCapability(kind, 'reads at one');
   if (consistency === 'all') expectCapability(kind, 'all');
-  if (cluster.file.servers !== undefined) return assertPlayableOn(cluster.file.servers, plan);
+  if (cluster.file.servers !== undefined) return assertSupportedOn(cluster.file.servers, plan);
   if (plan.lose !== undefined)
     throw unsupported(kind, '--lose, which is for servers of your own', 'use --faults clients');
   if (!singleKeyWorkloads.includes(workload) && !can(kind, 'transactions'))
@@ -222,7 +222,7 @@ async function assertPlayable(cluster: Cluster, plan: NamedPlan): Promise<void> 
 }
 
 /** Throws `unsupported` if these servers cannot run the plan. It needs no running cluster. */
-export async function assertPlayableOn(
+export async function assertSupportedOn(
   servers: ServerFacts,
   { workload, faults }: NamedPlan,
 ): Promise<void> {
@@ -277,7 +277,7 @@ async function whileNodesRun<Result>(
 }
 
 /** Returns a doubt if no write succeeded, because reads of an empty store cannot be wrong. */
-function idleness(operations: readonly Recorded[]): string | null {
+function doubtIfIdle(operations: readonly Recorded[]): string | null {
   const done = operations.filter(({ outcome }) => outcome === 'ok');
   if (done.length === 0) return 'no operation succeeded, so there is nothing to check';
   const hasWritten = done.some(({ f }) => f !== 'read');

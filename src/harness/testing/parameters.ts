@@ -87,7 +87,7 @@ export const checks = {
 } as const;
 
 /** Validates a delay and returns it in milliseconds. */
-export function delayOf(delay: unknown, owner: string): number {
+export function parseDelay(delay: unknown, owner: string): number {
   const ms = typeof delay === 'string' ? millisecondsIn(delay) || Number.NaN : delay;
   if (typeof ms === 'number' && Number.isInteger(ms) && ms >= 0 && ms <= delayMsMax) return ms;
   throw wrongArgument(
@@ -98,7 +98,7 @@ export function delayOf(delay: unknown, owner: string): number {
 }
 
 /** Validates a clock offset and returns it in milliseconds. It is negative for a clock that is behind. */
-export function offsetOf(offset: unknown): number {
+export function parseOffset(offset: unknown): number {
   const [, minus, time = ''] = (typeof offset === 'string' && /^(-?)(.*)$/.exec(offset)) || [];
   const ms = minus === undefined ? offset : (minus ? -1 : 1) * (millisecondsIn(time) || Number.NaN);
   if (typeof ms === 'number' && Number.isInteger(ms) && Math.abs(ms) <= delayMsMax) return ms;
@@ -110,7 +110,7 @@ export function offsetOf(offset: unknown): number {
 }
 
 /** Validates a share, given as a number or a percentage. It must be above 0 and at most 1. */
-export function shareOf(share: unknown, owner: string): number {
+export function parseShare(share: unknown, owner: string): number {
   const isPercent = typeof share === 'string' && share.endsWith('%');
   const number = isPercent ? Number(share.slice(0, -1)) / 100 : share;
   if (typeof number === 'number' && number > 0 && number <= 1) return number;

@@ -54,7 +54,7 @@ import type {
   SplitOptions,
   TestCluster,
 } from './api.ts';
-import { checks, delayOf, offsetOf, shareOf } from './parameters.ts';
+import { checks, parseDelay, parseOffset, parseShare } from './parameters.ts';
 import { TestHistory } from './test-history.ts';
 
 const actionMsMax = 60_000;
@@ -67,7 +67,7 @@ const shareDefault = 0.2;
 const windowMs = 50;
 
 /** Returns no nodes instead of failing if the action did not apply, because no node was down or paused. */
-function noneIfUnfit(cause: unknown): readonly string[] {
+function ignoreIfNotApplicable(cause: unknown): readonly string[] {
   if (cause instanceof DsysError && ['not-running', 'still-running'].includes(cause.code))
     return [];
   throw cause;
@@ -202,28 +202,30 @@ export class LiveTestCluster implements TestCluster {
   }
 
   async slow(link: Link, given: number | string | SlowOptions): Promise<void> {
-    const options: SlowOptions = isObject(given) ? given : { delayMs: delayOf(given, 'slow') };
+    const options: SlowOptions = isObject(given) ? given : { delayMs: parseDelay(given, 'slow') };
     checks.slowOptions(options, 'options', 'slow');
-    if (options.delayMs !== undefined) delayOf(options.delayMs, 'slow');
+    if (options.delayMs !== undefined) parseDelay(options.delayMs, 'slow');
     await this.#inject([slowLinks(await this.#linksOf('slow', link, options.oneWay), options)]);
   }
 
   async flaky(link: Link, given: number | string | FlakyOptions): Promise<void> {
-    const options: FlakyOptions = isObject(given) ? given : { share: shareOf(given, 'flaky') };
+    const options: FlakyOptions = isObject(given) ? given : { share: parseShare(given, 'flaky') };
     checks.flakyOptions(options, 'options', 'flaky');
-    const share = options.share === undefined ? undefined : shareOf(options.share, 'flaky');
+    const share = options.share === undefined ? undefined : parseShare(options.share, 'flaky');
     const links = await this.#linksOf('flaky', link, options.oneWay);
     await this.#inject([flakyLinks(links, { ...options, share }, shareDefault)]);
   }
 
   async dup(link: Link, share: number | string): Promise<void> {
     const links = await this.#linksOf('dup', link);
-    await this.#inject([{ kind: 'dup', ...links, share: shareOf(share, 'dup') }]);
+    await this.#inject([{ kind: 'dup', ...links, share: parseShare(share, 'dup') }]);
   }
 
   async reorder(link: Link, share: number | string): Promise<void> {
     const links = await this.#linksOf('reorder', link);
-    await this.#inject([{ kind: 'reorder', ...links, share: shareOf(share, 'reorder'), windowMs }]);
+    await this.#inject([
+      { kind: 'reorder', ...links, share: parseShare(share, 'reorder'), windowMs },
+    ]);
   }
 
   async drop(link: Link, kind: string): Promise<void> {
@@ -233,7 +235,7 @@ export class LiveTestCluster implements TestCluster {
   }
 
   async skew(target: string, offset: number | string): Promise<readonly string[]> {
-    const ms = offsetOf(offset);
+    const ms = parseOffset(offset);
     return this.#injectAt('skew', target, (node) => ({ kind: 'skew', node, ms }));
   }
 
@@ -243,7 +245,7 @@ export class LiveTestCluster implements TestCluster {
     delay: number | string = delayMsDefault,
   ): Promise<readonly string[]> {
     checks.diskFault(how, 'disk fault', 'disk');
-    const delayMs = delayOf(delay, 'disk');
+    const delayMs = parseDelay(delay, 'disk');
     return this.#injectAt('disk', target, (node) =>
       how === 'full' ? { kind: 'disk-full', node } : { kind: 'disk-slow', node, delayMs },
     );
@@ -474,7 +476,7 @@ export class LiveTestCluster implements TestCluster {
     // one node.
     for (const action of actions)
       for (const word of target.split(','))
-        changed.push(...(await this.#act(action, word).catch(noneIfUnfit)));
+        changed.push(...(await this.#act(action, word).catch(ignoreIfNotApplicable)));
     return changed.sort();
   }
 

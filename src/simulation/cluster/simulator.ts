@@ -13,7 +13,7 @@ import type { Observer } from './observers/observers.ts';
 import { Trace } from './observers/trace.ts';
 import { type Failure, type FailureScope, type Outcome, Violation } from './outcome.ts';
 import type { Plan } from './plans/plan.ts';
-import { playTick } from './tick.ts';
+import { runTick } from './tick.ts';
 
 interface SimulateOptions {
   /** Receives every line of the trace. */
@@ -43,9 +43,9 @@ export async function simulate(plan: Plan, options: SimulateOptions = {}): Promi
     plan,
     clients: environment.clients,
     random: random.stream('workload'),
-    mayReadLast: (level) => run.mayReadLast(level),
+    mayReadLast: (level) => simulation.mayReadLast(level),
   });
-  const run: ClusterSimulation = new ClusterSimulation({
+  const simulation: ClusterSimulation = new ClusterSimulation({
     environment,
     ticks: plan.ticks,
     workload,
@@ -53,25 +53,25 @@ export async function simulate(plan: Plan, options: SimulateOptions = {}): Promi
     yieldToEventLoop: options.yieldToEventLoop,
     script: options.script,
   });
-  const failure = await run.play();
-  return outcomeOf({ plan, run, environment, failure, trace, checks, workload });
+  const failure = await simulation.run();
+  return createOutcome({ plan, simulation, environment, failure, trace, checks, workload });
 }
 
-function outcomeOf(parts: {
+function createOutcome(parts: {
   readonly plan: Plan;
-  readonly run: ClusterSimulation;
+  readonly simulation: ClusterSimulation;
   readonly environment: Environment;
   readonly failure: Outcome['failure'];
   readonly trace: Trace;
   readonly checks: Checks;
   readonly workload: Workload;
 }): Outcome {
-  const { plan, run, environment, failure, trace, checks, workload } = parts;
+  const { plan, simulation, environment, failure, trace, checks, workload } = parts;
   return {
     seed: plan.seed,
-    ticks: run.now,
+    ticks: simulation.now,
     failure,
-    failureScope: run.failureScope,
+    failureScope: simulation.failureScope,
     coverage: { ...checks.coverage(), ...environment.clients.usage.toCoverage() },
     traceHash: trace.hash,
     history: workload.history(),
@@ -130,7 +130,7 @@ export class ClusterSimulation {
   }
 
   /** Returns the failure that ended the run, or null. */
-  async play(): Promise<Failure | null> {
+  async run(): Promise<Failure | null> {
     try {
       await this.#environment.start();
       const isOver = this.#startScript();
@@ -139,7 +139,7 @@ export class ClusterSimulation {
       return null;
     } catch (error) {
       if (error instanceof Violation) this.failureScope = error.scope;
-      return failureOf(error, this.#now);
+      return describeFailure(error, this.#now);
     }
   }
 
@@ -190,7 +190,7 @@ export class ClusterSimulation {
   async #tick(): Promise<void> {
     if (this.#now % yieldTicks === 0) await this.#options.yieldToEventLoop?.();
     this.#now += 1;
-    await playTick(this.#environment, this.#options.workload);
+    await runTick(this.#environment, this.#options.workload);
   }
 
   get #context(): CheckContext {
@@ -218,7 +218,7 @@ export class ClusterSimulation {
   }
 }
 
-function failureOf(error: unknown, now: number): Failure {
+function describeFailure(error: unknown, now: number): Failure {
   if (error instanceof Violation) {
     const { invariant, message } = error;
     const kind = invariant === 'progress' ? 'liveness' : 'correctness';

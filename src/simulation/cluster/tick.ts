@@ -14,7 +14,7 @@ import type { Environment } from './environment.ts';
 const turnsMax = 2000;
 
 /** Runs one tick. It awaits only when there is something to wait for, because most ticks do little else. */
-export async function playTick(environment: Environment, workload: Workload | null): Promise<void> {
+export async function runTick(environment: Environment, workload: Workload | null): Promise<void> {
   const { nemesis, network, schedule, clients } = environment;
   environment.now += 1;
   network.advance(1);

@@ -23,7 +23,7 @@ import { Scheduler } from '../runtime/scheduler.ts';
 import type { RecordedResult } from '../search/replay-file.ts';
 import { baselineSeed } from '../search/search.ts';
 import type { FaultPlan, ServerRoles } from '../search/stored-plan.ts';
-import { counterexampleOf, traceOf } from '../trace/counterexample.ts';
+import { formatCounterexample, formatTrace } from '../trace/counterexample.ts';
 import { eventsOfSteps } from '../trace/step-events.ts';
 import type { Step } from '../trace/steps.ts';
 import { withErrorLogs } from './causes/error-log.ts';
@@ -85,23 +85,23 @@ const electionMs = 1000;
  * Runs the plan. It tries without a cluster first, because starting one takes longer than many whole runs,
  * and starts over with one if a program needs it.
  */
-export async function play(
+export async function runProgramPlan(
   plan: ProgramPlan,
   settings: Settings,
   options: RunOptions = {},
 ): Promise<ProgramRunResult> {
-  const result = await withErrorLogs(() => new ProgramSimulation(plan, settings, options).play());
-  return result ?? play({ ...plan, withoutCluster: false }, settings, options);
+  const result = await withErrorLogs(() => new ProgramSimulation(plan, settings, options).run());
+  return result ?? runProgramPlan({ ...plan, withoutCluster: false }, settings, options);
 }
 
-function crashEventOf(exitCode: number | null): Step['event'] {
+function createCrashEvent(exitCode: number | null): Step['event'] {
   return exitCode === null
     ? { kind: 'crash', isUnhandledError: true }
     : { kind: 'exit', code: exitCode };
 }
 
 /** Creates the first timeline event of a run without a cluster. */
-function openingOf(seed: string): TimelineEvent {
+function createOpeningEvent(seed: string): TimelineEvent {
   const cluster = `seed ${seed}`;
   return { t: 0, kind: 'opening', source: 'simulated', cluster, epochMs: null, partitions: 0 };
 }
@@ -169,7 +169,7 @@ class ProgramSimulation implements RunContext {
   }
 
   /** Runs the test. Returns null if it turns out to need a cluster and was started without one. */
-  async play(): Promise<ProgramRunResult | null> {
+  async run(): Promise<ProgramRunResult | null> {
     const over = new Promise<Ending | null>((resolve, reject) => {
       this.#resolve = resolve;
       this.#runPrograms().catch(reject);
@@ -188,8 +188,8 @@ class ProgramSimulation implements RunContext {
       excuses: this.#excuses,
       uses: this.uses ?? new UseLog(),
       situations: this.#tally.situations,
-      story: this.isExplained ? counterexampleOf(steps) : [],
-      trace: traceOf(steps),
+      story: this.isExplained ? formatCounterexample(steps) : [],
+      trace: formatTrace(steps),
       evidence,
       events: this.#options.detail === 'recorded' ? this.#timeline(ending, evidence) : [],
     };
@@ -255,7 +255,7 @@ class ProgramSimulation implements RunContext {
     // Once the test has ended, the run goes on only to see whether servers recover.
     const isOver = this.#healers.has('') && !this.servers.isMissing(name);
     if (isOver) {
-      if (this.#programs.has(name)) program.crash(restartMs, 'crash', crashEventOf(exitCode));
+      if (this.#programs.has(name)) program.crash(restartMs, 'crash', createCrashEvent(exitCode));
       return;
     }
     const isLate = startMs > this.#watchdog.faultsUntilMs + restartsMs;
@@ -269,7 +269,7 @@ class ProgramSimulation implements RunContext {
     this.servers.onExcused(cause);
     if (this.#programs.has(name)) {
       this.history.addDelay(cause.fault, name, restartMs);
-      program.crash(restartMs, cause.fault, crashEventOf(exitCode));
+      program.crash(restartMs, cause.fault, createCrashEvent(exitCode));
     } else {
       // Leave its sockets open, so that the other programs do not have to handle its end.
       this.record(step);
@@ -333,7 +333,7 @@ class ProgramSimulation implements RunContext {
 
   #timeline({ verdict, why }: Ending, evidence: Evidence): readonly TimelineEvent[] {
     const programs = [...new Set(['setup', 'test', ...this.#programs.keys(), ...serviceNames])];
-    const cluster = this.#cluster?.timeline?.events ?? [openingOf(this.seed)];
+    const cluster = this.#cluster?.timeline?.events ?? [createOpeningEvent(this.seed)];
     const steps = eventsOfSteps(this.#steps, programs);
     const events = programTimeline({ cluster, startMs: this.#startMs, programs, steps });
     return withVerdict(events, { verdict, why, evidence: evidenceLines(evidence) });

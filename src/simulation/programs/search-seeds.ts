@@ -8,7 +8,7 @@ import type { Step } from '../trace/steps.ts';
 import type { ProgramPlan } from './faults/fault-source.ts';
 import { simplerPlans } from './faults/shrink-faults.ts';
 import { ExcuseCounts } from './outcome.ts';
-import { type ProgramRunResult, play } from './program-simulation.ts';
+import { type ProgramRunResult, runProgramPlan } from './program-simulation.ts';
 import { services } from './services/services.ts';
 import type { Settings } from './settings.ts';
 import type { SimulateResult } from './types.ts';
@@ -34,7 +34,7 @@ export async function searchSeeds(settings: Settings): Promise<Finding> {
       generate: (seed, baseline) =>
         baseline === null ? baselinePlan(settings) : { ...baseline.plan, seed, baseline },
       run: (plan, isExamined) =>
-        play(plan, settings, { isExamined, onStep: progressOf(plan.seed) }),
+        runProgramPlan(plan, settings, { isExamined, onStep: createProgressReporter(plan.seed) }),
       suspects: (one, other) => one.uses.suspects(other.uses),
       planOf: (run) => run.plan,
       variants: ({ plan }, { points }) => simplerPlans(plan, points),
@@ -52,12 +52,14 @@ export async function searchSeeds(settings: Settings): Promise<Finding> {
   );
   const sometimes = Object.fromEntries(reached);
   if (found.run.verdict === 'valid') return { ...found, sometimes, excuses };
-  const { story } = await withOrigins(() => play(found.plan, settings, { detail: 'explained' }));
+  const { story } = await withOrigins(() =>
+    runProgramPlan(found.plan, settings, { detail: 'explained' }),
+  );
   return { ...found, run: { ...found.run, story }, sometimes, excuses };
 }
 
 /** Returns a function that reports the progress of a slow run on stderr. */
-function progressOf(seed: string): (steps: readonly Step[]) => void {
+function createProgressReporter(seed: string): (steps: readonly Step[]) => void {
   let dueMs = monotonicMs() + progressMs;
   const report = (steps: readonly Step[]): void => {
     if (monotonicMs() < dueMs) return;

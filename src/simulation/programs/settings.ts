@@ -62,7 +62,7 @@ const optionNames: readonly (keyof SimulateOptions)[] = [
 const seedsMax = 1_000_000;
 const timeMsMax = 86_400_000;
 
-export function settingsOf(
+export function parseSettings(
   options: SimulateOptions,
   given: Program | undefined,
   shared: FileProgram['shared'],
@@ -96,16 +96,19 @@ export function settingsOf(
     test,
     services,
     programs: Object.fromEntries(
-      Object.entries(programs).map(([name, program]) => [name, programOf(name, program, shared)]),
+      Object.entries(programs).map(([name, program]) => [
+        name,
+        parseProgram(name, program, shared),
+      ]),
     ),
     hasChosenFaults: options.faults !== undefined,
-    seeds: seedsOf(options),
+    seeds: parseSeeds(options),
     nodes: whole('nodes', options.nodes ?? 3, nodesRange.min, nodesRange.max),
     timeMs: whole('timeMs', options.timeMs ?? 300_000, 1, timeMsMax),
   };
 }
 
-function programOf(
+function parseProgram(
   name: string,
   program: Program | ProgramFile,
   shared: FileProgram['shared'],
@@ -121,14 +124,14 @@ function programOf(
     throw wrongArgument(`env of ${name}`, 'an object', env);
   const texts = Object.entries(env).map(([key, value]) => [key, String(value)]);
   return {
-    path: pathOf(name, file),
+    path: resolveProgramPath(name, file),
     args: args.map(String),
     env: Object.fromEntries(texts),
     shared,
   };
 }
 
-function pathOf(name: string, file: unknown): string {
+function resolveProgramPath(name: string, file: unknown): string {
   const text = typeof file === 'string' || file instanceof URL ? String(file) : '';
   const caller = locationIn(stackHere()) ?? '.';
   const candidates = text.startsWith('file:')
@@ -142,7 +145,7 @@ function pathOf(name: string, file: unknown): string {
 
 const untilFinished: Program = ({ finished }) => finished();
 
-function seedsOf({
+function parseSeeds({
   seed,
   seeds = seed === undefined ? 100 : 1,
 }: SimulateOptions): readonly string[] {

@@ -31,9 +31,9 @@ import { hashOf } from '../search/search.ts';
 import { decodePlan } from '../search/stored-plan.ts';
 import type { ProgramPlan } from './faults/fault-source.ts';
 import { formatPass } from './outcome.ts';
-import { type ProgramRunResult, play } from './program-simulation.ts';
+import { type ProgramRunResult, runProgramPlan } from './program-simulation.ts';
 import { baselinePlan, type Finding, searchSeeds } from './search-seeds.ts';
-import { type Settings, settingsOf } from './settings.ts';
+import { parseSettings, type Settings } from './settings.ts';
 import { type NotedCall, noteCall, replayRequest, roleInReplay } from './test-runner.ts';
 import type { Program, SimulateOptions, SimulateResult } from './types.ts';
 import { currentWorld, sometimes } from './world.ts';
@@ -81,7 +81,7 @@ export async function simulate(
       message: 'a simulated program cannot call simulate',
     });
   try {
-    const settings = settingsOf(options, test, {
+    const settings = parseSettings(options, test, {
       dsys: library,
       'dsys/sim': { simulate, sometimes },
     });
@@ -120,7 +120,7 @@ async function search(
       const text = formatProgramReplay(found, test);
       const recorded = directory === null ? {} : await recordedParts(found.plan, settings, test);
       parts = { ...recorded, trace: run.trace, replay: { format: 'json', text } };
-      throw failureOf(found, saveReplay(text, 'json', out));
+      throw createFailureError(found, saveReplay(text, 'json', out));
     }
     expectEvidence(evidence, seeds);
     if (seeds > 1) expectSituations(found);
@@ -157,7 +157,7 @@ async function recordedParts(
 }
 
 function record(plan: ProgramPlan, settings: Settings): Promise<ProgramRunResult> {
-  return inRuntime(() => withOrigins(() => play(plan, settings, { detail: 'recorded' })));
+  return inRuntime(() => withOrigins(() => runProgramPlan(plan, settings, { detail: 'recorded' })));
 }
 
 const skipped: SimulateResult = {
@@ -190,7 +190,7 @@ async function replay(
   try {
     const plan = decodePlan(request.plan);
     // Do the fault-free run first, as the search did, so that packages have filled their caches and pools.
-    await inRuntime(() => play(baselinePlan(settings), settings));
+    await inRuntime(() => runProgramPlan(baselinePlan(settings), settings));
     if (request.port !== null) awaitDebugger(request.port);
     const { cause, uses, excuses, ...run } = await record(plan, settings);
     request.respond({
@@ -240,7 +240,10 @@ function expectSituations({ seeds, undecided, evidence, sometimes }: Finding): v
   });
 }
 
-function failureOf({ plan, run, seeds, undecided, evidence }: Finding, replay: string): DsysError {
+function createFailureError(
+  { plan, run, seeds, undecided, evidence }: Finding,
+  replay: string,
+): DsysError {
   const { note = '' } = run;
   const { verdict, why, story, cause } = run;
   const details = { seed: Number(plan.seed), seeds, verdict, replay, traceHash: hashOf(run) };

@@ -9,7 +9,7 @@ import { unsettledGroups } from '../../verification/time-jump.ts';
 import { Environment } from '../cluster/environment.ts';
 import { TimelineObserver } from '../cluster/observers/timeline.ts';
 import { planOf, SimulatedSystem } from '../cluster/simulated-system.ts';
-import { playTick } from '../cluster/tick.ts';
+import { runTick } from '../cluster/tick.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
 
 const partitions = 4;
@@ -69,7 +69,7 @@ export class SimulatedCluster {
 
   async start(afterTick: () => void): Promise<void> {
     const tick = async (): Promise<void> => {
-      await playTick(this.environment, null);
+      await runTick(this.environment, null);
       afterTick();
       this.#scheduler.after(limits.tickMs + this.#skip(), tick);
     };

@@ -31,7 +31,7 @@ export function replaceTimers(): void {
       wait(call.guest, { ms, value, options }, () => call.real(ms, value, options)),
     setImmediate: (call, value: unknown, options?: Abortable) =>
       wait(call.guest, { value, options }, () => call.real(value, options)),
-    setInterval: beats,
+    setInterval: intervalTicks,
   });
   replace(promises.scheduler, {
     wait: ({ guest, real }, ms: unknown, options?: Abortable) =>
@@ -315,7 +315,12 @@ function wait(guest: Guest, wanted: Wait, fail: () => unknown): unknown {
 }
 
 /** Implements `setInterval` of `timers/promises`. The ticks keep their pace while the consumer is busy. */
-async function* beats({ guest, real }: Call, ms: unknown, value: unknown, options?: Abortable) {
+async function* intervalTicks(
+  { guest, real }: Call,
+  ms: unknown,
+  value: unknown,
+  options?: Abortable,
+) {
   const fail = () => (real(ms, value, options) as AsyncGenerator).next();
   if (failsAtOnce({ ms, options })) await fail();
   const intervalMs = Math.trunc(delayOf(ms));

@@ -14,7 +14,7 @@ const marks = { fault: '!', failure: '✖', write: ' ', read: ' ', log: ' ' };
 const remoteness = { fault: 0, failure: 0, write: 1, log: 2, read: 3 };
 
 /** Formats the steps that matter most: those near faults and near the end. */
-export function counterexampleOf(steps: readonly Step[]): readonly string[] {
+export function formatCounterexample(steps: readonly Step[]): readonly string[] {
   const shown = mostRelevant(steps.filter((_, at) => !isImplied(steps, at)));
   const width = Math.max(...shown.map(({ step }) => step.who.length));
   return shown.flatMap(({ step, at }, position) => {
@@ -27,7 +27,7 @@ export function counterexampleOf(steps: readonly Step[]): readonly string[] {
 }
 
 /** Formats all steps, without logs and locations, which differ between machines and Node.js versions. */
-export function traceOf(steps: readonly Step[]): string {
+export function formatTrace(steps: readonly Step[]): string {
   const lines = steps
     .filter(({ event }) => event.kind !== 'log')
     .map(({ t, who, event }) => `${t} ms ${who} ${formatProgramEvent(event, 'trace')}`);

@@ -7,7 +7,7 @@ import { pause } from '../../harness/cluster/wait-until.ts';
 import { turnKindsOf } from '../../harness/maelstrom/fault-turns.ts';
 import { nodeNames } from '../../harness/maelstrom/program-system.ts';
 import {
-  failureOf,
+  createProtocolError,
   logOf,
   runTest,
   type TestPlan,
@@ -76,7 +76,9 @@ export function reportOfTestRun(title: string, result: TestResult): FailureRepor
   const history = historyOf(run);
   const report = reportOfHistory(title, history, checked);
   const { lines } =
-    protocolViolation === null ? report : reportOfError(title, failureOf(protocolViolation, run));
+    protocolViolation === null
+      ? report
+      : reportOfError(title, createProtocolError(protocolViolation, run));
   return { ...report, lines, events: () => explainedTimeline(history) };
 }
 
@@ -142,7 +144,7 @@ export function presentResult(
     text,
     names: [checked.verdict],
     exitCode: verdictCodes[checked.verdict],
-    ...(protocolViolation !== null && { failure: failureOf(protocolViolation, run) }),
+    ...(protocolViolation !== null && { failure: createProtocolError(protocolViolation, run) }),
   };
 }
 

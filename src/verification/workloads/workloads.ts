@@ -364,7 +364,7 @@ export interface PlayedWorkload {
 }
 
 /** Runs the workload, ending early if `signal` aborts. All faults are healed afterwards. */
-export async function playWorkload<Client extends BaseClient>(options: {
+export async function runLoad<Client extends BaseClient>(options: {
   readonly system: SystemUnderTest;
   readonly workload: Workload<Client>;
   readonly clients: readonly Client[];

@@ -62,13 +62,13 @@ export async function inCluster(
     openWork: () => null,
     checkEnd: () => undefined,
   };
-  const run = new ClusterSimulation({
+  const simulation = new ClusterSimulation({
     environment: world,
     ticks: plan.ticks,
     workload: workload as Workload,
     checks: checks as Checks,
   });
-  const ended = await run.play();
+  const ended = await simulation.run();
   if (failure !== null) throw (failure as { error: unknown }).error;
   expect(ended).toBeNull();
 }

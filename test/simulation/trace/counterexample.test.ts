@@ -1,7 +1,7 @@
 // Which steps of a run are shown, and how they read.
 
 import { expect, test } from 'vitest';
-import { counterexampleOf, traceOf } from '../../../src/simulation/trace/counterexample.ts';
+import { formatCounterexample, formatTrace } from '../../../src/simulation/trace/counterexample.ts';
 import type { ProgramEvent } from '../../../src/simulation/trace/steps.ts';
 
 const del = (key: string): ProgramEvent => ({
@@ -15,7 +15,7 @@ test('a long run keeps its fault, what follows it, and its end', () => {
     300: { kind: 'crash', isUnhandledError: false },
     999: { kind: 'failure', message: 'wrong\n\x1b' },
   };
-  const lines = counterexampleOf(
+  const lines = formatCounterexample(
     Array.from({ length: 1000 }, (_, t) => ({ t, who: 'a', event: special[t] ?? del(`#${t}`) })),
   );
   expect(lines.length).toBeLessThanOrEqual(20);
@@ -33,9 +33,9 @@ test('the trace keeps the wording whose hash is in replay files, and has no logs
     { t: 5, who: 'a', event: lost, location: 'pay.js:1:2' },
     { t: 6, who: 'a', event: { kind: 'log', line: 'retrying' } as const },
   ];
-  expect(counterexampleOf(steps)).toEqual([
+  expect(formatCounterexample(steps)).toEqual([
     '  0.005 s ! a  the response to `incr paid by 30` is lost (pay.js:1:2)',
     '  0.006 s   a  logs: retrying',
   ]);
-  expect(traceOf(steps)).toBe('5 ms a the answer of `incr paid by 30` is lost');
+  expect(formatTrace(steps)).toBe('5 ms a the answer of `incr paid by 30` is lost');
 });

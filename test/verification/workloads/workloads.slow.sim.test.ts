@@ -11,7 +11,7 @@ import type { StoreUnderTest } from '../../../src/verification/system-under-test
 import { Recorder } from '../../../src/verification/workloads/recorder.ts';
 import {
   connectClients,
-  playWorkload,
+  runLoad,
   type WorkloadName,
   type WorkloadPlan,
   workloadNamed,
@@ -44,7 +44,7 @@ async function verdictOf(
     for (const first of clients.slice(0, 1)) await workload.setUp?.(first);
     await prepare(system);
     const { signal } = new AbortController();
-    const played = await playWorkload({ system, workload, clients, plan: wanted, signal });
+    const played = await runLoad({ system, workload, clients, plan: wanted, signal });
     faults = played.faults.effective;
     await system.heal();
     await system.act('start', 'all');

@@ -12,7 +12,7 @@ import { Scheduler } from '../../../simulation/runtime/scheduler.ts';
 import { ScriptProcess } from '../../../simulation/runtime/script-process.ts';
 import { usersStackHere } from '../../../simulation/runtime/source-locations.ts';
 import type { RunResult } from '../../../simulation/search/search.ts';
-import { counterexampleOf } from '../../../simulation/trace/counterexample.ts';
+import { formatCounterexample } from '../../../simulation/trace/counterexample.ts';
 import type { InterruptedEvent, Step } from '../../../simulation/trace/steps.ts';
 import { show } from '../../../verification/checkers/history/json.ts';
 import type { FaultCounts } from '../../../verification/faults/inject-fault.ts';
@@ -100,7 +100,7 @@ export class SimulatedTestRun implements ProgramHost {
       host: this,
       timeline,
       signal: this.#refused.signal,
-      nemesis: () => this.#playFaults(),
+      nemesis: () => this.#injectFaults(),
       onFault: (event) => this.#record('', event),
       onCheck: () => context.onTurn(null),
     });
@@ -119,10 +119,10 @@ export class SimulatedTestRun implements ProgramHost {
     this.#nemesis = new TriggerNemesis(system, this.#scheduler, onEvent, this.#diskFaults);
   }
 
-  async play(): Promise<SimulatedTestResult> {
+  async run(): Promise<SimulatedTestResult> {
     const { run } = this.#context;
     const whole = await this.#scheduler
-      .run(this.#test.play(noProgress))
+      .run(this.#test.run(noProgress))
       .finally(() => this.#refused.signal.throwIfAborted());
     if (run !== null) {
       recordTestRun(this.#plan.test, run, whole);
@@ -147,7 +147,7 @@ export class SimulatedTestRun implements ProgramHost {
       observations,
       isUnresponsive: checkedRun.isUnresponsive,
       symptom: checkedRun.protocolViolation?.hint ?? anomalies[0]?.name ?? ofCheck ?? verdict,
-      story: counterexampleOf(steps),
+      story: formatCounterexample(steps),
       trace: [...this.#trace, verdict].join('\n'),
     };
   }
@@ -262,7 +262,7 @@ export class SimulatedTestRun implements ProgramHost {
   }
 
   /** Resolves when the time of the workload is over, and everything is healed. */
-  async #playFaults(): Promise<FaultCounts> {
+  async #injectFaults(): Promise<FaultCounts> {
     const { faults } = this.#plan;
     this.#nemesis.arm(faults.filter((fault) => !isInsideCut(fault)));
     for (const cut of faults.filter(isInsideCut))

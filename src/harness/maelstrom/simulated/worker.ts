@@ -22,7 +22,7 @@ async function respondTo({ plan, run, port }: Job): Promise<WorkerReply> {
   if (port !== null) awaitDebugger(port);
   try {
     return {
-      played: await inRuntime(() => new SimulatedTestRun(plan, { run, onTurn, onMessage }).play()),
+      played: await inRuntime(() => new SimulatedTestRun(plan, { run, onTurn, onMessage }).run()),
     };
   } catch (error) {
     if (error instanceof DsysError) return { error: { ...error, message: error.message } };

@@ -8,7 +8,7 @@ import { withCallerErrors } from '../../../../src/database/client/validation/cal
 import { checkedDb } from '../../../../src/database/client/validation/checked-client.ts';
 import { DsysError } from '../../../../src/foundation/errors.ts';
 import { expectNode } from '../../../../src/harness/cluster/faults/target.ts';
-import { delayOf } from '../../../../src/harness/testing/parameters.ts';
+import { parseDelay } from '../../../../src/harness/testing/parameters.ts';
 import { startCluster } from '../../../../src/harness/testing/testing.ts';
 import { type FakeCluster, startCluster as startFakeCluster } from '../fake-cluster.ts';
 import { refused } from '../responses.ts';
@@ -61,8 +61,8 @@ describe('an argument of the wrong type', () => {
     const url = new URL('etcd://user:secret@127.0.0.1:1');
     await expect(connect(any({ url }))).rejects.toThrow(/url must be a string, not an object$/);
     await expect(startCluster(any({ nodes: '5' }))).rejects.toThrow('nodes must be a number');
-    expect(() => delayOf('soon', 'slow')).toThrow('slow: delay must be');
-    expect([delayOf('100ms', 'slow'), delayOf(0, 'slow')]).toEqual([100, 0]);
+    expect(() => parseDelay('soon', 'slow')).toThrow('slow: delay must be');
+    expect([parseDelay('100ms', 'slow'), parseDelay(0, 'slow')]).toEqual([100, 0]);
     expect(() => expectNode('n2', ['node1', 'node2', 'one'])).toThrow(
       expect.objectContaining({ hint: 'did you mean node2?' }),
     );
