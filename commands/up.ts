@@ -122,7 +122,7 @@ interface UpRequest {
 
 const stopLimitMs = 10_000;
 
-/** With --foreground, waits for Ctrl-C. */
+/** Starts the cluster. With --foreground, it then waits for Ctrl-C. */
 async function runUp(request: UpRequest): Promise<CommandResult> {
   const { options, output } = request;
   const { planUp } = await import('../src/harness/cluster/lifecycle/up-plan.ts');

@@ -146,7 +146,7 @@ class Load {
     };
   }
 
-  /** null if no operation failed. */
+  /** Returns the most frequent error, or null if no operation failed. */
   failure(): DsysError | null {
     const [first] = Object.entries(this.#errors).sort(([, a], [, b]) => b - a);
     const latest = first === undefined ? undefined : this.#latest.get(first[0]);

@@ -44,7 +44,9 @@ interface Task {
   readonly text: string;
   readonly tools: readonly Command[];
   readonly solution: readonly Command[];
-  /** The `why` of the first step that fails tells the learner what is missing. */
+  /**
+   * The steps that check the task. The `why` of the first one that fails tells the learner what is missing.
+   */
   readonly check: readonly Step[];
 }
 

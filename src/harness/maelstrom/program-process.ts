@@ -76,7 +76,7 @@ export class ProgramProcess implements NodeProcess {
     // Hold the program back until the reaper knows about it, so that it cannot outlive dsys.
     const launch = gated({ command, env });
     const [shell = '', ...args] = launch.command;
-    // In a process group of its own: `go run` and shell scripts start the real program as their child.
+    // Use a separate process group, because `go run` and shell scripts start the real program as a child.
     const child = spawn(shell, args, {
       env: launch.env,
       detached: true,

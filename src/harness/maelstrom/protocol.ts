@@ -23,7 +23,7 @@ export interface Message {
 
 export const errors = { unsupported: 10, malformed: 12, missingKey: 20, otherValue: 22 } as const;
 
-/** After these errors, a request has certainly had no effect. After all others, it may have. */
+/** The error codes after which a request has certainly had no effect. After any other, it may have. */
 export const certainErrors: readonly Json[] = [1, 10, 11, 12, 14, 20, 21, 22, 30];
 
 export function isClient(name: string): boolean {

@@ -61,7 +61,7 @@ export class Relay {
 
 class SocketEndpoint implements Callee {
   readonly #dial: (() => Socket) | undefined;
-  /** null before `open` and after `reset`. */
+  /** The socket, or null before `open` and after `reset`. */
   #socket: Socket | null;
 
   constructor(socket: Socket | null, dial?: () => Socket) {

@@ -27,7 +27,7 @@ interface FullRead {
 }
 
 export interface FinalReads {
-  /** When the round began in which all nodes agreed, on the monotonic clock. null: none did. */
+  /** When the round began in which all nodes agreed, on the monotonic clock. Null if they never agreed. */
   readonly agreedAtMs: number | null;
   readonly doubt: string | null;
   readonly warnings: readonly string[];

@@ -1,4 +1,4 @@
-// When a server of the user is ready, and what the user is told if it never is.
+// Decides when a user's server is ready, and explains why if it never is.
 
 import { connect } from 'node:net';
 import { DsysError } from '../../foundation/errors.ts';

@@ -28,7 +28,7 @@ export interface ServerSource {
   readonly config?: string | undefined;
   readonly recipe?: string | undefined;
   readonly settings?: Texts | undefined;
-  /** In a configuration file, this is the setting `nodes`. */
+  /** The number of nodes. In a configuration file, this is the setting `nodes`. */
   readonly nodes?: number | undefined;
 }
 

@@ -166,7 +166,7 @@ export interface ClusterStatus {
     readonly pid: number | null;
     readonly address: string;
     readonly keys: number | null;
-    /** Only for servers with an adapter; null if the node does not say. */
+    /** The node's role, for servers with an adapter. Null if the node does not report one. */
     readonly role?: 'leader' | 'follower' | null;
   }[];
   readonly consensus: {
@@ -209,7 +209,10 @@ export type ClientFault =
   | 'half-open'
   | 'readonly';
 
-/** For clusters behind a proxy (docs/guide/proxy.md). Sizes are bytes, or strings such as `'10KB'`. */
+/**
+ * Options for faults of clusters behind a proxy (docs/guide/proxy.md). Sizes are bytes, or strings such as
+ * `'10KB'`.
+ */
 export interface StreamFaultOptions {
   /** For `slow`: bytes per second for each connection, or a string such as `'10KB/s'`. */
   readonly bandwidth?: number | string;
@@ -266,7 +269,7 @@ export interface LoseResponseOptions {
   readonly operation?: string;
   /** Behind a proxy, instead of `key` and `operation`: a text in the request, such as `COMMIT`. */
   readonly containing?: string;
-  /** With `containing`, instead of `target`: requests between nodes, and not those of clients. */
+  /** With `containing`, instead of `target`: matches requests between nodes instead of those of clients. */
   readonly link?: Link;
   /** How many responses to lose. Default: 1. */
   readonly times?: number;

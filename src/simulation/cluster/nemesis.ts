@@ -209,7 +209,7 @@ interface Target {
 
 const everything = Number.MAX_SAFE_INTEGER;
 
-/** These keep the process down until they end. */
+/** The faults that keep the process down until they end. */
 const keepDown: readonly Fault['kind'][] = [
   'kill',
   'power-cut',

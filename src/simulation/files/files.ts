@@ -186,7 +186,7 @@ function guardRealFiles(): void {
   const changes = /^(write|copy|cp|rm|mk|rename|(un|sym)?link|[fl]?(chmod|chown|utimes|truncate))/;
   for (const name of Object.keys(binding).filter((each) => changes.test(each)))
     replace(binding, { [name]: refuse });
-  // In Node.js 26, a job opens, reads or writes, and closes a file in one step.
+  // Node.js 26 also has jobs, which open, read or write, and close a file in one step.
   for (const name of Object.keys(binding).filter((each) => each.endsWith('Job')))
     replace(Reflect.get(binding, name).prototype, { run: refuse });
   replace(binding, {

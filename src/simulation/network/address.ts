@@ -1,6 +1,6 @@
 // Where a socket listens or connects.
 
-/** With `ip` null, it is a Unix domain socket, and `port` is its path. */
+/** A socket address. If `ip` is null, it is a Unix domain socket, and `port` is its path. */
 export interface Address {
   readonly ip: string | null;
   readonly port: number | string;

@@ -255,7 +255,7 @@ function createFailureError(
     code: 'not-as-expected',
     message: [opening, ...story, ...(note === '' ? [] : [note])].join('\n'),
     hint: advice`repeat it: ${dsys`replay ${replay}`}\nadd --ui to watch it, or --inspect to debug it`,
-    // Not enumerable, or test runners would print the trace twice.
+    // Make these non-enumerable, or test runners would print the trace twice.
     details: Object.defineProperties(details, {
       story: { value: story },
       evidence: { value: evidence },

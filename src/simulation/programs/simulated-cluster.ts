@@ -37,7 +37,7 @@ export class SimulatedCluster {
   /** The total of all time jumps, both those requested with `advance` and those made to save ticks. */
   #aheadMs = 0;
   #skippedMs = 0;
-  /** For how long nothing has happened but ticks. */
+  /** How long nothing but ticks has happened. */
   #quietMs = 0;
   readonly #isAwaited: () => boolean;
   /** The number of dsys's own pending queries to the cluster. Their timers are not on the scheduler. */

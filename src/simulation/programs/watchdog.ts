@@ -17,7 +17,7 @@ interface WatchdogOptions {
 }
 
 const stepsMax = 200_000;
-/** These limit the cost of a long fault during which some program polls. */
+/** Limits on the time and steps under faults, which bound the cost of a long fault while a program polls. */
 const faultyMsMax = 120_000;
 const faultyStepsMax = 5000;
 const repeatsMin = 20;

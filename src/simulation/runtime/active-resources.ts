@@ -16,7 +16,7 @@ export function replaceActiveResources(): void {
   });
 }
 
-/** In the order of Node.js: requests, handles, timers. */
+/** Returns the guest's resources in the same order as Node.js: requests, handles, timers. */
 function resourcesOf(guest: Guest): readonly Resource[] {
   const rank = (each: Resource): number => Number(isTimer(each)) - Number(isRequest(each));
   return [...guest.resources, ...firingTimer()].sort((a, b) => rank(a) - rank(b));

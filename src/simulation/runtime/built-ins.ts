@@ -94,7 +94,7 @@ export const mixedModules: Readonly<Record<string, Members>> = {
       privateEncrypt publicDecrypt scryptSync secureHeapUsed timingSafeEqual`,
     simulated: `argon2 checkPrime decapsulate diffieHellman getRandomValues hkdf pbkdf2 prng pseudoRandomBytes
       randomBytes randomFill randomFillSync randomInt randomUUID randomUUIDv7 rng scrypt verify`,
-    // These take their random numbers from OpenSSL.
+    // These functions take their random numbers from OpenSSL, so they cannot be simulated.
     real: `DiffieHellman DiffieHellmanGroup ECDH Sign createDiffieHellman createDiffieHellmanGroup createECDH
       createSign encapsulate generateKey generateKeyPair generateKeyPairSync generateKeySync generatePrime
       generatePrimeSync getDiffieHellman publicEncrypt sign`,

@@ -95,7 +95,7 @@ export class CommonJs {
     this.#initPaths();
   }
 
-  /** For an ES module that can use `require`. */
+  /** Creates the `module` object for an ES module that can use `require`. */
   createModule(filename: string, isMain = false): CommonJsModule {
     const module = new this.Module(isMain ? '.' : filename, isMain ? null : undefined);
     if (isMain) this.#setMain(module);
@@ -316,7 +316,7 @@ function absolute(path: string): string {
   return isAbsolute(path) ? path : join(process.cwd(), path);
 }
 
-/** As libuv reports it: 0 for a file, 1 for a directory, and the code of ENOENT for nothing. */
+/** Returns what libuv would: 0 for a file, 1 for a directory, and the code of ENOENT if there is nothing. */
 function kindOf(path: string): number {
   const stats = fs.statSync(path, { throwIfNoEntry: false });
   return stats === undefined ? -2 : Number(stats.isDirectory());
@@ -331,7 +331,7 @@ function parseJson(text: string, filename: string): unknown {
   }
 }
 
-/** For the argument of `createRequire`, which may also name a directory. */
+/** Parses the argument of `createRequire`, which may also name a directory. */
 function filenameIn(given: unknown): string {
   const text = given instanceof URL ? given.href : given;
   if (typeof text !== 'string' || !(isAbsolute(text) || text.startsWith('file:')))

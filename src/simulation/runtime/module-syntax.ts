@@ -23,7 +23,7 @@ export interface ModuleSyntax {
   readonly requests: string[];
   /** The module's imports, by local variable name. */
   readonly imports: Map<string, Reference>;
-  /** Its own variables that it exports. */
+  /** The module's own variables that it exports. */
   readonly variables: string[];
   /** The module's exports by name: either one of `variables` or a re-export from another module. */
   readonly exports: Map<string, string | Reference>;
@@ -32,7 +32,7 @@ export interface ModuleSyntax {
 }
 
 export interface RewrittenModule extends ModuleSyntax {
-  /** Its function declarations, which have a value before it runs. */
+  /** The module's function declarations, which have a value before it runs. */
   readonly functions: readonly string[];
   readonly hasTopLevelAwait: boolean;
   /** The beginning of the function, without a line break. */

@@ -99,7 +99,7 @@ export class ScriptProcess {
     this.guest.after(0, () => this.#stdin.push(text));
   }
 
-  /** Without a listener for the signal, it exits with 128 plus the number of the signal. */
+  /** Delivers a signal. Without a listener for it, the script exits with 128 plus the signal number. */
   signal(name: NodeJS.Signals): void {
     const number = constants.signals[name];
     this.guest.after(0, () => {

@@ -34,7 +34,10 @@ const earlyHint =
 const realProcess: NodeJS.Process = runInThisContext('process');
 /** Loading these changes the process, so they are left alone until somebody else has loaded them. */
 const loadedOnDemand = ['repl', 'test'];
-/** For the modules that Node.js may lack. Each can return something to use in place of the exports. */
+/**
+ * Installs the replacements for modules that Node.js may lack, when they are loaded. Each may return new
+ * exports.
+ */
 const replacedOnLoad: Readonly<Record<string, (exports: object) => unknown>> = {
   inspector: replaceInspector,
   'inspector/promises': replaceInspectorPromises,
@@ -163,7 +166,7 @@ function refuseStorage(name: string, hint: string): void {
   Reflect.defineProperty(globalThis, name, { ...original, get });
 }
 
-/** By the type of the resource in async_hooks. */
+/** Describes real I/O by the type of its resource in async_hooks. */
 const realWork: readonly (readonly [RegExp, string])[] = [
   [/^(Timeout|Immediate)$/, 'a real timer'],
   [/^(FSREQ|FILEHANDLE|STATWATCHER)/, 'access to a file'],

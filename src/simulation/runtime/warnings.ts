@@ -37,7 +37,7 @@ export function replaceWarnings(): void {
   // `fs` is left out: its streams would mistake a wrapped `open` method for an override.
   for (const owner of [crypto, net, process, timers, util])
     Object.defineProperties(owner, wrapDeprecated(owner));
-  // These accessors cannot be redefined, so they are hidden by others in front of them.
+  // These accessors cannot be redefined, so shadow them in the subclasses.
   const accessors = wrapDeprecated(http.OutgoingMessage.prototype, 'all');
   for (const { prototype } of [http.ClientRequest, http.ServerResponse])
     Object.defineProperties(prototype, accessors);

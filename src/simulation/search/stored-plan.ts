@@ -57,7 +57,7 @@ interface StoredClusterFault {
   readonly awaitsSuccess?: boolean;
   readonly afterMs: number;
   readonly forMs: number;
-  /** null: the clients are idle. */
+  /** The effect, or null if the fault only makes the clients idle. */
   readonly effect: NodeEffect | null;
 }
 

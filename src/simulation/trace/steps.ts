@@ -21,7 +21,7 @@ export interface Step {
   /** A program or a node; empty for the network and the run itself. */
   readonly who: string;
   readonly event: ProgramEvent;
-  /** In the source of the program, or in the history. */
+  /** The step's location in the program's source, or in the history. */
   readonly location?: Location;
 }
 
@@ -48,7 +48,7 @@ export type ProgramEvent =
   | ({ readonly kind: 'file'; readonly errorCode: string | null } & FileAccess)
   | { readonly kind: 'data-loss'; readonly loss: Loss; readonly directory: string }
   | { readonly kind: 'exit'; readonly code: number }
-  /** In a hang: a request or an attempt to connect, and the line at which the test stands. */
+  /** For the report of a hang: a request or connection attempt that is still pending. */
   | { readonly kind: 'pending'; readonly site: NetworkSite }
   | { readonly kind: 'waiting' }
   | { readonly kind: 'pending-program'; readonly program: string }
@@ -59,7 +59,7 @@ export type ProgramEvent =
 export type FaultSite =
   | { readonly call: Call }
   | { readonly timerMs: number }
-  /** It has begun to listen. A string is the path of a Unix socket. */
+  /** The program has begun to listen on this port. A string is the path of a Unix socket. */
   | { readonly port: number | string }
   | NetworkSite
   | FileAccess;
@@ -101,7 +101,7 @@ export type Call =
   | { readonly method: 'lock' | 'elect' | 'release' | 'observe'; readonly name: string }
   | { readonly method: 'scan' | 'watch'; readonly key: string; readonly isPrefix: boolean };
 
-/** In a transaction, only reads have a result. */
+/** A call inside a transaction, where only reads have a result. */
 export interface InnerCall {
   readonly call: Call;
   readonly result?: CallResult;

@@ -14,7 +14,7 @@ import { terminalWidth, wrapWords } from '../terminal/columns.ts';
 import { faultLine, hintLine } from '../terminal/status-view.ts';
 
 export interface FaultNotice {
-  /** For the JSON output. */
+  /** The active faults, for the JSON output. */
   readonly faults: readonly (FaultReport & { readonly impact: string })[];
   /** The text output. Empty if no fault is active. */
   readonly lines: readonly string[];

@@ -24,7 +24,7 @@ export const artifactsFlag = {
 export const recipeFlag = () =>
   Flags.string({ description: `real servers: ${recipeNames().join(', ')}`, helpValue: 'NAME' });
 
-/** For commands whose `-q` prints something else than names. */
+/** Creates the `-q` flag for commands in which it prints something other than names. */
 export const quietFlag = (description: string) => ({
   quiet: Flags.boolean({ char: 'q', description, helpGroup: 'GLOBAL' }),
 });
@@ -122,7 +122,7 @@ export function zoneOfLabel(text: string): string {
   });
 }
 
-/** For commands that give a verdict. */
+/** The --verbose flag of commands that give a verdict. */
 export const verboseFlag = {
   verbose: Flags.boolean({ char: 'v', description: 'also count what the check has left out' }),
 };

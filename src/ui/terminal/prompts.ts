@@ -26,7 +26,7 @@ export async function askText(
   }, signal);
 }
 
-/** The default answer is no. */
+/** Asks a yes-or-no question. The default answer is no. */
 export async function askYes(message: string): Promise<boolean> {
   return ask(async (inquirer) => {
     const question = { type: 'confirm', name: 'yes', message, default: false } as const;

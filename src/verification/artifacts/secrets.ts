@@ -96,7 +96,7 @@ export class Secrets {
     }
   }
 
-  /** From now on, no mask is used that occurs in this text, because a secret would then equal other data. */
+  /** Reserves the masks that occur in this text, because a masked secret would otherwise equal other data. */
   avoidMasksIn(text: string): void {
     for (const [found] of text.matchAll(/REDACTED\d{0,10}/g))
       for (let end = 'REDACTED'.length; end <= found.length; end++)

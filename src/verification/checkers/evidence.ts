@@ -18,7 +18,7 @@ export interface Evidence {
   readonly faults: FaultEvidence | null;
   /** Why the verdict may prove less than expected, in sentences. */
   readonly warnings: readonly string[];
-  /** Only for a workload on a live cluster. */
+  /** Set only for a workload on a live cluster. */
   readonly recovery?: Recovery;
 }
 
@@ -185,7 +185,7 @@ export function omissionText({ reason, operations, keys = [] }: Omission): strin
 
 /** How much a report says. */
 export interface Detail {
-  /** With the count of everything that was left out. */
+  /** If true, the report also counts everything that was left out. */
   readonly verbose: boolean;
 }
 

@@ -40,7 +40,7 @@ export interface CallTrigger {
   readonly point: string;
   /** At which visit of the point the fault fires, counted from 1. */
   readonly occurrence: number;
-  /** Before or after the call takes effect. */
+  /** Whether the fault fires before or after the call takes effect. */
   readonly when: 'before' | 'after';
 }
 

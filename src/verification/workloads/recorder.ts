@@ -8,7 +8,7 @@ import type { Json } from '../checkers/history/json.ts';
 export interface Recorded {
   readonly client: number;
   readonly f: string;
-  /** null if the history has only one object. */
+  /** The key, or null if the history has only one object. */
   readonly key: string | null;
   /** The value written, [old, new] of a cas, the steps of a transaction. */
   readonly input: Json;

@@ -313,7 +313,7 @@ function set(prefix: string): ReadableWorkload {
   };
 }
 
-/** Without faults and load, replicas are equal within a few seconds. */
+/** How long replicas may take to become equal. Without faults and load, they need only a few seconds. */
 export const settleMsDefault = 30_000;
 
 export interface WorkloadPlan extends LoadPlan {

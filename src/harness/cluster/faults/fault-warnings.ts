@@ -58,7 +58,7 @@ const marks: Readonly<Record<FaultWarning['kind'], string>> = {
   unchecked: 'unchecked',
 };
 
-/** For tables, such as `bypassed, uses UDP`; empty if no warning names the node. */
+/** Returns a node's warnings in short form for tables, such as `bypassed, uses UDP`. Empty if it has none. */
 export function warningMark(warnings: readonly FaultWarning[], node: string): string {
   const own = warnings.filter(({ nodes }) => nodes.includes(node));
   return [...new Set(own.map(({ kind }) => marks[kind]))].join(', ');

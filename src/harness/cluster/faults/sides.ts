@@ -13,7 +13,7 @@ export interface Voters {
   readonly running: readonly string[];
   readonly consensus: ConsensusName;
   readonly control: readonly string[];
-  /** The replicas of partition 1, 2 and so on. Empty for a partition none of whose replicas has answered. */
+  /** The replicas of partition 1, 2 and so on. Empty for a partition none of whose replicas has responded. */
   readonly partitions: readonly (readonly string[])[];
 }
 

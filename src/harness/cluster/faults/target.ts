@@ -32,7 +32,7 @@ export interface TargetFacts {
 }
 
 export interface TargetSelection {
-  /** In cluster order, without duplicates. */
+  /** The selected nodes, in cluster order and without duplicates. */
   readonly nodes: readonly string[];
   /** True if every node was given by name. */
   readonly named: boolean;

@@ -220,7 +220,7 @@ function notACluster(paths: ClusterPaths): DsysError {
 
 // `dsys attach`: lets commands use an etcd cluster that runs elsewhere.
 
-/** Rejects if no server answers at the address. */
+/** Attaches the cluster under this name. Rejects if no server responds at the address. */
 export async function attach(name: string, url: string, limit: WaitLimit): Promise<Cluster> {
   const paths = clusterPaths(name);
   const { parseEtcdUrl, withAbsolutePaths } = await import('../../../database/etcd/address.ts');

@@ -37,7 +37,7 @@ interface RollingOptions {
 interface RestartedNode {
   readonly node: string;
   readonly pid: number;
-  /** Time from the stop signal until the node answered, and until it had caught up. */
+  /** Time from the stop signal until the node responded, and until it had caught up. */
   readonly downMs: number;
   readonly caughtUpMs: number;
 }

@@ -259,7 +259,7 @@ function hintAfter(exit: Pick<ExitRecord, 'hint'> | null, others: readonly Start
   return advice`start the other nodes: ${dsys`start ${names}`}; then ${exit.hint}`;
 }
 
-/** Starts nodes and waits until they answer; returns their pids. */
+/** Starts nodes and waits until they respond. Returns their pids. */
 export async function bringUp(
   cluster: Cluster,
   names: readonly string[],

@@ -56,7 +56,7 @@ export interface UpOptions extends Settings {
 
 export interface UpPlan {
   readonly name: string;
-  /** null if an existing cluster is resumed. */
+  /** The cluster to create, or null if an existing one is resumed. */
   readonly create: NewCluster | null;
   /** Nodes that will be started. */
   readonly start: readonly string[];

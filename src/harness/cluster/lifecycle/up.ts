@@ -39,7 +39,7 @@ export interface UpResult {
   readonly elapsedMs: number;
   /** Nodes that the control group removed while they were down. */
   readonly removed: readonly string[];
-  /** null unless the command waited for the cluster to get ready. */
+  /** The cluster's status, or null if the command did not wait for it to become ready. */
   readonly report: ClusterReport | null;
   /** False if the command did not wait, or if faults keep the cluster from becoming ready. */
   readonly isReady: boolean;

@@ -181,7 +181,7 @@ export async function readPlacement(db: Db): Promise<PlacementState> {
   return { index, row, views: groupViews(statuses, row.placement.length) };
 }
 
-/** Polls until `isDone`; null on timeout. Rejects if no node answers for a long time. */
+/** Polls until `isDone`; null on timeout. Rejects if no node responds for a long time. */
 export function waitForPlacement(
   db: Db,
   limit: WaitLimit,

@@ -55,7 +55,7 @@ export interface OpenSocket<Owner> {
   readonly remote: number;
   /** The owner, or null if none of the given processes had the socket open when the listing began. */
   readonly owner: Owner | null;
-  /** Only on Linux. */
+  /** The socket's inode, which is known only on Linux. */
   readonly inode?: string;
 }
 

@@ -41,7 +41,7 @@ interface ActionRequest {
   readonly signal: SignalName;
   /** For `kill`: also discard data that was not synced. */
   readonly losesUnsynced?: boolean;
-  /** Limit for a process to exit, or for a started node to answer. */
+  /** How long a process may take to exit, or a started node to respond. */
   readonly timeoutMs: number;
   /** Called with problems that do not fail the command. */
   readonly warn: Warn;
@@ -226,7 +226,7 @@ function alreadyRunning(node: string, paused: boolean): DsysError {
 }
 
 /**
- * After a pause, the other nodes suspect the node until it has refuted that, within one or two
+ * How long to wait after a pause until the other nodes stop suspecting the node, which takes one or two
  * probes.
  */
 const refutedMsMax = 3000;

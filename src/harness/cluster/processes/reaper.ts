@@ -29,7 +29,7 @@ async function end(): Promise<void> {
   for (const group of groups) signalIfAlive(-group, 'SIGKILL');
   for (const directory of directories) {
     await Promise.allSettled(clustersIn(directory).map(killServers));
-    // Also finds nodes that are still starting, and kills paused ones.
+    // Find the nodes by their command lines, which includes those that are still starting or are paused.
     for (let pids = nodesIn(directory); pids.length > 0; pids = nodesIn(directory)) {
       for (const pid of pids) signalIfAlive(pid, 'SIGKILL');
       await pause(pollMs);

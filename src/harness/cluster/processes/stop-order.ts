@@ -20,7 +20,7 @@ export async function stopInOrder(
   const pids = new Map<string, number>();
   const failures: unknown[] = [];
   const stop = async (node: string): Promise<void> => {
-    // It may have ended by itself meanwhile.
+    // The node may have exited by itself in the meantime.
     if (liveProcess(cluster.paths, node) !== null)
       pids.set(node, await stopNode(cluster, node, timeoutMs));
   };

@@ -160,7 +160,7 @@ export function addonFix(
   const macOsMin = system.arch === 'arm64' ? 14 : 15;
   if (Number.parseInt(system.release, 10) < macOsMin + 9)
     return `update to macOS ${macOsMin} or newer, for which the addons are built`;
-  // In a project, the addons are beside the package.
+  // In a project, the addons are in node_modules next to the dsys package.
   const folder = basename(dirname(root)) === 'node_modules' ? dirname(root) : root;
   const command = `xattr -dr com.apple.quarantine '${folder.replaceAll("'", "'\\''")}'`;
   return `macOS blocks downloaded addons; if you trust these, run ${command}; otherwise ${reinstall}`;

@@ -56,9 +56,9 @@ import {
   type StateFacts,
 } from './report.ts';
 
-/** An idle node answers in a few milliseconds. */
+/** The timeout of the first query. An idle node responds within a few milliseconds. */
 const firstTryMs = 150;
-/** Second attempt for running nodes that did not answer, for busy machines. */
+/** The timeout of a second attempt, for running nodes that were slow to respond on a busy machine. */
 const retryMs = 1500;
 const crashLines = 5;
 const refusals: readonly string[] = ['unauthorized', 'protocol-mismatch'];
@@ -69,7 +69,10 @@ export function probeOnce(cluster: Cluster): Promise<ClusterReport> {
   return withRunningNodes(cluster, (db) => probeCluster(cluster, db));
 }
 
-/** Without `db`, the nodes are servers of the user, which are asked for their readiness and their roles. */
+/**
+ * Builds the cluster's report. Without `db`, the nodes are a user's servers, which are asked for readiness
+ * and roles.
+ */
 export async function probeCluster(cluster: Cluster, db: Db | null): Promise<ClusterReport> {
   if (db === null)
     return serverReport(cluster, async () =>
@@ -88,7 +91,7 @@ export async function probeCluster(cluster: Cluster, db: Db | null): Promise<Clu
   return reportFrom(cluster, new Map([...answers, ...later]), laterControl);
 }
 
-/** Running nodes that did not answer. */
+/** Returns the running nodes that did not respond. */
 function silentNodes(cluster: Cluster, answers: ReadonlyMap<string, NodeStatus>): string[] {
   return cluster.nodes.filter(
     (name) => !answers.has(name) && processState(cluster, name).condition === 'running',

@@ -135,9 +135,9 @@ export interface ClusterReport {
   readonly nodes: readonly NodeReport[];
   readonly consensus: {
     readonly algorithm: ConsensusName;
-    /** null: the nodes agree by Raft, or none has answered. */
+    /** The PBFT state, or null if the cluster uses Raft or no node has responded. */
     readonly pbft: PbftReport | null;
-    /** How many nodes must answer so that the control group can decide. */
+    /** How many nodes must respond so that the control group can decide. */
     readonly quorum: number;
     readonly control: {
       readonly leader: string | null;
@@ -145,7 +145,7 @@ export interface ClusterReport {
       readonly commitIndex: number;
       readonly voters: readonly string[];
       readonly learners: readonly string[];
-      /** Nodes that answer, but are cut off from the leader. */
+      /** Nodes that respond, but are cut off from the leader. */
       readonly cutOff: readonly string[];
       readonly nodes: readonly ControlNodeReport[];
     };
@@ -385,13 +385,13 @@ export interface StateFacts {
   readonly record: PidRecord | null;
   readonly lastAction: LastAction | null;
   readonly exit: ExitRecord | null;
-  /** The node answered a status query in time. */
+  /** True if the node responded to a status query in time. */
   readonly answered: boolean;
   /** Milliseconds since the process was started. */
   readonly ageMs: number;
   /** The machine has been rebooted since the process was started. */
   readonly beforeBoot: boolean;
-  /** Other nodes that answered, and how many of them suspect this node. */
+  /** How many other nodes responded. `suspectedBy` counts those of them that suspect this node. */
   readonly observers: number;
   readonly suspectedBy: number;
 }

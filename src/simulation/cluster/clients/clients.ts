@@ -62,7 +62,7 @@ interface ClientOptions {
    * False: the client must ask a node for the number of partitions, as if it had no cluster.json.
    */
   readonly knowsPartitions?: boolean;
-  /** For a client inside of a process that can pause and crash. */
+  /** Wraps the platform, for a client inside a process that can pause and crash. */
   readonly adapt?: (platform: ClientPlatform) => ClientPlatform;
 }
 

@@ -36,7 +36,7 @@ const ttlShare = 0.08;
 const ttlMsMax = 4000;
 const scanEntriesMax = 20;
 const tickMs = 10;
-/** In the recovery phase, the library must retry until the operation succeeds. */
+/** The timeout in the recovery phase, long enough for the library to retry until the operation succeeds. */
 const recoveryTimeoutMs = 3_600_000;
 const retryMs = 100;
 

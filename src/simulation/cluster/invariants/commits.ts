@@ -25,7 +25,9 @@ export interface Committed {
 }
 
 class GroupCommits {
-  /** By index. An entry is missing if the node that committed it had compacted it. */
+  /**
+   * The committed entries by index. One is missing if the node that committed it had already compacted it.
+   */
   readonly #byIndex = new Map<number, Committed>();
   last = 0;
 

@@ -40,7 +40,7 @@ export class ConfigurationRules implements Invariant {
   readonly #written = new DefaultMap<GroupId, Map<string, Written>>(() => new Map());
   /** The initial configuration of each group, at index 0. */
   readonly #first = new Map<GroupId, Configuration>();
-  /** By group, in order of index; without the initial one. */
+  /** The committed configurations of each group in index order, without the initial one. */
   readonly #committed = new DefaultMap<GroupId, Written[]>(() => []);
 
   constructor(commits: Commits) {

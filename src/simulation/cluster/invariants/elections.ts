@@ -277,7 +277,7 @@ const silenceTicksMax = 2 * limits.electionTicksMax;
 
 interface Leadership {
   readonly term: Term;
-  /** The voters of the current configuration: a majority of each set must answer. */
+  /** The voters of the current configuration: a majority of each set must respond. */
   sets: readonly NodeId[][];
   ticks: number;
   /** When each voter was last heard, in ticks of this leadership. */

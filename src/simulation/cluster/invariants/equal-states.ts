@@ -168,7 +168,7 @@ interface Range {
  * tombstone, there must have been such a point in the log since it last saved one with it.
  */
 export class TombstonePurges implements Invariant {
-  /** By group, in log order. */
+  /** The watermarks of each group, in log order. */
   readonly #marks = new DefaultMap<GroupId, Mark[]>(() => []);
   readonly #configurations: ConfigurationRules;
   /** By group: the former replicas that are not released, after each committed change. */

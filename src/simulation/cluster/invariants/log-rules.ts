@@ -104,7 +104,7 @@ interface Written {
  * and the term of the one before it, whenever an entry is written.
  */
 export class LogMatching implements Invariant {
-  /** By group, then by `index@term`. */
+  /** The entries that were written, by group and then by `index@term`. */
   readonly #written = new DefaultMap<GroupId, Map<string, Written>>(() => new Map());
 
   onReady(machine: MachineView, { persist }: Ready): void {

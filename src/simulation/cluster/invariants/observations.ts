@@ -49,7 +49,7 @@ export interface ObservedRequest {
   readonly request: Request;
   /** The partition of the key or scan; null for queries about the node. */
   readonly group: GroupId | null;
-  /** Did the node lead the group when it was asked? Then it answers from its own state. */
+  /** Did the node lead the group when the request arrived? If so, it responds from its own state. */
   readonly asLeader: boolean;
   /** Did the node have a replica of the partition? If not, it forwards even requests at `one`. */
   readonly asCopy: boolean;
@@ -68,7 +68,7 @@ export interface Invariant extends Observer {
   onReplicaDropped?(machine: MachineView, group: GroupId): void;
   /** The replica has changed. Comes before `onReady`. */
   onView?(machine: MachineView, replica: ReplicaView, change: ReplicaChange): void;
-  /** The node answers a request of a client or of another node. Comes after `onReady`. */
+  /** Called after `onReady` when the node responds to a request of a client or another node. */
   onResponse?(machine: MachineView, asked: ObservedRequest, result: Result): void;
 }
 

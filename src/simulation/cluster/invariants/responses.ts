@@ -149,7 +149,7 @@ export class FreshReads implements Invariant {
     const { request, group, asLeader, committed } = asked;
     const isRenewal = request.operation.kind === 'lease-renew' && result.kind === 'lease';
     if (result.kind !== 'read' && result.kind !== 'scanned' && !isRenewal) return;
-    // A node that forwards a read answers from the state of another one.
+    // Skip forwarded reads, which are served from the state of another node.
     if (!asLeader || request.consistency === 'one') return;
     const applied = this.#appliedAt(machine, asked);
     if (applied === undefined || applied >= committed) return;

@@ -90,7 +90,7 @@ export class SimulatedDiskError extends Error {
 }
 
 export class SimulatedDisk {
-  /** null: the disk is empty. */
+  /** The identity file, or null if the disk is empty. */
   identity: DiskIdentity | null = null;
   /** How often the process has started, stored outside its data directory. */
   starts: Incarnation = incarnation(0);

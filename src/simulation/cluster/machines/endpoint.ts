@@ -248,7 +248,7 @@ export interface FabricEndpoint {
   readonly isPaused: boolean;
   /** Clients can connect. */
   readonly isOpen: boolean;
-  /** Its addresses and key; null: it was never started, or is no member. */
+  /** The process's addresses and key, or null if it was never started or is not a member. */
   readonly place: ProcessAddress | null;
   /** Is `other` a member, with the right key? */
   admits(other: FabricEndpoint): boolean;

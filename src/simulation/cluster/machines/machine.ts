@@ -28,7 +28,7 @@ interface MachineOptions extends ProcessOptions {
   readonly effects: () => readonly NetworkEffect[];
   /** The node failed for another reason than its disk: an assertion, or a violation. */
   readonly onCrash: (error: unknown) => void;
-  /** The node was told that it is no longer a member. */
+  /** Called when the node learns that it is no longer a member. */
   readonly onRemoved: () => void;
 }
 
@@ -276,7 +276,7 @@ export class Machine implements MachineView {
     return true;
   }
 
-  /** After a pause, a process may handle its timers or its sockets first. */
+  /** Resumes a paused process, which may handle either its timers or its sockets first. */
   resume(options: { readonly clockFirst: boolean }): void {
     const process = this.#process;
     if (process === null || this.#state !== 'paused') return;
@@ -452,7 +452,7 @@ export function globalTimeMs(now: number, tickMs: number): number {
  * address, so only one machine of a name runs at a time.
  */
 export class Machines {
-  /** By name; the last one is the current one. */
+  /** The machines of each name. The last one is the current one. */
   readonly #machines = new Map<NodeId, Machine[]>();
   readonly #make: (member: Member) => Machine;
   readonly #onChange: () => void;

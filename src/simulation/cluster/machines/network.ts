@@ -271,7 +271,7 @@ export class LinkConditions {
     );
   }
 
-  /** From now on all frames arrive once and in order, with the usual delay. */
+  /** Ends the random loss, duplication and reordering of frames. The usual delay remains. */
   recovery(): void {
     this.#conditions = { ...this.#conditions, loss: 0, dup: 0, reorder: 0 };
   }

@@ -116,7 +116,7 @@ export interface ProcessOptions {
   readonly storageId: StorageId;
   readonly bootstrap: Bootstrap;
   readonly bounds: Bounds;
-  /** For a PBFT cluster. */
+  /** Set if the cluster runs PBFT. */
   readonly pbft?: Pick<PbftNodeOptions, 'pbftBounds'> & Pick<SealOptions, 'verify'>;
   readonly seed: string;
   /** Reads the cluster file. */
@@ -165,7 +165,7 @@ export async function openDisk({ disk, storageId }: ProcessOptions): Promise<Ope
 }
 
 interface StartOptions {
-  /** From the cluster file, including this machine. */
+  /** The members from the cluster file, including this machine. */
   readonly members: readonly Member[];
   readonly opened: OpenDisk;
   readonly machine: MachineView;

@@ -48,11 +48,11 @@ export interface Observer {
   onEnd?(machine: MachineView, how: EndReason): void;
   /** A node did not start; `machine.refusal` has the reason. */
   onStartRefused?(machine: MachineView): void;
-  /** Before node.step. */
+  /** Called before `node.step`. */
   onInput?(machine: MachineView, input: Input): void;
-  /** After node.step. */
+  /** Called after `node.step`. */
   onStepped?(machine: MachineView): void;
-  /** After takeReady, before any of it is carried out. */
+  /** Called after `takeReady`, before any of the Ready is carried out. */
   onReady?(machine: MachineView, ready: Ready): void;
   onFault?(fault: ScheduledFault, phase: 'start' | 'end'): void;
   /** The machine dropped a frame that it received or should have sent. */

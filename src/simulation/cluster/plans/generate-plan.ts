@@ -99,7 +99,7 @@ export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan
   };
 }
 
-/** When dead nodes are declared lost, and the initial feature level. */
+/** Generates the dead-node timeout and the initial feature level. */
 function generateSettings(
   random: Random,
   isElastic: boolean,
@@ -177,7 +177,7 @@ function generateBounds(random: Random): Partial<Bounds> {
 
 type Range = readonly [min: number, max: number];
 
-/** These make snapshots and recovery frequent, so they are small in most runs. */
+/** The limits that are small in most runs, because that makes snapshots and recovery frequent. */
 const alwaysSmall: readonly (keyof Bounds)[] = [
   'logEntriesMax',
   'logEntriesTrailing',

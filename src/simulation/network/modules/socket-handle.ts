@@ -151,7 +151,7 @@ export class SocketHandle extends Handle {
     return 0;
   }
 
-  /** For the option `onread`. */
+  /** Sets the buffer for the socket option `onread`. */
   useUserBuffer(buffer: Uint8Array): void {
     this.#userBuffer = buffer;
   }

@@ -19,7 +19,7 @@ export interface Message {
   readonly peer: string;
   /** The line of user code that sent the message or, for a response, its request. */
   readonly origin: LazyLocation | null;
-  /** Its size, if it is known to be one of several in a write. */
+  /** The message's size, if it is known to be one of several in a write. */
   readonly bytes?: number;
   /** The TTL that the command sets, if any. */
   readonly ttlMs?: number;

@@ -36,7 +36,7 @@ function ttlOf(command: string, args: Words): number {
 export interface RedisReply {
   readonly text: string;
   readonly bytes: number;
-  /** True for a message to a subscriber, which answers no command. */
+  /** True for a message to a subscriber, which is not the reply to any command. */
   readonly isPushed: boolean;
 }
 

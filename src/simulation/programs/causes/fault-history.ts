@@ -83,7 +83,9 @@ export class FaultHistory {
     return delay;
   }
 
-  /** For a wait that follows from a fault, such as the time until a retry. The caller may end it early. */
+  /**
+   * Records a wait that follows from a fault, such as the time until a retry. The caller may end it early.
+   */
   addDelay(fault: FaultName, program: string, durationMs: number): Delay {
     const { nowMs } = this.#scheduler;
     const delay = { fault, program, fromMs: nowMs, untilMs: nowMs + durationMs };

@@ -80,7 +80,7 @@ export class FaultChooser {
     const random = seededRandom(`${seed}/faults`);
     const points = Object.entries(baseline.points);
     const possible = faults.filter((kind) => points.some(([, { kinds }]) => kinds.includes(kind)));
-    // With fewer kinds, the faults that a bug needs meet more often (swarm testing: Groce et al. 2012).
+    // With fewer kinds, the faults that a bug needs coincide more often (swarm testing: Groce et al. 2012).
     const some = possible.filter(() => random.chance(0.4));
     this.#random = random;
     this.#baseline = baseline;

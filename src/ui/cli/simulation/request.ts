@@ -57,7 +57,7 @@ export function requestOf(flags: SimFlags): SimRequest {
   };
 }
 
-/** In milliseconds. Simulated time may be longer than the 24 hours that other flags allow. */
+/** Parses a simulated duration to milliseconds. It may exceed the 24 hours that other flags allow. */
 export function parseSimulatedTime(text: string): number {
   const ms = millisecondsIn(text);
   return ms > 0 && ms <= ticksRange.max * limits.tickMs ? ms : parseDuration(text);

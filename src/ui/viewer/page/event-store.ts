@@ -17,7 +17,7 @@ export interface EventStoreLimits {
   readonly segmentEvents: number;
   /** Beyond this many events, old segments lose their frequent ones. */
   readonly eventsMax: number;
-  /** When there are more segments, the oldest are dropped. */
+  /** Beyond this many segments, the oldest are dropped. */
   readonly segmentsMax: number;
 }
 

@@ -29,7 +29,7 @@ export interface Scene {
 
 const sides: readonly LabelSide[] = ['below', 'above', 'right', 'left'];
 const scales = [1, 0.9, 0.8, 0.72, 0.65, 0.58];
-/** From the center of a node to its label. */
+/** The distance from the center of a node to its label. */
 const distance = 36;
 const labelHeight = 33;
 /** The cost of a label that overlaps something, which is worse than crossing any number of links. */

@@ -9,7 +9,7 @@ export interface Filter {
   readonly query: string;
   /** The kinds of rows to hide. Faults and failures cannot be hidden. */
   readonly hidden: readonly RowKind[];
-  /** Only what this lane sends, receives or does; null: all lanes. */
+  /** Shows only what this lane sends, receives or does. Null shows all lanes. */
   readonly lane: string | null;
 }
 

@@ -8,7 +8,7 @@ import { laneName, standingOf, timeText, visible } from './descriptions.ts';
 import { useLayoutEffect, useRef, useState } from './preact.ts';
 import type { State } from './shown-state.ts';
 
-/** In pixels, as in sequence.css. */
+/** The height of a row in pixels. It must match sequence.css. */
 const rowHeight = 26;
 /** Extra rows that are drawn above and below the view, so that fast scrolling shows no gap. */
 const spareRows = 12;

@@ -20,7 +20,7 @@ export interface Operation {
   readonly f: string;
   /** The operation's name in the file, if that differs from `f`. */
   readonly request?: string;
-  /** null if the history has only one object. */
+  /** The key, or null if the history has only one object. */
   readonly key: string | null;
   /** The value to write, [old, new] for a cas, or the steps of a transaction. */
   readonly input: Json;
@@ -28,7 +28,7 @@ export interface Operation {
   readonly output: Json;
   readonly outcome: Outcome;
   readonly call: number;
-  /** null if the operation never returned. */
+  /** The rank of the return, or null if the operation never returned. */
   readonly return: number | null;
   /** Line of the call in the file. */
   readonly line: number;

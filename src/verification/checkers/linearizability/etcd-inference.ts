@@ -15,7 +15,7 @@ export type RevisionChange =
 interface Version {
   /** The revision that wrote it. */
   readonly modified: number;
-  /** null if only its key was read. */
+  /** The value, or null if only the key was read. */
   readonly content: string | null;
   /** The newest revision at which it was read. */
   seenUntil: number;

@@ -327,7 +327,7 @@ export class SortedMap<Value> {
     return new SortedMap(this.#chunks.toSpliced(at, 1, ...(next.length === 0 ? [] : [next])));
   }
 
-  /** From `start` to before `end`, in the order of the keys. */
+  /** Returns the entries from `start` up to but not including `end`, in key order. */
   between(start: string, end: string): Chunk<Value> {
     const found: (readonly [string, Value])[] = [];
     for (let at = this.#chunkOf(start); at < this.#chunks.length; at++)

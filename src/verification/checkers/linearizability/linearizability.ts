@@ -89,7 +89,7 @@ function checkObject(
     const problem = options.kind.problemOf(entries, initial);
     const { shortcut } = options.kind;
     if (shortcut !== undefined) {
-      // For most valid histories, the search is faster than the fast path.
+      // Try a brief search first: for most valid histories, it is faster than the shortcut.
       const brief = within(options.budget, Math.ceil(operations.length / operationsPerQuestion));
       if (findLinearization(problem, brief).kind === 'linearizable') return { kind: 'valid' };
       if (shortcut(operations, initial)) continue;

@@ -96,7 +96,10 @@ interface Configuration {
   readonly to: number;
 }
 
-/** After the first `start` words: words before `from` have all bits set, words from `to` on none. */
+/**
+ * Finds the range of mixed words after `start`: those before `from` have all bits set, and those from `to`
+ * on have none.
+ */
 function windowOf(bits: Int32Array, start: number): Pick<Configuration, 'from' | 'to'> {
   let from = start;
   while (from < bits.length && bits[from] === -1) from++;

@@ -30,8 +30,8 @@ export interface Model {
 }
 
 /**
- * For models in which the states that a kind of operation needs and produces are known in advance,
- * such as registers without appends.
+ * Describes the states that each kind of operation needs and produces, for models that know them in
+ * advance, such as registers without appends.
  */
 export interface Roles {
   /** Number of states. */

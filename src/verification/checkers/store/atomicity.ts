@@ -175,7 +175,7 @@ class VisibleWrites {
 function countRealtimeEdges(operations: readonly Operation[]): number {
   const returnOf = (each: Operation | undefined): number => each?.return ?? Infinity;
   const byReturn = operations.toSorted((a, b) => returnOf(a) - returnOf(b) || 0);
-  // Those from `first` to `next` have returned, and no operation has run entirely after them.
+  // The operations from `first` to `next` have returned, and no operation has run entirely after them.
   let first = 0;
   let next = 0;
   let latestCall = -1;

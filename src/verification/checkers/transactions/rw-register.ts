@@ -29,7 +29,7 @@ interface Write {
   readonly isFinal: boolean;
 }
 
-/** By key, then by the canonical text of the value. */
+/** The writes by key, and then by the canonical text of their value. */
 type Writes = ReadonlyMap<string, ReadonlyMap<string, Write>>;
 
 export function analyseRwRegister(
@@ -309,7 +309,7 @@ function addTime(accesses: readonly Access[], { timeMasks }: Isolation, put: Put
   }
 }
 
-/** null comes before every version that has no predecessor yet. */
+/** Orders the initial null before every version that has no predecessor yet. */
 function addInitial(
   accesses: readonly Access[],
   later: ReadonlyMap<string, ReadonlyMap<string, string>>,
