@@ -62,10 +62,11 @@ export function timelineWithResult(
  * read.
  */
 function withExplanation(
-  { directory }: TimelineInput,
+  { directory, isCutOff }: TimelineInput,
   timeline: RecordedTimeline,
 ): readonly TimelineEvent[] {
-  const found = directory === null ? null : explainFailedTest({ directory }, timeline);
+  // A run that was cut off has open requests although its nodes are not stuck.
+  const found = directory === null || isCutOff ? null : explainFailedTest({ directory }, timeline);
   if (found === null) return timeline.events;
   // The first sentence is the verdict, which the page shows by itself.
   const explanation = { sentences: found.sentences.slice(1), times: found.steps.map(({ t }) => t) };
