@@ -88,7 +88,7 @@ export default class Run extends DsysCommand<typeof Run> {
       helpValue: "'GET /PATH'",
     }),
     workload: Flags.string({
-      description: 'play this workload, and check it',
+      description: 'run this workload, and check it',
       helpValue: 'WORKLOAD',
       options: workloadNames.filter((name) => name !== 'lock'),
     }),

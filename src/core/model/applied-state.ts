@@ -148,7 +148,10 @@ export interface PreparedRow {
   readonly wallMs: number;
 }
 
-/** In the anchor: a committed transaction that other partitions may not have carried out yet. */
+/**
+ * A committed transaction that other partitions may not have carried out yet. This row is in the partition
+ * that decides the transaction, which is called its anchor.
+ */
 export interface DecidedRow {
   readonly kind: 'decided';
   readonly txn: SessionRef;

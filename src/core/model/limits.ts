@@ -163,7 +163,7 @@ export const limits = {
   transactionRepeatTicks: 10,
   /** A partition that has voted asks for the outcome after this time. */
   transactionAskTicks: 20,
-  /** Locks whose last token a partition remembers. */
+  /** A partition remembers the greatest fencing token (the mark) of at most this many locks. */
   marksMax: 1024,
 
   /** The maximum sizes of a lock's name and value, in UTF-8. */

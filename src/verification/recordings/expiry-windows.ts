@@ -11,7 +11,7 @@ export interface ClockFacts {
   readonly driftMs: number;
 }
 
-/** Nodes treat clocks that differ by less than a second as equal, at the write and at the expiry. */
+/** Nodes tolerate a clock error of one second at the write, and of another second at the expiry. */
 const toleranceMs = 2000;
 
 type Window = readonly [earliest: number, latest: number | null];

@@ -68,7 +68,10 @@ export class StreamRules {
     return this.#connections++;
   }
 
-  /** False if `rulesOf` would return no rule. It has no side effects, so `parties` may be a guess. */
+  /**
+   * True if some fault may apply. Unlike `rulesOf`, this changes no state, so it can be asked before the
+   * parties are known for certain.
+   */
   mayAffect(connection: Connection, parties: Parties): boolean {
     return this.#active.some(
       (active) =>

@@ -22,8 +22,8 @@ function onClockOf(events: readonly TimelineEvent[], failed: FailedOperation): F
 }
 
 /**
- * Explains `subject`, which is a key or the id of a failed operation. If there is no such key, a node name
- * or `leader` refers to the last election that the node won.
+ * `subject` is the id of a failed operation, a key, or a node, which may be given as `leader`. For a node,
+ * this explains the last election that it won. A key takes precedence over a node with the same name.
  */
 export async function explain(cluster: Cluster, subject: string): Promise<Explanation> {
   expectCapability(kindOf(cluster), 'memory');

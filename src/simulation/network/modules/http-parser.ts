@@ -52,7 +52,8 @@ const runTicks: () => void = Reflect.get(process, '_tickCallback');
  */
 export function pushBytes(socket: Socket & ParsedSocket, bytes: Buffer): boolean {
   const { parser } = socket;
-  // Node.js removes this listener when it makes the parser read through the socket.
+  // Node.js removes its `onSocketPause` listener when the parser gets its data from the events of the stream,
+  // and no longer directly from the handle. Nothing needs to be imitated in that case.
   if (!parser || !socket.listeners('pause').some(({ name }) => name === 'onSocketPause'))
     return socket.push(bytes);
   const slot: number = Reflect.get(parser.constructor, 'kOnBody');

@@ -13,6 +13,6 @@ export interface Service {
   readonly program: Program;
   /** True if it keeps its data in the simulated cluster, which must then run from the start. */
   readonly needsCluster: boolean;
-  /** True if this response passes on a failure of that cluster, which a fault may excuse. */
+  /** True if the response is an error that the service returns because the simulated cluster has failed. */
   isClusterFailure(response: Message): boolean;
 }
