@@ -11,7 +11,7 @@ import { recordCrashes } from '../servers/server-events.ts';
 import { timelineFile } from './run-timeline.ts';
 import type { Run } from './runs.ts';
 
-/** The kinds of events that are not recorded, because the history already has all client operations. */
+/** The kinds of events that are not recorded. The operations of clients are already in the history. */
 const leftOut: readonly TimelineEvent['kind'][] = [
   ...(['message', 'entry', 'applied', 'operation', 'rate', 'skipped'] as const),
 ];

@@ -101,7 +101,7 @@ export function saveSummary({ directory }: Run, summary: RunSummary): void {
   writeFileWhole(join(directory, 'summary.json'), `${JSON.stringify(summary)}\n`);
 }
 
-/** Reads the run's summary. Null if the workload was killed before writing it. */
+/** Reads the run's summary. Null if the workload is still running, or was killed before writing it. */
 export function readSummary({ directory }: Pick<Run, 'directory'>): RunSummary | null {
   const found = readJsonObjectIfAny(join(directory, 'summary.json'));
   return typeof found?.model === 'string' ? { ...found, model: found.model } : null;

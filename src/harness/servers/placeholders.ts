@@ -126,7 +126,7 @@ export function addressOf(port: number): string {
   return `${host}:${port}`;
 }
 
-// Finds typos before anything has a port.
+// The functions below find typos in placeholders before any port has been assigned.
 
 /** The placeholders of the nodes of `service`, or without it those of `setup`. */
 export function placeholderNames(facts: Facts, service?: Service): readonly string[] {

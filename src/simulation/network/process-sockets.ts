@@ -47,8 +47,8 @@ export class ProcessSockets {
   }
 
   /**
-   * Starts a connection attempt, which `attempt` identifies in `dialing`. `onResult` is called outside the
-   * guest's events. `pathError` is set if the path of a Unix domain socket could not be resolved.
+   * Starts a connection attempt, which `attempt` identifies in `dialing`. `onResult` may be called outside
+   * the guest's events. `pathError` is set if the path of a Unix domain socket does not lead to a socket.
    */
   connect(
     to: Address,

@@ -82,8 +82,8 @@ const optionalPortsMs = 30_000;
 const electionMs = 1000;
 
 /**
- * Runs the plan. It tries without a cluster first, because starting one takes longer than many whole runs,
- * and starts over with one if a program needs it.
+ * Runs the plan. A plan may begin without a cluster, because starting one takes longer than many whole
+ * runs. The run then starts over with one if a program needs it.
  */
 export async function runProgramPlan(
   plan: ProgramPlan,

@@ -24,8 +24,8 @@ interface Server {
    */
   readonly promised: Set<Port>;
   /**
-   * The addresses that it had before a fault. It must listen on as many ports again, though not on the same
-   * numbers.
+   * The addresses that it had before a fault. It must listen on as many ports again, but their numbers may
+   * differ.
    */
   needed: readonly Address[];
   /**

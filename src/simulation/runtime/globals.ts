@@ -89,8 +89,8 @@ function putAway(variables: GlobalVariables): void {
 }
 
 /**
- * Finds the globals that differ from the host's. Getters are not called, because those of Node.js load a
- * module.
+ * Finds the globals that differ from the host's. The host's getters are not called, because those of
+ * Node.js load a module.
  */
 function compareWithHost(): Record<'changed' | 'missing', readonly Name[]> {
   const names = Reflect.ownKeys(globalThis);

@@ -142,8 +142,8 @@ function subscribe({ guest, self, real }: Call, subscriber: AnyFunction): void {
 }
 
 /**
- * Disables the created hook or storage when the guest ends. Node.js calls each enabled one for every
- * promise, which would slow down later runs.
+ * If the guest is a file, disables the created hook or storage when it ends. Node.js calls each enabled one
+ * for every promise, which would slow down later runs.
  */
 function disabledAtEnd({ guest, real }: Call, ...given: unknown[]): unknown {
   const made = real(...given) as { disable(): unknown };

@@ -216,8 +216,8 @@ function clear({ guest, real }: Call, timer: unknown): void {
 }
 
 /**
- * Implements `clearImmediate`. Other objects are ignored: Node.js would decrement its count of immediates,
- * and then never run the scheduler's.
+ * Implements `clearImmediate`. Objects that are not immediates are ignored: Node.js would decrement its
+ * count of immediates, and then never run the scheduler's.
  */
 function clearSoon({ real }: Call, timer: unknown): void {
   if (timer instanceof Timer) timer.close();

@@ -354,8 +354,6 @@ function contradiction(message: string): DsysError {
   });
 }
 
-// Random seeds, which are printed so that a run can be repeated.
-
 /** Returns a random seed, small enough that the seeds after it are safe integers too. */
 export function freshSeed(): number {
   return randomInt(2 ** 32);

@@ -413,8 +413,7 @@ function runsOnOtherPorts(name: string, has: number, asked: number): DsysError {
   });
 }
 
-// Simulation plans on disk: written for failed seeds.
-
+/** Returns the path of the file in which the simulation plan of a failed seed is saved. */
 export function planPath(directory: string, seed: string): string {
   return join(directory, `sim-${seed.replace(/[^A-Za-z0-9._-]/g, '_')}.json`);
 }

@@ -224,9 +224,6 @@ export const smallLimits: Readonly<Record<keyof Bounds, Range>> = {
   stableTicks: [5, 200],
 };
 
-// Generates the plan of a PBFT cluster: up to f of its 3f + 1 nodes lie, while all kinds of other faults
-// happen.
-
 /** Generates the plan of a Raft or a PBFT cluster. */
 export function generateAnyPlan(seed: string, options: GeneratorOptions = {}): Plan {
   return options.consensus === 'pbft'
@@ -234,6 +231,7 @@ export function generateAnyPlan(seed: string, options: GeneratorOptions = {}): P
     : generatePlan(seed, options);
 }
 
+/** Generates the plan of a PBFT cluster: up to f of its 3f + 1 nodes lie while other faults happen. */
 function generatePbftPlan(seed: string, options: GeneratorOptions = {}): Plan {
   const random = seededRandom(`${seed}/pbft`);
   const nodes = options.nodes ?? (random.chance(0.7) ? 4 : 7);

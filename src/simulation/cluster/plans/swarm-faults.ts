@@ -133,7 +133,7 @@ function companions(
   }
 }
 
-// Generates the changes of the cluster in a run; two in five runs have none. New members get the next
+// Generates the changes of the cluster in a run; some runs have none. New members get the next
 // number as name, and sometimes a name that exists. Any node may leave or be replaced.
 
 type MembershipKind = MembershipFault['kind'];

@@ -155,8 +155,8 @@ export class EventCauses {
   }
 
   /**
-   * Passes a cause through a timer, unless the process has recovered. Otherwise the timeout of a successful
-   * retry would be blamed on the fault.
+   * Passes a cause through a timer, but only until the process has recovered. Otherwise a retry's own
+   * timeout would be blamed on the fault.
    */
   #afterTimer(link: Link | null): Link | null {
     if (link === null || link.timers >= timersMax) return null;

@@ -29,8 +29,9 @@ const destructive: readonly FaultName[] = [
 const outages: readonly FaultName[] = ['refuse', 'split', 'half-open', 'power-cut'];
 
 /**
- * A delay explains a wait that is up to this many times as long. Even a short delay can cause a timeout if
- * the work was already slow, but a much longer wait was for something that would never have come.
+ * A delay explains a wait that continues after it for less than this many times its length. Even a short
+ * delay can cause a timeout if the work was already slow, but a much longer wait was for something that
+ * would never have come.
  */
 const waitPerDelayMax = 20;
 

@@ -39,7 +39,7 @@ export interface Observations {
   readonly elapsedMs: number;
 }
 
-/** Durations longer than a day are ignored, because no run lasts that long. */
+/** Timers, timeouts and TTLs that are longer than a day are ignored. */
 const durationMsMax = 86_400_000;
 
 /** Durations of the same class differ by less than a factor of two. */

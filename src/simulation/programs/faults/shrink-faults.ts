@@ -26,8 +26,8 @@ function withOneReset(plan: FaultPlan): readonly FaultPlan[] {
 }
 
 /**
- * Tries the last fault alone, at each visit of its point. The earlier faults may only have shifted the
- * visit count, as a restart does.
+ * Tries the last fault alone, at the first few visits of its point. The earlier faults may only have
+ * shifted the visit count, as a restart does.
  */
 function withLastAlone(plan: FaultPlan): readonly FaultPlan[] {
   const last = plan.faults.at(-1);
@@ -47,8 +47,8 @@ function withLastAlone(plan: FaultPlan): readonly FaultPlan[] {
 }
 
 /**
- * Tries the crash alone at other points. The other faults may only have held the program where a crash does
- * harm.
+ * Tries the crash alone at its program's points. The other faults may only have held the program where a
+ * crash does harm.
  */
 function withCrashAlone(plan: FaultPlan, baseline: ReachedPoints): readonly FaultPlan[] {
   const crash = plan.faults.findLast(({ effect }) => effect.kind === 'crash');

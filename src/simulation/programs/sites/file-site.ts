@@ -19,7 +19,7 @@ export class FileSite implements FileObserver {
   readonly #directory: string;
   readonly #onChange: () => void;
   readonly #faults = new WeakMap<FileOperation, readonly CallFault[]>();
-  /** The kind of call that last failed. The process has recovered once such a call succeeds. */
+  /** The kind of call that a fault last made fail. The process has recovered once such a call succeeds. */
   #failedMethod = '';
 
   constructor(context: SiteContext, directory: string, onChange: () => void) {

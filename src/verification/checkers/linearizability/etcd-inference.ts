@@ -251,7 +251,7 @@ function writes(operation: Operation): boolean {
 
 /**
  * Could the operation have made a new revision without its response showing it? A put does nothing if its
- * lease has expired.
+ * lease no longer exists.
  */
 function mayWrite(operation: Operation): boolean {
   const { f, input, outcome } = operation;

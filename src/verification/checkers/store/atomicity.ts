@@ -28,7 +28,10 @@ export interface CheckedKey {
   readonly initials: readonly Json[];
 }
 
-/** The most real-time edges to add. Each pair of operations that directly follow each other needs one. */
+/**
+ * If real-time order needs more edges than this, it is not checked. Each pair of operations that directly
+ * follow each other needs one.
+ */
 const realtimeEdgesMax = 2_000_000;
 
 /** The keys of transactions that have more than one. */
