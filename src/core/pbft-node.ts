@@ -362,9 +362,7 @@ export class PbftNode {
     }
   }
 
-  /**
-   * Purges all tombstones. PBFT nodes have no tentative writes, so all of them have passed every tombstone.
-   */
+  /** Purges all tombstones. They are only kept for unmerged writes at `one`, which PBFT nodes never have. */
   #purge(): void {
     const index = this.#applied;
     for (const node of this.#members) {

@@ -230,8 +230,8 @@ export class DsysError extends Error {
 }
 
 /**
- * Defined outside the class: the bundler renames a class that refers to itself, and Node.js would print the
- * new name.
+ * Creates an error on behalf of DsysError itself. If the class referred to itself, the bundler would rename
+ * it, and Node.js would print the new name.
  */
 function errorOf(options: DsysErrorOptions): DsysError {
   return new DsysError(options);

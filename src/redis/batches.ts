@@ -44,7 +44,7 @@ interface Batch {
   hasBegun: boolean;
 }
 
-/** Commands share a transaction up to this many keys, which every engine accepts. */
+/** The maximum number of keys in a transaction that commands share. Every engine accepts this many. */
 export const sharedKeysMax = limits.smallTransactionKeysMax;
 const entriesMax = 1024;
 /** A guess of how many keys a script uses without naming them. */
@@ -81,7 +81,8 @@ export class Batches {
     const before = [...new Set(names.flatMap((name) => this.#latest.get(name) ?? []))];
     const sizeIn = (batch: Batch): number =>
       keys.filter((key) => !batch.names.has(key)).length + (use === 'more' ? unnamedKeys : 0);
-    // Join a waiting batch only if it is the only one. With two, they could end up waiting for each other.
+    // Join an earlier batch that has not begun, but only if there is just one. Two such batches could end
+    // up waiting for each other.
     const [waiting, second] = before.filter(({ hasBegun }) => !hasBegun);
     const fits =
       waiting && !second && sizeIn(waiting) <= waiting.room && waiting.entries.length < entriesMax;

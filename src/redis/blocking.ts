@@ -142,8 +142,8 @@ async function tryOnce(attempt: Attempt, transact: Transact) {
     });
   } catch (cause) {
     const isRefused = cause instanceof DsysError && cause.retryable && cause.outcome !== 'unknown';
-    // If the attempt found nothing, it can be retried even after an unknown outcome, which only concerns
-    // other commands.
+    // An attempt that found no element wrote nothing, so it can be retried even if the outcome of its
+    // shared transaction is unknown.
     if (isRefused || (hasFound ? hadNoEffect(cause) : isOutage(cause))) return new Outage(cause);
     throw cause;
   }

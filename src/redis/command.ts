@@ -11,7 +11,7 @@ import type { Notifications } from './notifications.ts';
 import { type Protocol, RedisError, type Reply, syntaxError, type Words } from './resp.ts';
 
 export interface Command {
-  /** The number of words, or minus their minimum, as in Redis. */
+  /** The number of words including the name, as in Redis. A negative arity -n means at least n words. */
   readonly arity: number;
   /**
    * Decides how the command is executed (execution.ts). `read`, `write`: uses keys. `script`: calls other
@@ -97,7 +97,7 @@ export interface SharedState {
   readonly parameters: Map<string, string>;
 }
 
-/** The first and last word that is a key, and the distance between keys, as in Redis. */
+/** The positions of the first and the last key among the words, and the step between keys, as in Redis. */
 type KeyPlaces = readonly [first: number, last: number, step: number];
 
 export const noKeys: KeyPlaces = [0, 0, 0];

@@ -55,8 +55,8 @@ export class Commit<Result> {
       for (const { replacedLog } of changes) if (replacedLog !== null) unused.add(replacedLog);
       for (const { value } of changes) if (value?.log) inUse.add(value.log.name);
       const changedKeys = changes.map(({ key }) => key);
-      // Mark replaced logs as unused here. If one was collected before its new segments arrived, no sweep
-      // would find them.
+      // Mark a log that was extended and then replaced as unused. If it was deleted before its new segments
+      // arrived, no sweep would find those segments.
       for (const [log, key] of this.#extended)
         if (!inUse.has(log) && changedKeys.includes(key)) unused.add(log);
       return { ...committed, changedKeys };

@@ -31,8 +31,8 @@ interface Source {
 /** With this many keys or more, reading and committing is expected to take long. */
 export const bulkKeysMin = 256;
 /**
- * The limit of concurrent reads. It is far below that of a client, because several transactions run at
- * once.
+ * The maximum number of concurrent reads of one transaction. It is far below the limit of the client
+ * library, because several transactions run at once.
  */
 const readsMax = 2048;
 const runsMax = 256;

@@ -113,7 +113,10 @@ export class Execution {
     return stored.found && !isExpired(stored, timeOfDay()) ? (stored.version?.index ?? 0) : 0;
   }
 
-  /** Waits until expiries are tracked, so that a key that expires right after the response gets its event. */
+  /**
+   * Runs CONFIG SET, and responds once expiries are being tracked. A key that expires right after the
+   * response then gets its event.
+   */
   async #configure(run: Work): Promise<Reply> {
     const reply = withoutKeys(run);
     await this.#client.shared.notifications.expiries.ready;

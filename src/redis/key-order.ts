@@ -47,7 +47,7 @@ export class Deadline {
     }
   }
 
-  /** Resolves to the last moment of progress when the work has ended. */
+  /** Resolves when the work has ended, to the time of the last progress: now, unless the cluster was down. */
   endOf(work: Promise<unknown>): Promise<number> {
     return work.then(
       () => performance.now(),
@@ -69,7 +69,7 @@ interface Work<Result> {
 }
 
 interface Entry {
-  /** Resolves to the last moment of progress. */
+  /** Resolves when the work has ended (see `Deadline.endOf`). */
   readonly end: Promise<number>;
   /** Set while this entry is a read that has not started, so that equal reads can share it. */
   waitingRead: { readonly name: string; readonly result: Promise<unknown> } | null;

@@ -84,7 +84,7 @@ export interface Change {
 
 export interface KeyRange {
   readonly pattern: Pattern;
-  /** The `last` of the page before. */
+  /** Continues after this key, which is `last` of the previous page. */
   readonly after?: string;
   /** How many keys are looked at. */
   readonly limit?: number;

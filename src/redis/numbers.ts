@@ -107,7 +107,7 @@ export function doubleReply(number: number | undefined): Reply {
   return number === undefined ? null : { double: formatDouble(number) };
 }
 
-/** Puts a point before the last `places` figures, and leaves out zeros at the end. */
+/** Inserts a decimal point before the last `places` digits, and removes trailing zeros. */
 function withPoint(figures: string, places: number): string {
   const padded = figures.padStart(places + 1, '0');
   const point = padded.length - places;

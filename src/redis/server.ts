@@ -20,7 +20,10 @@ const loopback = '127.0.0.1';
 const clientsMax = 10_000;
 /** How long a client may still send after its last response. */
 const lingerMs = 1000;
-/** Requests are read ahead, because a blocked client's disconnect is only noticed at the end of its input. */
+/**
+ * How many bytes of requests are read ahead. Without that, the disconnect of a blocked client would go
+ * unnoticed, because it only shows at the end of the input.
+ */
 const readAheadBytes = 1 << 20;
 
 export class RedisServer {

@@ -176,7 +176,7 @@ export class ClusterState {
     return newest;
   }
 
-  /** The leader as its followers know it, because the leader itself may have lost its state since. */
+  /** The leader with the highest term that any node knows of. That leader may have lost its state since. */
   followedLeaderOf(group: number): { readonly node: string; readonly term: number } | null {
     let newest = this.leaderOf(group);
     for (const { replicas } of this.nodes.values()) {

@@ -24,8 +24,8 @@ import { fieldOf, type StateEvent } from './program-events.ts';
 interface Statement {
   readonly topic: string;
   /**
-   * The aspect that the sentence is about. Two sentences about the same one, such as killed and started,
-   * must keep their order.
+   * What the sentence is about, such as a node's condition. Sentences about the same thing, such as
+   * "killed" and "started", must keep their order.
    */
   readonly state: string;
   readonly item: string;

@@ -66,7 +66,7 @@ function nearViolation(events: readonly TimelineEvent[], ms: number): readonly T
 
 const placeholder = '{"facts":null}';
 
-/** The page that the build has made (.build/page.ts), with the facts that it starts with. */
+/** Returns the built page (.build/page.ts), with its initial data filled in. */
 export function pageWith(facts: PageFacts): string {
   const page = readFileSync(join(packageRoot(), 'dist', 'viewer.html'), 'utf8');
   // Escape `<`, which could close the HTML element that contains the JSON.

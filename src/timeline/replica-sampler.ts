@@ -47,7 +47,7 @@ export class ReplicaSampler {
     addLatest(this.#selected, key, selectedMax);
   }
 
-  /** The keys to sample, since the last `chooseKeys`. */
+  /** The keys to sample, as the last call of `chooseKeys` chose them. */
   get keys(): readonly string[] {
     return [...this.#sampled.keys()];
   }
@@ -57,7 +57,7 @@ export class ReplicaSampler {
     return [...this.#used].some((key) => !this.#sampled.has(key));
   }
 
-  /** Updates `keys`. Returns the events that end the samples of the keys that it drops. */
+  /** Updates `keys`. For each key that it drops, returns events that say that it is no longer sampled. */
   chooseKeys(t: number): ReplicaEvent[] {
     const ended: ReplicaEvent[] = [];
     for (const [key, { since, states }] of this.#sampled) {

@@ -37,7 +37,7 @@ export function startOf({ t, ms }: OperationEvent): number {
   return Math.round((t - ms) * 1000) / 1000;
 }
 
-/** The witness and the clues, in the order of their calls. */
+/** The operations that contradict each other and those that serve as clues, in the order of their calls. */
 export function operationsOf({ witness, clues = [] }: VerdictEvent): readonly WitnessOperation[] {
   const others = witness.filter(({ line }) => clues.every((clue) => clue.line !== line));
   return [...clues, ...others].sort((a, b) => startOf(a) - startOf(b));

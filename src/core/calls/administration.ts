@@ -113,7 +113,7 @@ export class Leases {
   readonly #due = new Map<LogIndex, number>();
   /** Leases whose end has been proposed, and which can no longer be renewed. */
   readonly #ending = new Set<LogIndex>();
-  /** When the lock of each expired holder is granted again, by token. */
+  /** When the lock of each expired holder may be granted again. The key is that holder's fencing token. */
   readonly #openAt = new Map<LogIndex, number>();
   #now = 0;
 

@@ -49,7 +49,7 @@ interface News {
   readonly proofs: undefined;
   /** No transaction uses the key or the lock. */
   readonly key: undefined;
-  /** It is the turn of this client (reads.ts). */
+  /** It is this client's turn to read and change a contended key (see `Turns` in reads.ts). */
   readonly turn: undefined;
   /** The transaction `id` is decided. */
   readonly decision: Decided;
@@ -63,7 +63,7 @@ interface News {
 
 type Event = keyof News;
 
-/** `effect` is 'none' unless stated otherwise. */
+/** The fields of a refusal, apart from the reachable replicas. `effect` defaults to 'none'. */
 type Refused = Omit<RefusalFacts, 'reach' | 'effect'> & Partial<Pick<RefusalFacts, 'effect'>>;
 
 /** The refusals that a caller gets when the event that its call waits for does not happen. */
@@ -151,8 +151,8 @@ const endings: { readonly [Each in Event]: Ending } = {
 /** The events that can happen when an entry or a snapshot is applied. */
 const stateEvents = ['state', 'key', 'turn', 'change', 'holder'] as const;
 /**
- * Waits for these events continue even after the caller has its response, so that with consistency `all`
- * the other replicas still learn at once what is committed.
+ * A call keeps waiting for these events even after its caller got a response. That way, a write with
+ * consistency `all` still tells the other replicas at once that it is committed.
  */
 const raftEvents: ReadonlySet<Event> = new Set(['entry', 'confirmation', 'state']);
 /**
@@ -210,7 +210,7 @@ export class Calls {
   readonly #byDeadline = new Map<number, Set<Call>>();
   /** A lower bound for the deadlines of all calls. */
   #nextDeadline = Number.POSITIVE_INFINITY;
-  /** Started since the last tick. */
+  /** The calls that have started since the last tick. */
   #recent: Call[] = [];
   #now: Tick = tick(0);
   #open = 0;

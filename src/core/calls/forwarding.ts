@@ -26,8 +26,8 @@ interface Forwarded {
   /** The attempt that is waited for; null while no leader is known. */
   current: { readonly id: number; readonly target: NodeId } | null;
   /**
-   * True if a leader hint was followed in this retry period. One is the limit, so that nodes that name each
-   * other cause no storm.
+   * True if this retry period has already followed a peer's hint about who leads. Only one hint is followed
+   * per period, or two nodes that name each other as the leader would cause a flood of requests.
    */
   followed: boolean;
 }
@@ -104,7 +104,7 @@ export class Forwarding {
   }
 
   #follow(forwarded: Forwarded, hint: NodeId | null): void {
-    // A leader that transfers leadership to this node names it as the leader before it has been elected.
+    // During a leadership transfer, the old leader may name this node as the leader before it is elected.
     const isEarly = hint === this.#options.liveness.self && !forwarded.route.isHere;
     if (forwarded.followed || isEarly) return;
     forwarded.followed = true;
@@ -238,7 +238,7 @@ export class Route {
   #learned: NodeId | null = null;
   #skipped = 0;
 
-  /** `replica`: the one on this node, if it is in touch with the group. */
+  /** `replica` is this node's replica of the group, or null if it has none that it can use. */
   constructor(group: GroupId, replicas: Replicas, replica: Replica | null = null) {
     this.#group = group;
     this.#replicas = replicas;

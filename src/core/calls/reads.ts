@@ -184,7 +184,7 @@ interface Turn {
 export class Turns {
   readonly #calls: Calls;
   readonly #reads: Reads;
-  /** By key. */
+  /** The current turns in each replica, by key. */
   readonly #turns = new Map<Replica, Map<string, Turn>>();
 
   constructor(calls: Calls, reads: Reads) {
@@ -291,7 +291,7 @@ export class Watches {
     } else this.#check(request, after);
   }
 
-  /** Looks for changes after `checked`, up to which there are known to be no matching ones. */
+  /** Looks for changes after the index `checked`. Up to that index, no change matches the watch. */
   #check(request: WatchRequest, checked: LogIndex): void {
     const { call, replica, partition, operation } = request;
     // A snapshot has replaced the state since the last check, so start over.

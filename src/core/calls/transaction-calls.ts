@@ -284,10 +284,7 @@ export class TransactionCalls {
     }
   }
 
-  /**
-   * Picks a node that has the partition. It picks a different one each time, because any of them may be
-   * down.
-   */
+  /** Picks a node that holds the partition. Each call picks the next one, because any of them may be down. */
   #holderOf(group: GroupId): NodeId | null {
     const row = this.#options.replicas.controlRow;
     const holders = row === null ? [] : desiredRow(row, group).voters;

@@ -63,7 +63,7 @@ interface Reading {
   readonly atTicks: number;
 }
 
-/** Clocks that differ by less are considered equal, because messages take time. */
+/** Clocks that differ by less than this count as equal, because messages take time. */
 const toleranceMs = 1000;
 
 /**
@@ -103,7 +103,10 @@ export class ClusterTime {
     return this.#clocks.sort((a, b) => b - a)[this.#majority - 1] ?? 0;
   }
 
-  /** A time that a majority of the clocks has not passed, as far as they are known. */
+  /**
+   * The earliest time that a majority of the clocks has not passed yet. If fewer clocks are known, the
+   * latest of them.
+   */
   get latestMs(): number {
     const clocks = this.#clocks.sort((a, b) => a - b);
     return clocks[Math.min(this.#majority, clocks.length) - 1] ?? this.#own.wallMs;

@@ -53,7 +53,8 @@ export class Changes {
   }
 
   /**
-   * The changes that match. They end after a whole entry, so that a transaction is never divided.
+   * Finds the changes that match. If the size limit cuts the list, it does so between two log entries, so
+   * that a transaction is never divided.
    */
   find({ after, upTo, bytesMax, ...filter }: ChangeRange): { upTo: LogIndex; changes: Change[] } {
     const changes: Change[] = [];

@@ -200,9 +200,8 @@ export class Journal {
   }
 
   /**
-   * The index up to which every write of this node, past or future, has seen the log.
-   * `appliedIndex` must survive a crash, or a later incarnation could accept a write at a lower
-   * index.
+   * The lowest log index that any pending or future write of this node has seen. `appliedIndex` must be
+   * durable. Otherwise the node could restart at a lower index and accept a write there.
    */
   watermark(appliedIndex: LogIndex): LogIndex {
     let lowest: number = appliedIndex;

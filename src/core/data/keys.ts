@@ -163,8 +163,8 @@ export class Keys {
     this.items.put(after);
     this.tombstones.note({ before, after });
     const { key, value, version } = after;
-    // If the index is older, this was a merge that lost: only the vector has changed, which watchers do not
-    // see.
+    // An older index means that a merged write lost its conflict. Then only the version vector has changed,
+    // and watchers are not told.
     if (version.index === at.index) {
       this.expiries.onWritten(key, version.index, expiresAt);
       this.changes.add({ key, value, version, txn });
@@ -344,8 +344,8 @@ interface LiveKeys {
 /** Up to this many changes are applied one by one. */
 const singlyMax = 32;
 /**
- * Beyond this many changes, those that cancel each other out are removed without waiting for a
- * scan.
+ * Once the noted changes exceed twice the number of keys by this much, the order is restored without
+ * waiting for a scan.
  */
 const notesMin = 1024;
 
@@ -363,7 +363,7 @@ class KeyOrder {
     this.#live = live;
   }
 
-  /** The key was added or removed. */
+  /** Notes that the key was added or removed. */
   note(key: string): void {
     this.#notes.push(key);
     if (this.#notes.length > notesMin + 2 * this.#live.liveCount) this.keys();

@@ -65,7 +65,7 @@ interface MergeQuestion {
   readonly write: TentativeWrite;
   readonly at: Position;
   readonly resolver: Resolver;
-  /** Tombstones up to this index were purged; 0 when the write has seen them all. */
+  /** The log index up to which tombstones were purged; 0 if no purge can affect this write. */
   readonly purgedUpTo: LogIndex;
 }
 
@@ -457,7 +457,10 @@ export function conflictPage(
   return { conflicts, next: null };
 }
 
-/** Rows do not store the value of the winner. It is the present value, unless it was overwritten. */
+/**
+ * Converts a stored row to a conflict. The row lacks the winner's value, so the key's present value is
+ * used, unless the key has been overwritten since.
+ */
 function conflictOf({ key, loser, winner }: ConflictRow, item: ItemRow | null): Conflict {
   const { dot, hlc, isDelete } = winner;
   const value = item?.value ?? null;

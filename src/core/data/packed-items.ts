@@ -31,7 +31,7 @@ interface Block {
   used: number;
 }
 
-/** The number of the block times its size, plus the position in the block. */
+/** The address of a packed row: the block's number times the block size, plus the offset in the block. */
 type Place = number;
 
 export class PackedItems {

@@ -246,7 +246,7 @@ export class Partition {
     }
   }
 
-  /** The oldest tombstone that waits for the watermark of this node; null when there is none. */
+  /** The index of the oldest tombstone that is kept for this node's sake, or null if there is none. */
   oldestTombstoneNotPassedBy(node: NodeId): LogIndex | null {
     // Do not load the tombstones that are still on disk: purging them is not urgent.
     return this.#keys.tombstones.oldestAfter(this.#owners.passedBy(node));
@@ -386,15 +386,15 @@ export class Partition {
   }
 
   /**
-   * Also purges at once, because if all other owners have passed the tombstones, nothing else would trigger
-   * it.
+   * Stops keeping tombstones for a former replica, and purges at once. If it was the last node that they
+   * were kept for, no later command would trigger the purge.
    */
   #applyOwnerReleased({ node }: OwnerReleasedCommand): ApplyResult {
     if (this.#owners.release(node)) this.#touchMachine();
     return { kind: 'owner-released', purged: this.#purge() };
   }
 
-  /** Removes the tombstones that all owners have passed. Returns their number. */
+  /** Removes the tombstones that no current or former replica needs any more. Returns their number. */
   #purge(): number {
     const purged = this.#keys.purge(this.#owners.passedByAll);
     if (purged > 0) this.#touchMachine();

@@ -19,7 +19,10 @@ export interface SessionBounds extends ResultBounds {
   readonly sessionIdleMs: number;
 }
 
-/** The write may have been executed before. A write issued after `horizon` cannot have been. */
+/**
+ * The session has expired, so the write may be a duplicate. A write that is issued after `horizon` is
+ * certainly new.
+ */
 export interface SessionExpired {
   readonly kind: 'session-expired';
   readonly horizon: Timestamp;
@@ -67,7 +70,10 @@ export class Sessions {
    */
   #latest: Session | null = null;
   readonly #changed = new Set<ClientId>();
-  /** Zero until a session was evicted. */
+  /**
+   * The latest time at which the client of an evicted session issued a write; zero before the first
+   * eviction.
+   */
   #expiredBefore: Timestamp = zeroTimestamp;
   #nextOrder = 1;
 

@@ -1,5 +1,5 @@
-// The tombstones of a partition. Once all owners have passed a tombstone, no write can
-// arrive that has not seen the delete, and the tombstone can be purged.
+// The tombstones of a partition. A tombstone can be purged once every node that may still have unmerged
+// writes (see `Owners`) has announced that all of them have seen the delete.
 
 import type { ItemRow, MachineRow } from '../model/applied-state.ts';
 import type { WatermarkCommand } from '../model/command.ts';
@@ -97,8 +97,8 @@ export class Owners {
   }
 
   /**
-   * Previous replicas that are not in `nodes` become departed. The first call only tells who the
-   * replicas already are. Returns true when stored state changed.
+   * Sets the current replicas. Previous ones that are not in `nodes` count as departed from now on; the
+   * first call has no previous ones. Returns true if the stored state has changed.
    */
   setReplicas(nodes: readonly NodeId[]): boolean {
     const before = this.#replicas ?? nodes;

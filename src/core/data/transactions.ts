@@ -105,8 +105,8 @@ export class Transactions {
   }
 
   /**
-   * Checks whether a single write may change the key, and returns the obstacle or null. An accepted fence
-   * raises the lock's mark.
+   * Checks whether a single write may change the key, and returns the obstacle or null. If the write has a
+   * valid fencing token, earlier holders of that lock are refused from then on.
    */
   admit(key: string, fence: Fence | null): 'locked' | 'fenced' | null {
     if (this.locks.isLocked(key)) return 'locked';
@@ -179,7 +179,10 @@ export class Transactions {
     return isFinal ? this.#vote(proposal, no) : null;
   }
 
-  /** All others have voted yes. The anchor's own part is checked here and needs no lock. */
+  /**
+   * Decides the transaction after all other partitions have voted yes. This partition's own part is checked
+   * and written in the same step, so it needs no lock.
+   */
   #commit({ others, ...own }: CommitCommand, at: Position, hlc: Timestamp): Decided {
     const { txn, part } = own;
     const { sessions, bounds } = this.#options;
@@ -224,7 +227,10 @@ export class Transactions {
     }
   }
 
-  /** The outcome in the anchor; null while it is open. Once there is one, it never changes. */
+  /**
+   * The outcome of a transaction that this partition decides, or null while it is open. An outcome never
+   * changes.
+   */
   decisionOn(txn: SessionRef): Decision | null {
     // Check this table first, because the session may be evicted before all partitions know the outcome.
     const row = this.decided.get(transactionName(txn));
@@ -390,9 +396,9 @@ function keysOnlyRead({ reads, writes }: Part): Iterable<string> {
 }
 
 /**
- * The greatest token of each lock that this partition has seen, its mark. Whoever comes with a smaller
- * token held the lock earlier and is refused (Burrows, Chubby, 2006, section 2.4). Marks never fall, also
- * when there are too many: the lowest is forgotten, and its token becomes the floor for unknown locks.
+ * Remembers the greatest fencing token (the mark) of each lock. A smaller token belongs to an earlier
+ * holder and is refused (Burrows, Chubby, 2006, section 2.4). If there are too many locks, the lowest mark
+ * is forgotten and then applies to all unknown locks, so no mark ever decreases.
  */
 class Fences {
   readonly table = new RowTable<MarkRow>(({ name }) => name);

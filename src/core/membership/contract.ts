@@ -69,11 +69,9 @@ export interface MembershipOptions {
 }
 
 /**
- * The messages of the failure detectors (SWIM, sections 3.1 and 4.1; Lifeguard, section IV). Each
- * carries the sender's incarnation and rumours about others, so that rumours need no messages of
- * their own.
- *
- * `by` says that `node` is in this state in this incarnation.
+ * A claim by the member `by` that `node` is in this state in this incarnation. Rumours need no messages of
+ * their own: every message of the failure detector carries some (SWIM, sections 3.1 and 4.1; Lifeguard,
+ * section IV).
  */
 export interface Rumour {
   readonly node: NodeId;
@@ -135,7 +133,7 @@ export type Bare =
   | Omit<Ack, keyof Said>
   | Omit<Nack, keyof Said>;
 
-/** Refutations per start: enough for one a second for twelve days. */
+/** How many suspicions a member can refute between two restarts: one per second for twelve days. */
 const refutationsMax = 2 ** 20;
 
 /** The SWIM incarnation number (section 4.2) with which a member begins after this start. */

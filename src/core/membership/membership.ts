@@ -196,7 +196,10 @@ export class Membership {
     arrivals.heard(this.#now);
   }
 
-  /** Answers if asked to. A response shows that this member is known to the others. */
+  /**
+   * Responds to a sync if the sender wants that. Otherwise this is the response to our own sync, which
+   * shows that the others know this member.
+   */
   #onSync(from: NodeId, wantsAnswer: boolean): void {
     if (wantsAnswer) {
       this.#sendSync(from, false);

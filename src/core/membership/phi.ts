@@ -15,7 +15,7 @@ export function phiOf(
   return z > nearMax ? farPhi(z) : 0 - Math.log10(z < 0 ? 1 - tail(-z) : tail(z));
 }
 
-/** Up to this value the series is used, above it the continued fraction. */
+/** Up to this z, the tail is computed with a series; above it, with a continued fraction. */
 const nearMax = 3;
 const termsMax = 200;
 
@@ -51,13 +51,13 @@ function millsFraction(z: number): number {
 
 export interface ArrivalOptions {
   readonly samplesMax: number;
-  /** Used before the first interval is known: two samples, a quarter of this apart. */
+  /** The expected interval before any was measured. The first two samples are 0.75 and 1.25 times this. */
   readonly firstEstimate: number;
   /** A minimum for the deviation, so that a very regular sender is not suspected after a tiny delay. */
   readonly deviationMin: number;
   /** Silence that is always acceptable, added to the mean. */
   readonly acceptablePause: number;
-  /** Longer intervals than this count as outages and are not recorded. */
+  /** An interval at whose end phi has reached this value counts as an outage, and is not recorded. */
   readonly outagePhi: number;
 }
 

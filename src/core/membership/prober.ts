@@ -70,7 +70,7 @@ export class Prober {
     return this.#cutOff.has(node);
   }
 
-  /** Whether the node is probed in turn. */
+  /** Adds the node to the members that are probed regularly, or removes it. */
   setInTurn(node: NodeId, inTurn: boolean): void {
     if (inTurn) this.#rotation.add(node);
     else this.#rotation.remove(node);
@@ -144,7 +144,10 @@ export class Prober {
     else this.#settle(probe);
   }
 
-  /** Tells a member about a suspicion, so that it can refute it. An ack would not be enough. */
+  /**
+   * Pings a member that is suspected or believed dead. The ping carries that rumour, so the member can
+   * refute it; an ack alone would not clear it.
+   */
   poke(node: NodeId): void {
     this.#options.send(node, { kind: 'ping', sequence: this.#nextSequence++ });
   }

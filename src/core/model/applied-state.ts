@@ -120,8 +120,8 @@ export interface MachineRow {
     readonly index: LogIndex;
   }[];
   /**
-   * A write without a session that was issued at or before this time may have been executed in an
-   * evicted session.
+   * A write that was issued at or before this time may have been executed in a session that was evicted
+   * since. If its client has no session, it is refused.
    */
   readonly expiredBefore: Timestamp;
   readonly nextOrder: number;
@@ -133,7 +133,9 @@ export interface MachineRow {
    * might have lost against one of them.
    */
   readonly purgedUpTo: LogIndex;
-  /** The mark of locks that have no row of their own, which is the greatest mark that was forgotten. */
+  /**
+   * The greatest fencing token whose `MarkRow` was evicted. It applies to all locks that have no such row.
+   */
   readonly markFloor: LogIndex;
 }
 
@@ -159,7 +161,7 @@ export interface DecidedRow {
   readonly others: readonly GroupId[];
 }
 
-/** The greatest token of a lock that this partition has seen. */
+/** The greatest fencing token that this partition has seen for the lock `name`. */
 export interface MarkRow {
   readonly kind: 'mark';
   readonly name: string;

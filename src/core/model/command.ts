@@ -37,8 +37,9 @@ export interface MergeCommand {
 }
 
 /**
- * Announced by a replica: it has applied everything up to `index`, and all tentative writes that it
- * accepted before are merged. Tombstones that all replicas have passed can be purged.
+ * A replica announces that it has applied the log up to `index`, and that all tentative writes that it
+ * accepted before are merged. A tombstone can be purged once all replicas have announced its index or a
+ * later one.
  */
 export interface WatermarkCommand {
   readonly kind: 'watermark';
@@ -57,8 +58,8 @@ export interface OwnerReleasedCommand {
 }
 
 /**
- * Asks a partition to vote for a transaction. With yes, it locks the keys until `resolve`.
- * `wallMs`: as in WriteOptions.
+ * Asks a partition to vote on a transaction. If it votes yes, it locks the keys until `resolve`. `anchor`
+ * is the partition that decides the outcome, and `wallMs` the time from which TTLs are counted.
  */
 export interface PrepareCommand {
   readonly kind: 'prepare';
@@ -69,7 +70,7 @@ export interface PrepareCommand {
   readonly hlc: Timestamp;
 }
 
-/** The anchor has decided: carries out the prepared part, or drops it. */
+/** Applies a transaction's outcome in a partition that has voted: writes its prepared part, or drops it. */
 export interface ResolveCommand {
   readonly kind: 'resolve';
   readonly txn: SessionRef;
@@ -78,7 +79,10 @@ export interface ResolveCommand {
   readonly hlc: Timestamp;
 }
 
-/** In the anchor, when all others have voted yes: commits if the anchor's own part is still valid. */
+/**
+ * Logged by the partition that decides a transaction, once all others have voted yes. Commits the
+ * transaction if this partition's own part is still valid.
+ */
 export interface CommitCommand {
   readonly kind: 'commit';
   readonly txn: SessionRef;
@@ -88,7 +92,7 @@ export interface CommitCommand {
   readonly hlc: Timestamp;
 }
 
-/** In the anchor: aborts the transaction, unless it has already committed. */
+/** Logged by the partition that decides a transaction. Aborts it, unless it has already committed. */
 interface AbortCommand {
   readonly kind: 'abort';
   readonly txn: SessionRef;
@@ -96,13 +100,13 @@ interface AbortCommand {
   readonly hlc: Timestamp;
 }
 
-/** In the anchor: all others have carried out these transactions. */
+/** Makes the deciding partition forget these transactions, once all others have carried them out. */
 interface ForgetCommand {
   readonly kind: 'forget';
   readonly txns: readonly SessionRef[];
 }
 
-/** From now on, the partition refuses earlier holders of the lock. */
+/** Records a fencing token, so that the partition refuses earlier holders of the lock from now on. */
 interface RaiseCommand {
   readonly kind: 'raise';
   readonly fence: Fence;

@@ -108,8 +108,9 @@ export function hasFeature(level: number, feature: Feature): boolean {
 }
 
 /**
- * `lww`: the later one wins, the other is recorded. `siblings`: both are kept until a writer has seen
- * them. `counter`: like `lww`, but increments are added, also those made at `one`.
+ * What happens to two concurrent writes of a key. `lww`: the later one wins, and the other is recorded as a
+ * conflict. `siblings`: both are kept until a writer has seen them. `counter`: like `lww`, but increments
+ * add up, even those made with consistency `one`.
  */
 export const conflictPolicies = ['lww', 'siblings', 'counter'] as const;
 export type ConflictPolicy = (typeof conflictPolicies)[number];

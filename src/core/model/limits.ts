@@ -11,19 +11,20 @@ export const limits = {
   /** Period of the heartbeats between nodes. They are the main cost of an idle node. */
   aliveTicks: 20,
   /**
-   * A connected node that is silent for this long is assumed to lead no group any more. Three
-   * heartbeats, and at least the longest election timeout.
+   * A connected node that is silent for this long is assumed to lead no group any more. This is three times
+   * `aliveTicks`, and no shorter than the longest election timeout.
    */
   silenceTicks: 60,
   /**
-   * Larger clusters use the two values below, because every node receives heartbeats of all others.
+   * Clusters with more nodes than this use the two slower timings below, because every node receives
+   * heartbeats from all others.
    */
   smallClusterNodesMax: 5,
   aliveTicksLarge: 30,
   silenceTicksLarge: 90,
   /**
-   * After a stall, at most half of the shortest election timeout counts at once: messages from
-   * leaders may be waiting to be read.
+   * After this process has stalled, at most this many ticks (half the shortest election timeout) are
+   * counted, because messages from leaders may be waiting to be read.
    */
   lateTicksMax: 15,
   /**
@@ -38,21 +39,21 @@ export const limits = {
   probeTicks: 100,
   /** After this time without a response, other members are asked to probe. */
   probeTimeoutTicks: 20,
-  /** How many other members are asked. */
+  /** The number of other members that are asked to probe a member that does not respond. */
   indirectProbes: 3,
   /** A suspicion lasts at least this × log10(members) periods. */
   suspicionMultiplier: 3,
   /** Without confirmations, a suspicion lasts this many times longer than the minimum. */
   suspicionSpread: 6,
-  /** After this many confirmations the shortest duration applies. */
+  /** Once this many members have confirmed a suspicion, it lasts only the minimum time. */
   suspicionConfirmations: 3,
   /** The maximum of the local health score (membership/contract.ts). */
   localHealthMax: 8,
   /** Each member sends a rumour at most this × ⌈log10(members + 1)⌉ times. */
   rumourTransmissions: 4,
-  /** Keeps probes small. */
+  /** The maximum number of rumours in one message, which keeps probes small. */
   rumoursPerMessageMax: 32,
-  /** Open probes on behalf of other members. */
+  /** The maximum number of probes that a member runs at once on behalf of others. */
   relaysMax: 256,
   /** How often two members compare all their beliefs, in groups of up to 32. */
   syncTicks: 3000,
@@ -60,23 +61,23 @@ export const limits = {
   deadProbeTicks: 1000,
   /** How long a removed member is remembered, so that old rumours do not bring it back. */
   leftTicks: 60_000,
-  /** A process that is later than this counts as stalled. */
+  /** A process counts as stalled if its timer fires at least this late. */
   stallTicks: 10,
   /** The most that a single stall adds to the local health score. */
   stallDoubtMax: 3,
-  /** Heartbeat intervals from which phi is computed: about 15 s. */
+  /** The number of recent heartbeat intervals from which phi is computed (membership/phi.ts). */
   arrivalsMax: 100,
 
   /** The maximum size of a key in UTF-8. */
   keyBytesMax: 4096,
-  /** Small enough for several values to fit into one frame. */
+  /** The maximum size of a value. It is small enough for several values to fit into one frame. */
   valueBytesMax: 1 << 20,
   /** Larger frames are dropped before they are decoded. */
   frameBytesMax: 4 << 20,
 
   /** Limits the size of an append, so that heartbeats never wait long. */
   appendBytesMax: 256 << 10,
-  /** Larger appends use the bulk lane. */
+  /** Appends above this size use a separate connection (the bulk lane), so that they delay no heartbeats. */
   bulkBytesMin: 64 << 10,
   /** The maximum number of unacknowledged appends per follower and group. */
   appendsInFlightMax: 64,
@@ -85,20 +86,20 @@ export const limits = {
    * cluster.
    */
   groupMembersMax: 128,
-  /** Removed members that the control group remembers. The row must fit into a frame. */
+  /** How many removed members the control group remembers. Its whole state must fit into one frame. */
   removedMembersMax: 64,
-  /** The failure detector needs about this long to declare a member dead. */
+  /** The lowest allowed `deadNodeTimeoutMs`: about the time that it takes to declare a member dead. */
   deadNodeTimeoutMsMin: 1000,
-  /** A year. */
+  /** The highest allowed `deadNodeTimeoutMs`: one year. */
   deadNodeTimeoutMsMax: 365 * 24 * 60 * 60 * 1000,
-  /** Uncommitted entries per group. */
+  /** The maximum size of the uncommitted entries of a group. */
   uncommittedBytesMax: 16 << 20,
   /**
    * The maximum size of uncommitted client writes in all groups of a node. Heartbeats would have to wait
    * behind more data, so further writes are queued.
    */
   proposedBytesMax: 4 << 20,
-  /** The maximum size of the writes in that queue. */
+  /** The maximum size of the writes that are queued because of `proposedBytesMax`. */
   waitingBytesMax: 64 << 20,
   /** A log with more entries or bytes than this is compacted. */
   logEntriesMax: 8192,
@@ -108,54 +109,60 @@ export const limits = {
    * snapshot.
    */
   logEntriesTrailing: 4096,
-  /** All logs of a node in memory. Beyond this limit the largest ones are compacted first. */
+  /** The maximum size of all logs in a node's memory. Beyond it, each log is compacted to an equal share. */
   nodeLogBytesMax: 8 << 20,
   snapshotChunkBytes: 256 << 10,
 
-  /** Reads that wait for the confirmation of leadership, per group. */
+  /** The maximum number of reads per group that wait for the confirmation of leadership. */
   pendingReadsMax: 4096,
-  /** Unconfirmed rounds per group. Further reads wait for the next round. */
+  /** The maximum number of unconfirmed heartbeat rounds per group. Further reads wait for the next one. */
   readRoundsInFlightMax: 4,
   /**
-   * The maximum number of client requests in progress on a node. The same number may also wait for other
-   * clients.
+   * The maximum number of client requests in progress on a node. Requests that wait for another client, for
+   * example for a lock, have a separate limit of the same size.
    */
   pendingRequestsMax: 16384,
-  /** Tentative writes of a node that are not merged yet. */
+  /** The maximum number and size of a node's unmerged writes with consistency `one`. */
   journalWritesMax: 65536,
   journalBytesMax: 64 << 20,
 
-  /** Client sessions per group. The least recently used is evicted. A session takes about 1 KB. */
+  /**
+   * The maximum number of client sessions per group, about 1 KB each. Beyond it, the least recently used
+   * one is evicted.
+   */
   sessionsMax: 256,
-  /** Stored results per session: at least as many as a client may have writes in flight. */
+  /**
+   * The maximum number of results that a session stores. It must cover all writes that a client may have in
+   * flight.
+   */
   sessionResultsMax: 4096,
-  /** A session is stored as one row, which must fit into a frame. */
+  /** The maximum size of a session's results. They are stored in one row, which must fit into a frame. */
   sessionResultBytesMax: 1 << 20,
-  /** A session is evicted after it has been idle for this long, in log time. */
+  /** A session is evicted after being idle for this long, as measured by the timestamps in the log. */
   sessionIdleMs: 60 * 60 * 1000,
-  /** Conflicts that a group remembers for `dsys conflicts`. */
+  /** The maximum number of conflicts that a group remembers for `dsys conflicts`. */
   conflictsMax: 256,
-  /** The size of their values. The latest conflict is always kept. */
+  /** The maximum size of the values in the remembered conflicts. The latest conflict is always kept. */
   conflictBytesMax: 4 << 20,
-  /** Above this number, origins that are no longer needed are removed from version vectors. */
+  /** A version vector with more origins (writers) than this drops those that are no longer needed. */
   vectorOriginsMax: 32,
   /**
-   * The hard limit for the origins in a vector, even if more would be needed, because contexts come from
-   * clients.
+   * The maximum number of origins in a version vector, even if more are needed. It is a hard limit because
+   * clients supply vectors too.
    */
   vectorOriginsCut: 64,
 
   /** How long others wait for a client whose turn it is to change a key. */
   turnTicks: 25,
-  /** Keys of one transaction, and the size of its keys and values. */
+  /** The maximum number of keys in a transaction, and the maximum size of its keys and values. */
   transactionKeysMax: 16_384,
   transactionBytesMax: 1 << 20,
   /** The key limit of a transaction on etcd, and on clusters without the feature `largeTransactions`. */
   smallTransactionKeysMax: 128,
-  /** Open transactions that lock keys of a group, and the size of what they write. */
+  /** The maximum number and total size of the open transactions that lock keys of a group. */
   preparedMax: 1024,
   preparedBytesMax: 16 << 20,
-  /** Committed transactions per group that other groups have not carried out yet. */
+  /** The maximum number of committed transactions per group that other groups have yet to carry out. */
   decidedMax: 4096,
   /** A coordinator aborts a transaction after this time. */
   transactionTicks: 50,
@@ -173,16 +180,19 @@ export const limits = {
   leaseMsMin: 1000,
   leaseMsMax: 60 * 60 * 1000,
   leasesMax: 4096,
-  /** Clients that may wait for one lock. */
+  /** The maximum number of clients that wait for one lock. */
   lockQueueMax: 256,
   /** After a lease has expired, its lock is not granted for this long. */
   coolingTicks: 500,
 
-  /** A year. */
+  /** The longest TTL of a value: one year. */
   ttlMsMax: 365 * 24 * 60 * 60 * 1000,
-  /** Concurrent values of a key with the conflict policy `siblings`. The oldest become conflicts. */
+  /**
+   * The maximum number of concurrent values of a key with the policy `siblings`. Beyond it, the oldest are
+   * recorded as conflicts.
+   */
   siblingsMax: 64,
-  /** Size of the changes that a node remembers for watchers. */
+  /** The maximum size of the recent changes that a node keeps for watchers. */
   changeBytesMax: 8 << 20,
 
   /** Default for the setting of the same name. */
@@ -191,16 +201,16 @@ export const limits = {
   clockAheadMsMax: 500,
   /** How far a client's clock may be ahead. */
   issuedAheadMsMax: 30 * 24 * 60 * 60 * 1000,
-  /** Replicas that the leaders of one node copy to new members at the same time. */
+  /** The maximum number of replicas that one node copies to new members at the same time. */
   movesMax: 4,
   /** The total size of the partitions that are copied at the same time. One copy is always allowed. */
   moveBytesMax: 16 << 20,
   /** A new member must have been reachable for this long to vote in the control group. */
   stableTicks: 1000,
 
-  /** Points on the ring per node. */
+  /** The number of points that each node has on the consistent-hash ring. */
   virtualNodes: 150,
-  /** Limits one page of a scan. */
+  /** The maximum number of entries and bytes in one page of a scan. */
   scanEntriesMax: 1000,
   scanBytesMax: 1 << 20,
 
@@ -208,11 +218,11 @@ export const limits = {
   stateSaveTicks: 20,
   /** Applied state is also saved as soon as this many rows have changed. */
   stateRowsMax: 8192,
-  /** Unacknowledged bytes per peer. Further messages are dropped. */
+  /** The maximum number of unacknowledged bytes per peer. Further messages are dropped. */
   peerCreditBytes: 32 << 20,
-  /** Unread bytes per client. Further reads are refused as `overloaded`. */
+  /** The maximum size of the replies that a client has not read. Further reads fail as `overloaded`. */
   clientCreditBytes: 32 << 20,
-  /** Smaller replies are not counted, because ZeroMQ limits their number. */
+  /** Smaller replies do not count toward `clientCreditBytes`, because ZeroMQ limits their number. */
   countedReplyBytes: 16 << 10,
 } as const;
 

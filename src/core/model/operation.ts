@@ -53,7 +53,7 @@ export type ReadOperation =
   | {
       readonly kind: 'get';
       readonly key: string;
-      /** Waits for the turn of the caller (calls/reads.ts). */
+      /** Queues the read behind other clients that compete for this key (see `Turns` in calls/reads.ts). */
       readonly turn?: boolean;
     }
   /** One page of a partition, in key order (UTF-16 code units), after the key `after`. */
@@ -77,8 +77,8 @@ export interface TransactOperation {
 }
 
 /**
- * The changes of a key, or of all keys with a prefix, in one partition after the log index `after`.
- * Answered by any replica, as soon as there is a change. null: only the present index is asked for.
+ * Asks for the changes of a key or prefix in one partition after the log index `after`. Any replica
+ * responds, as soon as there is a change. If `after` is null, it only returns its present index.
  */
 export interface WatchOperation {
   readonly kind: 'watch';
@@ -468,7 +468,7 @@ export type LockOperation =
       /** False: refused when another client holds the lock. */
       readonly waits: boolean;
     }
-  /** Answered when the holder has another token than `after` (0: no holder); null: at once. */
+  /** Waits until the holder's token differs from `after` (0: no holder). With null, returns at once. */
   | { readonly kind: 'observe'; readonly name: string; readonly after: LogIndex | null };
 
 /** A lock with its holder, or one that is granted again soon. */
@@ -508,7 +508,7 @@ export interface TentativeWrite {
   readonly follows?: number;
 }
 
-/** True when the operation, or an option of it, came with feature level `coordination`. */
+/** True if the operation, or one of its options, needs the feature level `coordination`. */
 export function needsCoordination({
   operation,
   fence,

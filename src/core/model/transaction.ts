@@ -58,10 +58,10 @@ export interface AbortCause {
     | 'timeout'
     /** The values that were read are larger than what a transaction may write. */
     | 'too-large'
-    /** The session has expired in a partition, so the transaction cannot be told from an old one. */
+    /** The client's session has expired in a partition, which cannot tell if this is a duplicate. */
     | 'expired';
   readonly name: string;
-  /** `expired`: a transaction that is issued after this time cannot be an old one. */
+  /** Only for `expired`: a transaction that is issued after this time cannot be a duplicate. */
   readonly issueAfter: Timestamp | null;
 }
 

@@ -16,9 +16,9 @@ type StatePart = Extract<PbftMessage, { readonly kind: 'state' }>;
 
 /** The maximum number of sequence numbers whose messages are resent at once. */
 const repeatedMax = 16;
-/** After this many periods without a part of the state, another node is asked. */
+/** Another node is asked for the state after this many calls of `ask` in which no chunk has arrived. */
 const silentAsksMax = 5;
-/** A copy may take this many periods. With each that fails, the next one gets twice as long. */
+/** How many calls of `ask` a copy of the state may take at first. The limit doubles whenever it is hit. */
 const copyAsksMax = 100;
 
 export class CatchingUp {
@@ -31,7 +31,7 @@ export class CatchingUp {
     NodeId,
     { readonly proof: Signed<Checkpoint>; readonly copy: StateCopy }
   >();
-  /** Counters that send each request for a batch or a state copy to a different node. */
+  /** Counters for picking a different node each time that a batch or a copy of the state is requested. */
   #questions = 0;
   #sources = 0;
   #executedAtTick = -1;
@@ -216,8 +216,8 @@ export class CatchingUp {
   }
 
   /**
-   * Continues copying the state. It stays with one node while that makes progress, but only for a limited
-   * time, because a liar could go on forever.
+   * Continues copying the state from another node. It keeps the same source while chunks arrive, but only
+   * for a limited time, because a lying node could send chunks forever.
    */
   #copy(place: number): void {
     this.#silentAsks = this.#nextChunk > this.#chunkAtTick ? 0 : this.#silentAsks + 1;

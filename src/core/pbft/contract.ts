@@ -39,7 +39,7 @@ export interface PbftBounds {
   readonly waitingMax: number;
   /** While this many batches are being agreed on, new requests gather for the next one. */
   readonly batchesInFlightMax: number;
-  /** A checkpoint is taken after this many batches, and nothing is ordered two checkpoints ahead. */
+  /** A checkpoint is taken after this many batches. Ordering may run twice as far ahead of the stable one. */
   readonly checkpointBatches: number;
   /** A node asks for another primary when a request has waited for this long. */
   readonly patienceTicks: number;

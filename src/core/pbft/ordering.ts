@@ -9,7 +9,7 @@ import { type Request, requestBytes } from '../model/operation.ts';
 import type { Batch, Digest, PbftVote, Signed } from '../model/statement.ts';
 import type { PbftState, Slot } from './replica-state.ts';
 
-/** The usual waiting time is an average over about this many requests. */
+/** `usualWait` is a moving average over about this many requests. */
 const usualOver = 64;
 
 /**

@@ -24,19 +24,19 @@ import { addRequest, mayPropose, onPrePrepare, onVote, propose } from './orderin
 import { PbftState } from './replica-state.ts';
 import { nextView, onNewView, onViewChange, ownChange, startViewChange } from './views.ts';
 
-/** Requests that are passed on to the primary at once. */
+/** The maximum number of requests that are relayed to the primary at a time. */
 const relayedMax = 64;
 /** With each view that fails, the timeout of the next one doubles, at most this many times. */
 const doublingsMax = 6;
-/** A primary may take this many times longer than usual. */
+/** The timeout for the primary is this many times the usual wait of a request, within limits. */
 const busyFactor = 4;
 const busyFactorMax = 5;
 /**
- * How much of one doubling is undone in each tick in which a batch is executed. A single batch proves
- * little.
+ * Each tick that executes a batch undoes this share of one timeout doubling. The timeout shrinks slowly,
+ * because a single batch does not prove that the primary works.
  */
 const doublingEnded = 0.1;
-/** A request that waits for this many times the usual patience is being ignored by the primary. */
+/** The primary counts as ignoring a request once that has waited this many times the timeout. */
 const ignoredFactor = 5;
 
 export class Pbft {

@@ -51,8 +51,8 @@ export class PbftState {
   /** The slots of the sequence numbers after the stable checkpoint. */
   readonly slots = new Map<LogIndex, Slot>();
   /**
-   * Kept until a checkpoint covers their place, even if a later view has put another batch there: a node may
-   * have proof of the earlier one and bring it back.
+   * The known batches. Each is kept until a checkpoint covers its sequence number, even if a later view has
+   * put another batch there, because a node with proof of the earlier one may bring it back.
    */
   readonly batches = new Map<Digest, BatchRow>();
   readonly waiting = new Map<string, Waiting>();
@@ -102,7 +102,7 @@ export class PbftState {
     return !this.isChanging && this.primaryOf(this.view) === this.self;
   }
 
-  /** Everything up to here is covered by the stable checkpoint. */
+  /** The sequence number of the stable checkpoint. */
   get low(): number {
     return sequenceOf(this.stable);
   }

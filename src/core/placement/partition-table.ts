@@ -80,8 +80,8 @@ function setsOf(nodes: readonly NodeId[], size: number): readonly NodeId[][] {
 }
 
 /**
- * The initial voters of the control group. The state at index 0 must never change, so clusters created by
- * older versions keep their old rule, which ignores zones and lets all of four members vote.
+ * The initial voters of the control group. The initial state must never change, so clusters from older
+ * versions keep the old rule: the first five members vote, regardless of zones or an even count.
  */
 function votersAtBirth({ members, featureLevel }: PlacementOptions, nodes: NodeId[]): NodeId[] {
   if (!hasFeature(featureLevel, 'elasticity')) return nodes.slice(0, controlVotersMax);
@@ -109,7 +109,7 @@ function without(table: PlacementTable, other: PlacementTable): readonly GroupPl
   );
 }
 
-/** Counts the load of each node, and uses full nodes only when there are no others. */
+/** Counts the load of each node, and chooses a node at its limit only if there are too few others. */
 class Load<T> {
   readonly #count = new Map<T, number>();
   readonly #cap: number;

@@ -109,7 +109,7 @@ function spread(draft: Draft, row: DraftRow): void {
   }
 }
 
-/** Moves replicas to new members, the emptiest first, until each has `enough`. */
+/** Moves replicas to new members, the emptiest first, until each holds `enough` replicas. */
 function share(draft: Draft, newcomers: readonly RingMember[], enough: number): void {
   const hungry = new Set(newcomers);
   while (hungry.size > 0) {
@@ -138,9 +138,9 @@ function relieveOne(draft: Draft, loadMax: number): boolean {
 }
 
 /**
- * The best replica for `taker` to take over: from the fullest member, preferably one that it does
- * not lead and for which the ring prefers the taker. null when that would not make the load more
- * even.
+ * The best replica to move to `taker`. It comes from the fullest member, preferably from a partition that
+ * this member does not lead and for which the ring prefers `taker`. null if no move would make the load
+ * more even.
  */
 function moveTo(draft: Draft, taker: RingMember, givers: readonly RingMember[]): Move | null {
   const fuller = givers.filter((each) => draft.loadOf(each) >= draft.loadOf(taker) + 2);

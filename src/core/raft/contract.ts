@@ -299,7 +299,7 @@ export interface Heartbeat {
   readonly term: Term;
   /** Never higher than the index up to which the logs are known to agree. */
   readonly commitIndex: LogIndex;
-  /** A response confirms the reads of this round; 0 when none are waiting. */
+  /** The round of reads that a response to this heartbeat confirms; 0 if no reads are waiting. */
   readonly readRound: number;
   /**
    * True when the group is idle: a receiver whose log ends at `commitIndex` stops its election

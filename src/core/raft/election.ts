@@ -194,7 +194,7 @@ function tally(state: RaftState): void {
     else startElection(state, 'pre-vote-won');
   } else if (result === 'lost') {
     becomeFollower(state, state.term, null);
-    // The PreVote was won, so this was a split vote: retry soon, after a random delay.
+    // This node had won the PreVote, so it lost by a split vote. Retry soon, after a random delay.
     if (candidate) state.timer.hurry(2 * limits.fastCampaignTicksMax);
   }
 }
@@ -291,9 +291,9 @@ function admitNewer(state: RaftState, from: NodeId, message: RaftMessage): boole
 }
 
 /**
- * A node that was disconnected may return with a higher term and ignore the leader. Telling the
- * leader our term makes it step down, and the next leader can include both. Candidates are told our
- * term so that they can catch up.
+ * Handles a message from an older term. This node may have raised its term while it was disconnected, and
+ * would then ignore the leader forever. So it responds with its term: a leader steps down, which lets the
+ * next election include this node, and a candidate catches up.
  */
 function admitOlder(state: RaftState, from: NodeId, message: RaftMessage): boolean {
   const { term } = state;

@@ -66,7 +66,7 @@ export class RaftState {
   quiet = false;
   /** True when the connection to the leader was lost: its lease no longer protects it. */
   leaseWaived = false;
-  /** The leader wants to know when this index is applied; 0 when it does not. */
+  /** This follower reports to the leader as soon as it has applied this index; 0 if no report is due. */
   reportAppliedAt = 0;
   nextReadTicket = 1;
   leadership: Leadership | null = null;
@@ -251,7 +251,7 @@ class ElectionTimer {
   readonly #random: Random;
   #elapsed = 0;
   #deadline: number;
-  /** True when the deadline was moved. The next message of a leader then draws a new one. */
+  /** True if the deadline was moved. The leader's next message then resets it to a new random timeout. */
   #moved = false;
 
   constructor(random: Random) {

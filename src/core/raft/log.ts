@@ -352,7 +352,7 @@ export class Persistence {
     for (const write of this.#inFlight) write.lastIndex = Math.min(write.lastIndex, index - 1);
   }
 
-  /** The snapshot replaces the whole log. Both agree up to `agreed`. */
+  /** Called when a snapshot replaces the whole log. The old log agreed with it up to `agreed`. */
   snapshotInstalled(snapshot: Snapshot, agreed: LogIndex): void {
     this.truncatedFrom(agreed + 1);
     this.#snapshot = snapshot;

@@ -188,10 +188,9 @@ export class Progress {
 }
 
 /**
- * Whether a learner keeps up with the log (thesis, section 4.2.1). A round ends when the learner
- * has everything that the log contained when the round began. The learner has caught up when a
- * round was short, and loses that status when a round takes too long. The thresholds differ, so
- * that the status does not flicker.
+ * Thresholds for whether a learner keeps up with the log (thesis, section 4.2.1). A round ends when the
+ * learner has everything that the log contained at its start. A quick round means that it has caught up,
+ * and a slow one that it has fallen behind. The two differ so that the status does not flicker.
  */
 const quickTicks = limits.electionTicksMin;
 const slowTicks = limits.electionTicksMax;

@@ -71,8 +71,8 @@ export class Raft {
   }
 
   /**
-   * How many ticks may pass at once while the group is awake. Then all groups of a node send their heartbeats
-   * together.
+   * How many ticks the driver may combine into one call while the group is awake. Combining them lets all
+   * groups of a node send their heartbeats together.
    */
   get restingTicks(): number {
     const { leadership, timer } = this.#state;

@@ -43,8 +43,8 @@ export function replicateToAll(state: RaftState, leadership: Leadership): void {
 }
 
 /**
- * Sends all members the whole log with every heartbeat, and notes what they were sent before, to detect
- * late ones.
+ * Called with every heartbeat, to send all members the entries that they lack. It first notes how far each
+ * was sent before, so that late members can be detected.
  */
 export function replicateWithHeartbeat(state: RaftState, leadership: Leadership): void {
   for (const progress of leadership.progress.values()) progress.askedIndex = progress.next - 1;
@@ -107,9 +107,9 @@ export function resumeNewMembers(state: RaftState, leadership: Leadership): void
 }
 
 /**
- * Up to this index a member receives a snapshot instead of entries. Entries from before it was
- * added could contain an older configuration with the same name. If the member had only some of
- * them, it would vote by that configuration without knowing what the earlier node had acknowledged.
+ * A member whose log ends before this index gets a snapshot instead of entries. Entries from before it
+ * joined may list an earlier node of the same name. With only some of those, it would vote as that node,
+ * without knowing what that node had acknowledged.
  */
 function firstSendable({ log, configurations }: RaftState, { node }: Progress): number {
   return Math.max(log.start.index, configurations.memberSince(node) - 1);
@@ -167,7 +167,7 @@ function beginSnapshot(state: RaftState, leadership: Leadership, progress: Progr
   sendChunk(state, leadership, progress);
 }
 
-/** All lagging members share one snapshot, as long as the log continues it. */
+/** Returns the snapshot to send. All lagging members share one, as long as it is recent enough. */
 function snapshotFor(state: RaftState, leadership: Leadership, since: LogIndex): Snapshot {
   const kept = leadership.snapshot;
   const oldest = Math.max(state.log.start.index, since);

@@ -125,7 +125,7 @@ export class Moves {
     const living = unwanted.filter((node) => !lost.includes(node));
     const kept = voters.length - unwanted.length + promoted.length;
     const spare = Math.max(0, kept + living.length - wanted.voters.length);
-    // Order this node last, so that the leader is removed last. It transfers its leadership first.
+    // If this node, the leader, must go too, remove it last. It transfers its leadership first.
     const { self } = this.#options;
     const inOrder = [...living].sort((a, b) => Number(a === self) - Number(b === self));
     const unwantedLearners = learners.filter((node) => !membersOfRow(wanted).includes(node));
@@ -148,10 +148,9 @@ export class Moves {
   }
 
   /**
-   * A new voter of the control group should have been stable for a while, or the majority would depend
-   * on a node that comes and goes. There is one exception: next to an even number of voters, one more
-   * does not raise the majority, so it can only help. It is promoted at once, unless a live voter leaves
-   * in exchange. So the group tolerates the next failure as soon as a lost voter is replaced.
+   * Selects the nodes that may vote in the control group now. A new voter must have been stable for a
+   * while, or the majority would depend on a node that comes and goes. But adding one to an even number of
+   * voters does not raise the majority, so that happens at once, unless a live voter leaves in exchange.
    */
   #stableOf(
     ready: readonly NodeId[],
@@ -181,7 +180,7 @@ function releaseLost(replica: Replica, row: ControlRow): boolean {
   return departed.length > 0;
 }
 
-/** A member is leaving, and the group's log does not contain that placement yet. */
+/** True if a member is leaving, and the group's log does not contain the placement without it yet. */
 function isReportDue({ group, raft }: Replica, { departures }: ControlRow): boolean {
   if (group === controlGroup) return false;
   const epoch = epochOf(raft.configuration);

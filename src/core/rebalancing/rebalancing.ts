@@ -190,7 +190,8 @@ export class Rebalancer {
     const committed = committedBy(message);
     if (replica !== null && committed !== null && message.term >= replica.raft.term) {
       this.#removalCheck.onLeaderHeard(replica);
-      // The commit index of a heartbeat is limited to what this node has, so it proves nothing.
+      // A heartbeat's commit index is capped at what this node has, so it does not show how far behind the
+      // node is.
       if (message.kind !== 'heartbeat') replica.provenAt ??= committed;
     }
     return replica;

@@ -176,7 +176,7 @@ export interface RemovalCheckOptions {
 export class RemovalCheck {
   readonly #options: RemovalCheckOptions;
   readonly #doubts = new Map<Replica, Doubt>();
-  /** The questions that wait for a confirmation of leadership, by the tickets of their reads. */
+  /** The membership questions that wait until this node has confirmed its leadership, by read ticket. */
   readonly #asked = new Map<Replica, Map<number, MembershipQuestion>>();
   #nextQuestion = 1;
   #sinceAsked = 0;
@@ -236,8 +236,8 @@ export class RemovalCheck {
   }
 
   /**
-   * The control group answers only when the node is no longer a member of the cluster, because the node
-   * then stops: until then other groups may need its vote.
+   * True if the node may be told that it has left the group. In the control group, that requires it to have
+   * left the cluster: the news stops the node, and until then other groups may need its vote.
    */
   #wasRemoved(replica: Replica, node: NodeId): boolean {
     if (!isSettled(replica) || membersOf(replica.raft.configuration).includes(node)) return false;
@@ -261,8 +261,8 @@ export class RemovalCheck {
     if (replica.raft.isLeader || this.#doubts.get(replica)?.question !== question) return false;
     const { configurationIndex, configuration } = replica.raft.view();
     const { self } = this.#options;
-    // An entry after that of the response may have added this node again. After a snapshot, the index is
-    // that of the snapshot, so only the list of members shows it.
+    // A configuration entry that is newer than the response may have added this node again. After a
+    // snapshot, that entry's index is unknown, so the list of members is checked too.
     return configurationIndex < index || !membersOf(configuration).includes(self);
   }
 

@@ -146,7 +146,7 @@ function newBatch(number: number): OpenBatch {
 const syncEveryBytes = 2 << 20;
 /** Sync after this long without new entries, so that an idle node needs no log at all. */
 const restTicks = 100;
-/** How far the logs may exceed their limit to spare a lagging member a snapshot. */
+/** The logs may grow to this multiple of their limit, so that a lagging member needs no snapshot. */
 const waitForMembersFactor = 4;
 
 type SaverBounds = Pick<
@@ -182,7 +182,7 @@ export class StateSaver {
   #ticksSinceApplied = 0;
   /** Entries applied since the last batch was taken. */
   #unsavedEntries = 0;
-  /** False: no replica wanted compaction at the last check, and nothing was applied since. */
+  /** False if the last check found no log to compact and nothing has been applied since. */
   #mayWantCompaction = true;
 
   constructor(options: {

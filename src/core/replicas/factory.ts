@@ -175,7 +175,10 @@ export class ReplicaFactory {
     return replica;
   }
 
-  /** True when the log may name this node because of an earlier replica or an earlier disk. */
+  /**
+   * True if the log may list this node as a member only because an earlier replica or disk of the same name
+   * was one. The replica must then first prove that its state is recent (see `provenAt`).
+   */
   #needsProof(group: GroupId): boolean {
     const { bootstrap, self, recovered } = this.#options;
     if ((this.#lives.get(group) ?? 0) > 0) return true;

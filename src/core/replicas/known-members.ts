@@ -18,8 +18,8 @@ interface KnownMembersOptions {
 }
 
 /**
- * The methods that take new information return the names of the members whose data directory was not known
- * before.
+ * The members that this node knows. Each method that takes new information returns the members whose data
+ * directory is new.
  */
 export class KnownMembers {
   readonly #self: NodeId;
@@ -91,8 +91,8 @@ export class KnownMembers {
 }
 
 /**
- * The members of both sources. A removal is final, so if they name different data directories for a member,
- * the file is the newer source only if it lists the other directory as removed.
+ * Combines the members from the control group with those from the cluster file. If they name different data
+ * directories for a member, the file wins only if it lists the other directory as removed.
  */
 function combine(committed: MemberLists, listed: ListedMembers): readonly Member[] {
   const known = withKnownAddresses(committed.members, listed.members);

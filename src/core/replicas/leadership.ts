@@ -40,7 +40,7 @@ export class PreferredLeaders {
   readonly #observed = new WeakMap<Replica, Observed>();
   /** Replicas that this node should lead and has not campaigned for since it started. */
   readonly #toCampaign: Set<Replica>;
-  /** When this node took over a leadership from each peer, which may therefore be stopping. */
+  /** When this node last took over a leadership from each peer. Such a peer may be shutting down. */
   readonly #tookOverAt = new Map<NodeId, number>();
   /** In ticks. */
   #now = 0;
@@ -128,7 +128,7 @@ export class PreferredLeaders {
       : this.#firstOf(nodes);
   }
 
-  /** Which of the nodes should lead. */
+  /** The node among `nodes` that is most preferred as a leader. */
   #firstOf(nodes: readonly NodeId[]): NodeId | null {
     const { control, controlRow } = this.#options.replicas;
     const first = control?.raft.leader ?? null;

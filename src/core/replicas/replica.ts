@@ -32,7 +32,7 @@ export class Replica {
   /** The named proposals that are not applied yet, in log order. */
   readonly #proposed = new Map<string, { readonly index: LogIndex; readonly term: Term }>();
   #point: AppliedPoint;
-  /** The persist batch that installs a snapshot. No state may be saved before it is durable. */
+  /** The number of the persist batch that installs a snapshot. No state is saved until it is durable. */
   installing: number | null = null;
   /** Applied index of the last state batch handed to the host. */
   savedIndex: LogIndex;
@@ -44,9 +44,9 @@ export class Replica {
    */
   retiredTo: NodeId | null = null;
   /**
-   * Once this index is applied, the state is recent enough to accept writes with consistency `one`.
-   * null until a leader is heard: an old log that is applied again from its beginning, left by an
-   * earlier replica or an earlier disk of the same name, also names this node as a member.
+   * Once this index is applied, the state is recent enough to accept writes with consistency `one`. It is
+   * null until a leader is heard. The log alone is no proof, because it may list this node as a member on
+   * behalf of an earlier replica or disk of the same name.
    */
   provenAt: LogIndex | null = logIndex(0);
   /** True once the replica was removed from this node. Nothing may use it any more. */

@@ -35,7 +35,7 @@ interface CoordinatorActions {
   commit(txn: SessionRef, part: Part, others: readonly GroupId[]): boolean;
   abort(txn: SessionRef, why: AbortCause): boolean;
   forget(txns: readonly SessionRef[]): boolean;
-  /** True if another transaction has locked keys of this part of the anchor. */
+  /** True if another transaction has locked keys of this part, which is in the coordinator's partition. */
   isLocked(part: Part): boolean;
 }
 
@@ -85,7 +85,7 @@ export class Coordinator {
     return this.#open.has(transactionName(txn));
   }
 
-  /** Begins a transaction, unless it is already open. The first part is the anchor's. */
+  /** Begins a transaction, unless it is already open. The first part belongs to this partition. */
   begin(txn: SessionRef, parts: readonly GroupPart[]): void {
     const name = transactionName(txn);
     if (this.#open.has(name)) return;
@@ -192,8 +192,8 @@ export class Coordinator {
 }
 
 /**
- * A partition that has voted for transactions waits for their outcomes. If one takes too long, the leader
- * asks the anchor, whose coordinator may be gone.
+ * Runs on the leader of a partition that has voted for transactions. If an outcome takes too long, it asks
+ * the deciding partition, whose coordinator may be gone.
  */
 export class Participant {
   /** When to ask for each outcome. */
@@ -218,7 +218,7 @@ export class Participant {
   }
 }
 
-/** Sent by the anchor to another partition, until it has voted. */
+/** Asks a partition for its vote. The deciding partition (`anchor`) repeats it until the vote arrives. */
 interface Prepare {
   readonly kind: 'prepare';
   readonly txn: SessionRef;
@@ -226,7 +226,7 @@ interface Prepare {
   readonly part: Part;
 }
 
-/** Sent back to the anchor. */
+/** The response to `Prepare`. */
 interface Voted {
   readonly kind: 'voted';
   readonly txn: SessionRef;
@@ -236,7 +236,7 @@ interface Voted {
   readonly values: readonly ReadValue[];
 }
 
-/** Sent by the anchor to another partition, until it has carried out the outcome. */
+/** Tells a partition the outcome. The deciding partition repeats a commit until it is confirmed. */
 interface Resolve {
   readonly kind: 'resolve';
   readonly txn: SessionRef;
@@ -244,14 +244,14 @@ interface Resolve {
   readonly outcome: TransactionOutcome;
 }
 
-/** Sent back to the anchor when the outcome is carried out. */
+/** The response to `Resolve`, once the outcome is carried out. */
 interface Resolved {
   readonly kind: 'resolved';
   readonly txn: SessionRef;
   readonly group: GroupId;
 }
 
-/** Sent to the anchor by a partition that has waited for the outcome for too long. */
+/** Asks the deciding partition for the outcome. Sent by a partition that has waited too long for it. */
 interface Ask {
   readonly kind: 'ask';
   readonly txn: SessionRef;

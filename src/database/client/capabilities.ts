@@ -116,7 +116,7 @@ const missing = {
 
 export type Capability = keyof typeof missing;
 
-/** The capabilities of a user's own servers. All others require a key-value store. */
+/** What dsys can do with a user's own servers. All other capabilities require a key-value store. */
 const ofServers: readonly Capability[] = ['processes', 'network faults', 'stream faults'];
 
 function missingIn(kind: ClusterKind, capability: Capability): Missing | undefined {

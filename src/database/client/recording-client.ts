@@ -97,7 +97,7 @@ interface RecorderOptions {
   readonly isOn?: () => boolean;
 }
 
-/** These methods are tracked even while recording is off, because it may start before they return. */
+/** Calls of these methods are tracked even while recording is off, because it may start during the call. */
 const writingMethods: readonly PropertyKey[] = ['put', 'del', 'incr', 'batch', 'transaction'];
 
 export function recordedDb(db: Db, { client, write, isOn = () => true }: RecorderOptions): Db {

@@ -226,8 +226,8 @@ export class Servers {
   }
 
   /**
-   * Before anything is changed through a new connection, its server must say that it belongs to this cluster:
-   * another one may use the address now. Returns the token of the login.
+   * Checks that the server on a new connection belongs to this cluster, since another cluster may use the
+   * address now. This must precede any change. Returns the token of the login.
    */
   async #greet(
     server: Server,
@@ -334,8 +334,8 @@ const anyWatch = WatchRequest.fromPartial({
 });
 
 /**
- * Some etcd releases show their status only to root. They have all features of this version, so it is
- * assumed.
+ * The version to assume if a server shows its status only to root. All releases that do so have at least
+ * the features of this one.
  */
 const firstVersionWithRootStatus = '3.4.42';
 

@@ -128,8 +128,8 @@ export class EtcdTransaction {
   }
 
   /**
-   * A full database refuses writes, but executes the one that fills it, with the same error. Reads a
-   * written key to tell the two cases apart.
+   * etcd reports the same error for a write that it refuses because it is full, and for the executed write
+   * that fills it. This reads one of the written keys to tell the two cases apart.
    */
   async #explain(error: unknown): Promise<never> {
     const written = this.#requests.find((each) => each?.$case === 'requestPut')?.value.key;

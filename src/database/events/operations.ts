@@ -109,7 +109,7 @@ export class Operations implements Activity {
     const sorted = tookMs.sort((a, b) => a - b);
     const p50 = percentile(sorted, 0.5);
     const p99 = percentile(sorted, 0.99);
-    // Cap the period: after a pause, the operations all ended recently, not spread over the whole pause.
+    // Cap the period's length. After a pause, the operations all ended recently, not during the pause.
     const ms = rounded(Math.min(t - since, 5 * ratePeriodMs));
     this.#emit({ t, kind: 'rate', node: this.#node, ms, done, failed, p50, p99 });
   }

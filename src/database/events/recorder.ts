@@ -443,7 +443,7 @@ export class RecentEvents {
   }
 }
 
-/** A buffer that keeps the latest `max` events, and at most twice as many. */
+/** A buffer that keeps at least the latest `max` events, and fewer than twice as many. */
 class Latest {
   readonly #max: number;
   #events: NodeRecord[] = [];

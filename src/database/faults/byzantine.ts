@@ -192,7 +192,7 @@ export class PbftForge implements Forge {
     return this.#signed({ ...statement, digest });
   }
 
-  /** Hides what the node has prepared, or claims that empty batches were prepared there. */
+  /** Forges a view change: it hides the prepared batches, or claims that they were empty. */
   #viewChange(statement: ViewChange): Signed<ViewChange> {
     const view = term(statement.view - 1);
     const digest = this.#seals.digestOf([]);

@@ -65,7 +65,7 @@ export interface HostOptions {
     readonly storageId: StorageId;
     readonly incarnation: Incarnation;
   };
-  /** Called when a flush may be necessary. `step`: after a tick or a completed write, for example. */
+  /** Called when a flush may be necessary: after a received frame, or a `step` such as a tick or a write. */
   readonly onWork: (cause: 'frame' | 'step') => void;
   /**
    * Called once, when the node cannot continue: the disk failed, an invariant was violated, or the

@@ -109,8 +109,8 @@ export class Peers {
 }
 
 /**
- * Limits the table of clients. Those that disconnect without reading their replies stay in it until it is
- * full.
+ * The maximum number of tracked clients. A client that disconnects without reading its replies stays
+ * tracked until this limit is reached.
  */
 const clientsMax = 4096;
 

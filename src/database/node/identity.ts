@@ -57,7 +57,10 @@ export async function countStop(directory: string): Promise<void> {
   await writeIdentity(directory, { ...found, stops: found.stops + 1 });
 }
 
-/** Writes the start record last, because it may be older than the identity, but not newer. */
+/**
+ * Writes identity.json, and then its copy outside the directory (see `startRecordOf`). The copy must never
+ * be the newer one, or the directory would look like an old backup.
+ */
 async function writeIdentity(directory: string, identity: IdentityFile): Promise<void> {
   const text = formatIdentityFile(identity);
   await writeDurably(join(directory, 'identity.json'), text);

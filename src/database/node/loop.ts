@@ -127,7 +127,8 @@ export class Loop {
 }
 
 /**
- * Idle nodes wake up together, at multiples of the longest of these periods that fits their next deadline.
+ * The periods at which idle nodes wake up together. Each node uses the longest one that meets its next
+ * deadline.
  */
 const sharedTicks = [limits.aliveTicksLarge, limits.aliveTicks];
 
@@ -146,7 +147,7 @@ export class Ticker {
   constructor(options: { clock: Clock; onTicks: (ticks: number) => void }) {
     this.#clock = options.clock;
     this.#onTicks = options.onTicks;
-    // Aligned with the other nodes, so the first tick may be too short.
+    // Align the ticks with those of the other nodes, even if that shortens the first one.
     this.#countedUntilMs = floorTo(limits.tickMs, options.clock.monotonicMs());
   }
 

@@ -99,8 +99,9 @@ const largeHeapBytes = 150 << 20;
 const heapCheckMs = 5000;
 
 /**
- * V8 lets the heap grow fourfold between collections, but several nodes share a machine. A small heap may
- * double, because frequent collections would slow down writes (decision 006).
+ * Limits the heap's growth between collections, because several nodes share a machine; V8 would allow
+ * fourfold. A large heap may grow by 30%. A small one may double, because frequent collections would slow
+ * down writes (decision 006).
  */
 function limitGarbage(): void {
   setFlagsFromString('--heap-growing-percent=100');

@@ -16,7 +16,7 @@ const inDigest = 2;
 export class EngineItems implements StoredItems, UndecodedItems {
   readonly #digest: GroupDigest;
   #pack = new ItemPack();
-  /** For each row; allocated when the first flag is set. */
+  /** The flags of each row. The array is allocated when the first flag is set. */
   #flags = new Uint8Array();
   #tombstones: number[] = [];
   #left = 0;

@@ -86,7 +86,7 @@ const tuning = {
 /** How many rows are encoded before other events are handled. Takes less than 1 ms. */
 const rowsPerTurn = 100;
 const rowsPerRead = 1000;
-/** The library returns an empty key with each value. As a string it needs no buffer. */
+/** Reads only values. The library still returns an empty key with each, which is cheaper as a string. */
 const valuesOnly = { keyEncoding: 'utf8', highWaterMarkBytes: 1 << 20 } as const;
 
 export class StorageEngine {

@@ -39,8 +39,8 @@ export interface Files {
 }
 
 /**
- * If the disk is fast, writing a few bytes takes less time than passing them to another thread. Meanwhile
- * the node does nothing else, so after a slow write the next one uses a thread.
+ * On Linux, writes up to this size block the main thread, which on a fast disk is quicker than using
+ * another thread. After a write that took longer than `fastMs`, the next one uses a thread.
  */
 const fewBytes = 4096;
 const fastMs = 2;
@@ -65,8 +65,8 @@ export const realFiles: Files = {
     await syncDirectory(dirname(to));
   },
   async remove(path) {
-    // On macOS, the fsync of LevelDB leaves the state that replaces this file in the cache of the drive. The
-    // sync of Node.js (F_FULLFSYNC) flushes that cache, whichever file it is called for.
+    // On macOS, the state that makes this file obsolete may still be in the drive's cache after LevelDB's
+    // fsync. Any sync by Node.js (F_FULLFSYNC) flushes that whole cache.
     if (process.platform === 'darwin') await syncDirectory(dirname(path));
     await rm(path, { force: true });
     await syncDirectory(dirname(path));

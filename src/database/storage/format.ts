@@ -5,8 +5,8 @@ import { basename, dirname } from 'node:path';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 
 /**
- * Must be increased when older data becomes unreadable. Version 2 has added the last time of the
- * client to session rows, and this number to the log mark.
+ * Must be increased when older data becomes unreadable. Version 2 added the time of a client's last write
+ * to session rows, and this version number to the log mark.
  */
 export const storageFormat = 2;
 

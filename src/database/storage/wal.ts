@@ -170,8 +170,8 @@ export class Wal {
   }
 
   /**
-   * Starts a segment with room for at least `bytes`. This includes the checkpoint twice: otherwise a
-   * large checkpoint could fill every segment.
+   * Starts a segment with room for at least `bytes`. The caller counts the checkpoint twice in `bytes`,
+   * because a large checkpoint could otherwise fill every segment.
    */
   async #rotate(bytes: number): Promise<Segment> {
     const { files, directory, segmentBytes, segments, onRotate } = this.#options;

@@ -109,7 +109,7 @@ interface Domain {
 
 const domains = new Map<string, Domain>();
 let authenticator: { readonly socket: Reply; readonly end: Promise<void> } | null = null;
-/** The address of the authentication socket is free again when the previous one has ended. */
+/** Resolves when the previous authentication socket has ended, so that its address is free again. */
 let previousEnd: Promise<void> = Promise.resolve();
 
 /**

@@ -39,8 +39,8 @@ export function hasUsualPolicy(stat: string): boolean {
  */
 const headerRoomBytes = 64 << 10;
 /**
- * ZeroMQ's queue is short because frames can be large, and PeerLink only counts the frames that wait
- * outside it.
+ * The length of ZeroMQ's queue for a peer. It is short because frames can be large, and PeerLink's byte
+ * limit does not count the frames in this queue.
  */
 const peerFramesMax = 64;
 const clientFramesMax = 1000;

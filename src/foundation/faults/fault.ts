@@ -167,7 +167,7 @@ export interface ClientFault extends Lasting, AtNode, OnStreams {
   readonly how: (typeof clientWays)[number];
   /** Only for `slow`, otherwise 0. */
   readonly delayMs: number;
-  /** Affects only the first frames that the node receives; null: all. */
+  /** How many of the next frames that the node receives are affected; null: all. */
   readonly first: number | null;
   /** Only for `reset` at the Redis gateway: it executes the command first. */
   readonly after?: true;

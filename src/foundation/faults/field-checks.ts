@@ -9,7 +9,7 @@ export interface FieldContext {
 }
 
 const zoneCharsMax = 40;
-/** A day. */
+/** The longest delay that a fault may have: one day. */
 export const delayMsMax = 86_400_000;
 
 /** Returns what was expected, or null if the value is valid. */

@@ -77,7 +77,7 @@ export class Losses {
   }
 }
 
-/** Limits the tracked requests. A node responds to every request, so only a very busy node reaches this. */
+/** The maximum number of requests that are tracked until their response. Only a very busy node reaches it. */
 const openMax = 1 << 16;
 
 /** Removes individual requests and replies from the frames between a node and its clients. */

@@ -160,8 +160,8 @@ async function choiceOf(name: string | undefined, home?: string): Promise<Choice
 }
 
 /**
- * Set for commands that `dsys serve` runs. They keep the default cluster, because their caller is not the
- * user at the terminal.
+ * Set for commands that `dsys serve` runs. They do not change the default cluster, because their caller is
+ * not the user at the terminal.
  */
 export const keepDefaultVariable = 'DSYS_KEEP_DEFAULT';
 

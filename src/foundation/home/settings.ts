@@ -50,7 +50,7 @@ const unitMs: Readonly<Record<string, number>> = {
   h: 3_600_000,
   d: 86_400_000,
 };
-/** Within the range of Node's timers. */
+/** The longest duration: one day, which is within the range of Node's timers. */
 const durationMsMax = 24 * 3_600_000;
 
 /**

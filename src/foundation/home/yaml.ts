@@ -154,7 +154,7 @@ function asTyped(value: unknown, source: string | undefined): unknown {
   return isText || source === undefined || String(value) === source ? value : source;
 }
 
-/** Top-level keys that only hold anchors, as in Docker Compose. */
+/** True for a top-level key that only holds anchors, such as `x-common` in Docker Compose. */
 export function isExtension(name: string): boolean {
   return name.startsWith('x-');
 }

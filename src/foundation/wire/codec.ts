@@ -185,8 +185,8 @@ function* propertiesOf(object: string, fields: AnyFields): Iterable<[string, Any
 }
 
 /**
- * Absent fields at the end of the list are left out; others are null. `later`: the properties that follow,
- * which are optional, too.
+ * Returns the expression for an optional field. If it is absent, it is encoded as null, or left out if the
+ * `later` properties, which are optional too, are all absent as well.
  */
 function optionalItem(item: string, property: string, later: readonly string[]): string {
   if (later.length === 0) return `...(${property} === undefined ? [] : [${item}])`;

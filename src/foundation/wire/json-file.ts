@@ -125,7 +125,7 @@ export function formatJsonFile(value: unknown): string {
   return `${JSON.stringify(value, null, 2)}\n`;
 }
 
-/** Adds a checksum as the first line. Anyone who edits the file can remove it. */
+/** Formats the file with a checksum as its first field. Whoever edits the file can delete that field. */
 export function formatCheckedFile(value: object): string {
   return formatJsonFile({ checksum: checksumOf(value), ...value });
 }

@@ -29,7 +29,7 @@ export function patternOf(source: string): Pattern {
   const bytes = Uint8Array.from(fixed, (place) => place.indexOf(1));
   return {
     source,
-    // `stream` omits the last character if the prefix contains only some of its bytes.
+    // With `stream`, the decoder omits a last character of which the prefix has only some bytes.
     prefix: new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes, { stream: true }),
     matches: (text) => fits(text, places),
   };

@@ -85,7 +85,7 @@ export interface Leaf<Value> extends AnyLeaf, Typed<Value> {
 }
 interface AnyLeaf {
   readonly is: 'leaf';
-  /** `head` and `from` are only for `rest`. */
+  /** The parameters `head` and `from` are only passed if the schema is wrapped in `rest()`. */
   readonly write: (value: never, head?: unknown[]) => unknown;
   readonly read: (field: unknown, name: string, from?: number) => unknown;
   /** The tests generate random values from it. */
@@ -263,7 +263,7 @@ export function union<Value extends { readonly kind: string }>(
 // Schemas of the values that several messages, commands and rows contain: ids, keys, versions,
 // members and configurations. Also the rules for names and addresses, which the JSON files share.
 
-/** More members and partitions than any cluster has. */
+/** Upper bounds for decoding, above the number of members and partitions of any cluster. */
 export const membersMax = 1024;
 export const groupsMax = 65_536;
 /** For lists that are limited only by the size of a frame. */
@@ -272,7 +272,10 @@ export const listMax = 1 << 20;
 export const featureLevelMax = 0xffff;
 /** A vector has two fields for each origin. This limit is far above the size of any stored vector. */
 const vectorFieldsMax = 2048;
-/** Room for a stored vector, and for the writes that its node has not merged yet. */
+/**
+ * The most origins that a client's vector may have: those of a stored vector, and as many again for
+ * unmerged writes.
+ */
 const contextOriginsMax = 2 * limits.vectorOriginsCut;
 
 const nodeName = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/;

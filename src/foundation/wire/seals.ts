@@ -23,7 +23,7 @@ import { anyStatement } from './statement.ts';
 const statements = codecOf(anyStatement);
 const requests = codecOf(request);
 const batches = codecOf(batch);
-/** What DER puts before the 32 bytes of a key (RFC 8410). */
+/** The fixed bytes that precede the 32 bytes of a key in DER encoding (RFC 8410). */
 const privateHead = Buffer.from('302e020100300506032b657004220420', 'hex');
 const publicHead = Buffer.from('302a300506032b6570032100', 'hex');
 

@@ -51,7 +51,7 @@ export function pendingKey(id: EntryId): string {
   return id.toString(16).padStart(32, '0');
 }
 
-/** An id has up to 39 digits. */
+/** An upper bound for the stored size of an id, which has up to 39 digits. */
 const idBytes = 40;
 
 export const deliveries: ValueCodec<Delivery> = {

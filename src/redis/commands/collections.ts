@@ -35,7 +35,10 @@ export function scanOptionsOf(cursor: string, words: Words, hasTypes = false) {
   return { count, pattern: patternOf(pattern), type };
 }
 
-/** As in Redis, a scan returns a small collection of compact elements as one page, in its usual order. */
+/**
+ * As in Redis, a scan returns a collection as one page if it has at most this many elements, all of them
+ * compact (see `isCompact`).
+ */
 const onePageMax = 128;
 
 /** Redis stores only integers compactly in a set, and only short strings in the other types. */

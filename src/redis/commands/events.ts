@@ -159,7 +159,7 @@ function consumerCount(view: View, key: string): number {
   return groups.reduce((sum, { consumers }) => sum + consumers.size, 0);
 }
 
-/** The scores of all arguments, because any of them may be a member. */
+/** Looks up the score of every argument, because any of the arguments may be a member of the set. */
 function scores(view: View): string {
   const set = view.find('zset');
   return view.args.map((member) => set?.get(member)).join();

@@ -7,7 +7,7 @@ import { unpack } from '../storage/packing.ts';
 
 export const blockEntries = 100;
 const blockBytesMax = 4096;
-/** The header and the end of a listpack, and the three counters of a block. */
+/** The size of an empty block: the header and the end of a listpack, and the block's three counters. */
 const emptyBlockBytes = 13;
 /** The size of an integer in a listpack, by the number of bits that it needs including its sign. */
 const integerSizes = [

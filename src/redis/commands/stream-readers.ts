@@ -421,8 +421,8 @@ function streamFacts({ entries, counters, groups }: Stream): Reply {
   const blocks = Math.ceil(entries.length / blockEntries);
   return mapOf({
     length: entries.length,
-    // There is no radix tree, but clients find fields by position. These two report the blocks that `~`
-    // trims.
+    // The gateway has no radix tree, but clients find fields by position, so these two must be present.
+    // They count the blocks that Redis would have.
     'radix-tree-keys': blocks,
     'radix-tree-nodes': blocks + 1,
     'last-generated-id': idText(lastId),

@@ -40,8 +40,8 @@ function reversed(bytes: string): string {
 const rounder = 2 ** 52 + 2 ** 51;
 
 /**
- * Converts an argument to 32 bits: the low bits of the stored sum with `rounder`. From 2^51 on, these
- * differ from the number's own bits.
+ * Converts an argument to 32 bits, by adding `rounder` and taking the low bits of the resulting double. For
+ * numbers from 2^51 on, the result is not the number's own low bits.
  */
 function bitsAt(args: Arguments, at: number): number {
   scratch.writeDoubleBE(args.number(at) + rounder);

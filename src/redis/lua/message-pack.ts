@@ -118,7 +118,7 @@ class Decoder {
   }
 }
 
-/** Returns where the next value begins, or -1, and then the values. */
+/** Returns the offset of the next value (-1 if there is none), followed by the decoded values. */
 function decode(args: Arguments, limit: number, offset: number): LuaValue[] {
   const data = args.text(0);
   // Redis prints the length of the data instead of the limit in this message, and so do we.

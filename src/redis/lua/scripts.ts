@@ -49,7 +49,7 @@ interface Execution {
 }
 
 const knownFlags = ['no-writes', 'allow-oom', 'allow-stale', 'no-cluster', 'allow-cross-slot-keys'];
-/** Beyond this, the oldest scripts are forgotten. Clients send them again after NOSCRIPT. */
+/** Above this total size, the oldest scripts are forgotten. Clients send them again after NOSCRIPT. */
 const sourceBytesMax = 32 << 20;
 const bytesPerScript = 512;
 

@@ -41,8 +41,8 @@ export interface EncodingOptions {
  */
 export const storageLimits = {
   /**
-   * A collection up to these sizes is stored whole. As in Redis, only such a small hash guarantees its
-   * order.
+   * A collection is stored whole up to this many elements and bytes. As in Redis, only hashes this small
+   * keep the order of their fields.
    */
   wholeCountMax: 128,
   wholeBytesMax: 256 << 10,
@@ -55,8 +55,8 @@ export const storageLimits = {
 export type StorageLimits = Readonly<typeof storageLimits>;
 
 /**
- * A collection is stored whole again only well below the limits, so that a queue near them does not keep
- * changing form.
+ * A collection is stored whole again only once it is this many times smaller than the limits, so that a
+ * queue near them does not keep changing form.
  */
 const shrinkFactor = 4;
 /** Enough bytes for the head of a log. */

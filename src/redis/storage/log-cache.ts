@@ -83,7 +83,8 @@ export class LogCache {
     const cached = this.#logs.get(head.log) ?? { value: emptyValue(head.type), bytes: 0, version };
     if (cached.bytes >= head.sealedBytes) return this.#replay(stored, cached, [], head.sealedBytes);
     const loaded = this.#read(stored, cached.bytes).then(({ segments, start }) => {
-      // A collection that was forgotten meanwhile may hold the changes of an aborted script.
+      // If the collection was dropped from the cache during the read, do not use it: it may hold the
+      // changes of an aborted script.
       const isUsable = cached.bytes === 0 || this.#logs.get(head.log) === cached;
       if (isUsable) this.#replay(stored, cached, segments, start);
       return isUsable;

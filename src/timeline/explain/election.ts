@@ -217,7 +217,7 @@ function explainView({ won, previous, before, events }: Change): Explanation {
   );
 }
 
-/** What has happened to the process of the previous leader, unless it runs again. */
+/** A step that shows that the previous leader's process is down or paused. Empty if it is running. */
 function stepsOfLoss(
   previous: RoleEvent | undefined,
   until: number,

@@ -28,7 +28,7 @@ export interface Explanation {
   readonly began: number | null;
 }
 
-/** Replicas may apply a write this much later than the client gets its response. */
+/** How long after the client's response the steps of a write are still shown, since replicas may lag. */
 const aftermathMs = 2000;
 
 export function explainKey(facts: KeyFacts, events: readonly TimelineEvent[]): Explanation {

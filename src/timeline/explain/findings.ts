@@ -10,7 +10,7 @@ export interface Cause {
   readonly rows: readonly Row[];
   /** The rows that belong to the failed operation or step. */
   readonly failing: ReadonlySet<Row>;
-  /** The faults among the findings, unless they are steps of a program. */
+  /** The faults among the findings. Faults that are steps of a simulated program are not included. */
   readonly outages: readonly Outage[];
 }
 

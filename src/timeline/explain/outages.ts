@@ -50,7 +50,7 @@ const outagesMax = 4;
 interface Concern extends Readonly<Record<'first' | 'last', Span>> {
   /** The nodes that handled the two operations. */
   readonly nodes: readonly (string | null | undefined)[];
-  /** The starts of the faults that have dropped a message between them. */
+  /** The start events of the faults that dropped a message with the written value. */
   readonly droppers: ReadonlySet<TimelineEvent>;
   /** True if the run may have been reduced to the faults that its failure needs. */
   readonly isReduced: boolean;

@@ -17,12 +17,9 @@ interface Spread {
   readonly write: Write;
   /** For each other node, the first message that has brought the value there. */
   readonly deliveries: ReadonlyMap<string, Row>;
-  /** The lost messages with the value to nodes that have never received it. */
+  /** The lost messages that carried the value to a node that never received it. */
   readonly losses: readonly Row[];
-  /**
-   * Messages to nodes without the value that may have contained it, because only their beginning was
-   * recorded.
-   */
+  /** Messages that may have carried the value to a node that lacks it. Only their beginning was recorded. */
   readonly uncertain: readonly Row[];
 }
 

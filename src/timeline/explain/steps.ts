@@ -71,8 +71,8 @@ export function stepsOfEntry(
       event.term === term,
   );
   if (added?.kind !== 'entry') return [];
-  // If the leader was too busy to record its entry, `added` is a follower's, so find the append that
-  // brought it.
+  // If the leader was too busy to record the entry, `added` comes from a follower. In that case, find the
+  // append that brought the entry there.
   const cause = events.find(
     (event) =>
       event.kind === 'message' &&

@@ -15,7 +15,7 @@ export interface Suspect {
 
 export interface Suspects {
   readonly chosen: readonly Suspect[];
-  /** False if none is active during the operations, or in the time in which the data went wrong. */
+  /** True if some fault was active during the operations, or while the data went wrong. */
   readonly overlaps: boolean;
   /** The number of further suspects that were left out. */
   readonly more: number;
@@ -92,8 +92,8 @@ function faultsAfter(
 }
 
 /**
- * The last fault that ended before the violation showed, if it is recent and not listed yet, or if there is
- * no other suspect.
+ * The last fault that ended before the violation became visible. If there are other suspects, it is
+ * returned only if it is recent and not among them.
  */
 function recentFault(
   past: readonly Outage[],

@@ -64,8 +64,9 @@ function hasSucceeded({ event }: Request): boolean {
 }
 
 /**
- * The failed requests of one node since its last success: for all requests, for reads alone and for writes
- * alone. A kind that never succeeded at this node is ignored, because a follower may always refuse it.
+ * Up to three lists of the requests that failed at a node since its last success: one for all requests, one
+ * for reads, and one for writes. Reads or writes get no list if they never succeeded there, because a
+ * follower may always refuse them.
  */
 function finalFailures(own: readonly Request[]): readonly (readonly Request[])[] {
   const isRead = ({ event }: Request): boolean => event.what === 'read';

@@ -82,7 +82,7 @@ export interface Call extends Omit<CallOptions, 'group' | 'signal'>, Settle {
   /** Earlier attempts at nodes that went silent. A late response to one of them is still accepted. */
   readonly earlier: Attempt[];
   unresolved: number;
-  /** Number of attempts; each starts at another node of the list. */
+  /** The number of attempts so far. Each attempt prefers a different node. */
   tries: number;
   /** The number of redirects since the last backoff, and the number of backoffs. */
   redirects: number;
@@ -145,7 +145,7 @@ export function mayHaveEffect(call: Call): boolean {
   return isChange(call) && (call.unresolved > 0 || call.attempt?.sent === true);
 }
 
-/** Lists every field: spreading `options` would cost a busy client a sixth of its time. */
+/** Copies the options field by field, because spreading them would cost a busy client a sixth of its time. */
 export function newCall(options: CallOptions, settle: Settle, now: number): Call {
   return {
     operation: options.operation,

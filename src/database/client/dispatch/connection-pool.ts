@@ -10,7 +10,7 @@ import type { Attempt, Call, CallOptions, Success } from './call.ts';
 import { NodeConnection } from './node-connection.ts';
 import type { Reachability, RoutingTable } from './routing.ts';
 
-/** A handshake takes 3 ms on one machine. After this time other nodes are tried as well. */
+/** If a handshake takes longer than this, other nodes are tried too. It usually takes 3 ms locally. */
 const handshakeMsMax = 100;
 /** A node with pending requests that sends nothing for this long is considered paused or cut off. */
 const silenceMsMax = 500;
@@ -241,7 +241,9 @@ export class Discovery {
     void this.#askForMembersOnce(from);
   }
 
-  /** Starts fetching the members and returns true, unless that was already done since the call began. */
+  /**
+   * Starts fetching the members and returns true. Returns false if they were fetched since the call began.
+   */
   mayKnowMore({ startedAt }: Pick<Call, 'startedAt'>): boolean {
     if (Math.max(this.#refreshedAt, this.#askedAt) > startedAt) return false;
     this.onDisconnected();

@@ -49,7 +49,9 @@ import type { RoutingTable } from './routing.ts';
 const newLeaderMs = 50;
 /** While calls are open, deadlines, back-offs and silent nodes are checked this often. */
 const sweepMs = 10;
-/** A node must answer before our own deadline, or its precise refusal becomes a vague timeout. */
+/**
+ * A node gets this much less time than the caller, so that its precise refusal arrives before the timeout.
+ */
 const responseMarginMs = 30;
 /**
  * The timeout for forwarded requests. A forwarding node may wait for an election, and then it is faster to
@@ -179,7 +181,8 @@ export class Dispatcher implements Engine {
     const { operation, consistency, session } = call;
     const leftMs = Math.max(1, call.deadline - now);
     const responseMs = leftMs - Math.min(responseMarginMs, leftMs / 10);
-    // While no leader is known, forwarding saves a short-lived program its second connection.
+    // While no leader is known, let the node forward the request. A short-lived program then needs only one
+    // connection.
     const isFirst = !this.#routing.isLearned && call.tries === 0 && consistency === 'quorum';
     const leader = this.#routing.leaderOf(call.group);
     const forward =

@@ -43,7 +43,7 @@ interface ConnectionOptions {
 
 /** A client reports how much it has read after at most this many bytes, even if it has no request to send. */
 const unreportedBytesMax = limits.clientCreditBytes / 8;
-/** Up to this many unanswered requests do not delay the next frame. */
+/** The next frame is sent without waiting if at most this many requests are unanswered. */
 const stragglersMax = 3;
 /** Slow requests (no quorum, a paused node) delay the next frame by at most this time. */
 const gatherMsMax = 10;
@@ -354,7 +354,7 @@ export class Session {
   #lastSeq = 0;
   #firstUnanswered = 1;
   #lastIssued: Timestamp = { wallMs: 0, logical: 0 };
-  /** How far this clock is behind that of the fastest client that a partition remembers. */
+  /** How far this client's clock is behind the latest client clock that a partition has reported. */
   #behindMs = 0;
 
   constructor(options: SessionOptions) {

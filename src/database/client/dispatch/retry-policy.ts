@@ -16,8 +16,8 @@ export type RetryDecision =
   | { readonly kind: 'rename'; readonly issueAfter: Timestamp };
 
 /**
- * An election timeout is 300 to 600 ms. Replicas that are missing for longer will not return by
- * themselves.
+ * How long to wait for a failover; an election timeout is 300 to 600 ms. Replicas that are missing for
+ * longer than this are not expected to return by themselves.
  */
 export const failoverMs = 800;
 const backoffMsMin = 20;
@@ -31,7 +31,7 @@ const electionBackoffMsMax = 40;
 const fewCalls = 256;
 /** For larger values, the election backoff grows, because every attempt sends the value again. */
 const smallValueBytes = 64 << 10;
-/** Redirects that are followed without a pause. */
+/** The maximum number of redirects that are followed without a pause. */
 const redirectsMax = 3;
 
 export interface RefusedAttempt {
@@ -95,8 +95,8 @@ function giveUp({ call, refusal }: RefusedAttempt): RetryDecision {
 }
 
 /**
- * The client sends these operations only after it has seen their feature level, which is never lowered. So a
- * node that refuses one has not caught up with the control group yet.
+ * True for operations that the client sends only after it has seen that the cluster supports them. Feature
+ * levels are never lowered, so a node that refuses one is just behind the control group.
  */
 function isKnownToBeSupported({ operation, fence }: Call): boolean {
   return needsCoordination(fence ? { operation, fence } : { operation });

@@ -11,7 +11,7 @@ import type { Success } from '../dispatch/call.ts';
 import { checkLockName, expectKind, invalid, type Requests } from '../dispatch/requests.ts';
 
 export const ttlMsDefault = 10_000;
-/** The lock counts as lost after this share of its duration without a renewal. */
+/** The client considers its lock lost after this share of the TTL has passed without a renewal. */
 const trustedShare = 0.9;
 const renewalsPerTtl = 3;
 /** The timeout of a single request. A longer wait for a lock takes several requests. */

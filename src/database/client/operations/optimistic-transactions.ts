@@ -128,8 +128,8 @@ export class OptimisticTransactions {
   }
 
   /**
-   * Gives up the turn with a key if the transaction wrote nothing, so that others need not wait for it to
-   * expire.
+   * Called if a transaction had its turn with a contended key but wrote nothing. Ends the turn, so that
+   * other clients need not wait for it to expire.
    */
   #endTurn(turn: ReadValue, retries: Retries): void {
     const reads = [{ key: turn.key, version: versionOf(turn) }];
@@ -179,7 +179,7 @@ function resultOf<Result>(ended: Ended<Result>): Result {
   return ended.value;
 }
 
-/** Splits the reads and writes by partition. The first part is for the anchor, which decides the outcome. */
+/** Splits the reads and writes by partition. The partition of the first part decides the outcome. */
 function partsOf(
   { reads, writes }: Content,
   { fence }: TransactionOptions,

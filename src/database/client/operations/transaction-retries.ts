@@ -52,7 +52,7 @@ export class Retries {
     });
   }
 
-  /** Waits before the next attempt. Returns the value of the key whose turn it has waited for. */
+  /** Waits before the next attempt. If it has queued for a contended key, returns that key's value. */
   async next(why: AbortCause, writes: boolean): Promise<ReadValue | null> {
     if (why.reason === 'fenced') throw fenced(why);
     if (why.reason === 'too-large') throw tooLarge();

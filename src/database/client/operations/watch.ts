@@ -222,7 +222,7 @@ function interrupted(): DsysError {
 
 export interface WatchPosition {
   readonly index: LogIndex;
-  /** null: the whole entry was delivered. Otherwise the hash of the last key. */
+  /** The hash of the last delivered key if only part of the entry was delivered, otherwise null. */
   readonly key: string | null;
 }
 

@@ -171,8 +171,8 @@ export class VotingEngine implements Engine {
     if (poll === undefined || poll.request !== request) return;
     const counted = poll.quorum.add(connection.node, result);
     if (counted === null) {
-      // A read that was ordered twice can have several correct results, so no quorum may form. A write has
-      // only one.
+      // A read that was executed twice may have two correct results, neither with a quorum, so it is
+      // started again. A write always has one result.
       const isUndecidable = poll.quorum.answered.length === this.nodes.length && !isWrite(call);
       if (isUndecidable && this.#release(call)) this.#begin(call);
       return;

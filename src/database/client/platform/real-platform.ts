@@ -18,8 +18,8 @@ import type { KeyPair } from '../api.ts';
 import type { ClientPlatform, ClientSocket, SocketEvents } from './platform.ts';
 
 /**
- * Enough to tell 2^40 clients apart, in 15 characters: every write carries the id, and the codec is
- * fastest for texts of fewer than 16.
+ * The random bytes in a client id. Their 88 bits keep 2^40 clients apart, and take 15 characters in base64.
+ * Every write carries the id, and the codec is fastest for texts shorter than 16.
  */
 const uniqueBytes = 11;
 /**
@@ -38,7 +38,7 @@ const failedHandshakesMax = 6;
  */
 const pausedMs = 5000;
 
-/** The file descriptors that must be free to open a connection, which uses about five. */
+/** A connection is opened only if this many file descriptors are free. It uses about five of them. */
 const filesPerConnection = 16;
 
 export async function loadPlatform(): Promise<ClientPlatform> {

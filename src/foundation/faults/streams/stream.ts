@@ -25,7 +25,7 @@ export interface StreamContext {
   readonly random: Random;
 }
 
-/** What one fault does to one direction. A fault that continues must keep the same object. */
+/** What one fault does to one direction. While the fault lasts, the same object must be passed for it. */
 export interface StreamRule {
   /** Bytes wait until the fault ends. */
   readonly isCut?: boolean;
@@ -216,7 +216,7 @@ export class FaultyStream {
     for (const [{ search }, progress] of this.#rules) {
       if (search === undefined) continue;
       const window = Buffer.concat([progress.tail, bytes]);
-      // The tail is shorter than the text, so no occurrence is found twice.
+      // Keep one byte less than the text's length, so that no occurrence is found twice.
       progress.tail = Buffer.from(
         window.subarray(Math.max(0, window.length - search.text.length + 1)),
       );
