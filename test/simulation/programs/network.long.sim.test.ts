@@ -100,12 +100,12 @@ describe('a request and its response', () => {
     expect(all).toContain('ECONNRESET ECONNRESET true');
   });
 
-  test('crash: the connections of the process close, before or after its response', async () => {
+  test('crash: a connection is refused, or closes before or after the response', async () => {
     const all = await seenWith(
       'crash',
       ({ pieces, ending }) => `${seen.received}|${pieces}|${ending}`,
     );
-    expect(all).toEqual(['ping|pong|end', 'ping||end']);
+    expect(all).toEqual(['ping|pong|end', 'ping||end', '||ECONNREFUSED']);
   });
 });
 

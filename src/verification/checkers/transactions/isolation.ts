@@ -65,9 +65,11 @@ export function checkTransactions(options: TransactionOptions): CheckerResult {
     .filter(({ phenomenon }) => !(options.allowUnwritten && phenomenon === 'unwritten-read'))
     .map(anomalyOf);
   const { found, gaveUp } = findCycles(options, analysis);
-  const isCyclicVersions = ({ name }: Anomaly): boolean => name === 'cyclic-versions';
-  const plain = seen.filter((each) => !isCyclicVersions(each));
-  const anomalies = [...plain, ...found, ...seen.filter(isCyclicVersions)];
+  // A cycle of transactions usually shows the same violation as these, and explains it better.
+  const isSecondary = ({ name }: Anomaly): boolean =>
+    name === 'cyclic-versions' || name === 'fractured-read';
+  const plain = seen.filter((each) => !isSecondary(each));
+  const anomalies = [...plain, ...found, ...seen.filter(isSecondary)];
   if (anomalies.length > 0) return resultOf(about, anomalies);
   if (gaveUp.length > 0)
     return unknownResult(
