@@ -4,8 +4,8 @@
 import { type Address, isLoopback } from '../network/address.ts';
 import type { Host } from '../network/host.ts';
 import type { ServerRoles } from '../search/stored-plan.ts';
-import type { Cause } from './causes/event-causes.ts';
-import type { FaultHistory } from './causes/fault-history.ts';
+import type { Cause } from './excuses/event-causes.ts';
+import type { FaultHistory } from './excuses/fault-history.ts';
 import type { FaultName } from './types.ts';
 
 type Port = Address['port'];

@@ -4,8 +4,8 @@
 import type { CallFault } from '../../../verification/faults/planned-fault.ts';
 import type { Guest } from '../../runtime/guest.ts';
 import type { FaultSite, Location, ProgramEvent } from '../../trace/steps.ts';
-import type { Excuses } from '../causes/excuses.ts';
-import type { FaultHistory } from '../causes/fault-history.ts';
+import type { Excuses } from '../excuses/excuses.ts';
+import type { FaultHistory } from '../excuses/fault-history.ts';
 import type { InjectionPoint } from '../faults/injection-points.ts';
 import type { FaultName } from '../types.ts';
 
