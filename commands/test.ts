@@ -46,8 +46,8 @@ import {
 const workloads = Object.keys(maelstromWorkloads) as readonly MaelstromWorkloadName[];
 const possible = randomFaultKinds.filter((kind) => kindsIn('test').some((each) => each === kind));
 /**
- * The default faults of a simulation. A program can survive them without using a disk or detecting
- * duplicates.
+ * The default faults of a simulation. They exclude those that a program can survive only by using a disk or
+ * detecting duplicates.
  */
 const simulatedFaults = 'pause,split,isolate,slow,flaky,reorder';
 const operationsMax = 1_000_000;

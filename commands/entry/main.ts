@@ -150,7 +150,10 @@ function print(text: string): void {
   process.stdout.write(text);
 }
 
-/** The part of oclif's configuration that commands need. Loading all of it takes longer than they do. */
+/**
+ * The part of oclif's configuration that commands need. Loading the full configuration would take longer than
+ * running a command.
+ */
 const commandConfig: Partial<Config> = {
   bin: 'dsys',
   // dsys has no hooks.

@@ -24,9 +24,9 @@ export interface LevelResult extends Pick<LatencySummary, 'p50Ms' | 'p99Ms'> {
   readonly throughput: number;
   readonly failed: number;
   readonly unknown: number;
-  /** Reads that returned less than what was acknowledged before they started. */
+  /** The number of reads that returned an older value than one that was acknowledged before they started. */
   readonly stale: number;
-  /** Concurrent writes of which one was lost. */
+  /** The number of conflicts between concurrent writes. In each conflict, one write was lost. */
   readonly conflicts: number;
 }
 
@@ -82,7 +82,7 @@ async function measure(
   const before = await conflictsOf(cluster);
   const latencies = await latencyRecorder();
   const counts = { failed: 0, unknown: 0, stale: 0 };
-  /** The last acknowledged number of each client's key. */
+  /** Each client writes 1, 2, 3, … to its own key. This is the last acknowledged number of each client. */
   const written: number[] = Array.from({ length: clients }, () => 0);
   const connections = await Promise.all(written.map(() => connectTo(cluster)));
   const startedAt = monotonicMs();

@@ -89,7 +89,7 @@ export function forSystemd(machines: readonly string[]): Exported {
   const own = machines.some((machine) => machine.includes('@')) ? `\${host#*@}` : '$host';
   return {
     files: { 'etcd.service': fill('etcd.service', {}), ...Object.fromEntries(environments) },
-    // Unlike scp, ssh takes all addresses as they are.
+    // Copy the files with ssh, because scp does not accept every form of address that ssh does.
     steps: [
       `${each} ssh $host 'cat > /etc/etcd.env' < ${own}.env; done`,
       `${each} ssh $host 'cat > /etc/systemd/system/etcd.service' < etcd.service; done`,

@@ -152,7 +152,7 @@ export interface OpenTask {
   readonly solution: readonly Command[];
 }
 
-/** Rejects if no lesson is at its task, or if its cluster was removed. */
+/** Returns the task of the open lesson. Rejects if no lesson has reached its task, or its cluster is gone. */
 export async function openTask(): Promise<OpenTask> {
   const { open } = readProgress();
   if (open === null) throw noTask('no lesson is open', dsys`learn`);

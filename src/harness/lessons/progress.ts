@@ -9,7 +9,7 @@ import type { Names } from '../../verification/scenarios/bindings.ts';
 
 export interface Answer {
   readonly question: string;
-  /** The number of the choice, from 1, and its text. */
+  /** The number of the choice, from 1. `answer` is its text. */
   readonly choice: number;
   readonly answer: string;
   readonly right: boolean;
@@ -25,7 +25,7 @@ export interface Attempt {
 export interface OpenLesson {
   readonly lesson: string;
   readonly cluster: string;
-  /** The cluster that commands used before. */
+  /** The cluster that was selected before the lesson began. */
   readonly former: string | null;
   /** The nodes that the steps have given names to, or null if the task has not been reached yet. */
   readonly names: Names | null;

@@ -79,8 +79,9 @@ export class FaultTurns {
   }
 
   /**
-   * The two orders test different things: an old leader comes back with work that it could not finish, and
-   * a follower with the elections that it has started. A fixed order could miss either case.
+   * Gives every node the fault once. The two orders test different things: an old leader comes back with work
+   * that it could not finish, and a follower with the elections that it has started. A fixed order could miss
+   * either case.
    */
   async #runRound(kind: TurnKind, order: 'leader first' | 'leader last'): Promise<void> {
     const { system, leaders } = this.#options;

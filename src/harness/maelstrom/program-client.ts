@@ -116,7 +116,10 @@ export function isRead({ type, txn }: JsonMap): boolean {
   return type === 'read' || type === 'poll' || type === 'list_committed_offsets';
 }
 
-/** Is this error really a result? For a register, "no such key" and "wrong value" reveal its value. */
+/**
+ * Is this error really a result? The errors "no such key" and "wrong value" say something about a register's
+ * value.
+ */
 function isFinding({ type, key }: JsonMap, code: Json): boolean {
   if (type === 'cas') return code === errors.missingKey || code === errors.otherValue;
   return type === 'read' && key !== undefined && code === errors.missingKey;
@@ -132,7 +135,8 @@ function fieldIn(
   extra: readonly string[],
 ): Json | undefined {
   const hasContent = (value: Json) => fits(value) && canonical(value) !== canonical(empty ?? null);
-  // If the content is there under another name, the field was not left out for being empty.
+  // A missing field may stand for an empty value, unless another field holds what looks like its content. The
+  // field is then probably misnamed.
   const isMisnamed = !(name in answer) && extra.some((other) => hasContent(answer[other] ?? null));
   const value = answer[name] ?? (isMisnamed ? undefined : empty) ?? answer[name];
   return value !== undefined && fits(value) ? value : undefined;

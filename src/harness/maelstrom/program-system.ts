@@ -25,7 +25,7 @@ import {
 import { createServices, type Service } from './services.ts';
 import type { TimelineWriter } from './timeline-writer.ts';
 
-/** Where the nodes run: on this machine, or in the simulator. Its time begins with 0. */
+/** Where the nodes run: on this machine, or in the simulator. The host's clock starts at 0. */
 export interface ProgramHost extends Timer {
   start(node: string, listener: ProcessListener): NodeProcess;
   /** How long clients must wait before each request. */
@@ -66,7 +66,7 @@ export function nodeNames(plan: {
 
 export class ProgramSystem implements SystemUnderTest {
   readonly nodes: readonly NodeId[];
-  /** The value that makes random faults spare a majority of the nodes. */
+  /** Set to `raft` whatever the program implements, so that random faults spare a majority of the nodes. */
   readonly consensus = 'raft';
   /** Aborts after Ctrl-C or a protocol violation. */
   readonly signal: AbortSignal;

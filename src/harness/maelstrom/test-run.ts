@@ -79,7 +79,7 @@ export interface TestPlan extends Omit<LoadPlan, 'faults'>, TurnPlan {
   readonly latency: Latency;
   readonly topology: WorkloadContext['topology'];
   readonly isolation: string;
-  /** Limits for a request, for the start of a node, and for the nodes to agree at the end. */
+  /** The timeouts for a request, for the start of a node, and for the nodes to agree at the end. */
   readonly timeoutMs: number;
   readonly startMs: number;
   readonly settleMs: number;
@@ -335,8 +335,8 @@ export class TestRun {
       omitted: [{ reason: omissionReasons.failed, operations: refused }],
       answered: refused,
       warnings: this.#extraFieldWarnings(),
-      // Prefer the random faults here. Those of `--tolerate` always take effect, and would hide that no
-      // random one did.
+      // Report the random faults as requested, if there are any. The faults of `--tolerate` always take
+      // effect, and would hide that no random fault did.
       faults: {
         requested: plan.faults.length > 0 ? plan.faults : kinds,
         effective: faults.effective,

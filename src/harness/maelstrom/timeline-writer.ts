@@ -9,8 +9,8 @@ import type { Envelope } from './network.ts';
 import { isClient, type Message } from './protocol.ts';
 
 /**
- * Keeps the timeline to about 100 MB. Later messages are still delivered and counted, and later lines are
- * still logged.
+ * These limits keep the timeline to about 100 MB. Beyond them, messages are still delivered and counted, and
+ * lines still go to the logs.
  */
 const limits = { messages: 250_000, 'log lines': 100_000, 'published states': 100_000 };
 const bodyLengthMax = 240;

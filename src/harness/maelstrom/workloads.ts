@@ -169,8 +169,8 @@ function counter(deltaMin: number): MaelstromWorkload {
 const keysDefault = 3;
 
 /**
- * Checking a key takes longer with every operation, so new keys replace the old ones. `stepsPerWrite`:
- * how many steps of the workload have one write, on average.
+ * Returns a function that picks the key for a step. New keys gradually replace old ones, because checking a
+ * key takes longer with every operation. On average, one in `stepsPerWrite` steps is a write.
  */
 function keyChooser(
   { shape }: WorkloadContext,

@@ -60,7 +60,10 @@ export class FaultyProxy {
   readonly #calls = new Map<string, Call>();
   readonly #guesses = new Map<Route, ProxyState['guesses'][number]>();
   readonly #lostRoutes = new Set<Route>();
-  /** While clients are refused: the services whose nodes connect to each other at addresses for clients. */
+  /**
+   * The services whose nodes connect to each other at their client addresses. Tracked only while a fault
+   * refuses clients.
+   */
   readonly #sharingServices = new Set<string | undefined>();
   #effects: readonly NetworkEffect[] = [];
   #down: readonly NodeId[] = [];
@@ -115,7 +118,7 @@ export class FaultyProxy {
     const connections = [...this.#connections];
     for (const connection of connections) this.#applyFaults(connection);
     if (!effects.some(isRefusal)) this.#sharingServices.clear();
-    // `listen` must know whether nodes use the addresses for clients.
+    // Identify the callers, because `listen` must not close a client address that other nodes use too.
     else
       for (const each of connections) if (each.route.from === 'clients') this.#identify(each, null);
     const lookups = connections.flatMap(({ lookup }) => lookup ?? []);
@@ -270,8 +273,8 @@ export class FaultyProxy {
   }
 
   /**
-   * Watches a connection from an unknown caller. A wrong guess is harmless if it carries no data, as with a
-   * port check.
+   * Records that the proxy had to guess the caller of a connection. It usually waits for data first, because
+   * a wrong guess is harmless for a connection without data, such as a port check.
    */
   #watchUnknown(connection: Connection, reason: string): void {
     const { route, socket } = connection;
@@ -283,8 +286,8 @@ export class FaultyProxy {
   }
 
   /**
-   * Watches for an immediate end of the connection, which means that its caller may have been ruled out
-   * wrongly.
+   * Records a guess if the connection ends at once. Its caller may then have closed the socket before the
+   * lookup, so that a node was mistaken for a client.
    */
   #watchEarlyEnd(connection: Connection): void {
     const { socket } = connection;

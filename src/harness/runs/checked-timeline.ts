@@ -129,7 +129,7 @@ function cluesOf(result: HistoryResult, operations: readonly Operation[]): reado
     ...witnessOf(operation, []),
     ...clue,
     text: shortened(text, valueLengthMax),
-    // A transaction writes several values, and the text names the one that matters.
+    // Omit the written value of a transaction, which has several. The clue's text names the one that matters.
     ...(clue.role === 'write' && operation.f === 'txn' && { written: '' }),
   }));
 }

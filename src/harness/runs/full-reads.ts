@@ -47,7 +47,10 @@ export class FullReads {
   steps = 0;
   readonly #work: ServerWork;
   readonly #clients: ServerClients;
-  /** How many nodes refused reads before the faults, as followers may. As many may do so afterwards. */
+  /**
+   * How many nodes refused reads before the faults, as followers may. The same number may refuse the final
+   * reads.
+   */
   #refusals = 0;
   #hasSideEffects = false;
   readonly #incarnations = new Map<
@@ -96,8 +99,8 @@ export class FullReads {
   }
 
   /**
-   * Runs the final reads. While a node is down or has not joined, nothing counts as lost, because it may
-   * have what the others lack.
+   * Runs the final reads. While a node is down or has not joined, no write counts as lost, because that node
+   * may have the writes that the others lack.
    */
   async finish(leader: string, down: readonly string[], isFormed: boolean): Promise<FinalReads> {
     const isWhole = down.length === 0 && isFormed;
@@ -241,7 +244,7 @@ function errorIn(operations: readonly Recorded[]): string | null {
   return failed === undefined ? null : (failed.error ?? '');
 }
 
-/** Did the next read return the same? The earlier one would then only make the history longer. */
+/** Did `next` return the same as `read`? Keeping `read` would then only make the history longer. */
 function isSuperseded(read: FullRead, next: FullRead | undefined): boolean {
   const outputsOf = ({ operations }: FullRead) => operations.map(({ output }) => output);
   return next !== undefined && isDeepStrictEqual(outputsOf(read), outputsOf(next));

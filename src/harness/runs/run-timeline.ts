@@ -30,12 +30,15 @@ export function timelineFile({ directory }: Pick<Run, 'directory'>): string {
 }
 
 const followMs = 200;
-/** A run that has been silent for this long is considered dead. The final check of a test takes less time. */
+/**
+ * A run whose files have not changed for this long is considered dead. The final check of a test takes less
+ * time.
+ */
 const silentMsMax = 120_000;
 
 /**
- * Is the run still in progress? It must also have changed recently, because a power failure also leaves no
- * summary.
+ * Is the run still in progress? True if it has no summary yet and its files have changed recently. A missing
+ * summary alone is not enough, because a run that a power failure ended has none either.
  */
 export function isRunning(run: Run): boolean {
   const changes = [run.directory, timelineFile(run)].map(

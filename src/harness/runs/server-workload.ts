@@ -151,8 +151,8 @@ class ServerWorkload {
   }
 
   /**
-   * Waits for recovery, and then runs the final reads. A deposed leader may still show writes that it is
-   * about to lose.
+   * Waits for the cluster to recover, and then runs the final reads. Before that, a deposed leader may still
+   * show writes that it is about to lose.
    */
   async #finish(): Promise<void> {
     const { cluster, adapter, plan, progress, signal } = this.#work;

@@ -59,7 +59,7 @@ import {
 } from './server-workload.ts';
 
 const watchMs = 100;
-/** A shorter time without writes is an ordinary failover. */
+/** The shortest time without a successful write that can cause a warning. Less is an ordinary failover. */
 const outageMsMin = 5000;
 
 export interface NamedPlan extends WorkloadPlan, ServerPlan {
@@ -304,7 +304,7 @@ interface Settled {
   readonly afterMs: number;
   /** What is wrong; null: nothing. */
   readonly difference: string | null;
-  /** Why the verdict is `unsettled`; otherwise null. */
+  /** Says which nodes did not respond, if the verdict is `unsettled`. Otherwise null. */
   readonly silence: string | null;
 }
 

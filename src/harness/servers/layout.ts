@@ -40,7 +40,10 @@ export function listens({ ports, isPortOptional }: Service): boolean {
   return ports.length > 0 && !isPortOptional;
 }
 
-/** Each group of services depends only on earlier groups. Those that wait for a cycle are left out. */
+/**
+ * Groups the services so that each group depends only on earlier groups. Services that are in a dependency
+ * cycle, or depend on one, are left out.
+ */
 export function startOrder({
   services,
 }: Pick<ServerFacts, 'services'>): readonly (readonly Service[])[] {

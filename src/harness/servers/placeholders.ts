@@ -18,9 +18,9 @@ export interface NodePort {
 export interface Site {
   readonly directory: string;
   readonly ports: readonly NodePort[];
-  /** The port for other nodes: the second one, or else another address of the first. */
+  /** The port for other nodes: the node's second port, or else its first one behind a separate proxy port. */
   readonly peer: Omit<NodePort, 'name'>;
-  /** The ports of its links to the other nodes of its service. */
+  /** The proxy ports at which this node reaches the other nodes of its service. */
   readonly links: readonly number[];
 }
 

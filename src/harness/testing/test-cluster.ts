@@ -310,7 +310,10 @@ export class LiveTestCluster implements TestCluster {
     return faultWarnings(this.#cluster);
   }
 
-  /** Emits each warning once. A fault that has just started may still get its traffic. */
+  /**
+   * Emits each warning once. Right after a fault has started, it is too early to warn that it has seen no
+   * traffic.
+   */
   #warn(faults: 'started' | 'ending'): void {
     for (const { kind, message, hint } of faultWarnings(this.#cluster)) {
       if (this.#warned.has(message) || (faults === 'started' && kind === 'no-traffic')) continue;

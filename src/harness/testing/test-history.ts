@@ -55,7 +55,7 @@ export class TestHistory {
     const isHealthy = last.faults.length + start.faults.length === 0 && allNodesRun(cluster);
     const mayOutlast = (write: RecordedCall): boolean => {
       if (!isOpen(write)) return (write.return ?? 0) >= deletionMicros && leavesValue(write);
-      // A write that has not arrived during a whole test without faults will not arrive later.
+      // Drop a write that has been unanswered for a whole test without faults: it will not take effect later.
       return write.call >= last.micros || !isHealthy;
     };
     const writes = calls.filter(mayHaveWritten);

@@ -7,7 +7,10 @@ import { formatCheckedFile } from '../../foundation/wire/json-file.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
 import { isWord, type Secrets } from './secrets.ts';
 
-/** Returns a copy in which `change` has replaced each string. An item of a list has the name of its list. */
+/**
+ * Returns a copy in which `change` has replaced each string. `change` also gets the name of the string's
+ * field, or of its list.
+ */
 function mapStrings<Data>(
   data: Data,
   change: (text: string, name: string) => string,

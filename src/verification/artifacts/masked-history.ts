@@ -36,8 +36,8 @@ export function maskHistory(text: string, secrets: Secrets): string {
 class HistoryMasker {
   readonly #secrets: Secrets;
   /**
-   * The words of the format. They are never masked, even as keys or values, which may be compared with
-   * them.
+   * The words of the history format, such as field names. They are not masked even where they are used as
+   * keys or values, because a checker may compare the two.
    */
   readonly #words = new Set(fixedWords);
   /** The texts that are replaced as a whole. */

@@ -170,7 +170,10 @@ export class Secrets {
   }
 }
 
-/** How much of the secret is at this place: all, its beginning if the text was cut there, or 0. */
+/**
+ * Returns how many characters of the secret are at `at`: all of them, fewer if the text was cut off there
+ * with `…`, or 0.
+ */
 function lengthAt(text: string, at: number, secret: string): number {
   let length = 0;
   while (length < secret.length && text[at + length] === secret[length]) length += 1;

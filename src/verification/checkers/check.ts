@@ -59,7 +59,9 @@ export interface CheckOptions {
   readonly initial?: Json;
   /** Bank accounts may have a negative balance. */
   readonly allowNegative?: boolean;
-  /** Reads may return values that the history never wrote. Default: only if it says that it is partial. */
+  /**
+   * Reads may return values that the history never wrote. Default: true if the history is marked as partial.
+   */
   readonly allowUnwritten?: boolean | undefined;
   /** True if the values are pairs of a key and a value. Default: detected from the history. */
   readonly isKeyed?: boolean;
@@ -132,7 +134,7 @@ function promiseOf(workload: Workload, isolation: string, all: readonly Operatio
     : guarantees[workload];
 }
 
-/** Without evidence, a history that no operation contradicts is not valid but unknown. */
+/** Changes the verdict `valid` to `unknown` if too little was checked to support it. */
 function validOnlyWithEvidence(
   result: CheckerResult,
   facts: {
@@ -208,7 +210,8 @@ function checkAndBlame(whole: CheckCase): CheckerResult {
     options: lenient,
   });
   if (verdict !== 'valid') return result;
-  // A sum does not show which writes it contains, so the server may be at fault instead.
+  // A counter or a balance does not show which writes it contains, so the server may be at fault instead of
+  // the adapter.
   const isSum = whole.workload === 'counter' || whole.workload === 'bank';
   const otherwise = isSum ? '; if it is right, the server has lost or repeated writes' : '';
   const blame =

@@ -131,7 +131,7 @@ export function uncheckedEvidence(
   return withContext({ ...noEvidence, ...counts, omitted }, context);
 }
 
-/** The same operations, none of which counts as checked. */
+/** Returns the evidence with all checked operations counted as omitted, for this reason. */
 export function withNothingChecked(evidence: Evidence, reason: string): Evidence {
   const omitted = mergeOmissions([...evidence.omitted, { reason, operations: evidence.checked }]);
   return { ...evidence, checked: 0, omitted };

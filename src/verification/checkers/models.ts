@@ -123,8 +123,8 @@ function readsLists(operations: readonly Operation[]): boolean {
 }
 
 /**
- * Detects a set or counter workload. Other tools mark some reads as final if the rest may return stale
- * values.
+ * Detects a set or counter workload. If another tool has marked some reads as final, the other reads may be
+ * stale, so the data only has to converge.
  */
 function additive(operations: readonly Operation[]): Workload {
   const isConverging = operations.some(

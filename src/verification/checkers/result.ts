@@ -104,8 +104,8 @@ export function resultOf(about: Subject, anomalies: readonly Anomaly[]): Checker
   return { ...about, verdict: 'invalid', why, story, witness, anomalies: [...names.values()] };
 }
 
-// Limits on the time and memory of a check. The caller decides what counts as time: the command
-// line counts seconds, the simulator counts calls, so that its results stay deterministic.
+// Limits on the time and memory of a check. The caller decides what counts as time: the command line counts
+// seconds, and the simulator counts calls of `isOver`, so that its results stay deterministic.
 
 export interface Budget {
   /** Limit for the configurations that a search remembers. */
@@ -117,13 +117,13 @@ export interface Budget {
   readonly isOver: () => boolean;
 }
 
-/** Counts calls instead of time, so the same history always gets the same verdict. */
+/** Creates a budget of `questions` calls of `isOver`. Unlike a timeout, it always gives the same verdict. */
 export function stepBudget(questions: number, memoryBytesMax = 256 << 20): Budget {
   let left = questions;
   return { memoryBytesMax, isOver: () => --left < 0 };
 }
 
-/** Adds a limit on the number of calls to an existing budget. */
+/** Adds a limit of `questions` calls of `isOver` to an existing budget. */
 export function within(outer: Budget, questions: number): Budget {
   const inner = stepBudget(questions);
   return { memoryBytesMax: outer.memoryBytesMax, isOver: () => inner.isOver() || outer.isOver() };

@@ -19,7 +19,7 @@ export function checkCounter(operations: readonly Operation[]): CheckerResult {
   return additiveResult(about, anomalies, { reads, adds });
 }
 
-/** True if no read of a counter that only grows is higher than the additions allow. */
+/** For a counter that only grows: true if every wrong read is too low, as a stale one would be. */
 export function isOnlyStale(operations: readonly Operation[]): boolean {
   const adds = operations.filter(({ f, outcome }) => f === 'add' && outcome !== 'fail');
   return operations

@@ -156,7 +156,7 @@ export class TriggerNemesis {
     sinceMs: number,
   ): void {
     this.#onSuccess = null;
-    // Use two events, so that the previous fault has ended when this one starts.
+    // End the previous fault in a separate timer, so that it is over when this one starts.
     this.#clock.after(trigger.afterMs, () => this.#endMessageFault());
     this.#clock.after(trigger.afterMs, () => {
       if (this.#isDisarmed || !isNodeEffect(effect)) return;

@@ -55,7 +55,7 @@ export function parseFaultKinds(text: string | undefined): readonly RandomFaultK
   });
 }
 
-/** Network faults that are also injected alongside others, because some bugs need both. */
+/** Network faults that may also be injected during another fault, because some bugs need two at once. */
 const noises: readonly RandomFaultKind[] = ['slow', 'flaky', 'dup', 'reorder'];
 
 const lastsMs = [500, 3000] as const;
@@ -89,7 +89,7 @@ export async function injectRandomFaults(options: {
     if (isOver()) break;
     const { effect, lastedMs } = await failLeader(system, random, kind, isOver);
     injected.push(effect);
-    // The end of the run has cut it short, so the servers may not even have noticed it.
+    // If the end of the run cut the fault short, the servers may not even have noticed it.
     if (lastedMs < afterFailoverMs[0] && kind !== 'kill' && kind !== 'restart')
       tooShort.add(effect);
   }

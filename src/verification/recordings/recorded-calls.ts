@@ -111,8 +111,8 @@ function omissionOf(
   exclusions: ReadonlyMap<string, string>,
 ): string | null {
   if (f === 'lock' || f === 'watch') return 'locks and watches are not checked';
-  // A version conflict says nothing about the value, which another version may share. Only a refusal to
-  // create a key does.
+  // A version conflict says nothing about the value, because two versions may have the same value. The
+  // exception is a refusal to create a key, which shows that the key exists.
   const foundKey = outcome === 'conflict' && f === 'write' && all[0]?.ifVersion === 0;
   if (outcome === 'failed' || (outcome === 'conflict' && !foundKey)) return omissionReasons.failed;
   if (accesses.length > 0) return null;

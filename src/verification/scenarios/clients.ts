@@ -66,7 +66,7 @@ export class ScenarioClients {
       if (!(cause instanceof DsysError) || cause.code === 'unsupported') throw cause;
       const found = cause.outcome === 'unknown' ? 'unknown' : (failures[cause.code] ?? 'failed');
       const isUndecided = found === 'unavailable' || (found === 'unknown' && verb === 'put');
-      // A read that expects nothing only shows what happens.
+      // A failed read does not end the scenario, unless its step expects another result.
       return { asked, found, isUndecided, isFailure: verb !== 'get' && verb !== 'conflicts' };
     }
   }

@@ -23,7 +23,7 @@ export interface ScenarioHeader {
 
 export interface Scenario extends ScenarioHeader {
   readonly steps: readonly Step[];
-  /** True if the file sets `nodes` itself. The default does not apply to a user's servers. */
+  /** True if the file sets `nodes` itself. Otherwise a cluster of a user's servers may have any size. */
   readonly namesSize?: boolean;
   /** For `dsys replay`: the seed with which it has failed, and the deliberate bug of the nodes. */
   readonly replay?: { readonly seed: string; readonly bug: string | undefined };

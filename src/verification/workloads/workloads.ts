@@ -71,11 +71,12 @@ export class BaseClient {
     }
   }
 
-  /** Returns the operation that stands for this one in the history. */
+  /** Records a failure, and returns the operation as recorded. A cas may be recorded as a write instead. */
   #recordFailure(asked: Recorded, { code, outcome, message, details }: DsysError): Recorded {
     const { recorder, clients, keepsErrors } = this.#options;
     let recorded = asked;
-    // A failed cas says that the comparison was false. After any other error, it is just a failed write.
+    // In a history, a failed cas means that the comparison was false. A cas that failed for another reason is
+    // therefore left out, or recorded as a failed write.
     if (asked.f === 'cas' && outcome === 'failed' && code !== 'condition-failed') {
       const { client, key, input, call } = asked;
       recorder.forget(asked);

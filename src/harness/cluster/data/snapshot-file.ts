@@ -146,8 +146,8 @@ function parseHeader({ cluster, keys, savedAt, settings, basePort }: Fields): He
 }
 
 /**
- * The settings that a snapshot keeps. They define the cluster's shape, but never open a port for Redis
- * clients.
+ * The settings that a snapshot keeps: all except the cluster's name and ports. Restoring a file therefore
+ * never opens a port for Redis clients.
  */
 const savedSettings = settingNames.filter((name) => !['name', 'basePort', 'redis'].includes(name));
 

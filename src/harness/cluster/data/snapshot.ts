@@ -226,7 +226,7 @@ function snapshotNames(): string[] {
   return files.map((file) => file.slice(0, -extension.length)).sort();
 }
 
-/** Names have neither dots nor slashes. */
+/** Is the argument a file path? The name of a snapshot contains neither dots nor slashes. */
 function isPath(word: string): boolean {
   return /[./]/.test(word);
 }

@@ -90,12 +90,13 @@ export function lossRule(cluster: Cluster, named: readonly NodeId[], wanted: Los
   if (typeof key !== 'string' || key === '')
     throw usage('the key must be a pattern', "use one such as 'order:*'");
   expectLosses(times);
-  // etcd has no increment: the library reads and puts.
+  // etcd has no increment operation. The client library implements `incr` there as a read and a put.
   const known = lossOperations.filter((name) => name !== 'incr' || !hasProxy(cluster));
   const mayBeOfRedis = gateways.length > 0 && /^\w+$/.test(operation ?? '');
   if (operation !== null && !known.includes(operation) && !mayBeOfRedis)
     throw usage(`this cluster has no operation "${operation}"`, `use ${known.join(', ')}`);
-  // These requests do not identify their sender, so the gateway's would be hit twice: there and at a node.
+  // Reads, and all requests to etcd, do not identify their sender. One from the Redis gateway would be hit
+  // twice, at the gateway and at a node, so by default the rule applies only at the gateway if there is one.
   const isAnonymous = operation === 'get' || hasProxy(cluster);
   const nodes = named.length === 0 && isAnonymous ? gateways : named;
   return { kind: 'lose', nodes, key, operation, times, before, tally: randomUUID() };

@@ -15,7 +15,8 @@ export function clusterFacts(cluster: Cluster): ClusterFacts {
   return {
     faults: faultsIfReadable(cluster),
     nodes: new Map(cluster.nodes.map((node) => [node, processStateOf(cluster, node)])),
-    // Hints must name a cluster of `dsys run`, because unlike `dsys up` it does not select its cluster.
+    // Hints for a cluster of `dsys run` must include its name, because `dsys run` does not make it the
+    // default cluster.
     name: cluster.file.servers && cluster.paths.name,
   };
 }

@@ -82,7 +82,7 @@ function affects(cluster: Cluster, { effect }: ActiveFault, link: Link): boolean
   return isNetworkEffect(effect) && directionsOf(effect, parties).length > 0;
 }
 
-/** A node is a client of the nodes of other services. */
+/** Does this link count as a client connection? That includes links between nodes of different services. */
 function isOfClient(cluster: Cluster, { from, to }: Link): boolean {
   return from === null || serviceOf(cluster, from) !== serviceOf(cluster, to);
 }
@@ -281,7 +281,10 @@ function idleWarnings(
   ];
 }
 
-/** A stream fault can miss although its connections exist: they may carry too few bytes, or other ones. */
+/**
+ * Warns about a stream fault that has had no effect although its connections exist. They may have carried too
+ * few bytes, or not the text that the fault looks for.
+ */
 function unmatchedWarnings(
   cluster: Cluster,
   fault: ActiveFault,

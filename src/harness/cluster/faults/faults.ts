@@ -279,8 +279,8 @@ export async function confirmFaults(cluster: Cluster, members = cluster.nodes): 
 }
 
 /**
- * Returns the gateway if it must confirm the change. An older gateway never confirms, so it is awaited only
- * if a fault targets it.
+ * Returns the Redis gateway if it must confirm a change of the faults. A gateway started by an earlier
+ * version never confirms, so one that has not confirmed anything yet is included only if a fault targets it.
  */
 function gatewayToTell(cluster: Cluster): readonly string[] {
   const record = liveProcess(cluster.paths, gatewayName);
@@ -307,8 +307,8 @@ function hasConfirmed(cluster: Cluster, node: string): boolean {
 }
 
 /**
- * Returns a key that is equal for faults that replace each other. All splits share one, so only one is
- * active.
+ * Returns a key that is equal for faults that replace each other. All splits have the same key, so only one
+ * split is active at a time.
  */
 function placeOf(cluster: Cluster, effect: LiveEffect): string {
   if (effect.kind === 'partition') return effect.kind;
@@ -316,7 +316,7 @@ function placeOf(cluster: Cluster, effect: LiveEffect): string {
     const { nodes, key, operation, before, containing, links } = effect;
     return JSON.stringify([nodes, key, operation, before, containing, links]);
   }
-  // A proxy combines stream faults unless they differ only in their amounts.
+  // Stream faults that set different kinds of limits do not replace each other: the proxy applies both.
   const { direction, connections, ...amounts } = ('stream' in effect && effect.stream) || {};
   const variant = Object.keys(amounts).sort();
   if (effect.kind === 'clients' && effect.node !== gatewayName && hasProxy(cluster))

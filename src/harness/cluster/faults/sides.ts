@@ -35,7 +35,7 @@ export interface Trial {
 
 interface TrialPut {
   readonly via: string;
-  /** The running replicas of the key that this node reaches. */
+  /** The number of running replicas of the key that the node `via` can reach. */
   readonly reached: number;
   readonly hasQuorum: boolean;
 }
@@ -59,7 +59,10 @@ export function findSides(effect: NetworkEffect, voters: Voters): readonly Side[
   return [...sides.values()];
 }
 
-/** True for a ring or a bridge. There, a majority is not enough: a node must also reach the leader. */
+/**
+ * True if a node is on several sides, as in a ring or a bridge. Reaching a majority is then not enough: a
+ * node must also reach the leader.
+ */
 export function overlap(sides: readonly Side[]): boolean {
   const nodes = sides.flatMap((side) => side.nodes);
   return new Set(nodes).size < nodes.length;

@@ -8,7 +8,7 @@ import { hasProxy } from '../processes/proxy-process.ts';
 import type { WaitLimit } from '../wait-until.ts';
 import { faultsIfReadable } from './faults.ts';
 
-/** Enough for a few elections among nodes that already listen. */
+/** The short wait, which is enough for a few elections among nodes that already listen. */
 const electionsMs = 2000;
 /** The longer wait, for servers that have to start first and for clusters that will probably become ready. */
 const patienceMs = 5000;

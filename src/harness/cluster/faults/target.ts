@@ -294,7 +294,7 @@ function groupsOfShape(shape: Shape, nodes: readonly NodeId[], quorum: number): 
   return shape === 'ring' ? ringOf(nodes, quorum) : bridgeOf(nodes);
 }
 
-/** Returns overlapping groups in which every node reaches a quorum, but a different one. */
+/** Returns overlapping groups, in which every node reaches a different quorum. */
 function ringOf(nodes: readonly NodeId[], quorum: number): NodeId[][] {
   const size = Math.floor(quorum / 2) + 1;
   if (nodes.length < 4) throw tooSmall('ring', 4, nodes.length);

@@ -144,7 +144,7 @@ export async function waitUntilReady(
   const readiness = new Readiness({ nodes: cluster.nodes, partitions });
   const shortLimit = limitDuringFaults(cluster, limit);
   const isSevere = hasSevereFaults(cluster);
-  // The fault may have expired since, but the node stays down.
+  // A node that exited because a fault filled its disk stays down, even if that fault has since expired.
   const hasLostNode = () => started.some((node) => hasExitedForFullDisk(cluster, node));
   let answers: readonly NodeStatus[] = [];
   let missing: string[] = [];
@@ -246,8 +246,8 @@ function startFailed(
 }
 
 /**
- * Returns the hint for a failed start. It allows for the fact that `dsys replace` needs the other nodes to
- * be running.
+ * Returns the hint for a failed start. If it suggests `dsys replace`, it first says to start the other nodes,
+ * because that command needs them.
  */
 function hintAfter(exit: Pick<ExitRecord, 'hint'> | null, others: readonly StartedNode[]): Advice {
   if (exit === null || exit.hint === '') return advice`${dsys`doctor`} checks this machine`;

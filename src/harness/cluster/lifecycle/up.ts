@@ -227,7 +227,7 @@ function lostPortRace(cause: unknown): boolean {
   return typeof exit === 'object' && exit !== null && 'code' in exit && exit.code === 'port-busy';
 }
 
-/** If some nodes were running, only the ports of the others were checked. */
+/** Says which ports were found free. The ports of nodes that were already running are not checked. */
 function portsLine({ basePort, nodes, start }: UpPlan): string {
   if (start.length < nodes) return `ports of ${start.join(', ')} free`;
   return `ports ${basePort}–${basePort + blockSize(nodes) - 1} free`;

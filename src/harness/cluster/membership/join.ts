@@ -157,7 +157,7 @@ function isListed({ members }: ClusterFile, { node, storageId }: Member): boolea
 
 /**
  * Asks the control group to add the member. If the request certainly failed, the new node's files are
- * deleted. An interrupted join is refused if the control group has removed its disk meanwhile.
+ * deleted. An interrupted join cannot continue if the control group has removed the member meanwhile.
  */
 async function requestJoin({ cluster, db, draft, limit }: Admission): Promise<void> {
   try {
@@ -351,8 +351,8 @@ export function signingKeyIn(paths: ClusterPaths, name: string): string {
 }
 
 /**
- * Creates parents one at a time: with `recursive`, mkdir never returns below a directory like
- * /proc.
+ * Creates a directory and its parents, one at a time. mkdir with `recursive` would hang for a path below a
+ * directory like /proc.
  */
 export function makeDirectory(path: string): void {
   if (existsSync(path)) return;

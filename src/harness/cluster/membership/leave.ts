@@ -63,7 +63,10 @@ interface LeaveResult extends SelectedMember {
 const endsByItselfMs = 5000;
 const killLimitMs = 5000;
 const controlMs = 2000;
-/** Longer than a leadership transfer; enough for most replicas to catch up after a restart. */
+/**
+ * How long to wait for missing leaders and replicas. This is longer than a leadership transfer, and enough
+ * for most replicas to catch up after a restart.
+ */
 const settleMs = 5000;
 const pollMs = 100;
 
@@ -196,8 +199,9 @@ async function howToLeave(
 }
 
 /**
- * While all nodes run, a missing leader or copy is usually temporary: a leadership transfer, or a
- * replica that is catching up. Waits a moment before the removal is refused for it.
+ * Returns the cluster's report, after waiting a moment for missing leaders and replicas. While all nodes run,
+ * these are usually temporary (a leadership transfer, or a replica that is catching up), and no reason to
+ * refuse a removal.
  */
 async function reportWhenSettled(cluster: Cluster, db: Db): Promise<ClusterReport> {
   const probe = () => probeCluster(cluster, db);

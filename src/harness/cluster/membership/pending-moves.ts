@@ -94,8 +94,9 @@ export function isInPlace(row: ControlRow, views: readonly GroupView[], node: st
 }
 
 /**
- * The node takes part in the control group. If it should vote there and the number of voters is
- * even, it is about to be promoted; waiting for that lets the group survive one more failure.
+ * Has the node joined the control group? Being a learner is enough, unless the node should vote and the
+ * number of voters is even. Its promotion is then worth waiting for, because it lets the group survive one
+ * more failure.
  */
 function hasJoinedControl(row: ControlRow, control: GroupView | undefined, node: string): boolean {
   if (control === undefined) return false;
@@ -138,8 +139,8 @@ function groupMoves(row: ControlRow, views: readonly GroupView[]): GroupMoves[] 
 }
 
 /**
- * A node is joining if it takes replicas from members that stay, or holds none yet. Taking over
- * replicas of a leaving member, or additional copies, does not count.
+ * A node counts as joining if it holds none of its replicas yet, or is taking over replicas from members that
+ * stay. A node that only takes over from a leaving member, or gets additional copies, is not joining.
  */
 function isJoining(
   node: string,

@@ -109,8 +109,8 @@ export async function busyPorts(ports: readonly number[]): Promise<number[]> {
 }
 
 /**
- * Returns the first free block. Blocks of other clusters, even those of other users, are skipped. A port
- * that any other program uses is an error, because the user may want to know.
+ * Returns the first port of the first free block. Blocks of other clusters, even those of other users, are
+ * skipped. If a program other than dsys uses a port, this rejects instead, because the user may want to know.
  */
 export async function chooseBlock(
   nodes: number,

@@ -144,8 +144,8 @@ export function inodesOf(pid: number): readonly string[] | null {
     const links = readdirSync(`/proc/${pid}/fd`).map((fd) => readLink(`/proc/${pid}/fd/${fd}`));
     return links.flatMap((link) => /^socket:\[(\d+)\]$/.exec(link)?.[1] ?? []);
   } catch (cause) {
-    // An exiting process also gives EACCES, because its directory then belongs to root. Its command line is
-    // empty.
+    // EACCES can also mean that the process is exiting, because its /proc directory then belongs to root. An
+    // exiting process is recognized by its empty command line.
     return hasCode(cause, 'EACCES') && readText(`/proc/${pid}/cmdline`) !== '' ? null : [];
   }
 }

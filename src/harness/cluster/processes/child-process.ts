@@ -128,8 +128,8 @@ export interface GatedProcess {
 }
 
 /**
- * A shell script that reports its pid on a pipe, waits for a line from there, and runs the command. The
- * pipe stays open to mark the process and its children.
+ * A shell script that reports its pid on a pipe, waits for a line from that pipe, and runs the command. The
+ * pipe stays open, so that the process and its children can be recognized by it later.
  */
 const gateScript =
   `exec >&4 2>&4 4>&- ${markDescriptor}<&3 3<&-; echo $$ >&${markDescriptor} && ` +

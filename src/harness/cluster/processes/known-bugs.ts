@@ -54,7 +54,7 @@ export function writeBrokenProgram(paths: ClusterPaths, name: string): void {
   const original = join(packageRoot(), 'dist/node.cjs');
   const broken = changed(original, bug.node);
   const file = JSON.stringify(original);
-  // Make the copy resolve its packages as if it were at the original's path.
+  // Make the patched copy resolve its packages as if it were dist/node.cjs.
   const place = `(require('node:module').createRequire(${file}), ${file})`;
   const whole = `((require, __filename) => {${broken}\n})${place};`;
   writeFileWhole(paths.program, `${marker}${name}\n${whole}\n`);

@@ -110,7 +110,7 @@ async function selectAndAct(cluster: Cluster, request: ActionRequest): Promise<A
   const pids = await perform(cluster, fitting, request);
   await stopIdleProxy(cluster);
   if (action === 'kill' || action === 'stop') await confirmAddresses(cluster.paths, fitting);
-  // If no node was running before, the removals are known only now.
+  // Ask again for the removed nodes, because no node may have been running to answer the first time.
   const removed = starts && known.length === 0 ? await removedNodes(cluster) : known;
   await Promise.all(removed.map((node) => tryToRecoverWrites(cluster, node, request.warn)));
   const changed = fitting.filter((node) => !removed.includes(node));

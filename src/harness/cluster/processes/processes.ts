@@ -17,7 +17,7 @@ import type { NodePaths } from '../../../foundation/home/home.ts';
 import { wallMs } from '../../../foundation/real-time.ts';
 import { waitUntil } from '../wait-until.ts';
 
-/** Pids are reused, so only both values together identify a process. */
+/** Identifies a process. The start time is needed because pids are reused. */
 export interface ProcessId {
   readonly pid: number;
   readonly startTime: string;
@@ -26,14 +26,14 @@ export interface ProcessId {
 export interface PidRecord extends ProcessId {
   /** Milliseconds since the epoch. */
   readonly startedAt: number;
-  /** True if the node is a user's server, which includes all processes that it has started. */
+  /** True for a user's server. The node then consists of this process and all that it has started. */
   readonly isGroup?: boolean;
-  /** Absent in the records of servers that an earlier version has started. */
+  /** Details of a user's server. Absent if an earlier version of dsys started it. */
   readonly server?: ServerRecord;
 }
 
 interface ServerRecord {
-  /** The parent of the server, which leads its session and records its exit status. */
+  /** The server's parent process. It leads the server's session and records the server's exit status. */
   readonly monitor: ProcessId;
   /** The marks (see `marksOf`) that identify the server and the processes that it starts. */
   readonly marks: readonly string[];
@@ -78,8 +78,8 @@ export function readPidRecord(paths: NodePaths): PidRecord | null {
     // If the file is damaged, the command line still identifies the process.
     return findProcess(paths);
   }
-  // If there is a log but no pid file, the command that started the node may have been killed in
-  // between.
+  // A log without a pid file may mean that a command started the node and was killed before it could write
+  // the pid file.
   return existsSync(paths.log) ? findProcess(paths) : null;
 }
 
@@ -137,7 +137,7 @@ export function readLastAction(paths: NodePaths): LastAction | null {
   };
 }
 
-/** Earlier versions wrote only the text of the hint. */
+/** Returns the hint of a stored record: `advice`, or else the plain text that earlier versions wrote. */
 export function hintOf({ hint, advice }: Readonly<Record<string, unknown>>): Advice {
   return Array.isArray(advice) ? (advice as Advice) : String(hint ?? '');
 }
@@ -509,7 +509,8 @@ export class ProcessTree {
   }
 
   #includes(entry: ProcessEntry, table: ProcessTable): boolean {
-    // A pid is not reused while a session has it as its id, so the leader may have ended.
+    // A known pid still counts after its process has ended. It may have been a session leader, and the pid of
+    // one is not reused while the session exists.
     const isKnown = (pid: number): boolean =>
       this.#known.has(pid) &&
       (!table.entries.has(pid) || table.entries.get(pid)?.startTime === this.#known.get(pid));

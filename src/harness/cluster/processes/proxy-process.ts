@@ -52,8 +52,8 @@ export interface ProxyState {
   /** The routes whose ports the proxy should listen on but cannot. */
   readonly lostRoutes: readonly Route[];
   /**
-   * The distinct connections seen so far. Those that are still open are included once a fault may affect
-   * them.
+   * The distinct connections seen so far. A connection that is still open is listed only once a fault may
+   * affect it.
    */
   readonly calls: readonly Call[];
   /** The cases in which the proxy applied faults to a connection without knowing the caller. */
@@ -154,7 +154,10 @@ function portNamesOf(cluster: Cluster, node: string): readonly string[] {
   return serviceOf(cluster, node)?.ports ?? ['client', 'peer'];
 }
 
-/** The other nodes of its service. etcd cannot use an address for each link. */
+/**
+ * Returns the other nodes of this node's service. Empty for etcd, which cannot use a separate address for
+ * each link.
+ */
 function linkedNodes(cluster: Cluster, node: string): readonly string[] {
   const service = serviceOf(cluster, node);
   return service === undefined ? [] : nodesOfService(service).filter((each) => each !== node);
@@ -252,7 +255,9 @@ export async function stopIdleProxy(cluster: Proxied): Promise<void> {
   await withStartLock(paths, stop).catch(stop);
 }
 
-/** Without `file`, only the processes of the nodes count. */
+/**
+ * A cluster behind a proxy. Without `file`, upstream servers are unknown and do not keep the proxy running.
+ */
 type Proxied = Pick<Cluster, 'paths' | 'nodes'> & Partial<Pick<Cluster, 'file'>>;
 
 function isIdle({ paths, nodes, file }: Proxied): boolean {

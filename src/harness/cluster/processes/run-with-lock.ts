@@ -14,7 +14,7 @@ const pollMs = 50;
 export async function runWithLock(options: {
   readonly lock: Lock;
   readonly command: readonly string[];
-  /** Aborted when this process gets a signal, which is the reason. */
+  /** Aborted when this process gets a signal. The abort reason is the signal's name. */
   readonly signal: AbortSignal;
   readonly stdoutToStderr: boolean;
 }): Promise<number> {
@@ -53,8 +53,8 @@ export async function runWithLock(options: {
 }
 
 /**
- * Did the signal probably come from the terminal? Then the program has it too, and a second one could mean
- * "stop at once".
+ * Did the signal probably come from the terminal? If so, the program has received it too, and could take a
+ * second one to mean "stop at once".
  */
 function isFromTerminal(signal: NodeJS.Signals): boolean {
   const hasTerminal = process.stdin.isTTY || process.stdout.isTTY || process.stderr.isTTY;

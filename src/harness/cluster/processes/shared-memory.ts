@@ -20,7 +20,8 @@ export function noteSharedMemory(record: PidRecord, pids: readonly number[]): vo
   if (directory === undefined) return;
   const sinceMs = record.startedAt - slackMs;
   const creators = [record.pid, ...pids];
-  // An earlier process may have had the same pid. Without a time, only a segment in use counts as new.
+  // Skip older segments, because an earlier process may have had the same pid. If the creation time is
+  // unknown, a segment counts only if it is in use.
   const own = listSegments().filter(
     ({ creator, createdMs, isAttached }) =>
       creators.includes(creator) && (createdMs === null ? isAttached : createdMs >= sinceMs),

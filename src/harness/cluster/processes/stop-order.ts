@@ -30,7 +30,10 @@ export async function stopInOrder(
   return pids;
 }
 
-/** Services stop in the reverse order of their start. The Redis gateway is a client of the nodes. */
+/**
+ * Groups the nodes in the order in which they stop: first the Redis gateway, which is a client of the nodes,
+ * then the services in the reverse order of their start.
+ */
 function groupForStop({ file }: StoppedCluster, nodes: readonly string[]): readonly string[][] {
   const services = startOrder(file?.servers ?? { services: [] }).toReversed();
   const groups = [[gatewayName], ...services.map((group) => group.flatMap(nodesOfService))];

@@ -157,9 +157,9 @@ export interface ClusterReport {
     readonly unavailable: number;
     readonly pendingOneWrites: number;
     readonly conflicts: number;
-    /** Desired number of replicas; null if unknown, like `moving`. */
+    /** The desired number of partition replicas, or null if it is unknown. */
     readonly replicas: number | null;
-    /** Desired replicas that do not vote yet. */
+    /** The number of desired replicas that do not vote yet, or null if it is unknown. */
     readonly moving: number | null;
     /** How evenly the data is spread: the largest share divided by the mean. */
     readonly balance: Balance;
@@ -213,7 +213,7 @@ interface ReportInput {
   readonly redis?: GatewayReport | null;
 }
 
-/** A replica that is further behind does not count as a copy. */
+/** A replica that is more than this many log entries behind does not count as a copy. */
 const behindMax = 1000;
 
 export function clusterReport(input: ReportInput): ClusterReport {

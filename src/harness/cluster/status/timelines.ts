@@ -43,9 +43,9 @@ const silentMsMax = 5000;
 const retryMs = 1500;
 
 interface FollowOptions {
-  /** Yields an empty batch when nothing has happened. */
+  /** If true, an empty batch is yielded for each round in which nothing has happened. */
   readonly isPaced?: boolean;
-  /** Samples what the replicas hold. Without it, the timeline does not include that. */
+  /** Samples what the replicas hold. Without a sampler, the timeline does not show their contents. */
   readonly sampler?: ReplicaSampler;
 }
 
@@ -155,7 +155,10 @@ class Follower {
   readonly #epochMs = wallMs() - monotonicMs();
   /** For each node, the time up to which its records have been fetched. */
   readonly #until = new Map<string, number>();
-  /** The differences from the last status. Only those that the next records do not explain are corrected. */
+  /**
+   * Where the timeline differed from the last status. A difference is corrected only if the next status still
+   * shows it, because records that arrive in between may explain it.
+   */
   #differences: ReadonlySet<string> = new Set();
   #lastAt = Number.NEGATIVE_INFINITY;
   #round = 0;
@@ -200,7 +203,7 @@ class Follower {
     return events;
   }
 
-  /** One round, and a second one if it has found keys whose replicas are not known yet. */
+  /** Runs one round, and a second one if the first found keys whose replicas have not been sampled yet. */
   async catchUp(): Promise<readonly TimelineEvent[]> {
     const events = (await this.next()) ?? [];
     return this.#sampler?.hasNewKeys ? [...events, ...((await this.next()) ?? [])] : events;
@@ -357,7 +360,10 @@ class Follower {
   }
 }
 
-/** Converts the roles of a user's servers to events. An adapter knows no terms or leaders of followers. */
+/**
+ * Converts the roles of a user's servers to events. An adapter reports neither terms nor which leader a
+ * follower follows.
+ */
 function serverRoles(
   nodes: readonly Pick<NodeReport, 'name' | 'role'>[],
   t: number,

@@ -26,7 +26,7 @@ import {
 type Events = readonly TimelineEvent[];
 type Part = Pick<Explanation, 'sentences' | 'steps'>;
 
-/** How many of the messages before a state are shown. */
+/** For each published state, how many of the messages that the node received before it are shown. */
 const leadingMax = 6;
 /** A fault that starts this soon after an unanswered request may have hit it. */
 const inFlightMs = 500;
@@ -82,7 +82,7 @@ function explainStates(
   messages: readonly MessageEvent[],
 ): Part {
   const published = events.filter((each) => each.kind === 'state');
-  // A node may publish several states in one instant. The last one is the result of that event.
+  // A node may publish several states at the same instant. Use the last one, which is its final state.
   const found = states.flatMap(
     ({ t, node }) => published.findLast((each) => each.t === t && each.node === node) ?? [],
   );

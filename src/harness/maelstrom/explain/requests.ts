@@ -22,7 +22,8 @@ export function findExchanges(
   const responses = new Map<number | undefined, MessageEvent>();
   for (const each of messages.toReversed())
     if (isClient(each.node)) responses.set(each.program?.request, each);
-  // A client gets a new name when it gives up, so that operation is the last one of its old name.
+  // A client gets a new name after it gives up on a request. So the request that it gave up on is the last
+  // one sent under the old name.
   const gaveUp = new Set(
     operations.filter(({ outcome }) => outcome === 'unknown').map(({ client }) => `c${client}`),
   );
@@ -72,8 +73,8 @@ export function readsAt(
 }
 
 /**
- * The writes that would have ended the outage. If a node had stopped responding before it began, the requests
- * to that node since then are included.
+ * Returns the write requests that would have ended the outage if they had succeeded. For a node that stopped
+ * responding before the outage began, this includes all writes since its last response.
  */
 export function writesDuring(
   exchanges: readonly Exchange[],
@@ -89,8 +90,9 @@ export function writesDuring(
 }
 
 /**
- * The failures from which the run has not recovered, as opposed to those during an earlier fault. A healthy
- * follower may refuse requests until the end, so that counts only if the run `isUnresponsive`.
+ * Returns the failures from which the run never recovered, leaving out temporary ones during faults. A
+ * healthy follower may refuse requests until the end, so such refusals count only if `isUnresponsive` is
+ * true.
  */
 export function lastingFailures(
   exchanges: readonly Exchange[],

@@ -19,7 +19,10 @@ import type { Observations } from './observations.ts';
 import { slowedDown, timeScalesOf, type WantedTest } from './time-scales.ts';
 
 export interface SimulatedTestPlan extends FaultPlan {
-  /** `silenceMs`: a node that has not sent a type of message for so long has given up the role. */
+  /**
+   * The test settings. If a node sends a type of message after `silenceMs` without one, it is assumed to have
+   * taken up a new role.
+   */
   readonly test: TestPlan & { readonly silenceMs?: number };
 }
 
@@ -100,8 +103,8 @@ function generateLoad(
   return {
     latency: latency.meanMs > 0 ? latency : { meanMs: oneOf([1, 3, 10, 30]), distribution },
     rate: lowered >= 10 ? Math.ceil(lowered) : Number(lowered.toPrecision(2)),
-    // Sometimes use more clients. A few all end up waiting for an isolated node, while more leave it with
-    // unfinished work.
+    // Sometimes use more clients. With only a few, all of them end up waiting for an isolated node. With
+    // more, that node is left with unfinished work.
     clients: clients * oneOf([1, 4, 4]),
   };
 }
@@ -183,8 +186,9 @@ function generateSplitVotes(context: Context): readonly PlannedFault[] {
 }
 
 /**
- * The first two members become candidates at `startMs` and `lateMs` later. Either the voters restart between
- * their requests, or the votes for the first one arrive after the next election.
+ * Adds faults to an election in which the first member becomes a candidate at `startMs`, and the second
+ * `lateMs` later. Either the voters restart between the two vote requests, or the votes for the first
+ * candidate are delayed until after the next election.
  */
 function generateWithinElection(
   context: Context,

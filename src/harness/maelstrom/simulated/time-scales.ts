@@ -19,7 +19,10 @@ const usualScaleMs = 200;
 const jitterMax = 2.5;
 /** A run must last at least this many time scales, so that the program can react a few times. */
 const scalesPerRunMin = 5;
-/** Limits on a run that is made longer: for `idleCost`, and for its requests. */
+/**
+ * Limits on how far a run is stretched: its total cost without requests, in timer firings, and its number of
+ * requests.
+ */
 const idleCostMax = 50_000;
 const requestsMax = 10_000;
 
@@ -59,7 +62,9 @@ function longestRunMs({ idleCost }: Observations, { test, open }: WantedTest): n
   return Math.max(test.timeMs, Math.floor(Math.min(idleCostMax / idleCost, forRequests)));
 }
 
-/** To look for a first success, each run is five times as long as the one before. */
+/**
+ * The time scales to try until a request succeeds. Each makes the run five times as long as the one before.
+ */
 const trialScalesMs = [5, 25, 125].map((factor) => factor * usualScaleMs);
 
 /** The settings of a run without faults that is long enough to show the program at work. */

@@ -27,8 +27,8 @@ interface Reading {
 }
 
 /**
- * A safety margin: a transfer does nothing if the balance is too low, and a stale snapshot can make it look
- * so.
+ * A transfer counts as certain only if its source account had at least this balance. A transfer does nothing
+ * if the balance is too low, and a stale snapshot can make the balance look lower than it is.
  */
 const reserve = 20;
 
@@ -71,8 +71,9 @@ export function amountClues(
 }
 
 /**
- * At a node that lags, some account is stale in almost every read, and staleness can also hide an error. So
- * only the account that stays wrong counts, and only in reads that came long enough after its last write.
+ * Keeps only the account that is still wrong in the last read, and only reads that came long enough after
+ * that account's last write. At a node that lags, some account is stale in almost every read, and a stale
+ * value can also hide an error.
  */
 function limitToWrongAccount(readings: readonly Reading[]): readonly Reading[] {
   const last = readings.at(-1);
@@ -88,8 +89,8 @@ function limitToWrongAccount(readings: readonly Reading[]): readonly Reading[] {
 }
 
 /**
- * The longest time after a write at which an account was wrong, and then became right without another
- * write.
+ * Estimates how far the node lags: the longest time after a write at which an account was still wrong, but
+ * later became right without another write.
  */
 function observedLag(readings: readonly Reading[]): number {
   let lag = 0;

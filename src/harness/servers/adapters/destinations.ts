@@ -42,7 +42,7 @@ export class Destinations {
   }
 }
 
-/** `net.connect` passes its arguments on as one list. */
+/** Finds the destination in the arguments of a socket's `connect`. `net.connect` passes them as one array. */
 function destinationOf([first, second]: readonly unknown[]): Destination {
   if (Array.isArray(first)) return destinationOf(first);
   if (typeof first === 'object') return { ...first, host: Object(first).host || undefined };

@@ -50,8 +50,8 @@ export function operationsOfIntervals(
 }
 
 /**
- * Finds the beginning of a second history in the same file. Files in which all ids are equal are
- * accepted.
+ * Finds a repeated operation id, which suggests that a second history begins in the same file. A file in
+ * which all ids are equal is accepted.
  */
 function repeatedId<Entry extends { readonly line: number }>(
   entries: readonly Entry[],

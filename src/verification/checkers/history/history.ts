@@ -43,9 +43,9 @@ export interface Operation {
   readonly isFinal?: boolean;
   /** For a read of everything at `node`: a number that changes when the node restarts. */
   readonly incarnation?: number;
-  /** Why it has not succeeded. */
+  /** Why the operation did not succeed. */
   readonly error?: string;
-  /** Set if it counts as failed only because a client adapter says so. */
+  /** Set if the operation counts as failed only because a client adapter says so. */
   readonly hadNoEffect?: true;
   /** The version of the value that was read or written. Only a hint for the order of the operations. */
   readonly version?: number;
@@ -53,7 +53,7 @@ export interface Operation {
   readonly expires?: Readonly<Record<string, Expiry>>;
 }
 
-/** What a run on servers of the user adds to an operation. Both formats have these fields. */
+/** The fields that a run on a user's servers adds to an operation, in both `intervals` and `events` files. */
 export type ServerDetails = Pick<Operation, 'node' | 'incarnation' | 'error' | 'hadNoEffect'>;
 
 export function serverDetailsOf(
@@ -123,9 +123,9 @@ export interface OperationHistory {
   readonly operations: readonly Operation[];
   readonly conventions: Conventions;
   readonly skipped?: readonly Skipped[];
-  /** Set if the file has only the returns, so the order in time is hardly known. */
+  /** Set if the file has only returns and no calls, so little is known about the order in time. */
   readonly hasNoCalls?: true;
-  /** Set if the file says that keys had values before, or that it lacks some clients. */
+  /** Set if the file says that keys had values before the history began, or that some clients are missing. */
   readonly isPartial?: true;
   /** Why it is not known whether the values are pairs of a key and a value. */
   readonly ambiguity?: string;

@@ -1,5 +1,6 @@
-// Integers beyond 2^53 in histories. As values they are compared by their digits. Timestamps are
-// counted from a later origin. Checkers that calculate with values cannot use them, and say so.
+// Handles integers beyond 2^53 in histories. Such values are compared by their digits, and such timestamps
+// are made smaller by subtracting a common origin. Checkers that calculate with values cannot use these
+// integers, and report that.
 
 import { isLargeInteger } from '../../../foundation/input/exact-json.ts';
 import type { Workload } from '../models.ts';

@@ -201,8 +201,8 @@ function canBeKeyed({ f, input }: Operation): boolean {
 }
 
 /**
- * Must this operation's value contain a key? A read is called without a value, for example, so `[key nil]`
- * must.
+ * Can this operation's value only be a key and a value? For example, a read is called without a value, so the
+ * first element of its `[key nil]` must be a key.
  */
 function isCertainlyKeyed(operation: Operation): boolean {
   const { f, input } = operation;
@@ -265,9 +265,8 @@ function respondTo({ f, input, output }: Operation): Json | undefined {
   return values.length === 1 ? (values[0] ?? null) : undefined;
 }
 
-// Jepsen's test of etcd writes the value of a register as `[version value]`. The version is unknown
-// in a call and known in its response, so the pairs would never be equal. They are replaced by the
-// values.
+// Jepsen's test of etcd writes the value of a register as `[version value]`. The version is unknown in a call
+// and known in its response, so the pairs would never be equal. Each pair is therefore replaced by its value.
 
 /** Returns the same operations if their values have no versions. */
 function withoutVersions(operations: readonly Operation[]): readonly Operation[] {

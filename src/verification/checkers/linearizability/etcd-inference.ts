@@ -25,11 +25,11 @@ export class EtcdInference {
   /** The newest revision in any response. No response depends on what happened after it. */
   readonly #newest: number;
   readonly #written: ReadonlySet<number>;
-  /** The number of responses with this revision or a newer one. */
+  /** For each revision, the number of responses with that revision or a newer one. */
   readonly #responsesFrom: readonly number[];
   /** The observed versions of each key, oldest first. */
   readonly #versions = new Map<string, readonly Version[]>();
-  /** The keys that were read as changed at a revision. */
+  /** For each revision, the keys that reads show to have been changed at it. */
   readonly #keysAt = new Map<number, Set<string>>();
   /** The revision that wrote each key and content, or null if several requests could have written it. */
   readonly #revisionOf = new Map<string, number | null>();
@@ -144,7 +144,9 @@ function rangesOf(operation: Operation): readonly FoundRange[] {
   }));
 }
 
-/** The revisions that belong to operations with a known response, so that no other can have them. */
+/**
+ * Returns the revisions that writes with a known response created. No other operation can have created them.
+ */
 function writtenRevisions(operations: readonly Operation[]): ReadonlySet<number> {
   return new Set(operations.filter(writes).map(({ output }) => numberOf(mapOf(output).Revision)));
 }

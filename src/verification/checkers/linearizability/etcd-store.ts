@@ -65,7 +65,7 @@ class EtcdModel implements Model {
   readonly #states: State[] = [
     { revision: 1, entries: new SortedMap(), leases: new Set(), before: null },
   ];
-  /** The number of the state that follows a state after a change. */
+  /** Maps a state number and a change to the number of the resulting state. */
   readonly #next = new Map<string, number>();
   readonly #known = new Map<string, number>();
 
@@ -93,8 +93,8 @@ class EtcdModel implements Model {
   }
 
   /**
-   * Could this response come from this state? It names its revision, which rules out most operations
-   * without executing them.
+   * Could the operation's response come from this state? A response includes its revision, which rules out
+   * most operations without executing them.
    */
   #isNear(state: number, kind: number): boolean {
     const [, answer = null] = this.#kinds.valueOf(kind) as readonly Json[];

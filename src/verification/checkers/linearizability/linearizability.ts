@@ -72,7 +72,7 @@ type ObjectResult =
       readonly reached: string;
     };
 
-/** Gives a brief search about 30 steps for each operation. */
+/** A brief search may call `isOver` once per this many operations, which is about 30 steps for each. */
 const operationsPerQuestion = 32;
 
 /** Valid if the operations are linearizable for one of the possible initial values. */
@@ -188,8 +188,8 @@ interface ReductionOptions {
 /** The budget of one attempt, in calls of `isOver`. */
 const questionsPerAttempt = 48;
 /**
- * Budget of all attempts together: the verdict is known and should not wait long for its
- * explanation.
+ * The budget of all attempts together. It is small because the verdict is already known, and the attempts
+ * only shorten its explanation.
  */
 const questionsInAll = 3000;
 

@@ -390,7 +390,7 @@ function readsOf(operations: readonly Operation[]): KnownValue[] {
   });
 }
 
-/** Remembers the fact with the latest call, and the latest one with a different value. */
+/** Tracks the operation that was called last, and the last one whose value differs from that operation's. */
 class LatestCalls {
   #first: KnownValue | null = null;
   #second: KnownValue | null = null;

@@ -185,8 +185,8 @@ class Search {
   }
 
   /**
-   * Must this operation wait for its twin? The twin can take effect in the same places, and has less time
-   * left.
+   * Must this operation wait for its twin, an earlier operation of the same kind? The twin goes first because
+   * it has the same effect and less time left.
    */
   #waitsForTwin(operation: number): boolean {
     const twin = this.#twins[operation] ?? -1;
@@ -444,10 +444,10 @@ class PendingEvents {
 
 class Supply {
   readonly #roles: Roles;
-  /** Required operations that can only take effect in the state. */
+  /** For each state, the number of required operations that can take effect only in that state. */
   readonly #needed: Int32Array;
   readonly #makers: Int32Array;
-  /** Operations whose response depends on whether the register is in the state. */
+  /** For each state, the number of operations whose response depends on whether the register is in it. */
   readonly #mentions: Int32Array;
   #rejecters = 0;
 
@@ -503,9 +503,9 @@ class Supply {
   }
 }
 
-// Operations of the same kind are interchangeable. If one was called earlier and returned earlier
-// than another, it can take effect wherever the other can, so the search tries it first. The
-// exception is an optional operation, for which a required one does not wait.
+// Operations of the same kind are interchangeable. If one was called earlier and returned earlier than
+// another, it can take effect wherever the other can. It is then called the other's twin, and the search
+// tries it first. However, a required operation never waits for an optional one.
 
 /** For each interval, the index of the twin that must go first, or -1. */
 function twinsOf(intervals: readonly Interval[]): Int32Array {

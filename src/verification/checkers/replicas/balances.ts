@@ -5,7 +5,10 @@ import type { Operation } from '../history/history.ts';
 import { isMap } from '../history/json.ts';
 import type { Anomaly } from '../result.ts';
 
-/** A safety margin, because a transfer may decide on a snapshot that lacks the latest incoming transfers. */
+/**
+ * A transfer counts as certain only if its source account had at least this balance. The margin is needed
+ * because a transfer may check the balance in a snapshot that lacks the latest incoming transfers.
+ */
 const reserve = 20;
 
 interface Transfer {
@@ -16,12 +19,12 @@ interface Transfer {
 }
 
 class Account {
-  /** The bounds of its final balance. */
+  /** The lower and upper bounds of the account's final balance. */
   least: number;
   most: number;
-  /** The first balance, less all transfers from it that have begun so far. */
+  /** The initial balance, minus all outgoing transfers that have begun so far. */
   #left: number;
-  /** The running sum of the certain transfers to it, in the order in which they were acknowledged. */
+  /** The running sum of the incoming transfers that certainly took effect, in acknowledgment order. */
   readonly #received: { readonly at: number; readonly sum: number }[] = [];
 
   constructor(balance: number) {
@@ -40,7 +43,7 @@ class Account {
     this.#received.push({ at, sum: (this.#received.at(-1)?.sum ?? 0) + amount });
   }
 
-  /** The lowest balance that it can have had since this time. */
+  /** The lowest balance that the account can have had since this time. */
   lowestSince(time: number): number {
     return this.#left + (this.#received.findLast(({ at }) => at < time)?.sum ?? 0);
   }

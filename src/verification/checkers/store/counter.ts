@@ -40,7 +40,7 @@ export const counterByVersions: ObjectKind = {
 };
 
 interface CounterOperation extends Pick<Operation, 'f' | 'input' | 'output' | 'outcome'> {
-  /** True for an increment without a response that was called after all other kinds of writes. */
+  /** True for an increment without a response that was called after the counter became monotonic. */
   readonly isInLastRun: boolean;
 }
 
@@ -134,7 +134,7 @@ class VersionOrderModel implements Model {
   /** The positions of the operations with a version, in the order of their versions. */
   readonly #ordered: readonly number[];
   readonly #states = new Interner();
-  /** The kind of an operation is the position of the first one that can take its place. */
+  /** For each operation, its kind: the position of the first operation that is interchangeable with it. */
   readonly #kindOf: readonly number[];
 
   constructor(counter: CounterModel, operations: readonly Operation[]) {
@@ -188,7 +188,7 @@ class VersionOrderModel implements Model {
     return '';
   }
 
-  /** True if the change goes toward the number that the next operation has found, and not beyond it. */
+  /** True if the change moves the counter toward the value that `next` saw, and not beyond it. */
   #approaches(states: readonly [number, number], next: Operation | undefined): boolean {
     const [found] = next === undefined ? [] : valuesFound(next);
     const target = found === undefined ? null : integerOf(found);
@@ -200,15 +200,15 @@ class VersionOrderModel implements Model {
 
 /**
  * A pruning rule for the search. After the last write that is not an increment, a counter whose increments
- * all have the same sign never returns to a number. An increment without a response then cannot skip a
- * number that an operation has found, nor leave one that another increment has left. Without this rule, the
- * search would try each of them in place of each concurrent increment.
+ * all have the same sign never has the same value twice. An increment without a response then cannot skip a
+ * value that an operation saw, nor start from the same value as another increment. Without this rule, the
+ * search would try every such increment in place of every concurrent one.
  */
 class MonotonicRun {
   /** When the counter becomes monotonic, in the time of the file. Infinite if it never does. */
   readonly #start: number;
   readonly #sign: number;
-  /** The numbers that were found, times the sign, in ascending order. */
+  /** The values that operations saw, multiplied by `#sign`, in ascending order. */
   readonly #found: readonly number[];
   readonly #left: ReadonlySet<number>;
 

@@ -105,8 +105,8 @@ function checkKey(
 ): CheckedKey & { readonly result: CheckerResult } {
   const strong = recorded.filter(({ f }) => f !== 'read-one');
   const explicit = [...strong, ...writes].sort((a, b) => a.times[0] - b.times[0]);
-  // The initial value may expire only if some access keeps a TTL or has failed. Otherwise the reads show
-  // that it has none.
+  // The initial value may expire only if some access keeps an earlier TTL or has failed. Otherwise the reads
+  // show that the value has no TTL.
   const mayExpire =
     allowUnwritten && recorded.some((each) => keepsTtl(each) || each.outcome === 'fail');
   const accessesFrom = (initial: Json): readonly Access[] => {
@@ -207,7 +207,7 @@ function withOrigins(result: CheckerResult): CheckerResult {
 
 interface KeyAssumptions extends Assumptions {
   readonly accesses: readonly Access[];
-  /** Reads at `one` of values that nothing explains. */
+  /** The reads at consistency level `one` that returned a value which was neither written nor assumed. */
   readonly weakReads: readonly Access[];
 }
 
@@ -246,8 +246,8 @@ function hasCheckedRead(
 }
 
 /**
- * Returns the reads that only an assumption explains. Later reads of an initial value are checked against
- * the first.
+ * Returns the reads that count as unchecked, because their value was only assumed to have been written. For
+ * an assumed initial value that is only the first read, since later reads are checked against it.
  */
 function uncheckedReads(keys: readonly KeyAssumptions[]): ReadonlyMap<Operation, string> {
   const unchecked = new Map<Operation, string>();

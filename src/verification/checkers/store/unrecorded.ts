@@ -1,14 +1,14 @@
-// What a key may have held before the history began, and what clients may have written that were not
-// recorded. Only for histories that do not claim to be complete. Every assumption is reported, because
-// a value that a node has invented looks the same.
+// Makes assumptions about what a key held before the history began, and what unrecorded clients wrote. This
+// applies only to histories that do not claim to be complete. Every assumption is reported, because a value
+// that a node has invented looks the same.
 
 import { canonical, type Json } from '../history/json.ts';
 import { type Access, endOf, isWrite, valuesFound, valueWritten } from './accesses.ts';
 
-/** A value that no recorded operation had begun to write when it was found. */
+/** A value that was read before any recorded operation had begun to write it. */
 export interface UnwrittenValue {
   readonly value: Json;
-  /** The first access that found it. */
+  /** The first access that read the value. */
   readonly access: Access;
 }
 
@@ -30,7 +30,7 @@ const unreadValue = { unread: true };
 
 export function assumptionsOf(accesses: readonly Access[]): Assumptions {
   const done = accesses.filter(({ f, outcome }) => outcome === 'ok' && f !== 'read-one');
-  // The first operation to take effect was called before any had returned.
+  // Only an operation that was called before any had returned can have been the first to take effect.
   const firstEnd = done.reduce((first, each) => Math.min(first, endOf(each)), Infinity);
   const isEarly = ({ times }: Access): boolean => times[0] <= firstEnd;
   const isCounter = accesses.some(({ f }) => f === 'incr');
@@ -56,7 +56,8 @@ export function assumptionsOf(accesses: readonly Access[]): Assumptions {
       output: null,
       expiry: undefined,
       outcome: 'unknown',
-      // Until the value is read, only a failed comparison can depend on it.
+      // The assumed write begins with the read of its value, or with an earlier failed cas. No other earlier
+      // operation can depend on it.
       times: [Math.min(access.times[0], failedCas?.times[0] ?? Infinity), null],
       isImplied: true,
     })),

@@ -65,7 +65,8 @@ export function checkTransactions(options: TransactionOptions): CheckerResult {
     .filter(({ phenomenon }) => !(options.allowUnwritten && phenomenon === 'unwritten-read'))
     .map(anomalyOf);
   const { found, gaveUp } = findCycles(options, analysis);
-  // A cycle of transactions usually shows the same violation as these, and explains it better.
+  // List these two anomalies last, because a cycle of transactions usually shows the same violation and
+  // explains it better.
   const isSecondary = ({ name }: Anomaly): boolean =>
     name === 'cyclic-versions' || name === 'fractured-read';
   const plain = seen.filter((each) => !isSecondary(each));

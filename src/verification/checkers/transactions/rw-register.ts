@@ -135,7 +135,8 @@ function findFracturedRead(reader: Transaction, writes: Writes): readonly Findin
     if (writer !== undefined && writer !== reader && writer.outcome !== 'fail')
       sources.set(key, writer);
   }
-  // For each writer, the others whose values were read instead of its own, with one such key.
+  // For each writer: the other writers whose value the reader saw instead of this writer's, each with one key
+  // on which that happened.
   const hiddenBy = new Map<Transaction, Map<Transaction, string>>();
   for (const writer of new Set(sources.values())) {
     const others = new Map<Transaction, string>();
