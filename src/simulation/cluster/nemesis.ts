@@ -1,5 +1,5 @@
-// Injects the faults of a plan: each starts at its tick and turn, and ends when its time is over. A
-// fault that is impossible, like killing a process that does not run, is skipped and not reported.
+// Injects the faults of a plan: each starts at its planned tick, and ends when its time is over. A fault that
+// is impossible, like killing a process that does not run, is skipped and not reported.
 
 import { assert, assertNever } from '../../core/model/assert.ts';
 import {
@@ -382,7 +382,7 @@ function keptByKill(machine: Machine, random: Random): CrashOptions {
 
 const unknownStorage = storageId('00000000-0000-4000-a000-00000000dead');
 const noiseBytesMax = 300;
-/** How many bits to flip. An odd number of flips cannot cancel out, and the checksum detects this few. */
+/** How many bits to flip. An odd number of flips cannot cancel out, and the checksum detects up to three. */
 const flippedBits = [1, 3] as const;
 
 function foreignFrame({ from, stranger }: ForeignFrame): Uint8Array {

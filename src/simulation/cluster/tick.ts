@@ -10,7 +10,10 @@ import { limits } from '../../core/model/limits.ts';
 import type { Workload } from './clients/workload.ts';
 import type { Environment } from './environment.ts';
 
-/** The maximum number of turns in a tick. More would mean that nodes are sending messages in a loop. */
+/**
+ * The most rounds of frames, disk writes and output in one tick. More would mean that nodes are sending
+ * messages in a loop.
+ */
 const turnsMax = 2000;
 
 /** Runs one tick. It awaits only when there is something to wait for, because most ticks do little else. */
@@ -38,7 +41,8 @@ export async function runTick(environment: Environment, workload: Workload | nul
     environment.check();
     if (!moved && !written && !flushed) break;
   }
-  // Start the faults whose turn was never reached, and stop the processes that have drained.
+  // Start the faults that were planned for a later round than this tick had. Then stop the processes that
+  // have handed over their leaderships.
   const late = nemesis.startDue(environment.now, Number.POSITIVE_INFINITY);
   if (late !== null) await late;
   const stopped = nemesis.stopDrained();

@@ -71,8 +71,8 @@ export class Contents {
   }
 
   /**
-   * Returns a copy with a new size. It shares its pages with the original, which becomes valid again if all
-   * later writes are undone.
+   * Returns a resized copy that shares its pages with this object. This object becomes valid again if all
+   * later writes to the copy are undone.
    */
   resized(size: number): Contents {
     const copy = new Contents(this.#realPath, this.#realSize);

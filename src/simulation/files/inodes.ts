@@ -53,7 +53,10 @@ export interface Location {
   readonly path: string;
 }
 
-/** Whether a symbolic link at the end of a path is followed, as by `stat`, `lstat` and `unlink`. */
+/**
+ * When a symbolic link at the end of a path is followed: always (`stat`), only if a slash comes after it
+ * (`lstat`), or never (`unlink`).
+ */
 export type Follow = 'always' | 'before-slash' | 'never';
 
 const typeBits = {

@@ -31,7 +31,7 @@ export type Output = (fd: 1 | 2, data: Uint8Array) => void;
 /** A descriptor, a path, or the path of a symbolic link that is not to be followed. */
 export type Target = number | string | { readonly link: string };
 
-/** The operation without its path, and the name of the call in errors if that is not the method. */
+/** An operation without its path. `failsAs` is how errors name the call, if not by its method. */
 type Description = Omit<FileOperation, 'path'> & { readonly failsAs?: FailedCall };
 
 export class SystemCalls {
@@ -130,7 +130,7 @@ export class SystemCalls {
     });
   }
 
-  /** Returns what `look` finds in the inode. */
+  /** Finds the inode of `target`, and returns the result of calling `look` on it. */
   stat<Result>(target: Target, syscall: string, look: (inode: Inode) => Result): Steps<Result> {
     return this.#onInode(target, 'stat', syscall, look);
   }

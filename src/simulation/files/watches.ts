@@ -10,7 +10,10 @@ export type WatchEvent = 'modify' | 'attrib' | 'create' | 'delete' | 'move' | 's
 export interface Watch {
   readonly inode: Inode;
   readonly path: string;
-  /** Node.js asks for this only on macOS and Windows. On Linux, it watches each directory itself. */
+  /**
+   * True if subdirectories are watched too. Node.js asks for this only on macOS and Windows; on Linux, it
+   * watches each directory separately.
+   */
   readonly isRecursive: boolean;
   onEvent(event: WatchEvent, name: string, isDirectory: boolean): void;
 }

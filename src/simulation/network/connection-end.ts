@@ -11,7 +11,7 @@ export interface EndLink {
   /** Called before the program writes these bytes. A fault may kill the program here. */
   beforeWrite(bytes: Buffer): void;
   send(piece: Piece): void;
-  /** Like `send`, for calls from within the connection. */
+  /** Like `send`, but in a later event. For use while the connection itself is calling this end. */
   sendLater(piece: Piece): void;
   /** Called when the program has read or discarded bytes, which frees buffer space. */
   onRead(totalBytes: number): void;

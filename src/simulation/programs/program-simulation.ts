@@ -271,7 +271,7 @@ class ProgramSimulation implements RunContext {
       this.history.addDelay(cause.fault, name, restartMs);
       program.crash(restartMs, cause.fault, createCrashEvent(exitCode));
     } else {
-      // Leave its sockets open, so that the other programs do not have to handle its end.
+      // The test itself has ended. Leave its sockets open, so that the programs do not see them close.
       this.record(step);
       void this.#finish({ ...ending, verdict: 'unknown' });
     }
@@ -387,7 +387,7 @@ class ProgramSimulation implements RunContext {
     this.#end(ending);
   }
 
-  /** The watchdog fails the run if this takes too long. */
+  /** Waits until all servers listen again. The watchdog fails the run if this takes too long. */
   async #untilServersListen(healer: string): Promise<void> {
     this.#healers.add(healer);
     while (this.servers.describeMissing(healer) !== null) await this.servers.nextListen();

@@ -16,27 +16,28 @@ interface Server {
   readonly opened: Set<Address>;
   /** The ports that the server has lost, each with the fault that caused the loss. */
   readonly lost: Map<Port, FaultName>;
-  /** The ports on which it first listened after a fault, as a standby does when it takes over. */
+  /** The ports that the server first opened after a fault, as a standby does when it takes over. */
   readonly takenOver: Set<Port>;
   /**
-   * The ports whose refused connections have excused an error. The excuse holds only if they are open in
-   * the end.
+   * The ports that refused a connection and thereby excused an error. The excuse holds only if the server has
+   * opened them by the end of the run.
    */
   readonly promised: Set<Port>;
   /**
-   * The addresses that it had before a fault. It must listen on as many ports again, but their numbers may
-   * differ.
+   * The addresses that the server had before a fault. It must listen on as many ports again, but the port
+   * numbers may differ.
    */
   needed: readonly Address[];
   /**
-   * True if its process has received a request. It then counts as recovered, even if it stops listening
-   * later.
+   * True if the server's process has received a request. The server then counts as recovered, even if it
+   * stops listening later.
    */
   hasServed: boolean;
-  /** True if it exited with code 0 in response to a failure, before it ever listened. */
+  /** True if the server exited with code 0 in response to a failure, before it ever listened. */
   hasGivenUp: boolean;
   /**
-   * True if another program has taken over its port, so it may come back as a standby that does not listen.
+   * True if another program has taken over the server's port. The server may then come back as a standby that
+   * does not listen.
    */
   isReplaced: boolean;
 }

@@ -97,8 +97,8 @@ export async function simulate(
     // Append the advice to the message, because test runners print nothing else.
     const message = `${error.message}\n${formatAdvice(error.advice)}`;
     const failure = error.with({ message, cause: error.cause });
-    // Node.js prints the source line of the first frame, which should be the user's call. After a new turn
-    // of the event loop, no frame of the scheduler is above it.
+    // Node.js prints the source line of the first stack frame, which should be the user's call. So wait for
+    // an immediate, which removes the scheduler's frames from the stack.
     await new Promise((resolve) => setImmediate(resolve));
     Error.captureStackTrace(failure, simulate);
     throw failure;

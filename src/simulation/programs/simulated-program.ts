@@ -41,7 +41,7 @@ export interface RunContext extends Pick<SiteContext, 'onOperation' | 'noteDurat
   readonly history: FaultHistory;
   readonly servers: Servers;
   readonly aheadMs: number;
-  /** True if its steps need their lines in the source. */
+  /** True if the steps of the run are recorded with their source locations. */
   readonly isExplained: boolean;
   readonly isHealed: boolean;
   readonly uses: UseLog | null;
@@ -222,7 +222,7 @@ export class SimulatedProgram {
     if (this.name === 'test') this.#record({ kind: 'waiting' }, waitingAt(guest));
   }
 
-  /** None of the callbacks is called before the first event of the process. */
+  /** Starts a process. The callbacks that are passed here are not called before its first event. */
   #launch(excuses: Excuses, loggedBugs: LoggedBugs): Guest {
     const context = this.#context;
     const usesHostModules = typeof this.#program === 'function' && !this.#isService;

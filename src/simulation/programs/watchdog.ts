@@ -71,7 +71,8 @@ export class Watchdog {
   }
 
   /**
-   * Checks the time periodically in a run that has no cluster to tick. A long sleep counts as one interval.
+   * Checks the time periodically, for a run without a cluster, whose ticks would otherwise do that. A long
+   * sleep of all programs counts as only one interval.
    */
   checkRegularly(): void {
     const { scheduler, timeMs } = this.#options;

@@ -193,7 +193,9 @@ export const mixedModules: Readonly<Record<string, Members>> = {
   },
 };
 
-/** Objects below a module or a global. Only what they refuse is listed. */
+/**
+ * Objects nested in a module or a global. Their members are not listed completely, but all refused ones are.
+ */
 export const innerObjects: Readonly<Record<string, Members>> = {
   Atomics: { refused: { timers: 'wait waitAsync' } },
   'navigator.locks': { refused: { processes: 'query request' } },

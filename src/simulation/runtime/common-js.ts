@@ -1,5 +1,5 @@
-// `node:module` of one simulated process. As in Node.js, `require` goes through the members of `Module`,
-// which packages for aliases, other languages and instrumentation replace:
+// `node:module` of one simulated process. As in Node.js, `require` calls the members of `Module` shown below.
+// Some packages replace these members to add path aliases, other languages or instrumentation.
 //
 //   require ─► prototype.require ─► _load ─► _resolveFilename
 //                                      └► prototype.load ─► _extensions ─► prototype._compile

@@ -27,9 +27,8 @@ export function hasDispatcher(): boolean {
 }
 
 /**
- * Switches to the dispatchers of `guest` before each of its events, or back to the host's if none is given.
- * A guest with its own modules starts without one, because the first copy of undici that it loads creates
- * it.
+ * Switches to the dispatchers of `guest` before each of its events, or back to the host's if no guest is
+ * given. A guest with its own modules starts without a dispatcher, and gets one when it first loads undici.
  */
 export function enterDispatchers(guest: object = host, hasOwnModules = false): void {
   if (guest === active) return;

@@ -67,7 +67,8 @@ function redirectRealModule(): void {
   const create = ({ guest }: Call) => new (domainModuleOf(guest).Domain)();
   replace(exports, { create, createDomain: create, Domain: create });
   shareDomains(exports.Domain.prototype);
-  // The real module changes the capture callback of the process when a domain gets a listener.
+  // Emit listener events outside the guest, because the real module reacts to them by changing the process's
+  // capture callback for uncaught exceptions.
   replace(exports.Domain.prototype, {
     emit: ({ real }, event: unknown, ...given: unknown[]) =>
       /^(new|remove)Listener$/.test(String(event))
@@ -75,7 +76,8 @@ function redirectRealModule(): void {
         : real(event, ...given),
   });
   redirect(exports, 'active', (copy) => copy.exports);
-  // Node.js would report a rejection to the domain by itself, where an error would end the test runner.
+  // Hide the guest's domain from Node.js itself. Node.js would report rejections to it directly, and an error
+  // in the domain's handler would then end the test runner.
   redirect(realProcess, 'domain', (copy, accessor) =>
     isCalledByNode(accessor) ? undefined : copy.process,
   );
@@ -185,7 +187,7 @@ function hookFor(guest: Guest, { init, before, after }: Required<HookCallbacks>)
   return { enable: () => guest.isAlive && hook.enable() };
 }
 
-/** The two functions that the module wraps, as they were before `redirectEmitters`. */
+/** EventEmitter's `init` and `emit`, which `node:domain` wraps, as they were before `redirectEmitters`. */
 const originals = { init: undefined as unknown, emit: undefined as unknown };
 
 function createStandIn(): typeof EventEmitter {

@@ -25,7 +25,7 @@ export function setFlagsFromString({ guest }: Call, flags: unknown): void {
   }
 }
 
-/** True if its new contexts have the global `gc`. */
+/** True if the `vm` contexts that this guest creates have the global `gc`. */
 export function exposesGc(guest: Guest): boolean {
   return exposingGc.has(guest);
 }
@@ -40,7 +40,8 @@ export function replaceInspector(exports: object): void {
 }
 
 /**
- * Rebuilds the promise form of `post`, which has wrapped the original if its module was loaded before dsys.
+ * Rebuilds the promise form of `Session.post`. If `node:inspector/promises` was loaded before dsys, it would
+ * otherwise still call the real `post` instead of the replacement.
  */
 export function replaceInspectorPromises(exports: object): void {
   const { prototype } = (exports as Inspector).Session;

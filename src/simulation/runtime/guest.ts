@@ -76,7 +76,7 @@ export function outside<Result>(work: () => Result): Result {
 
 export class Guest {
   readonly random: Random;
-  /** The time of day at its start. */
+  /** The time of day at which the guest started. */
   readonly timeOrigin: number;
   readonly #options: GuestOptions;
   readonly #startMs: number;
@@ -178,8 +178,8 @@ export class Guest {
   }
 
   /**
-   * Reports a timeout's duration without treating it as a program timer, because it fires even if nothing
-   * waits for it.
+   * Reports the duration of a timeout. Unlike `setTimer`, this does not treat the timeout as a timer of the
+   * program, because it fires even if nothing waits for it.
    */
   noteTimeout(ms: number): void {
     this.#options.onTimerSet?.(ms);

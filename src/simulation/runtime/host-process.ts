@@ -82,7 +82,7 @@ function restorerOf(target: object, name: Name): () => void {
 class ProcessChanges extends Changes {
   readonly #inputs = new WeakMap<Guest, Readable>();
 
-  /** The real standard input belongs to the test runner. That of a guest stays silent. */
+  /** Gives each guest a `stdin` that never has data, because the real one belongs to the test runner. */
   override get(target: object, name: Name): unknown {
     const guest = name === 'stdin' ? currentGuest() : undefined;
     if (guest === undefined) return super.get(target, name);

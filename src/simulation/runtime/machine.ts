@@ -40,7 +40,8 @@ export function replaceMachine(): void {
     getPriority,
     setPriority,
   });
-  // Node.js converts these functions to their results, for which it would call the originals.
+  // Converting one of these functions to a primitive, as in `${os.hostname}`, gives its result. Make that
+  // conversion call the replacement instead of the real function.
   for (const [name, value] of Object.entries(os))
     if (typeof value === 'function' && Symbol.toPrimitive in value)
       Reflect.set(value, Symbol.toPrimitive, () => Reflect.get(os, name)());

@@ -229,7 +229,7 @@ class Edits {
     this.#edits.push({ start: at, end: at, text });
   }
 
-  /** Keeps the line breaks, and fills the rest with spaces. */
+  /** Replaces a range with `text`, padded with spaces to the old length. Line breaks are kept. */
   replace(start: number, end: number, text: string): void {
     const blank = this.#text.slice(start, end).replaceAll(/./g, ' ');
     const rest = blank.replace(new RegExp(`^ {0,${text.length}}`), '');

@@ -21,7 +21,7 @@ export class Modules implements CommonJsHost {
   readonly #imported = new Map<string, ImportedModule>();
   #commonJsIfUsed: CommonJs | undefined;
 
-  /** `provided`: the exports of modules that are not loaded, by names such as `node:console` or `dsys`. */
+  /** `provided` maps names such as `node:console` or `dsys` to exports that are used instead of loading. */
   constructor(guest: Guest, process: NodeJS.Process, provided: Readonly<Record<string, unknown>>) {
     this.guest = guest;
     this.process = process;

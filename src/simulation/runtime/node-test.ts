@@ -75,7 +75,7 @@ class Test {
   readonly #parent: Test | null;
   readonly #context: object;
   readonly #ended = new AbortController();
-  /** Lets its children run. */
+  /** Lets the children of this test begin to run. */
   start = (): void => undefined;
   /** Resolves when all children that were added so far have ended. */
   #children = new Promise<void>((resolve) => {
@@ -165,8 +165,8 @@ class Test {
     try {
       this.mocks.reset();
     } catch {
-      // Node.js throws when it restores an inherited getter, before it gets to the timers, so reset them
-      // here.
+      // Reset the timers separately. `reset` throws when it restores an inherited getter, before it has reset
+      // them.
       this.mocks.timers.reset();
     }
   }

@@ -19,7 +19,10 @@ export function replaceProcessEvents(): void {
   replace(realProcess, { emit });
 }
 
-/** Node.js reports a rejection in the context of its promise. */
+/**
+ * Replaces `process.emit`. Node.js emits a rejection in the async context of its promise, so `guest` is the
+ * promise's owner.
+ */
 function emit({ guest, real }: Call, event: string, ...given: unknown[]): unknown {
   if (event === 'unhandledRejection') {
     rejected = given[1] as Promise<unknown>;
@@ -39,7 +42,10 @@ function emit({ guest, real }: Call, event: string, ...given: unknown[]): unknow
 const reported = new WeakMap<object, Guest>();
 let listeningGuests = 0;
 
-/** The promise of the rejection that is being reported. The guest is told if it gets a handler later. */
+/**
+ * Returns the promise whose rejection is being reported. If that promise gets a handler later, the guest
+ * receives `rejectionHandled`.
+ */
 export function rejectedPromise(guest: Guest): Promise<unknown> | undefined {
   if (rejected === undefined) return undefined;
   reported.set(rejected, guest);
@@ -50,7 +56,10 @@ export function rejectedPromise(guest: Guest): Promise<unknown> | undefined {
   return rejected;
 }
 
-/** Node.js reports this outside the context of the promise, but before the next event of the scheduler. */
+/**
+ * Passes `rejectionHandled` on to the promise's guest. Node.js emits it outside the async context of the
+ * promise, but before the next event of the scheduler.
+ */
 function onHandled(promise: Promise<unknown>): void {
   const guest = reported.get(promise);
   guest?.after(0, () => scriptProcessOf(guest)?.emit('rejectionHandled', promise));

@@ -1,15 +1,15 @@
 // The random numbers of guests, which all follow from the seed.
 //
-// A package that the test has imported may fill a pool of random bytes in one run, and use it in many. So
-// each function, and each number of bytes, has a stream of its own, and such a call changes no other
-// numbers.
+// A package that the test has imported may fill a pool of random bytes in one run, and use it in many. That
+// extra call must not change the other random numbers of the run, so there is a separate random stream for
+// each function and each number of bytes.
 
 import crypto from 'node:crypto';
 import type { Random } from '../../core/model/random.ts';
 import type { Guest } from './guest.ts';
 import { type AnyFunction, type Call, type Replacement, replace } from './replacement.ts';
 
-/** A request for this many bytes is taken for a pool, because no id or key needs as many. */
+/** A request for this many bytes is assumed to fill a pool, because no id or key needs as many. */
 const poolBytesMin = 256;
 
 export function replaceRandomness(): void {

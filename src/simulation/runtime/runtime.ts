@@ -55,7 +55,8 @@ export function installRuntime(): void {
   for (const stream of [process.stdout, process.stderr]) replace(stream, { write });
   replace(Object, { defineProperty });
   replace(globalThis, { queueMicrotask: guarded });
-  // Vitest assigns the original whenever it reports progress, and does not always put ours back.
+  // Vitest assigns the real `nextTick` whenever it reports progress, and does not always restore the
+  // replacement afterwards.
   keepReplaced(process, 'nextTick', guarded);
   syncBuiltinESMExports();
 }

@@ -54,7 +54,7 @@ export class ScriptProcess {
   readonly #globals: GlobalVariables = new Map();
   readonly #stdin = new Readable({ read: () => undefined });
   readonly #modules: Modules;
-  /** Runs code of the program within the current event, when dsys has left its context. */
+  /** Runs `work` as code of the program within the current event, even if it is called outside the guest. */
   #inside = (work: () => void): void => work();
   #isLoaded = false;
   #isExiting = false;
@@ -86,7 +86,7 @@ export class ScriptProcess {
     const print = { 1: stdout.write.bind(stdout), 2: stderr.write.bind(stderr) };
     disk?.mount(this.guest, fileObserver, (fd, data) => print[fd](Buffer.from(data)));
     this.#modules = new Modules(this.guest, process, { ...shared, 'node:console': console });
-    // Its standard input never ends, so a process that has begun to read it stays alive.
+    // The standard input never ends, so a process that has begun to read it stays alive.
     this.#stdin._read = () => {
       this.guest.hold();
       this.#stdin._read = () => undefined;

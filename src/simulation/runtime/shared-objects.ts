@@ -125,7 +125,7 @@ function resetAtEnd(get: () => unknown): Replacement {
   };
 }
 
-/** A channel changes its class when it gets its first subscriber. */
+/** Returns the prototype that a diagnostics channel switches to when it gets its first subscriber. */
 function findSubscribedPrototype(): object {
   const channel = channels.channel(Symbol('dsys'));
   const ignore = (): void => undefined;

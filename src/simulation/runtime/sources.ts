@@ -58,7 +58,7 @@ export interface NodeModule {
 }
 
 const realProcess: NodeJS.Process = runInThisContext('process');
-/** Jest replaces this module by one with its own resolver. */
+/** The real `node:module`. Under Jest, a plain import would give a copy with Jest's own resolver. */
 export const nodeModule: typeof import('node:module') & NodeModule = Object(
   realProcess.getBuiltinModule('node:module'),
 );
@@ -150,7 +150,8 @@ function compileFile(path: string, saved: string): Source | DecoratedSource {
     return { ...esSource(text, path, isTyped && !isModule), namespaces };
   } catch (error) {
     const { line, column } = Object(Object(error).loc);
-    // The two parsers count columns differently.
+    // Look for a decorator at the error. Allow for an offset of one, because parsers count columns
+    // differently.
     const rest = text.split('\n')[line - 1]?.slice(Math.max(0, column - 1));
     if (/^.?@[\w$(]/.test(rest ?? '')) return { format: 'decorated', line };
     throw located(error, path);
@@ -180,7 +181,7 @@ function esSource(text: string, path: string, seesCommonJs: boolean): Omit<EsSou
 const isMainContext = runInThisContext('globalThis') === globalThis;
 const { eval: evalInOwnContext } = globalThis;
 
-/** `filename`: for stack traces. */
+/** Compiles a function from its head and body. `filename` is the name that stack traces show. */
 function compile(head: string, body: string, path: string, filename: string): AnyFunction {
   const code = `(${head}${body}\n})`;
   if (isMainContext) return runInThisContext(code, { filename, columnOffset: -head.length - 1 });

@@ -48,7 +48,7 @@ interface CompressionHandle {
 
 const afterWrite = new WeakMap<object, AnyFunction>();
 
-/** The prototypes of these handles, one for each library and direction. */
+/** Returns the prototypes of zlib's native handles, which differ by compression library and direction. */
 function findCompressionHandles(): readonly object[] {
   const kinds = ['Inflate', 'BrotliCompress', 'BrotliDecompress', 'ZstdCompress', 'ZstdDecompress'];
   return kinds.flatMap((kind) => {

@@ -50,7 +50,7 @@ const timeoutResource = { type: 'Timeout' };
 const immediateResource = { type: 'Immediate' };
 let firing: Timeout | null = null;
 
-/** Node.js counts a timer as active during its callback too. */
+/** Returns the timer whose callback is running, if any, because Node.js still counts it as active. */
 export function firingTimer(): readonly Resource[] {
   return firing?.hasRef() && !firing._destroyed && !firing.isPending ? [timeoutResource] : [];
 }
@@ -278,7 +278,7 @@ interface Abortable {
 }
 
 interface Wait {
-  /** Absent for an immediate. */
+  /** The delay. Absent for an immediate. */
   readonly ms?: unknown;
   readonly value?: unknown;
   readonly options?: Abortable | undefined;

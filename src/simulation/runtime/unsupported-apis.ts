@@ -32,7 +32,7 @@ const earlyHint =
 
 /** Jest gives tests a copy of `process`. */
 const realProcess: NodeJS.Process = runInThisContext('process');
-/** Loading these changes the process, so they are left alone until somebody else has loaded them. */
+/** Loading these modules changes the process, so dsys guards them only after other code has loaded them. */
 const loadedOnDemand = ['repl', 'test'];
 /**
  * Installs the replacements for modules that Node.js may lack, when they are loaded. Each may return new
@@ -129,7 +129,10 @@ function refuse(prefix: string, owner: object, members: Members): void {
   }
 }
 
-/** Getters are left out, because they may load a module or print a warning. */
+/**
+ * Returns the owner's functions that `members` does not list. Getters are skipped, because they may load a
+ * module or print a warning.
+ */
 function unlistedFunctions(owner: object, members: Members): readonly string[] {
   const listed = new Set(listedNames(members));
   return Object.entries(Object.getOwnPropertyDescriptors(owner))
@@ -138,7 +141,7 @@ function unlistedFunctions(owner: object, members: Members): readonly string[] {
 }
 
 function refuseCall(prefix: string, owner: object, name: string, hint: string): void {
-  // The classes of threads are globals too, and programs know them by that name.
+  // Name `Worker` and the channel classes without their module, because that is how programs know them.
   const isGlobal = /^(Worker|\w+Channel)$/.test(name) && prefix === 'worker_threads.';
   replace(owner, {
     [name]: ({ guest, isNew }: Call) => {

@@ -56,7 +56,7 @@ function warnOnce(guest: Guest, ...[message, type, code]: Warning): void {
   process.emitWarning(message, type, code);
 }
 
-/** Whether the code that has called this running function is part of Node.js. */
+/** True if `callee`, which must be running, was called by Node.js itself. */
 export function isCalledByNode(callee: AnyFunction): boolean {
   const trace = { stack: '' };
   const { stackTraceLimit } = Error;

@@ -54,7 +54,7 @@ export class ProcessWorker<Result> implements PoolWorker<string, Result> {
   }
 }
 
-/** The worker's side. */
+/** The standard input of a worker process, as a stream of jobs. */
 interface WorkerInput {
   readonly jobs: AsyncIterable<string>;
   /** True if the parent has closed the input and no longer waits for results. */

@@ -92,8 +92,8 @@ function parseProgramReplay(text: string, path: string): ProgramReplay {
 }
 
 /**
- * A file from another machine names paths of that machine. Those in its `directory` that do not exist here
- * are looked for in the current directory.
+ * Adapts a path in a replay file from another machine. If the path does not exist here, it is looked up
+ * relative to the current directory instead of the recorded `directory`.
  */
 export function relocated(word: string, { directory }: Pick<ProgramReplay, 'directory'>): string {
   if (!isAbsolute(word) || existsSync(word)) return word;

@@ -71,8 +71,8 @@ export interface Attempt<Plan, Run> {
 }
 
 /**
- * The result of a search. Its attempt is the simplest failure, or else the last run with the overall
- * verdict.
+ * The result of a search. Its plan and run are those of the simplest failure, or else of a run that shows the
+ * overall verdict.
  */
 export interface SearchResult<Plan, Run> extends Attempt<Plan, Run> {
   /** The number of seeds that were run, up to the first failure. */
@@ -177,8 +177,8 @@ async function expectRepeatable<Plan extends SearchPlan, Run extends RunResult>(
   const isBaseline = plan.seed === baselineSeed;
   const again = await target.run(plan, isBaseline);
   if (again.trace === run.trace) return;
-  // Examined runs are slow, so only the baseline, which initializes the modules, is examined from the
-  // start.
+  // Collecting the data for `suspects` is slow, so it takes extra runs here. Only the baseline has collected
+  // it already, because that run initializes the modules.
   const examined = async (known: Run) => (isBaseline ? known : target.run(plan, true));
   const suspects = target.suspects?.(await examined(run), await examined(again)) ?? [];
   throw notDeterministic(plan.seed, run, again, suspects);

@@ -45,14 +45,14 @@ interface StoredCallFault {
   readonly effect?: StoredEffect;
 }
 
-/** Files have older names for a power cut and for the errors of a disk. */
+/** An effect as replay files store it. They use older names for power cuts and disk errors. */
 type StoredEffect =
   | Exclude<PlannedFault['effect'], { kind: 'power-cut' | 'file' }>
   | { readonly kind: 'crash-host'; readonly seed: number }
   | { readonly kind: 'file-error'; readonly code: 'ENOSPC' | 'EIO' };
 
 interface StoredClusterFault {
-  /** The type of message; null for a time trigger. */
+  /** The type of message that triggers the fault, or null if the fault starts at a fixed time. */
   readonly cue: string | null;
   readonly awaitsSuccess?: boolean;
   readonly afterMs: number;

@@ -8,8 +8,8 @@ import { type ProgramEvent, roleOf, type Step } from './steps.ts';
 const stepsMax = 18;
 const marks = { fault: '!', failure: '✖', write: ' ', read: ' ', log: ' ' };
 /**
- * Ranks steps by how unlikely they are to be shown. A read must be closer to a fault than a write to
- * appear.
+ * A penalty for each kind of step. The higher it is, the closer a step must be to a fault or to the end of
+ * the run to appear in the counterexample.
  */
 const remoteness = { fault: 0, failure: 0, write: 1, log: 2, read: 3 };
 
@@ -64,7 +64,10 @@ function messageHitIn(event: ProgramEvent | undefined): Message | undefined {
 
 const textLengthMax = 200;
 
-/** Calls and log lines are easy to find in the code, so their places would only make the lines longer. */
+/**
+ * Formats a step with its source location. Calls and log lines get none, because they are easy to find in the
+ * code.
+ */
 function textOf(step: Step): string {
   const place = step.event.kind === 'call' || step.event.kind === 'log' ? null : placeOf(step);
   return place ? `${sentenceOf(step)} (${place})` : sentenceOf(step);

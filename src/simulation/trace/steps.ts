@@ -75,7 +75,7 @@ export interface FileAccess {
 
 /** The file operation that a node was performing when it lost power. */
 export interface InterruptedEvent extends FileAccess {
-  /** The type of a message that it had sent in the same event. */
+  /** The type of a message that the node had sent in the same event, or null if it sent none. */
   readonly sent: string | null;
 }
 

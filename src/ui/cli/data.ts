@@ -95,7 +95,8 @@ export async function presentWrite<Result extends Written>(
 }
 
 /**
- * The version is known if the write was committed without reaching the requested consistency level.
+ * Returns the version and acknowledgements of a failed write. They are known only if it was committed without
+ * reaching the requested consistency level.
  */
 function knownOf({ details }: DsysError): { readonly version: unknown; readonly acks: unknown } {
   const { committed, version, acks } = details;

@@ -40,7 +40,7 @@ interface Use {
   readonly heading: string;
   /** The name of a command, which is shown with its summary, or a row for one of its modes. */
   readonly commands: readonly (string | Row)[];
-  /** A note that names the library for this use, which the list of commands would not show. */
+  /** A note about the library for this use of dsys, which a list of commands would not mention. */
   readonly note?: string;
 }
 

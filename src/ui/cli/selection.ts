@@ -1,4 +1,4 @@
-// Makes a new cluster the default of later commands, and says so if they have used another one.
+// Makes a new cluster the default for later commands, and tells the user if another one was the default.
 
 import { advice, dsys } from '../../foundation/errors.ts';
 import {
@@ -9,7 +9,7 @@ import {
 } from '../../foundation/home/home.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 
-/** Lines that say what later commands use now; none if nothing has changed for them. */
+/** Returns a note on which cluster later commands use, or no lines if the user needs none. */
 export async function selectCluster(name: string): Promise<readonly string[]> {
   if (process.env[keepDefaultVariable] !== undefined) {
     const former = defaultBefore(name);

@@ -70,7 +70,7 @@ export function presentTestRun(
   });
 }
 
-/** The report of a run that is not valid. Its timeline has the verdict already. */
+/** Creates the failure report of a run that is not valid. The run's timeline already contains the verdict. */
 export function reportOfTestRun(title: string, result: TestResult): FailureReport {
   const { run, checked, protocolViolation } = result;
   const history = historyOf(run);

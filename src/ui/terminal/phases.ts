@@ -10,7 +10,7 @@ export interface Phases extends WaitProgress {
 }
 
 const barWidth = 20;
-/** Without a terminal, progress is printed once for each of this many parts. */
+/** Without a terminal, the work is divided into this many parts, with a progress line between them. */
 const parts = 4;
 
 export async function phases(options: { readonly silent: boolean }): Promise<Phases> {

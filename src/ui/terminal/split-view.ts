@@ -18,7 +18,7 @@ import { vocabularyOf } from '../../timeline/cluster-state.ts';
 
 export interface SplitFacts {
   readonly report: Pick<ClusterReport, 'nodes' | 'consensus' | 'membership'>;
-  /** Empty unless the nodes are servers of the user. */
+  /** The services, if the nodes are the user's own servers. Otherwise empty. */
   readonly services: readonly Pick<Service, 'name' | 'count'>[];
   /** The ids of the other active faults. */
   readonly otherFaults: readonly string[];
@@ -66,7 +66,7 @@ function sideLines(side: Side, voters: Voters, report: SplitFacts['report']): re
   return [`${line} in the control group`, `  has most of the replicas of ${partitions}`];
 }
 
-/** True if every node votes in every group, so that one count holds for all of them. */
+/** True if every node votes in every group, so that a side has a majority in all groups or in none. */
 function votesEverywhere({ nodes, control, partitions }: Voters): boolean {
   return [control, ...partitions].every(({ length }) => length === 0 || length === nodes.length);
 }

@@ -125,14 +125,14 @@ function quorumText(report: ClusterReport, { green, red, yellow }: Palette): str
 }
 
 /**
- * The suspicion level at which a peer counts as silent. Phi reaches it in about a second, whereas beliefs
- * take several.
+ * The suspicion level (phi) at which a peer counts as silent. Phi reaches this in about a second, whereas a
+ * node takes several to stop reporting the peer as `up`.
  */
 const silentPhi = 8;
 
 /**
- * Counts the voters that respond and can reach the leader. Without a leader, it uses the voter that reaches
- * the most.
+ * Counts the voters that respond and can reach the leader. Without a leader, it counts those that can reach
+ * the best-connected voter.
  */
 function connectedVoters({ consensus, membership }: ClusterReport): number {
   const { leader, voters, cutOff, nodes } = consensus.control;
@@ -419,7 +419,7 @@ function cellOf<Value>(values: Matrix<Value>, observer: string, peer: string): V
   return row !== undefined && Object.hasOwn(row, peer) ? row[peer] : undefined;
 }
 
-/** Larger values are not informative. */
+/** The largest suspicion level that is printed exactly. Larger values say nothing more. */
 const phiShownMax = 99;
 
 function phiText(phi: number): string {

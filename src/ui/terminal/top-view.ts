@@ -30,8 +30,8 @@ const keptLines = 100;
 const keptMs = 120_000;
 const secondMs = 1000;
 /**
- * How far the display lags. Rates arrive in parts of a second, so this waits until the last second is
- * complete.
+ * How far the display lags behind. Nodes report their rates several times a second, and the delay lets all
+ * reports for the last second arrive.
  */
 const delayMs = 500;
 const faultsShown = 3;

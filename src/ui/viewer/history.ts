@@ -53,12 +53,12 @@ export class History {
     return this.#isComplete;
   }
 
-  /** The chunk after this one; null: there is none yet, or it was dropped. */
+  /** Returns the chunk after chunk `id`, or null if it does not exist yet or was dropped. */
   after(id: number): Chunk | null {
     return this.#chunks[id + 1 - this.#oldest] ?? null;
   }
 
-  /** True if a reader that has seen this chunk can continue. */
+  /** True if a reader that has seen chunk `id` can continue without a gap. */
   continuesFrom(id: number): boolean {
     return id >= this.#oldest - 1 && id < this.#next;
   }

@@ -30,7 +30,7 @@ export interface ViewerSource {
   readonly run:
     | ((args: readonly string[]) => Promise<{ readonly exitCode: number; readonly json: unknown }>)
     | null;
-  /** Receives the buttons of a lesson that is taken in the page. */
+  /** Receives the learner's clicks when a lesson is taken in the browser. */
   readonly reply?: (clicked: unknown) => Promise<void>;
   /** Receives the key that the page shows, so that its replicas become part of the events. */
   readonly select?: (key: string) => void;

@@ -224,7 +224,7 @@ function checkPartition(
   throw new Violation('watch', facts, { group });
 }
 
-/** How many of the changes are before the position. */
+/** Counts the changes that a watch has delivered when it is at this position. */
 function countUpTo({ index, key }: WatchPosition, changes: readonly Change[]): number {
   const next = changes.findIndex(({ version }) => version.index > index);
   const whole = next < 0 ? changes.length : next;

@@ -76,9 +76,9 @@ function byKey(history: readonly Operation[]): ReadonlyMap<string, readonly Oper
 }
 
 /**
- * The last read of a counter includes everything that was acknowledged, and any part of what has an
- * unknown outcome. This is exact even when the search for a linearization is too long. `mayLose`: a disk was
- * lost, with increments that only its node had acknowledged.
+ * Checks that the final value of each counter includes all acknowledged increments. It may also include those
+ * with an unknown outcome. This check works even when the search for a linearization takes too long. If
+ * `mayLose` is true, a disk was lost, so acknowledged increments at `one` may be missing.
  */
 export function checkCounters(recorded: readonly Recorded[], mayLose = false): void {
   const sums = new Map<string, { acknowledged: number; unknown: number; last: number | null }>();
@@ -245,7 +245,10 @@ class CounterModel implements Model {
   }
 }
 
-/** An increment that is committed, but not on all replicas, returns no number. */
+/**
+ * Converts an operation to a step. An increment can succeed without returning the new count, if it is
+ * committed but has not reached all replicas.
+ */
 function stepOf({ f, input, output, outcome }: Operation): CounterStep {
   if (f === 'read') return { delta: 0, leaves: numberOf(output) };
   const isKnown = outcome === 'ok' && output !== null;

@@ -77,7 +77,10 @@ function replicasOutside({ machines, partitions }: Cluster, row: ControlRow): st
   return null;
 }
 
-/** Row 0 has the voters of the control group. All other members are its learners. */
+/**
+ * Returns the configuration that the placement table asks for. In the control group (group 0), every member
+ * that is not a voter is a learner.
+ */
 export function desiredConfiguration(
   { placement, members }: ControlRow,
   group: number,

@@ -163,10 +163,9 @@ export class SimulatedClients {
   }
 }
 
-// The event loop of all simulated clients: timers on simulated time, and callbacks for the next
-// turn. Clients use promises, which the simulator cannot run by hand. So whenever a client did
-// something, the simulator waits until every promise has settled. The order is then the same in
-// every run.
+// The event loop of all simulated clients: timers on simulated time, and deferred callbacks. Clients use
+// promises, which the simulator cannot run by hand. So whenever client code has run, the simulator waits
+// until every promise has settled. The order is then the same in every run.
 
 interface Timer {
   readonly dueMs: number;
@@ -254,8 +253,8 @@ function microtasksDone(): Promise<void> {
 // Sessions must keep such a write from being executed twice. Writes at `one` have no such
 // protection and are never repeated.
 //
-// A copy may take effect although the original was refused. So a refusal of the original no longer
-// proves that there was no effect, and its reply is changed to say that.
+// A copy may take effect although a node refused the original request. That refusal then no longer proves
+// that the write had no effect, so the reply is changed to say that the outcome is unknown.
 
 const sharesAtOnce = { write: 0.08, administration: 0.15 } as const;
 const shareLater = 0.12;
@@ -382,8 +381,8 @@ interface OptionsOf {
 }
 
 /**
- * Every method of the library with options. The compiler reports methods that the table lacks. Simulated
- * clients do not call `replicas`: another call would change what every existing seed does.
+ * The methods of the client library whose options are counted. The compiler reports any that the table below
+ * lacks. `replicas` is left out, because calling it would change what every existing seed does.
  */
 type Method = Exclude<keyof Db, 'close' | 'replicas' | symbol>;
 type Names<Options> = Readonly<Record<keyof Options, true>>;

@@ -253,10 +253,10 @@ function seenIn({ value, version, siblings }: ReadResult): Seen {
 
 /** Share of the lock holders that disappear without releasing the lock. */
 const vanishedShare = 0.3;
-/** A holder that disappeared stays away long enough for the next holder to have started. */
+/** How long a lock holder that disappears stays away: long enough for the next holder to have started. */
 const absenceMsMin = 5500;
 const absenceMsMax = 11_000;
-/** How long the other lock holders usually wait between reading and writing. A few take much longer. */
+/** How long a holder that does not disappear usually waits between its read and its write. */
 const holdMsUsual = 300;
 const holdMsMax = 12_000;
 const slowShare = 0.15;
@@ -304,7 +304,7 @@ async function increment(
   const got = await succeeds(recorder, read, () => db.get(key, options));
   const before = textOf(got.value);
   recorder.succeed(read, before);
-  // A partition remembers the tokens of a few locks only, so this one may displace another.
+  // Read a random key with the fence too, which may make its partition forget another lock's token.
   await db.get(pick(random, context.keys), options);
   let writer: Db = db;
   if (vanishes) {

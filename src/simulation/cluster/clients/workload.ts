@@ -31,7 +31,7 @@ interface WorkloadOptions {
   readonly mayReadLast: (level: LastLevel) => boolean;
 }
 
-/** Operations of one client that are in flight at the same time; each client generates its maximum. */
+/** The most operations that one client has in flight. Each client picks its own limit, up to this one. */
 const inFlightMax = 6;
 /** Share of the clients that are closed and opened again during the run. */
 const reopenedShare = 0.25;
@@ -50,7 +50,7 @@ export class Workload {
   readonly #keys: readonly string[];
   #isRecovering = false;
   #now = 0;
-  /** Levels of the last reads that are still to come. */
+  /** The consistency levels at which the final reads have yet to be made. */
   #levels: readonly LastLevel[];
   #lastReads = 0;
 

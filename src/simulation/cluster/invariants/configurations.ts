@@ -160,8 +160,9 @@ export class ConfigurationChanges implements Invariant {
       const facts = `${who}, while the one at ${before.index} was not committed yet`;
       throw new Violation('configuration-change', facts, { group });
     }
-    // Otherwise a configuration that an earlier leader left uncommitted could still be committed,
-    // and its majorities need not overlap with those of this one (Ongaro's correction of 2015).
+    // The leader must first commit an entry of its own term. Otherwise a configuration that an earlier leader
+    // left uncommitted could still be committed, and its majorities need not overlap with those of the new
+    // configuration (Ongaro's correction of 2015).
     const committed = logIndex(Math.min(view.commitIndex, index - 1));
     if (raft.termAt(committed) !== term) {
       const facts = `${who}, before it had committed anything in term ${term}`;
@@ -202,7 +203,7 @@ export class ConfigurationChanges implements Invariant {
     }
   }
 
-  /** Index of the configuration that made the node a learner. Later ones may repeat it. */
+  /** Returns the index of the configuration that first made the node a learner. */
   #learnerSince(
     node: NodeId,
     { group, raft, from }: { group: GroupId; raft: ReplicaView['raft']; from: Written },

@@ -236,7 +236,8 @@ export class RecoveryAfterCrash implements Invariant {
     };
     if (agrees()) return;
     for (const { drops, records } of pending) {
-      // A drop reaches the state files before the batch reaches the log.
+      // Try the drop of the replica alone first, because it reaches the state files before the rest of its
+      // batch reaches the log.
       const drop = drops.find((each) => each.group === group);
       if (drop !== undefined) expected.drop(drop);
       if (drop !== undefined && agrees()) return;

@@ -117,7 +117,10 @@ export class VoteRequests implements Invariant {
     this.#nodes.delete(machine);
   }
 
-  /** Only messages of its group change the log of a candidate, or end its candidacy at once. */
+  /**
+   * Checks the replica before each message of its group, because only such a message can change a candidate's
+   * log or end its candidacy at once.
+   */
   onInput(machine: MachineView, input: Input): void {
     if (input.kind !== 'message' || input.message.kind !== 'group') return;
     const { group, message } = input.message;
@@ -168,8 +171,8 @@ export class VoteRequests implements Invariant {
     const { objections } = this.#nodes.get(machine);
     const objection = this.#objection(machine, group, raft);
     objections.add(requestName(group, request), objection);
-    // The first election of a new group needs no message, so it can follow a PreVote that never appeared in
-    // a view.
+    // Allow the matching pre-vote request too. A new group starts its first election without waiting for a
+    // message, so this invariant may never have seen the replica in its PreVote phase.
     if (!pre && term === 1)
       objections.add(requestName(group, { ...request, pre: true }), objection);
   }

@@ -135,7 +135,8 @@ export class ElectedByVoters implements Invariant {
     const votes = new Map(this.#votes.get(`${group} ${now.term} ${name}`)).set(name, storageId);
     const current = this.#configurations.current(group, raft);
     if (current === null) return;
-    // A new leader may leave a joint configuration in the step in which it is elected.
+    // Accept a majority of the previous configuration too, because a new leader may leave a joint
+    // configuration in the same step in which it is elected.
     const isItsOwn = raft.termAt(current.index) === now.term;
     const last = isItsOwn ? this.#configurations.before(group, raft, current.index) : null;
     const why = [current, ...(last === null ? [] : [last])].map(({ configuration }) =>
@@ -176,8 +177,8 @@ interface Listener {
   ticks: number;
   readonly heard: Map<GroupId, Heard>;
   /**
-   * The live leader because of which the pre-vote must be refused, by `group candidate term`. Null if it
-   * may be granted, because one copy of the request arrived while there was no leader.
+   * By `group candidate term`: the live leader that obliges the node to refuse this pre-vote. Null if the
+   * node may grant it, because a copy of the request arrived while there was no live leader.
    */
   readonly refused: Map<string, NodeId | null>;
 }
@@ -198,8 +199,8 @@ export class UndisruptedLeader implements Invariant {
     const listener = this.#listeners.get(machine.name);
     if (listener === undefined) return;
     if (input.kind === 'tick') listener.ticks += input.ticks;
-    // If the connection to the leader broke, it may be dead, so an election may start at once. Its last
-    // messages may still arrive.
+    // Track broken connections. A leader whose connection broke may be dead, so an election may start at
+    // once, even if messages from that leader still arrive.
     if (input.kind === 'peer-up') listener.lost.delete(input.peer);
     if (input.kind === 'peer-down') listener.lost.add(input.peer);
     if (input.kind === 'peer-up' || input.kind === 'peer-down') forget(listener, input.peer);
@@ -242,7 +243,8 @@ export class UndisruptedLeader implements Invariant {
   }
 
   /**
-   * Called before the node handles the request, so its leader is still the one that it will use.
+   * Records whether a pre-vote must be refused. This runs before the node handles the request, so it sees the
+   * same leader as the node does when it decides.
    */
   #onRequest(
     { name, node }: MachineView,
@@ -324,7 +326,7 @@ export class CheckQuorum implements Invariant {
     this.#leaderships.delete(name);
   }
 
-  /** A host that is late reports several ticks at once, which count as one. */
+  /** Counts one tick of the leader, even if a late host has reported several ticks at once. */
   #onTick({ name, node }: MachineView, group: GroupId, leadership: Leadership): void {
     const raft = node?.replica(group)?.raft;
     if (!raft?.isLeader || raft.isQuiet) {

@@ -148,7 +148,8 @@ interface Departed {
 type Change = (nodes: readonly NodeId[]) => readonly NodeId[];
 
 /**
- * A watermark in the log. If `passed` is null, the node joined here, which cancels its earlier watermarks.
+ * A watermark: the entry at index `at` says that `node` has reached the index `passed`. If `passed` is null,
+ * the node joined the group at `at`, which cancels its earlier watermarks.
  */
 interface Mark {
   readonly at: LogIndex;
@@ -243,7 +244,7 @@ export class TombstonePurges implements Invariant {
     return places.filter((index) => index > from && index <= to).sort((a, b) => a - b);
   }
 
-  /** Nodes that had not passed the tombstone at that index. */
+  /** Returns the nodes whose watermark was still below the tombstone at the log index `at`. */
   #behind(group: GroupId, at: LogIndex, tombstone: LogIndex): readonly NodeId[] {
     return this.#owners(group, at).filter((owner) => this.#passedBy(group, owner, at) < tombstone);
   }
@@ -256,7 +257,7 @@ export class TombstonePurges implements Invariant {
     return reached;
   }
 
-  /** Nodes whose watermark is needed at that index. */
+  /** Returns the nodes that a purge at `index` must wait for: members, and unreleased former members. */
   #owners(group: GroupId, index: LogIndex): readonly NodeId[] {
     const departed = this.#departed.get(group).findLast((each) => each.index <= index);
     const members = membersOf(this.#configurations.committedAt(group, index));

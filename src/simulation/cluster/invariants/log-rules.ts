@@ -93,7 +93,7 @@ export class LeaderAppendOnly implements Invariant {
 
 interface Written {
   readonly content: string;
-  /** Term of the entry before it; undefined if the writer had compacted that one. */
+  /** The term of the previous entry, or undefined if the writing node had compacted that entry. */
   readonly termBefore: Term | undefined;
   readonly by: NodeId;
 }

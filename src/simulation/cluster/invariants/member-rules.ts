@@ -166,8 +166,9 @@ export class ReleaseReports implements Invariant {
 export class ReplicaDrops implements Invariant {
   readonly #configurations: ConfigurationRules;
   /**
-   * By `storage group`: index of the last configuration in the log that contains the node. (For one
-   * that does not contain it, the index may be too high: after a snapshot it is the log's start.)
+   * By `storage group`: the index of the last configuration that contains the node. Configurations without
+   * the node are not tracked, because after a snapshot their index is the start of the log, which may be too
+   * high.
    */
   readonly #lastMemberAt = new Map<string, number>();
 

@@ -53,7 +53,7 @@ export class MergedOnce implements Invariant {
   readonly #writes = new Map<string, string>();
   /** Values of all accepted writes, as texts. */
   readonly #accepted = new Set<string>();
-  /** Dots of the writes that are durable in a journal, by node and time, which are unique. */
+  /** The dots of the writes that are durable in a journal, by node and `momentName`. */
   readonly #durable = new Map<string, Dot>();
   readonly acknowledged: Acknowledged[] = [];
   /** The names that `momentName` gives the acknowledged writes. */

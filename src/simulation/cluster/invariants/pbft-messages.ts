@@ -111,7 +111,7 @@ export class JustifiedStatements implements Observer {
     }
   }
 
-  /** Any two quorums have more nodes in common than may lie. */
+  /** Are `count` nodes a quorum? Any two quorums must share more nodes than the number that may lie. */
   #isQuorum(count: number): boolean {
     const nodes = this.#members.length;
     return 2 * count - nodes > Math.floor((nodes - 1) / 3);

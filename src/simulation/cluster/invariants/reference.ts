@@ -263,7 +263,7 @@ export class RepeatedWrites {
     return this.#firsts.get(group).get(name);
   }
 
-  /** Number of entries that repeat the first one of this name. */
+  /** Returns how many entries have repeated the write whose id is `name`. */
   repeatsOf(group: GroupId, name: string): number {
     return this.#counts.get(`${group} ${name}`) ?? 0;
   }

@@ -133,7 +133,8 @@ export class LeaderMessages implements Invariant {
       case 'install-snapshot':
         return this.#wrongSnapshot(group, message);
       case 'timeout-now':
-        // A removed leader steps down without waiting for its successor.
+        // The successor must have all committed entries, unless the leader has already stepped down. A
+        // removed leader does so without waiting for its successor to catch up.
         if (!isLeading(leadership) || held >= commitIndex) return null;
         return `${to} has acknowledged only index ${held} of ${commitIndex}`;
       default:
@@ -220,7 +221,8 @@ export class Acknowledgements implements Invariant {
   onInput(machine: MachineView, input: Input): void {
     if (input.kind !== 'message' || input.message.kind !== 'group') return;
     const { group, message } = input.message;
-    // Without a replica, a node may ignore one leader and then follow an earlier one.
+    // Compare with the replica's term, not with the highest term received. A node without a replica may
+    // ignore one leader and then follow an earlier one.
     const ownTerm = machine.node?.replica(group)?.raft.term ?? 0;
     if (!isFromLeader(message) || message.term < ownTerm) return;
     const groups = this.#received.get(machine);

@@ -86,7 +86,10 @@ export class TermsAreAdopted implements Invariant {
   }
 }
 
-/** The term of a PreVote has not begun, and a lease protects the leader from other requests. */
+/**
+ * May the receiver ignore the later term of this message? It may for a pre-vote, whose term has not begun,
+ * and for a vote request, which the leader's lease can block unless it is for a leadership transfer.
+ */
 function mayKeepTerm(message: RaftMessage): boolean {
   if (message.kind === 'request-vote') return !message.transfer;
   return message.kind === 'vote' && message.pre && message.granted;

@@ -353,7 +353,7 @@ export class RequestLimit implements Invariant {
   }
 }
 
-/** What a node has heard as a member of one group. Events are counted, so `at` orders them. */
+/** What a node has heard as a member of one group. The times here are event numbers, not ticks. */
 interface Heard {
   /** When each peer last answered a heartbeat. */
   readonly answeredAt: Map<NodeId, number>;

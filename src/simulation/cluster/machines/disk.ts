@@ -182,7 +182,7 @@ export class SimulatedDisk {
     this.#files = new SimulatedFiles();
   }
 
-  /** Called before each start. */
+  /** Saves a copy of the disk for `restore`. Called before each start of the node. */
   backUp(): void {
     this.#backup = { identity: this.identity, files: this.#files.copy() };
   }
@@ -331,7 +331,7 @@ export class SimulatedFiles {
     this.#blocks.push(block);
   }
 
-  /** Adds only the first `length` bytes. */
+  /** Appends only the first `length` bytes of the block, as a torn write does. */
   appendTorn(block: Uint8Array, length: number): void {
     this.#blocks.push(block.subarray(0, length));
   }

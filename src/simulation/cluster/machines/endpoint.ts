@@ -225,9 +225,9 @@ export interface Delivery {
 /** The shared part of the network, which connects all endpoints and holds the packets in transit. */
 export interface Fabric {
   readonly now: Tick;
-  /** Are frames of a process delivered when another process has taken its place? */
+  /** True if frames from a dead process are still delivered after a new process has replaced it. */
   readonly keepsDeadFrames: boolean;
-  /** Calls back `delayTicks` later, after everything that arrives before. */
+  /** Calls `arrive` after `delayTicks`, once everything that is due earlier has arrived. */
   schedule(arrive: () => void, delayTicks?: number): void;
   /** Sends a packet, which may be lost or delayed. `settle` is called once in any case. */
   carry(packet: Packet, arrive: () => void, settle: () => void): void;
@@ -237,7 +237,7 @@ export interface Fabric {
   endpoints(): readonly FabricEndpoint[];
   /** Replaces a former process of the same name. */
   add(endpoint: FabricEndpoint): void;
-  /** Does nothing if another process has the name. */
+  /** Removes the process. Does nothing if another process has taken over its name. */
   remove(endpoint: FabricEndpoint): void;
 }
 
@@ -246,7 +246,7 @@ export interface FabricEndpoint {
   readonly isUp: boolean;
   /** True while the process is paused, in which case it accepts no connections. */
   readonly isPaused: boolean;
-  /** Clients can connect. */
+  /** True if clients can connect. */
   readonly isOpen: boolean;
   /** The process's addresses and key, or null if it was never started or is not a member. */
   readonly place: ProcessAddress | null;

@@ -514,7 +514,7 @@ export class Machines {
 export class Schedule {
   readonly #random: Random;
   readonly #lazy: number;
-  /** All machines twice, so that every rotation is a slice. */
+  /** The list of machines, repeated twice, so that `slice` can produce any rotation of it. */
   #twice: readonly Machine[] = [];
   #order: readonly Machine[] = [];
 

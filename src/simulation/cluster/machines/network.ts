@@ -169,8 +169,8 @@ export class SimulatedNetwork implements Fabric {
   }
 
   /**
-   * Returns the link's position in the delivery order of a tick. All its frames share it, so they stay in
-   * order.
+   * Returns the link's position in the delivery order of a tick. All frames of the link get the same
+   * position, so they stay in order.
    */
   #phaseOf(link: Link, due: number): number {
     if (this.#phaseSeed === 0) return 0;
@@ -188,9 +188,12 @@ export class SimulatedNetwork implements Fabric {
 
 interface InFlight {
   readonly due: Tick;
-  /** A frame that is sent and due in the same tick arrives in a later turn than the frame that caused it. */
+  /**
+   * The round of deliveries within the tick. A frame that is sent and due in the same tick arrives in a later
+   * round than the frame that caused it.
+   */
   readonly turn: number;
-  /** Order of the links, which differs from tick to tick. */
+  /** The position of the frame's link in the delivery order, which differs from tick to tick. */
   readonly phase: number;
   /** A sequence number across all frames, which breaks the remaining ties. */
   readonly number: number;

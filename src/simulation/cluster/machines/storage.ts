@@ -151,7 +151,7 @@ class SimulatedStorage implements Storage {
     });
   }
 
-  /** After a drop, the log of the group starts again. */
+  /** Notes a record that drops a replica, after which the log of its group starts from scratch. */
   #note(record: LogRecord): void {
     if (record.kind !== 'group-dropped') return;
     this.#lives.set(record.group, record.life);
@@ -250,7 +250,7 @@ function dropReleased(files: SimulatedFiles, released: Released): void {
   files.replaceOldest(count, seal(joinParts([...heads.values()].map(encodeLogRecord))));
 }
 
-/** Must this record be kept? `lives` holds the drops that were read so far. */
+/** Must this record be kept? `lives` tracks the drops of replicas in the records read so far. */
 function isNeeded(
   record: LogRecord,
   lives: GroupLives,

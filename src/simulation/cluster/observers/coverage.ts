@@ -356,7 +356,7 @@ export class MemberCoverage implements Invariant {
       case 'member-departing':
         if (command.how === 'leaving') this.#counts.count('rare member left');
         else if (command.force) this.#counts.count('rare member declared lost');
-        // The cluster itself never forces a removal.
+        // Without `force`, the cluster has removed the member by itself.
         else this.#counts.count('rare dead member removed');
         return;
       case 'member-removed':

@@ -188,7 +188,7 @@ function generateLevel(
   const mayBeOne = kind === 'read' || kind === 'write' || kind === 'delete';
   const isWeak = keyClass === 'mixed' || keyClass === 'shared' ? mayBeOne : keyClass === 'tally';
   if (isWeak && random.chance(mix.one)) return 'one';
-  // For other keys, a read at `one` is only checked for values that were never written.
+  // Sometimes read any key at `one`. The only check of such a read is that its value was really written.
   if (kind === 'read' && random.chance(0.05)) return 'one';
   return random.chance(mix.all) ? 'all' : 'quorum';
 }

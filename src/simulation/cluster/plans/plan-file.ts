@@ -83,7 +83,7 @@ const lazyMax = 0.95;
 const turnsMax = 1000;
 const boundsMax = 2 ** 40;
 const seedCharsMax = 200;
-/** A year. */
+/** The largest clock offset that a plan may have: one year. */
 const clockOffMsMax = 31_536_000_000;
 
 const planFields: readonly (keyof Plan)[] = [
@@ -264,7 +264,7 @@ interface OperationContext {
 const clientsMax = 1000;
 const timeoutTicksMax = 100_000;
 const charsMax = 1000;
-/** Large values have a short notation: see generate-operations.ts. */
+/** The most padding that a value may have, such as the 4,000 dots of `v12~4000` (generate-operations.ts). */
 const paddingMax = 1_000_000;
 
 const operationFields: readonly (keyof PlannedOperation)[] = [

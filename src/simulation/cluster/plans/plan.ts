@@ -60,7 +60,7 @@ export interface DiskDelay {
 
 /** How often processes get to run. */
 export interface Pace {
-  /** Share of the turns in which a process with work must wait, 0..1. */
+  /** The probability that a process with work to do is made to wait instead of running, 0..1. */
   readonly lazy: number;
 }
 
@@ -74,7 +74,10 @@ export interface Clocks {
 export interface ScheduledFault {
   /** Unique in its plan. Names the random stream of the fault. */
   readonly id: number;
-  /** Turn of the first tick at which the fault starts; 0: before any message arrives. */
+  /**
+   * When the fault starts within its tick, counted in rounds of message delivery. 0 means before any message
+   * arrives.
+   */
   readonly turn: number;
   readonly fault: Fault;
 }
@@ -96,7 +99,7 @@ export type OperationKind =
 export interface PlannedOperation {
   /** Unique in its plan. Names the random stream of the operation. */
   readonly id: number;
-  /** Start of the operation, or later if the client is busy. */
+  /** The tick at which the operation starts. If its client is busy, it starts later. */
   readonly at: Tick;
   /** The number of the client, starting at 1. */
   readonly client: number;

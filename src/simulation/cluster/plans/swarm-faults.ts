@@ -133,8 +133,8 @@ function companions(
   }
 }
 
-// Generates the changes of the cluster in a run; some runs have none. New members get the next
-// number as name, and sometimes a name that exists. Any node may leave or be replaced.
+// Generates the changes of the cluster in a run; some runs have none. A new member usually gets the next free
+// name, such as node4, and sometimes a name that was used before. Any node may leave or be replaced.
 
 type MembershipKind = MembershipFault['kind'];
 type Mix = Readonly<Partial<Record<FaultKind, number>>>;
@@ -194,7 +194,8 @@ export function generateMembership(draw: MembershipOptions, mix: Mix): Scheduled
       planned.push({ id: firstReturnId + at, turn: 0, fault });
     }
   } else {
-    // Other changes would delay the replacement until the stale member has caught up.
+    // Generate no other changes here. They would delay the replacement of a node until the stale member has
+    // caught up (see `generateStaleElection`).
     const election = generateStaleElection({ ...draw, random: draw.random.stream('votes') });
     planned.push(...election.map((fault, at) => ({ id: firstReturnId + at, turn: 0, fault })));
   }

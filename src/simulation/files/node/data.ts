@@ -24,7 +24,7 @@ import { nodeMajor, warnOnce } from './warnings.ts';
 
 const { COPYFILE_EXCL, O_CREAT, O_EXCL, O_RDONLY, O_RDWR, O_TRUNC, O_WRONLY } = constants;
 
-/** The sizes that Node.js uses. */
+/** The buffer sizes and the file size limit that Node.js uses for reading. */
 const defaultReadBytes = 16_384;
 const chunkBytes = 512 * 1024;
 const readFileBytesMax = 2 ** 31 - 1;

@@ -27,8 +27,9 @@ const globalSettings = [
 ];
 
 /**
- * An agent may be shared, as the global one is. Each process gets its own pools in it, which end with the
- * process. An agent asks for the name of a pool before it uses any.
+ * Gives each process its own socket pools in an agent, which may be shared, as the global one is. This
+ * happens here because an agent asks for the name of a pool before it uses any. The pools end with their
+ * process.
  */
 function poolName({ guest, self, real }: Call, ...given: unknown[]): unknown {
   socketsOf(guest, 'http.request');
@@ -51,7 +52,7 @@ function divideAgent(agent: Agent, settings: readonly string[]): void {
   for (const name of settings) divideMember(agent, name, (ofHost) => ofHost);
 }
 
-/** Gives each guest its own value of this member. All other code keeps the present one. */
+/** Gives each guest its own value of this property. Code outside guests keeps the current value. */
 function divideMember(agent: Agent, name: string, create: (ofHost: unknown) => unknown): void {
   const values = new WeakMap<object, unknown>([[agent, Reflect.get(agent, name)]]);
   Reflect.defineProperty(agent, name, {
@@ -125,7 +126,7 @@ class RequestTimeouts {
     this.#check = Reflect.get(interval, '_onTimeout');
     this.#sinceMs = this.#guest.uptimeMs();
     interval.close();
-    // Node.js clears this in place of the interval when the server closes.
+    // Store a dummy timer, which Node.js clears instead of the real interval when the server closes.
     Reflect.set(this.#server, key, { _onTimeout: this.#check, _destroyed: false });
     this.#parsers.expired = (headersMs, requestMs) =>
       this.#parsers.active().filter((parser) => {

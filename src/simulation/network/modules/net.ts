@@ -103,7 +103,7 @@ function write(
 ): unknown {
   const socket = self as NodeSocket;
   const handle = ownHandleOf(socket, guest);
-  // Node.js waits for the connection, or reports that it is closed.
+  // Leave these cases to Node.js, which waits for the connection or reports that the socket is closed.
   if (handle === null || socket.connecting) return real(isSeveral, data, encoding, done);
   Object.assign(socket, { _pendingData: null, _pendingEncoding: '' });
   const chunks = (isSeveral ? data : [{ chunk: data, encoding }]) as readonly Chunk[];

@@ -17,7 +17,7 @@ interface Request {
   oncomplete(...results: unknown[]): void;
 }
 
-/** The default of Linux. */
+/** Linux's default keep-alive settings. */
 const keepAliveDefault: KeepAlive = { idleMs: 7_200_000, probingMs: 9 * 75_000 };
 
 /** Before 1.52, libuv reports an orderly end if a reset has already arrived when it reads the last bytes. */
@@ -156,7 +156,7 @@ export class SocketHandle extends Handle {
     this.#userBuffer = buffer;
   }
 
-  /** `_unrefTimer` restarts its idle timeout. */
+  /** The socket that owns this handle. `_unrefTimer` restarts the socket's idle timeout. */
   get #socket(): Socket & ParsedSocket & { _unrefTimer(): void } {
     return memberOf(this, 'owner_symbol');
   }

@@ -104,7 +104,8 @@ function construct(call: Call, stream?: Socket, options?: tls.TLSSocketOptions):
   // Creating a TLSSocket is allowed, because packages do so just to get at a Node.js class. Using it is
   // refused.
   const unused = { _start: refuse, _write: refuse, _writev: refuse, connect: refuse };
-  // Node.js would need the real handle of a socket, or open one.
+  // Give Node.js a plain stream. For a socket it would need the real handle, and without a stream it would
+  // open a real one.
   const isPlain = stream && !(stream instanceof net.Socket);
   const socket = call.real(isPlain ? stream : new PassThrough(), options) as Socket;
   return Object.assign(socket, unused).once('close', () => stream?.destroy());

@@ -31,7 +31,8 @@ let loaded: Undici | null = null;
 /** Loads the guests' copy of undici. Must be called outside any guest, before the first one runs. */
 export function loadUndici(): void {
   if (loaded !== null) return;
-  // Node's own copy starts real work when it is first used, and makes the dispatcher of the host.
+  // Load Node's own copy of undici now, outside any guest, because its first use starts real work and creates
+  // the host's dispatcher.
   void globalThis.Response;
   const source: unknown = Reflect.get(process, 'binding')('natives')[sourceId];
   assert(typeof source === 'string', 'this version of Node.js has no undici');

@@ -22,7 +22,7 @@ export interface Sighting {
 
 type Entry = Sighting | { readonly promise: Promise<unknown>; readonly cause: Cause | null };
 
-/** The older half is dropped when there are more. */
+/** The most entries in a log. Beyond that, the older half is dropped. */
 const entriesMax = 50_000;
 
 const logs = new WeakMap<Guest, ErrorLog>();

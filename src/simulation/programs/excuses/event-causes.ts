@@ -145,8 +145,8 @@ export class EventCauses {
   }
 
   /**
-   * Finds the cause of a timer that fires. At the end of a chain, a timeout gets a cause of its own, or the
-   * next timer would have none.
+   * Finds the cause of a timer that fires. If the inherited cause has passed through `timersMax` timers, it
+   * tries to explain this timer as a new timeout, so that the next timer can still inherit a cause.
    */
   #linkOfTimer(link: Link | null, setMs: number): Link | null {
     const inherited = this.#afterTimer(link);
@@ -168,8 +168,8 @@ export class EventCauses {
   #asTimeout(setMs: number): Link | null {
     const { history, program } = this.#options;
     if (history.latestFault === null) return null;
-    // Decide which delays count. The test may also wait for a program through `finished` or a shared
-    // variable.
+    // A delay counts if this process has communicated with others. For the test, delays of other programs
+    // always count, because it may wait for them through `finished` or a shared variable.
     const counts = (delay: Delay): boolean =>
       this.#hasCommunicated || (program === 'test' && delay.program !== program);
     const fault =

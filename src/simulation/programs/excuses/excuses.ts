@@ -152,7 +152,8 @@ export class Excuses {
     const decision = this.#decide(latest, sightings);
     if (decision.cause === null && isVerdict(decision.error)) return decision;
     const isResponse = latest.isUncaught || isInHandler(framesIn(trace.stack ?? ''));
-    // After a shutdown that took some events, the latest error may be one of the shutdown itself.
+    // The latest error need not be the reason for the exit: a shutdown that takes several events can raise
+    // errors of its own.
     const isCertain = cause !== null || decision.cause !== null || hidesBug(decision.error);
     return isResponse && (isCertain || direct === null)
       ? decision

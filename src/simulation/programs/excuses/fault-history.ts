@@ -29,9 +29,9 @@ const destructive: readonly FaultName[] = [
 const outages: readonly FaultName[] = ['refuse', 'split', 'half-open', 'power-cut'];
 
 /**
- * A delay explains a wait that continues after it for less than this many times its length. Even a short
- * delay can cause a timeout if the work was already slow, but a much longer wait was for something that
- * would never have come.
+ * A delay explains a wait only if the wait outlasts it by less than this many times the delay's length. Even
+ * a short delay can cause a timeout if the work was already slow. But after a much longer wait, the awaited
+ * event would not have come without the delay either.
  */
 const waitPerDelayMax = 20;
 
@@ -59,8 +59,8 @@ export class FaultHistory {
   }
 
   /**
-   * Returns the latest fault of the cluster or of this program, or else of any program, which may hold a
-   * lock that it needs.
+   * Returns the latest fault that hit the cluster or this program. If there is none, returns the latest fault
+   * of any other program, because that program may hold a lock that this one needs.
    */
   latestFaultOfCall(program: string): FaultName | null {
     const own = this.#faults.findLast((delay) => [program, ''].includes(delay.program));
@@ -133,8 +133,8 @@ export class FaultHistory {
   }
 
   /**
-   * Returns a fault that broke a connection without this program noticing, or without a waiting client
-   * noticing. Such a wait lasts longer than the fault.
+   * Returns a fault that silently broke a connection: this program still has it open, or a request on it
+   * still has no response. Waiting on such a connection can last longer than the fault.
    */
   explainSilence(program: string, sinceMs: number): FaultName | null {
     for (const [connection, fault] of this.#broken) {

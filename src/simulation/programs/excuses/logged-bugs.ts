@@ -1,9 +1,9 @@
 // A framework catches the errors of request handlers, so a failed assertion there never ends the process.
 // This finds such bugs in the log and the responses of one process.
 //
-// A program may also catch and log an assertion on purpose, for example to repeat a request. So a logged bug
-// counts only if no code of the user has logged it, or if a response with a status from 500 on goes with it.
-// An assertion that is not logged counts only with the status 500, which is what frameworks send.
+// A program may also catch and log an assertion on purpose, for example to repeat a request. So a bug that
+// the user's own code logs counts only together with a response of status 500 or above. An assertion that is
+// not logged counts only with the status 500, which is what frameworks send.
 
 import { outside } from '../../runtime/guest.ts';
 import type { Scheduler } from '../../runtime/scheduler.ts';
@@ -46,9 +46,7 @@ export class LoggedBugs {
     if (this.#latest?.atMs === this.#serverErrorMs) this.#report(this.#latest.error);
   }
 
-  /**
-   * Reports the bug in a separate event, because the process may be about to exit with the original error.
-   */
+  /** Reports the bug in a separate event, so that a process that is about to exit can do so first. */
   #report(error: Error): void {
     outside(() => this.#scheduler.after(0, () => this.#onBug(error)));
   }

@@ -16,7 +16,7 @@ export interface InjectionPoint {
   readonly site: Site;
 }
 
-/** What the generator must know about this one visit of a point. */
+/** The facts about one visit of an injection point that are needed to generate a fault for it. */
 export type Site =
   | { readonly kind: 'call'; readonly timeoutMs: number; readonly holdsLock: boolean }
   | { readonly kind: 'send'; readonly bytes: number }

@@ -20,7 +20,7 @@ export interface SiteContext {
   reach(point: InjectionPoint): readonly CallFault[];
   /** Injects a crash, power cut, pause or clock skew. Ignores other faults. */
   hitProcess(fault: CallFault, site: FaultSite, location: Location): void;
-  /** Counts a fault that has taken effect. `delayMs`: for how long it delays anything, if that is less. */
+  /** Counts a fault that has taken effect. `delayMs` is how long it delays work, if not for `durationMs`. */
   onFault(kind: FaultName, durationMs: number, delayMs?: number): void;
   /** Counts an operation that has ended. `error` is null if it has succeeded. */
   onOperation(error: unknown): void;

@@ -102,8 +102,8 @@ class CallTracer {
   }
 
   /**
-   * Traces each step of an iteration. It can patch `next`, because the library's iterables are their own
-   * iterators.
+   * Traces each step of an iteration by replacing the iterator's `next` method. That works because the
+   * library's iterables are their own iterators.
    */
   each<Item, Items>(
     call: Call,

@@ -131,7 +131,7 @@ function choiceOf(word: string, at: number, { questions }: Lesson): number {
   });
 }
 
-/** Creates a learner that reads each answer from stdin. After stdin ends, it only watches. */
+/** Creates a learner that reads each answer from stdin. After stdin ends, questions go unanswered. */
 function piped(emit: PassageListener, lesson: Lesson, signal: AbortSignal): Learner {
   const words = wordsOfStdin();
   return {

@@ -72,7 +72,8 @@ function presentFinding(wanted: TestPlan, found: TestSearchResult, run: Run): Co
     testResult(checkedRun, run),
     undefined,
   );
-  // What the program writes wrongly, such as a state that is not JSON, is the same in most seeds.
+  // Take warnings about the program's output, such as a state that is not JSON, from this one run. They are
+  // the same for most seeds.
   const warnings = [...found.evidence.warnings, ...(found.run.checkedRun.findings.warnings ?? [])];
   const evidence = { ...found.evidence, run: run.name, warnings };
   const failures =

@@ -22,7 +22,7 @@ import { replayScenario } from './script.ts';
 import { timelineOfPlan } from './timeline.ts';
 
 interface ReplayOptions {
-  /** Replaces the command in the file of a program. */
+  /** The command to run instead of the one in the replay file, when a program is replayed. */
   readonly command: readonly string[];
   /** The port on which to wait for a debugger, or null for none. */
   readonly port: number | null;
@@ -84,7 +84,7 @@ function refuseViews(file: string, { replay }: Scenario, flags: ReplayOptions['f
 
 interface ReplayResult {
   readonly file: string;
-  /** Description in the file. */
+  /** The description of the failure that the replay file contains. */
   readonly about: string;
   /** The failure at the time when the file was written. */
   readonly before: ExpectedFailure | null;

@@ -165,8 +165,8 @@ function PanelContent({ state, cluster, run, reply, slow }: AppProps) {
   const { tab, playhead, selected, lines } = state;
   const { clusterState } = cluster;
   const onSeek = (t: number): void => state.seek(t);
-  // The current line is the last one before the playhead. It changes rarely, so the panel depends on it
-  // instead.
+  // Redraw the panel only when the last line before the playhead changes, which happens far less often than
+  // the playhead moves.
   const current = lines.findLast((line) => line.t <= playhead.t)?.t ?? 0;
   const events = useMemo(
     () => <EventsPanel lines={lines} opening={clusterState.opening} t={current} onSeek={onSeek} />,

@@ -155,7 +155,7 @@ interface LinkProps {
   readonly b: Point;
   readonly state: LinkState;
   readonly messages: number;
-  /** Where the cross is, if the link is cut. */
+  /** The position of the cross on a cut link, as a share of the way from `a` to `b`. */
   readonly signAt: number;
 }
 
@@ -235,7 +235,7 @@ function NodeMark(props: {
   const { node, clusterState, group, place, side, selected } = props;
   const { name, condition } = node;
   const { role, term, leads, words, isDown } = standingOf(node, clusterState, group);
-  // With a key, the picture is about its partition alone.
+  // When a key is selected, the picture shows only that key's partition, so other partitions are not counted.
   const partitions = group.key === null ? (clusterState.opening?.partitions ?? 0) : 0;
   const share = partitions === 0 ? 0 : leads / partitions;
   const texts = [
@@ -321,7 +321,7 @@ const beliefSigns: Readonly<Record<string, string>> = {
   alive: '✓ alive',
 };
 
-/** What the selected node believes about this one. */
+/** Shows what the selected node, `observer`, believes about `peer`. */
 function Belief(props: {
   readonly observer: string | null;
   readonly peer: string;

@@ -40,8 +40,8 @@ export function summaryOf(clusterState: ClusterState): string {
 }
 
 /**
- * Returns the words for leadership. They name the control group only where its leader could be mistaken for
- * the leader of everything.
+ * Returns the words for "leader" and "leads". They name the control group only when the reader could
+ * otherwise think that this node leads every partition too.
  */
 function leadershipWords(clusterState: ClusterState, group: ShownGroup) {
   const { leader, leads } = clusterState.words;

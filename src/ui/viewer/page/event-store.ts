@@ -15,7 +15,7 @@ interface Segment {
 
 export interface EventStoreLimits {
   readonly segmentEvents: number;
-  /** Beyond this many events, old segments lose their frequent ones. */
+  /** Beyond this many events, old segments lose frequent events such as messages and log entries. */
   readonly eventsMax: number;
   /** Beyond this many segments, the oldest are dropped. */
   readonly segmentsMax: number;

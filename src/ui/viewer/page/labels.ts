@@ -21,7 +21,7 @@ export interface Scene {
   readonly nodes: readonly string[];
   readonly cuts: readonly (readonly [string, string])[];
   readonly topology: Topology | null;
-  /** In pixels. */
+  /** The size of the picture, in pixels. */
   readonly size: Size;
   /** The width of the widest label. */
   readonly labelWidth: number;

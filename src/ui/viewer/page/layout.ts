@@ -30,7 +30,7 @@ export interface Layout {
   readonly sides: readonly Side[];
 }
 
-/** More nodes than this are drawn smaller, and only with the links that are in use. */
+/** Above this many nodes, the picture draws them smaller and shows only the links that are in use. */
 export const crowd = 12;
 
 /** Room for a node with its texts above and below. */

@@ -57,7 +57,7 @@ function toneOf(event: TimelineEvent, opening: TimelineHeader | null): string {
   if (event.kind === 'verdict' || event.kind === 'step') return 'bad';
   if (event.kind === 'state') return 'leader';
   if (event.kind !== 'role') return 'plain';
-  // In a PBFT cluster, the first node that knows a new primary reports it.
+  // In a PBFT cluster, a follower's event can announce a new primary, if that node learns of it first.
   const isNews = opening?.consensus === 'pbft' && event.role === 'follower';
   return event.role === 'leader' || isNews ? 'leader' : 'plain';
 }

@@ -10,7 +10,7 @@ export interface Range {
  * late.
  */
 const liveDelayMs = 600;
-/** If the page is further behind, for example because it was in the background, it jumps. */
+/** How far the playhead may fall behind a live cluster, as in a background tab, before it jumps ahead. */
 const behindMsMax = 2500;
 
 export class Playhead {
@@ -25,7 +25,7 @@ export class Playhead {
     if (this.isFollowing) {
       const goal = Math.max(start, end - liveDelayMs);
       const isFar = goal - this.t > behindMsMax || this.t > goal + liveDelayMs;
-      // Goes a little faster or slower instead of jumping.
+      // Catch up by playing a little faster or slower instead of jumping.
       const pace = 1 + Math.max(-0.5, Math.min(0.5, (goal - this.t) / 1000));
       this.t = isFar ? goal : Math.min(end, this.t + elapsedMs * pace);
     } else if (this.isPlaying) {

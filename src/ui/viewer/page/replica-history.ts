@@ -19,7 +19,7 @@ interface KeyHistory {
 
 /** How many samples are kept, which covers some minutes of a busy cluster. */
 const samplesMaxDefault = 40_000;
-/** Keys that were written this close to each other are equally recent. */
+/** Keys that were written within this time of each other count as equally recent. */
 const togetherMs = 500;
 
 export class ReplicaHistory {
@@ -60,8 +60,8 @@ export class ReplicaHistory {
   }
 
   /**
-   * The key that was written last; null: none so far. Among equally recent keys it is always the same one,
-   * so that it does not change with every sample of a busy cluster.
+   * Returns the key that was written last, or null if there is none. Among equally recent keys it picks the
+   * one that first appeared latest, so that the choice does not change with every sample of a busy cluster.
    */
   latestKey(t: number): string | null {
     const last = lastUpTo(this.#writes, t);

@@ -44,7 +44,7 @@ export class State {
   lines: EventLine[] = [];
   passages: PassageEvent[] = [];
   diagram = new Diagram();
-  /** The user's code, by its place. */
+  /** Excerpts of the user's code, by source location. */
   readonly sources = new Map<string, string>();
   verdict: VerdictEvent | null = null;
   /** The cause of a violation or an undecided run. Set once the timeline is complete. */
@@ -132,7 +132,10 @@ export class State {
     return this.rows.length === 0 ? -1 : this.#rowList.indexAt(this.playhead.t);
   }
 
-  /** For programs and large clusters, the cause is shown without the lanes that have no part in it. */
+  /**
+   * The lanes of the diagram. While only the cause of a violation is shown, a run of programs or a large
+   * cluster leaves out the lanes that have no part in it.
+   */
   get lanes(): readonly string[] {
     const all = this.diagram.lanesOf(this.eventStore.latest);
     const keepsAll = all.length <= lanesMax && !this.eventStore.latest.opening?.programs;
@@ -194,7 +197,7 @@ export class State {
       .map(({ passage }) => passage);
   }
 
-  /** True while a lesson is asking its questions. Until its task begins, it needs the cluster for itself. */
+  /** True while a lesson is asking its questions. The lesson controls the cluster until its task begins. */
   get isAsking(): boolean {
     return this.story === 'lesson' && !this.passages.some(({ passage }) => passage.kind === 'task');
   }
@@ -293,7 +296,7 @@ export class State {
 
   #add(given: TimelineEvent): void {
     const { latest } = this.eventStore;
-    // A late event is shown when it arrives.
+    // Move an event that arrives out of order to the time of the latest event.
     const event = given.t < latest.t ? { ...given, t: latest.t } : given;
     const line = 'isInitial' in event ? null : this.#formatter.describe(event, latest);
     if (line !== null) this.lines.push(line);

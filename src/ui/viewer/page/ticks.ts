@@ -25,7 +25,7 @@ const steps = [
 export function timeTicks({ start, end }: Range, opening: TimelineHeader | null): readonly Tick[] {
   const length = end - start;
   if (!(length > 0)) return [];
-  // A time of day has no fractions, and is round on the clock instead of the timeline.
+  // For times of day, use whole seconds, and align the ticks with the clock instead of the timeline's start.
   const isClock = hasTimeOfDay(opening);
   const offset = isClock ? (opening?.epochMs ?? 0) : 0;
   const least = Math.max(length / ticksMax, isClock ? second : 0);
@@ -41,7 +41,7 @@ export function timeTicks({ start, end }: Range, opening: TimelineHeader | null)
   return ticks;
 }
 
-/** The next value whose half is round too: 2, 4, 6, 8, 10, 20, … */
+/** Rounds up to a maximum for an axis: 1, 2, 3, 4, 6 or 8 times a power of ten. */
 export function roundMax(value: number): number {
   const power = 10 ** Math.floor(Math.log10(Math.max(1, value)));
   return power * ([1, 2, 3, 4, 6, 8].find((factor) => factor * power >= value) ?? 10);

@@ -81,7 +81,7 @@ function Charts({ window, series }: { readonly window: Range; readonly series: S
   );
 }
 
-/** Shorter bands have no room for a label. */
+/** The share of the timeline's width that a band must exceed to have room for a label. */
 const labelShareMin = 0.05;
 
 function BandMark(props: {

@@ -5,7 +5,7 @@ import type { Topology } from '../../../timeline/program-events.ts';
 /** Both coordinates are shares of the picture, from 0 to 1. */
 type Places = ReadonlyMap<string, { readonly x: number; readonly y: number }>;
 
-/** A longer line continues in the next row, in the other direction. */
+/** The most nodes in one row of a line topology. The line continues backwards in the next row. */
 const lineLengthMax = 7;
 
 export function placesIn({ shape, neighbors }: Topology): Places {
