@@ -11,7 +11,7 @@ import type { ConsensusName } from '../core/model/configuration.ts';
 import type { NodeId } from '../core/model/ids.ts';
 import type { AtNode, Moment, NodeRecord, OperationEvent } from '../database/events/node-events.ts';
 import { describeEffect } from '../foundation/faults/description.ts';
-import { type Effect } from '../foundation/faults/fault.ts';
+import type { Effect } from '../foundation/faults/fault.ts';
 import { isNetworkEffect } from '../foundation/faults/kinds.ts';
 import { healthyLink, linkState } from '../foundation/faults/links.ts';
 import type { Passage } from './passage.ts';

@@ -19,12 +19,12 @@ import { transactionName } from '../../core/model/transaction.ts';
 import type { PbftMessage } from '../../core/pbft/contract.ts';
 import type { Role } from '../../core/raft/contract.ts';
 import type { DrivenNode } from '../host/host.ts';
-import {
-  type BeliefEvent,
-  type EntryEvent,
-  type MessageEvent,
-  type NodeRecord,
-  type RoleEvent,
+import type {
+  BeliefEvent,
+  EntryEvent,
+  MessageEvent,
+  NodeRecord,
+  RoleEvent,
 } from './node-events.ts';
 import { keysMax, keysOf, keysOfOperation, Operations, Quota } from './operations.ts';
 

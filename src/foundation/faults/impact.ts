@@ -3,7 +3,7 @@
 
 import { offsetOf, timeOf } from './description.ts';
 import { type Corruption, isStreamEffect, type OnLinks } from './fault.ts';
-import { type LiveEffect } from './kinds.ts';
+import type { LiveEffect } from './kinds.ts';
 
 const forever = Number.POSITIVE_INFINITY;
 /** With this delay or more, a round trip takes most of the shortest election timeout. */

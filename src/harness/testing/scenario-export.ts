@@ -5,7 +5,7 @@ import type { ConsensusName } from '../../core/model/configuration.ts';
 import type { KeyAccess, RecordedCall } from '../../database/client/recording-client.ts';
 import { describeEffect } from '../../foundation/faults/description.ts';
 import { isStreamEffect } from '../../foundation/faults/fault.ts';
-import { type LiveEffect } from '../../foundation/faults/kinds.ts';
+import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import type { ClusterEvent } from '../cluster/events.ts';
 import type { RecordingStart } from '../runs/recording.ts';
 

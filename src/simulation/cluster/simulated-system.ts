@@ -10,7 +10,7 @@ import type { Db } from '../../database/client/api.ts';
 import { expectCapability } from '../../database/client/capabilities.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { type Effect, type Fault, isStreamEffect } from '../../foundation/faults/fault.ts';
-import { type LiveEffect } from '../../foundation/faults/kinds.ts';
+import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import type { PassageListener } from '../../timeline/passage.ts';
 import { capabilitiesFor, playScenario } from '../../verification/scenarios/player.ts';
 import type { Scenario, ScenarioHeader } from '../../verification/scenarios/scenario.ts';

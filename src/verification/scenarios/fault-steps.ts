@@ -2,7 +2,7 @@
 
 import type { NodeId } from '../../core/model/ids.ts';
 import { type Corruption, clientWays } from '../../foundation/faults/fault.ts';
-import { type LiveEffect } from '../../foundation/faults/kinds.ts';
+import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import {
   clientStream,
   defaultDelayMs,

@@ -9,7 +9,7 @@ import { nodeId } from '../../core/model/ids.ts';
 import { type Capability, capabilityFor } from '../../database/client/capabilities.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { isStreamEffect } from '../../foundation/faults/fault.ts';
-import { type LiveEffect } from '../../foundation/faults/kinds.ts';
+import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import { parseDuration } from '../../foundation/home/settings.ts';
 import type { PassageListener } from '../../timeline/passage.ts';
 import { countsOf, type Evidence, noEvidence, withContext } from '../checkers/evidence.ts';

@@ -14,7 +14,7 @@ import {
   type StreamOptions,
   streamDirections,
 } from '../fault.ts';
-import { type LiveEffect } from '../kinds.ts';
+import type { LiveEffect } from '../kinds.ts';
 
 /** Sizes are bytes, or texts such as `10KB`. */
 export interface StreamSettings {

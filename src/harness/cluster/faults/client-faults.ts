@@ -5,7 +5,7 @@ import { type NodeId, nodeId } from '../../../core/model/ids.ts';
 import { can, unsupported } from '../../../database/client/capabilities.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { type ClientFault, clientWays, type LossRule } from '../../../foundation/faults/fault.ts';
-import { type LiveEffect } from '../../../foundation/faults/kinds.ts';
+import type { LiveEffect } from '../../../foundation/faults/kinds.ts';
 import { lossOperations } from '../../../foundation/faults/losses.ts';
 import {
   clientStream,

@@ -24,7 +24,7 @@ import {
   parseFaultFile,
   tallyFileOf,
 } from '../../../foundation/faults/file.ts';
-import { type LiveEffect } from '../../../foundation/faults/kinds.ts';
+import type { LiveEffect } from '../../../foundation/faults/kinds.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import { wallMs } from '../../../foundation/real-time.ts';
 import { type Cluster, kindOf } from '../cluster.ts';

@@ -16,12 +16,7 @@ import type { Random } from '../../../core/model/random.ts';
 import type { Db } from '../../../database/client/api.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { describeFault } from '../../../foundation/faults/description.ts';
-import {
-  type Configure,
-  type Join,
-  type Leave,
-  type MembershipFault,
-} from '../../../foundation/faults/fault.ts';
+import type { Configure, Join, Leave, MembershipFault } from '../../../foundation/faults/fault.ts';
 import { isMembershipFault } from '../../../foundation/faults/kinds.ts';
 import { desiredConfiguration, newestRow } from '../checks/placement.ts';
 import { memberOf, type SimulatedClusterFile } from '../machines/initial-cluster.ts';

@@ -4,12 +4,12 @@
 
 import { type NodeId, nodeId, type Tick, tick } from '../../../core/model/ids.ts';
 import { pick, type Random, shuffled } from '../../../core/model/random.ts';
-import {
-  type Fault,
-  type FaultKind,
-  type Isolate,
-  type MembershipFault,
-  type MessageKind,
+import type {
+  Fault,
+  FaultKind,
+  Isolate,
+  MembershipFault,
+  MessageKind,
 } from '../../../foundation/faults/fault.ts';
 import { membershipFaultKinds } from '../../../foundation/faults/kinds.ts';
 import {

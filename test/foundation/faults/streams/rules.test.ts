@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { nodeId } from '../../../../src/core/model/ids.ts';
 import { seededRandom } from '../../../../src/core/model/random.ts';
 import { describeEffect } from '../../../../src/foundation/faults/description.ts';
-import { type ClientFault } from '../../../../src/foundation/faults/fault.ts';
+import type { ClientFault } from '../../../../src/foundation/faults/fault.ts';
 import { formatFaultFile, parseFaultFile } from '../../../../src/foundation/faults/file.ts';
 import { isNetworkEffect, type LiveEffect } from '../../../../src/foundation/faults/kinds.ts';
 import {
