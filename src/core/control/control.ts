@@ -204,7 +204,7 @@ function byName(a: { readonly node: string }, b: { readonly node: string }): num
  *
  *     member-departing   it gets no more data, and every group starts to replace it
  *     groups-released    these groups no longer need it; the control group comes last
- *     member-removed     no group needs it: it is no longer a member, and its data directory never is again
+ *     member-removed     no group needs it, so it is removed; its data directory can never join again
  */
 function onMemberDeparting(
   row: ControlRow,

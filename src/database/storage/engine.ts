@@ -140,7 +140,7 @@ export class StorageEngine {
     return this.#saved.get(group) ?? logIndex(0);
   }
 
-  /** Writes an atomic, synced batch, after all earlier ones. Only the drop remains of a dropped group. */
+  /** Writes an atomic, synced batch, after all earlier ones. It also deletes the groups in `drops`. */
   save(groups: readonly GroupWrite[], drops: readonly GroupDrop[] = []): Promise<void> {
     const saved = this.#tail.then(() => this.#save(groups, drops));
     this.#tail = saved.catch(() => undefined);

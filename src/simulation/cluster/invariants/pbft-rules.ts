@@ -77,7 +77,7 @@ function check(
 
 /**
  * A node enters a view only with a new-view message that carries over every prepared batch (section 4.4). A
- * node that breaks this rule only rarely ends in another state, so comparing states is not enough.
+ * violation of this rule seldom makes the states of the nodes differ, so comparing them is not enough.
  */
 export class NewViewIsComplete implements Observer {
   /**
