@@ -335,8 +335,8 @@ export class TestRun {
       omitted: [{ reason: omissionReasons.failed, operations: refused }],
       answered: refused,
       warnings: this.#extraFieldWarnings(),
-      // Report the random faults as requested, if there are any. The faults of `--tolerate` always take
-      // effect, and would hide that no random fault did.
+      // Report only the random faults as requested, if there are any. Otherwise the effects of the turns
+      // would hide that no random fault had one.
       faults: {
         requested: plan.faults.length > 0 ? plan.faults : kinds,
         effective: faults.effective,

@@ -178,8 +178,8 @@ export class Guest {
   }
 
   /**
-   * Reports the duration of a timeout. Unlike `setTimer`, this does not treat the timeout as a timer of the
-   * program, because it fires even if nothing waits for it.
+   * Reports the duration of an `AbortSignal.timeout`, so that faults can last about as long. Unlike with
+   * `setTimer`, its expiry is no injection point, because it also expires after its request has ended.
    */
   noteTimeout(ms: number): void {
     this.#options.onTimerSet?.(ms);

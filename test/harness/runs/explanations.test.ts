@@ -113,7 +113,7 @@ describe.each(modelNames)('%s', (model) => {
     const [first, ...others] = faultsIn(explain(model, operations));
     expect(first).toMatch(`Fault: n${position + 2} was paused, for 1 s.`);
     expect(first).toMatch(/It overlaps|It was active between/);
-    for (const other of others) expect(other).toMatch(/It is the first fault after|It had ended/);
+    for (const other of others) expect(other).toMatch('It is the first fault after');
   });
 
   it('says so if no fault overlaps', () => {
@@ -169,6 +169,16 @@ it('names a fault that had just ended when a counter went wrong', () => {
   expect(faultsIn(explain('counter', play('counter', flaws.duplicated(63))))).toEqual([
     expect.stringMatching(/^Fault: n3 was paused, for 1 s\. It had ended 340 ms before the read/),
   ]);
+});
+
+it.each([
+  [3000, [expect.stringMatching(/^Fault: n4 .* It had ended 2\.\d+ s before/)]],
+  [2000, []],
+])('lists a fault of another kind that ended at %i ms only if that is recent', (endMs, earlier) => {
+  const killed = [event(endMs - 500, 'kill', 'n4'), event(endMs, 'node-started', 'n4')];
+  const faults = [...killed, ...pauses.slice(2, 4)];
+  const texts = faultsIn(explain('counter', play('counter', flaws.lost(55)), { faults }));
+  expect(texts).toEqual([...earlier, expect.stringMatching('^Fault: n3 was paused')]);
 });
 
 it('does not take a stale read of a bank for the beginning of a later loss', () => {

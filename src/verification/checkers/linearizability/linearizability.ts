@@ -72,7 +72,10 @@ type ObjectResult =
       readonly reached: string;
     };
 
-/** A brief search may call `isOver` once per this many operations, which is about 30 steps for each. */
+/**
+ * Limits the short search that is tried first. A search checks its budget every 1,024 steps, and this one
+ * may do so once for every 32 operations, which allows 32 steps for each operation.
+ */
 const operationsPerQuestion = 32;
 
 /** Valid if the operations are linearizable for one of the possible initial values. */
