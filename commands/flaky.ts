@@ -1,7 +1,7 @@
 // `dsys flaky LINK…`: loses some of the messages between nodes, or breaks their connections.
 
 import { lossesMax } from '../src/foundation/faults/fault.ts';
-import { flakyLinks } from '../src/foundation/faults/streams/settings.ts';
+import { flakyLinks } from '../src/foundation/faults/proxy/settings.ts';
 import { linksOf } from '../src/harness/cluster/faults/target.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import {

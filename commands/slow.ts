@@ -1,6 +1,6 @@
 // `dsys slow LINK…`: delays everything that is sent over links between nodes.
 
-import { slowLinks } from '../src/foundation/faults/streams/settings.ts';
+import { slowLinks } from '../src/foundation/faults/proxy/settings.ts';
 import { linksOf } from '../src/harness/cluster/faults/target.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import {

@@ -46,7 +46,7 @@ export type ConnectionChoice =
   | { readonly kind: 'open' };
 
 /**
- * Options of faults that act on TCP byte streams (see streams/). Amounts apply to each connection and
+ * Options of faults that act on TCP byte streams (see proxy/). Amounts apply to each connection and
  * direction separately.
  */
 export interface StreamOptions {
@@ -191,7 +191,7 @@ export interface LossRule {
   /** The name of the file that counts the operations that the rule has matched. */
   readonly tally: string;
   /**
-   * If set, the rule matches requests that contain this text (see streams/), and ignores `key` and
+   * If set, the rule matches requests that contain this text (see proxy/), and ignores `key` and
    * `operation`.
    */
   readonly containing?: string;

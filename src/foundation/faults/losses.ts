@@ -37,7 +37,7 @@ export interface Attempt {
 /** Counts an operation, and says whether it is among the first `times` of the rule. */
 export type LossCounter = (identity: string | undefined) => boolean;
 
-/** True for rules that match by key. Rules that match by text are handled in streams/rules.ts. */
+/** True for rules that match by key. Rules that match by text are handled in proxy/rules.ts. */
 export function isKeyRule(effect: NetworkEffect): effect is LossRule {
   return effect.kind === 'lose' && effect.containing === undefined;
 }

@@ -1,4 +1,4 @@
-// One TCP connection through the proxy: binds two sockets to the faults of foundation/faults/streams.
+// One TCP connection through the proxy: binds two sockets to the faults of foundation/faults/proxy.
 
 import { connect, type Socket } from 'node:net';
 import {
@@ -6,8 +6,8 @@ import {
   type ConnectionRules,
   type Direction,
   FaultyConnection,
-} from '../../foundation/faults/streams/connection.ts';
-import type { StreamContext } from '../../foundation/faults/streams/stream.ts';
+} from '../../foundation/faults/proxy/connection.ts';
+import type { StreamContext } from '../../foundation/faults/proxy/stream.ts';
 
 export const loopback = '127.0.0.1';
 export const socketOptions = { allowHalfOpen: true, noDelay: true } as const;

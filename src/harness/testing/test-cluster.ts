@@ -9,7 +9,7 @@ import { forCaller } from '../../database/client/validation/caller-errors.ts';
 import { adviceText, DsysError } from '../../foundation/errors.ts';
 import type { Corruption, LossRule, MessageKind } from '../../foundation/faults/fault.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
-import { flakyLinks, onLinks, slowLinks } from '../../foundation/faults/streams/settings.ts';
+import { flakyLinks, onLinks, slowLinks } from '../../foundation/faults/proxy/settings.ts';
 import type { FaultWarning } from '../../foundation/faults/warning.ts';
 import { clusterPaths } from '../../foundation/home/home.ts';
 import { parseZone } from '../../foundation/home/settings.ts';

@@ -1,7 +1,7 @@
 // One side of a connection, as the kernel keeps it. It goes on receiving while its program is paused, until
 // its buffer is full.
 
-import type { Endpoint, Piece } from '../../foundation/faults/streams/stream.ts';
+import type { Endpoint, Piece } from '../../foundation/faults/proxy/stream.ts';
 import type { Address } from './address.ts';
 
 /** The interface through which one end of a connection reaches the other. */

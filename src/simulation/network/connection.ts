@@ -2,8 +2,8 @@
 // that the programs have exchanged.
 
 import type { Random } from '../../core/model/random.ts';
-import { type Direction, FaultyConnection } from '../../foundation/faults/streams/connection.ts';
-import type { Piece, StreamRule } from '../../foundation/faults/streams/stream.ts';
+import { type Direction, FaultyConnection } from '../../foundation/faults/proxy/connection.ts';
+import type { Piece, StreamRule } from '../../foundation/faults/proxy/stream.ts';
 import { originHere } from '../runtime/origins.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
 import type { Address } from './address.ts';

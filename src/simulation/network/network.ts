@@ -6,7 +6,7 @@
 //   (Node.js)     (as libuv)      (as the kernel)  (faults)
 
 import { pick, type Random } from '../../core/model/random.ts';
-import type { StreamRule } from '../../foundation/faults/streams/stream.ts';
+import type { StreamRule } from '../../foundation/faults/proxy/stream.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
 import { type Address, isLoopback } from './address.ts';
 import { Connection } from './connection.ts';

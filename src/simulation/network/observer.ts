@@ -1,7 +1,7 @@
 // What the rest of the simulator sees of the network, and how it can interfere. Hosts appear by their names.
 
-import type { Direction } from '../../foundation/faults/streams/connection.ts';
-import type { StreamRule } from '../../foundation/faults/streams/stream.ts';
+import type { Direction } from '../../foundation/faults/proxy/connection.ts';
+import type { StreamRule } from '../../foundation/faults/proxy/stream.ts';
 import type { Message } from './protocols/message.ts';
 
 /** Observes what one process does on the network. */

@@ -27,7 +27,7 @@ export const oneWayFlag = {
 
 const size = (description: string) => Flags.string({ description, helpValue: 'SIZE' });
 
-/** The flags for clusters behind a proxy. foundation/faults/streams/settings.ts checks their values. */
+/** The flags for clusters behind a proxy. foundation/faults/proxy/settings.ts checks their values. */
 export const streamFlags = {
   bandwidth: Flags.string({
     description: 'limit each connection to this rate, such as 10KB/s',

@@ -12,7 +12,7 @@ import {
   type StreamSettings,
   searchRule,
   slowLinks,
-} from '../../foundation/faults/streams/settings.ts';
+} from '../../foundation/faults/proxy/settings.ts';
 
 export interface FaultOptions extends StreamSettings, SearchSettings {
   /** A delay, an offset or a pause, in milliseconds. */

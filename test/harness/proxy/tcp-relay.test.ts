@@ -6,7 +6,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { buffer, text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
-import type { StreamRule } from '../../../src/foundation/faults/streams/stream.ts';
+import type { StreamRule } from '../../../src/foundation/faults/proxy/stream.ts';
 import { loopback, Relay, socketOptions } from '../../../src/harness/proxy/tcp-relay.ts';
 import { eventually } from '../../commands/lab.ts';
 

@@ -15,7 +15,7 @@ import {
   type SearchSettings,
   type StreamSettings,
   searchRule,
-} from '../../../foundation/faults/streams/settings.ts';
+} from '../../../foundation/faults/proxy/settings.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
 import { hasProxy } from '../processes/proxy-process.ts';
 import { gatewayOf } from '../processes/redis-gateway.ts';

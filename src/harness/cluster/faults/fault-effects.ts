@@ -10,7 +10,7 @@ import {
   type NetworkEffect,
 } from '../../../foundation/faults/kinds.ts';
 import { type LinkState, linkState } from '../../../foundation/faults/links.ts';
-import { directionsOf } from '../../../foundation/faults/streams/rules.ts';
+import { directionsOf } from '../../../foundation/faults/proxy/rules.ts';
 import { type Cluster, consensusOf } from '../cluster.ts';
 import { liveProcess } from '../processes/node-process.ts';
 import { activeFaults } from './faults.ts';

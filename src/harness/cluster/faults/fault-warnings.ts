@@ -7,7 +7,7 @@ import { describeEffect } from '../../../foundation/faults/description.ts';
 import { isStreamEffect } from '../../../foundation/faults/fault.ts';
 import type { ActiveFault } from '../../../foundation/faults/file.ts';
 import { isNetworkEffect } from '../../../foundation/faults/kinds.ts';
-import { directionsOf } from '../../../foundation/faults/streams/rules.ts';
+import { directionsOf } from '../../../foundation/faults/proxy/rules.ts';
 import type { FaultWarning } from '../../../foundation/faults/warning.ts';
 import { serviceOf } from '../../servers/layout.ts';
 import type { Cluster } from '../cluster.ts';

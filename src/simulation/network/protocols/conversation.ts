@@ -1,7 +1,7 @@
 // Follows what the two sides of a connection write, and turns it into messages for counterexamples and
 // injection points. It knows HTTP/1, WebSocket and Redis. It only observes, and never changes a byte.
 
-import type { Direction } from '../../../foundation/faults/streams/connection.ts';
+import type { Direction } from '../../../foundation/faults/proxy/connection.ts';
 import { RequestReader, replyOf } from '../../../redis/resp.ts';
 import { httpRequestIn, httpStatusIn } from './http.ts';
 import { type Content, excerptOf, type Message } from './message.ts';

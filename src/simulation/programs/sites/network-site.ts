@@ -2,8 +2,8 @@
 // connections.
 
 import { assertNever } from '../../../core/model/assert.ts';
-import type { Direction } from '../../../foundation/faults/streams/connection.ts';
-import type { StreamRule } from '../../../foundation/faults/streams/stream.ts';
+import type { Direction } from '../../../foundation/faults/proxy/connection.ts';
+import type { StreamRule } from '../../../foundation/faults/proxy/stream.ts';
 import type { CallFault, ConnectionEffect } from '../../../verification/faults/planned-fault.ts';
 
 import type { Network } from '../../network/network.ts';

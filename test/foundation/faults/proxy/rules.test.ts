@@ -11,14 +11,14 @@ import {
   directionsOf,
   type Parties,
   StreamRules,
-} from '../../../../src/foundation/faults/streams/rules.ts';
+} from '../../../../src/foundation/faults/proxy/rules.ts';
 import {
   clientStream,
   flakyLinks,
   type StreamSettings,
   searchRule,
   slowLinks,
-} from '../../../../src/foundation/faults/streams/settings.ts';
+} from '../../../../src/foundation/faults/proxy/settings.ts';
 
 const db1 = nodeId('db1');
 const db2 = nodeId('db2');

@@ -6,7 +6,7 @@ import {
   type Direction,
   FaultyConnection,
   noRules,
-} from '../../../../src/foundation/faults/streams/connection.ts';
+} from '../../../../src/foundation/faults/proxy/connection.ts';
 
 class ManualClock {
   readonly timers = new Map<() => void, number>();

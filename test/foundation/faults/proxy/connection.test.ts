@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { expect, test, vi } from 'vitest';
-import type { StreamRule } from '../../../../src/foundation/faults/streams/stream.ts';
+import type { StreamRule } from '../../../../src/foundation/faults/proxy/stream.ts';
 import { openConnection } from './test-connection.ts';
 
 function searchFor(text: string, { before = false, times = 1 } = {}): StreamRule {
