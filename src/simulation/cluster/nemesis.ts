@@ -382,7 +382,10 @@ function keptByKill(machine: Machine, random: Random): CrashOptions {
 
 const unknownStorage = storageId('00000000-0000-4000-a000-00000000dead');
 const noiseBytesMax = 300;
-/** How many bits to flip. An odd number of flips cannot cancel out, and the checksum detects up to three. */
+/**
+ * How many bits to flip in a damaged frame. The number is odd so that the flips cannot undo each other, and
+ * at most three because the checksum is certain to detect that many.
+ */
 const flippedBits = [1, 3] as const;
 
 function foreignFrame({ from, stranger }: ForeignFrame): Uint8Array {

@@ -81,7 +81,7 @@ function createOutcome(parts: {
 // Runs a simulation tick by tick: first with the faults of the plan, then a recovery phase in which
 // everything must complete.
 
-/** Half a minute. If no operation completes in this time, none ever will. */
+/** The same limit for runs that change the members. It is longer because partitions move one at a time. */
 const recoveryTicksMax = 3000;
 /** Changes of the members take longer, because data moves one partition after the other. */
 const elasticRecoveryTicksMax = 6000;
@@ -172,7 +172,8 @@ export class ClusterSimulation {
     let operations = Number.POSITIVE_INFINITY;
     let progressAt = Math.min(ticks, this.#now);
     while (open !== null) {
-      // A client may still have a long queue, so every completed operation counts as progress.
+      // Restart the timeout whenever an operation completes. A client with a long queue may need more time
+      // than the timeout to finish, although the cluster works.
       const { length } = workload.openOperations();
       if (length < operations) progressAt = this.#now;
       operations = length;

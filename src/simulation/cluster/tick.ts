@@ -16,7 +16,7 @@ import type { Environment } from './environment.ts';
  */
 const turnsMax = 2000;
 
-/** Runs one tick. It awaits only when there is something to wait for, because most ticks do little else. */
+/** Runs one tick. It avoids needless `await`s, which would be most of the cost of an idle tick. */
 export async function runTick(environment: Environment, workload: Workload | null): Promise<void> {
   const { nemesis, network, schedule, clients } = environment;
   environment.now += 1;
@@ -35,7 +35,7 @@ export async function runTick(environment: Environment, workload: Workload | nul
     const moved = network.deliverDue() > 0;
     if (!clients.loop.isSettled) await clients.loop.settle();
     const written = write(environment);
-    // The promises of the writes settle in a microtask.
+    // Wait one microtask, so that the nodes see their completed disk writes before they run.
     if (written) await null;
     const flushed = schedule.flush();
     environment.check();

@@ -71,8 +71,8 @@ export class Contents {
   }
 
   /**
-   * Returns a resized copy that shares its pages with this object. This object becomes valid again if all
-   * later writes to the copy are undone.
+   * Returns a resized copy. The copy shares its pages with this object, so a write to the copy can change
+   * this object too. Use this object again only after all writes to the copy have been undone.
    */
   resized(size: number): Contents {
     const copy = new Contents(this.#realPath, this.#realSize);

@@ -16,7 +16,10 @@ export interface DiskOptions {
   readonly capacityBytes?: number;
 }
 
-/** A mount is made when it is first used, because most programs never touch a file. */
+/**
+ * For each guest, a function that returns its mount. The mount is created on first use, because most programs
+ * never touch a file.
+ */
 const mounts = new WeakMap<Guest, (when?: 'if-used') => Mount | undefined>();
 
 /** Returns the guest's mount. Undefined if it has no disk or, with `if-used`, if the disk was never used. */

@@ -44,8 +44,8 @@ export function errnoOf(error: unknown): Errno | undefined {
 }
 
 /**
- * Rewrites the error to name `call`, for functions that report the failure of an inner system call as their
- * own.
+ * Returns the same error as if `call` had caused it. Some `fs` functions consist of several system calls, but
+ * report every failure under their own name.
  */
 export function attributedTo(call: FailedCall, error: unknown): unknown {
   const errno = errnoOf(error);

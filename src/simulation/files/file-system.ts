@@ -46,8 +46,8 @@ export class FileSystem {
   readonly #journal = new Journal();
   readonly #openInodes: () => readonly Inode[];
   /**
-   * An upper bound on the pages in use. Freed pages are only noticed by a recount, when the disk seems
-   * full.
+   * An upper bound on the pages in use. It is not lowered when pages are freed. Instead, the pages are
+   * recounted when the disk seems full.
    */
   #usedPages = 0;
 
@@ -229,8 +229,8 @@ export class FileSystem {
   }
 
   /**
-   * Makes a change and journals it. `apply` returns an undo function, which need not restore the attributes
-   * of `inodes`.
+   * Makes a change by calling `apply`, and records it in the journal so that a power cut can undo it. `apply`
+   * returns the undo function. The attributes of `inodes` are saved and restored here.
    */
   #change(inodes: readonly Inode[], request: Request, apply: () => () => void): void {
     const { operation, nowMs, injected } = request;

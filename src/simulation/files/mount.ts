@@ -60,7 +60,8 @@ export class Mount {
     while (!step.done) {
       const call = step.value;
       const outcome = await (call instanceof Promise ? outcomeOf(call) : this.#performLater(call));
-      // The observer may have paused or killed the guest.
+      // Continue in a new event of the guest. The observer may have paused or killed the guest during the
+      // call, and `sleep` returns only while the guest is running.
       await this.guest.sleep(0);
       step = resume(steps, outcome);
     }
@@ -72,7 +73,8 @@ export class Mount {
     const isFsync = call.operation.method === 'fsync';
     const { random } = this.calls;
     const [msMin, msMax] = isFsync ? [1, fsyncMsMax] : [0, callMsMax];
-    // Reading a real file takes no time, because a package may do it only in the first of many runs.
+    // Give unobserved calls, such as reads of real files, no random delay. A package may read a file only in
+    // the first run and then cache it, and a delay would make that run differ from the others.
     await this.guest.sleep(call.isObserved ? random.between(msMin, msMax) : 0, request);
     return this.#perform(call, injected);
   }
@@ -102,8 +104,8 @@ export class Mount {
   }
 
   /**
-   * Returns the time. Consecutive synchronous calls share one clock read, so they do not look like a busy
-   * wait.
+   * Returns the time of day, cached until the next microtask. Without the cache, a long series of synchronous
+   * file calls would read the guest's clock so often that it would be reported as a busy wait.
    */
   #now(): number {
     if (this.#nowMs !== null) return this.#nowMs;

@@ -276,7 +276,10 @@ export class SystemCalls {
     return inode;
   }
 
-  /** When space runs out in the middle of a write, it succeeds in part, and the next one fails. */
+  /**
+   * Writes to a file. An injected ENOSPC may let part of the data through, as on a real disk that fills up.
+   * That write then returns a short count, and the next write fails.
+   */
   #write(file: OpenFile, data: Uint8Array, from: number, request: Request): number {
     const inode = file.inode as File;
     if (file.isOutOfSpace) {
@@ -369,7 +372,7 @@ function twoPaths(method: FileMethod, path: string, dest: string): Description {
   return { method, to: resolve(dest), failsAs: { syscall: method, path, dest } };
 }
 
-/** Reads a real file whose size is 0 completely, because files in /proc report that size but have content. */
+/** If a real file reports a size of 0, loads its contents now. Files in /proc report 0 but have contents. */
 function loadIfSizeIsUnknown(file: File): void {
   if (file.isSimulated || file.realPath === null || file.contents.size > 0) return;
   file.contents = new Contents();

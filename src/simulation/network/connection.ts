@@ -132,8 +132,8 @@ export class Connection {
       ...[...this.#faults].filter(([, hit]) => hit === direction).map(([rule]) => rule),
     ];
     this.#streams.apply({ requests: rulesOf('requests'), responses: rulesOf('responses') });
-    // Only splits and power cuts silence keep-alive probes. Faults of single messages act like a proxy,
-    // which still answers them.
+    // Keep-alive probes go unanswered only during a split or a power cut. A fault that hits a single message
+    // behaves like a faulty proxy, and a proxy would still answer the probes.
     const isSilent =
       this.#linkRules.some(({ isCut }) => isCut) ||
       (this.#powerCut !== null && this.#faults.has(this.#powerCut));

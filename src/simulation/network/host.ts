@@ -38,7 +38,7 @@ export class Host {
     return this.#listeners.size > 0;
   }
 
-  /** True if this port was ever assigned for a bind to port 0, even if a program later binds it by number. */
+  /** Has the host ever picked this port for a program that asked for any free port (port 0)? */
   hasChosen(port: Address['port']): boolean {
     return this.#chosenPorts.has(port);
   }

@@ -41,8 +41,8 @@ export interface Dial {
 const synTimeoutsMs = [1000, 2000, 4000, 8000, 16_000, 32_000, 64_000];
 const handshakeMs = 2;
 /**
- * How many connections one fault refuses. This exceeds the default retries of clients; more would only cost
- * time.
+ * The most connection attempts that one fault refuses. Clients give up sooner by default, so refusing more
+ * would only make the run longer.
  */
 const refusalsMax = 25;
 

@@ -25,7 +25,7 @@ export class ProcessSockets {
   readonly guest: Guest;
   readonly network: Network;
   readonly host: Host;
-  /** Functions that remove what the process has left in objects that outlive it. */
+  /** Cleanup functions for when the process ends. They remove its state from objects that outlive it. */
   readonly cleanUps = new Map<unknown, () => void>();
   /** The peers to which it is trying to connect. Deleting one cancels the attempt. */
   readonly dialing = new Map<object, string>();
@@ -118,7 +118,10 @@ export class ProcessSockets {
   }
 }
 
-/** Detects a server that listens on localhost only, a common default that no other program can reach. */
+/**
+ * Explains a refused connection if the server listens on that port, but only on localhost. That is a common
+ * default, and programs on other hosts cannot reach such a server.
+ */
 function whyNot(callee: Host | undefined, to: Address): { readonly boundTo?: string } {
   const ip = callee?.boundAddresses.find(({ port }) => port === to.port)?.ip;
   return ip && isLoopback(ip) && !isLoopback(to.ip ?? '') ? { boundTo: ip } : {};

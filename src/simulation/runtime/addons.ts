@@ -14,8 +14,9 @@ export function replaceAddons(): void {
 }
 
 /**
- * Returns the error for loading an addon. If the package then fails immediately with its own error, the
- * addon is blamed.
+ * Returns the error to throw when a package loads a native addon. The package may catch it and go on. If the
+ * program later fails with an error that names the addon, or at once with one that names the package, the
+ * addon is reported as the reason.
  */
 export function declineAddon(guest: Guest, path: string): Error {
   const [folder = path] = /^.*\/node_modules\/(@[^/]+\/)?[^/]+\//.exec(path) ?? [];

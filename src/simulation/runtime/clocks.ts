@@ -119,7 +119,8 @@ function replaceTimestamps(): void {
   const construct = ({ guest, real }: Call, ...given: unknown[]) =>
     stamp(real(...given) as object, guest);
   replace(globalThis, { Event: construct, CustomEvent: construct });
-  // An event that Node.js has made gets its time when a guest first asks for it.
+  // An Event that Node.js created has a real timestamp. For a guest, replace it with the simulated time at
+  // which the timestamp is first read.
   wrapGetter(Event.prototype, 'timeStamp', (real, event) => {
     const guest = currentGuest();
     return guest === undefined ? real : eventTimes.get(stamp(event, guest));

@@ -199,8 +199,8 @@ export class CommonJs {
     try {
       return this.#find(name, parent, options);
     } catch (error) {
-      // Also try the extensions that the guest has registered, because Node.js only knows those of the
-      // host.
+      // The name was not found, so retry with each extension that the program has added to
+      // `Module._extensions`. Node's resolver knows only the extensions of the real process.
       const added = Object.keys(this.Module._extensions).filter(
         (each) => !standardExtensions.includes(each),
       );
@@ -289,7 +289,10 @@ export class CommonJs {
   }
 }
 
-/** The prototype of exports that a cycle has reached before their module has finished. */
+/**
+ * In a circular `require`, a module gets the exports of one that is still loading. Those exports have this
+ * prototype meanwhile, which warns when a missing property is read, as Node.js does.
+ */
 const unfinishedExports = new Proxy(
   {},
   {
@@ -304,8 +307,8 @@ const unfinishedExports = new Proxy(
 );
 
 /**
- * Swaps the prototype of a module's exports. Skips compiled ES modules, which handle cycles themselves, and
- * proxies, which would notice.
+ * Changes the prototype of a module's exports from `from` to `to`. Like Node.js, it skips proxies, whose
+ * traps would run, and exports marked `__esModule`, whose compiled code handles circular imports itself.
  */
 function swapPrototype(exports: unknown, from: object, to: object): void {
   if (!exports || types.isProxy(exports) || Object.getPrototypeOf(exports) !== from) return;

@@ -43,8 +43,8 @@ export function enterDispatchers(guest: object = host, hasOwnModules = false): v
 }
 
 /**
- * Creates dispatchers like the host's. The host's modules expect one, and may include a newer undici than
- * Node.js has.
+ * Gives the running guest new dispatchers of the same classes as those of the real process. The guest shares
+ * that process's modules, which expect a dispatcher to exist and may use a newer undici than Node's.
  */
 function startLikeHost(): void {
   installDefault();

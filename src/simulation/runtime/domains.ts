@@ -42,7 +42,8 @@ export function replaceDomains(): void {
   if (isInstalled) return;
   isInstalled = true;
   if (Reflect.get(EventEmitter, 'usingDomains')) redirectRealModule();
-  // The module sets `usingDomains` after defining its exports, so a setter detects when it is loaded.
+  // Otherwise wait until someone loads `node:domain`. The module sets `EventEmitter.usingDomains` after it
+  // has defined its exports, so a setter on that property tells us when.
   else
     Reflect.defineProperty(EventEmitter, 'usingDomains', {
       get: () => copies.has(currentGuest()),
@@ -84,8 +85,8 @@ function redirectRealModule(): void {
 }
 
 /**
- * Lets a program that is a function use a domain that was created before it started, on its own stack of
- * domains.
+ * Makes domains that were created before the simulation usable in a program that is a function (not a file).
+ * Their methods are redirected to the guest's own copy of `node:domain`.
  */
 function shareDomains(prototype: object): void {
   const method =
@@ -268,7 +269,7 @@ class WeakReference {
 
 const internalModules = {
   'internal/errors': { codes: Object.fromEntries(errorClasses) },
-  // Only native addons need the trampoline, so it is a stub.
+  // Node.js needs `useDomainTrampoline` only for callbacks from native addons, so a stub is enough.
   'internal/async_hooks': { useDomainTrampoline: () => undefined },
   'internal/util': { WeakReference },
 };

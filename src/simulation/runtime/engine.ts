@@ -62,12 +62,13 @@ function post(call: Call, method: unknown, ...rest: unknown[]): unknown {
   const { guest, real } = call;
   if (typeof method !== 'string') return real(method, ...rest);
   if (!engineDomains.test(method)) throw guest.refuse(`the inspector's ${method}`, hints.host);
-  // V8 would count the simulated functions and objects as side effects.
+  // With `throwOnSideEffect`, V8 would treat calls of our simulated functions as side effects and throw. If
+  // the program then fails with that error, report the option as not supported.
   if (Object(rest[0]).throwOnSideEffect)
     guest.decline("the inspector's throwOnSideEffect", 'leave this option out', (error) =>
       /Possible side-effect/.test(String(Object(error).stack)),
     );
-  // V8 responds to these in a later task of the real event loop.
+  // V8 answers these two methods later, on the real event loop, so the simulation must wait for them.
   const isLate = /^HeapProfiler\.(collectGarbage|takeHeapSnapshot)$/.test(method);
   return isLate ? withCallback(call, method, ...rest) : real(method, ...rest);
 }

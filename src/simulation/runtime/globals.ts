@@ -38,8 +38,9 @@ export function enterGlobals(variables: GlobalVariables | undefined): void {
 }
 
 /**
- * Makes a global depend on who reads it, because dsys needs the real one during the event of a process.
- * `ownerNow` returns the object whose property the caller gets instead.
+ * Turns a global such as `process` into an accessor, so that a simulated program and dsys can see different
+ * values within the same event. `ownerNow` returns the object that holds the current caller's value, or
+ * undefined for the real value.
  */
 export function redirectGlobal(name: string, ownerNow: () => object | undefined): void {
   if (redirected.has(name)) return;
@@ -89,8 +90,8 @@ function putAway(variables: GlobalVariables): void {
 }
 
 /**
- * Finds the globals that differ from the host's. The host's getters are not called, because those of
- * Node.js load a module.
+ * Finds the globals that the running program has added, changed or deleted. Globals with a getter are not
+ * compared, because calling one of Node's getters would load a module.
  */
 function compareWithHost(): Record<'changed' | 'missing', readonly Name[]> {
   const names = Reflect.ownKeys(globalThis);
@@ -99,7 +100,8 @@ function compareWithHost(): Record<'changed' | 'missing', readonly Name[]> {
     if (known === undefined) return true;
     return known.writable === true && !Object.is(known.value, Reflect.get(globalThis, name));
   });
-  // This runs at every process switch, so compare the counts to avoid searching for deleted names.
+  // If nothing was added or changed and the number of globals is the same, none was deleted. This shortcut
+  // matters, because the comparison runs at every switch between processes.
   if (changed.length === 0 && names.length === host.size) return { changed, missing: [] };
   return { changed, missing: [...host.keys()].filter((name) => !Object.hasOwn(globalThis, name)) };
 }

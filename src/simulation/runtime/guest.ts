@@ -178,8 +178,9 @@ export class Guest {
   }
 
   /**
-   * Reports the duration of an `AbortSignal.timeout`, so that faults can last about as long. Unlike with
-   * `setTimer`, its expiry is no injection point, because it also expires after its request has ended.
+   * Reports the duration of an `AbortSignal.timeout`, so that the search can choose faults of about that
+   * length. Unlike `setTimer`, it injects no faults when the timeout expires, because the request that the
+   * timeout guards has usually ended by then.
    */
   noteTimeout(ms: number): void {
     this.#options.onTimerSet?.(ms);
@@ -281,7 +282,8 @@ export class Guest {
   /** Registers a function that undoes a change to the real process when the guest ends. */
   atEnd(undo: () => void): void {
     this.#undos.push(undo);
-    // Undo immediately if the guest has already crashed, because its code runs on to the end of the event.
+    // If the guest is already dead, run the undo function now. A killed guest's code keeps running until the
+    // end of the current event, and can still make changes.
     if (!this.#isAlive) this.kill();
   }
 
@@ -295,8 +297,8 @@ export class Guest {
   }
 
   /**
-   * Checks whether the guest is idle. This uses a separate event, because pending promises may keep it
-   * alive again.
+   * Calls `onIdle` if nothing keeps the guest alive. The check runs in a later event, because promise
+   * callbacks that are still pending may first start a new timer or request.
    */
   #checkIdle(): void {
     const { onIdle, scheduler } = this.#options;

@@ -17,8 +17,8 @@ import { stackHere } from './source-locations.ts';
 type Name = string | symbol;
 
 /**
- * Is Node.js loading a module of the host? That module stays loaded after the run, so its changes must not
- * be undone.
+ * Is this call made while Node.js loads a module into the real process? That module stays loaded after the
+ * run, so the changes that it makes to `process` must not be undone.
  */
 export function isLoadingModule(guest: Guest): boolean {
   if (scriptProcessOf(guest) !== undefined) return false;
@@ -49,7 +49,7 @@ class Changes implements ProxyHandler<object> {
   #change(target: object, name: Name, change: () => boolean): boolean {
     const guest = currentGuest();
     const earlier = this.#earlier.get(name) ?? [];
-    // An EventEmitter counts its listeners in its own properties.
+    // Do not track `_events` and `_eventsCount`, in which `process` as an EventEmitter keeps its listeners.
     const isExempt = guest === undefined || String(name).startsWith('_events');
     if (isExempt || earlier.at(-1)?.guest === guest || isLoadingModule(guest)) return change();
     const entry = { guest, restore: restorerOf(target, name) };

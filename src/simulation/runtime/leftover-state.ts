@@ -16,7 +16,10 @@ interface Use {
   readonly stack: string;
 }
 
-/** How many uses are logged. Leftover state shows up early in a run. */
+/**
+ * How many uses of clocks, randomness and so on are logged. If a module has kept state from an earlier run,
+ * the difference shows early, so the first uses are enough.
+ */
 const usesMax = 300;
 const suspectsMax = 3;
 

@@ -157,8 +157,8 @@ function renameImport(node: acorn.AnyNode, edits: Edits): void {
 }
 
 /**
- * Instruments assignments to exported variables. Scopes are ignored, because reporting a shadowing variable
- * is harmless.
+ * Rewrites each assignment to an exported variable so that it also calls `$hooks.assigned`, which updates the
+ * importers. A local variable with the same name is rewritten too, which is harmless.
  */
 function reportAssignment(node: acorn.AnyNode, variables: readonly string[], edits: Edits): void {
   const positionsOf = (names: readonly string[]): readonly number[] =>

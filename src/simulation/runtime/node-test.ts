@@ -123,8 +123,8 @@ class Test {
   }
 
   /**
-   * Runs the `after` hooks once no test is left. They cannot wait for the program's exit, because they may
-   * close its servers.
+   * Runs the `after` hooks once no test is left. Running them at the program's exit would be too late: they
+   * may close servers, and an open server keeps the program from exiting.
    */
   async #endIfLast(): Promise<void> {
     await this.guest.sleep(0);
@@ -165,8 +165,8 @@ class Test {
     try {
       this.mocks.reset();
     } catch {
-      // Reset the timers separately. `reset` throws when it restores an inherited getter, before it has reset
-      // them.
+      // `mocks.reset()` throws if it has to restore an inherited getter, and then never gets to the mock
+      // timers. So reset those separately.
       this.mocks.timers.reset();
     }
   }

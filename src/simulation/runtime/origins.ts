@@ -46,9 +46,9 @@ export function trackOrigins(guest: Guest): void {
 }
 
 /**
- * Returns the line of user code behind the current operation, or null if the guest is not tracked. A client
- * may send a queued command long after the call, so `method` is used to find that call by its pending
- * promise.
+ * Returns the line of user code that caused the current operation, or null if the guest is not tracked. A
+ * client library may queue a command and send it much later. In that case `method`, such as `RPUSH`, is used
+ * to find the original call among the promises that are still pending.
  */
 export function originHere(method?: string): LazyLocation | null {
   const pending = pendingHere();

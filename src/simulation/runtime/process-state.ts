@@ -11,7 +11,7 @@ import { withoutEnvironmentProxy } from './environment.ts';
 import { currentGuest, type Guest } from './guest.ts';
 import { type Call, replace } from './replacement.ts';
 
-/** The globals that depend on who reads them. */
+/** The globals of which a simulated program can have its own version, while dsys sees the real ones. */
 export interface OwnObjects {
   readonly process: NodeJS.Process;
   readonly console?: object;

@@ -9,7 +9,10 @@ import type { Random } from '../../core/model/random.ts';
 import type { Guest } from './guest.ts';
 import { type AnyFunction, type Call, type Replacement, replace } from './replacement.ts';
 
-/** A request for this many bytes is assumed to fill a pool, because no id or key needs as many. */
+/**
+ * A request for at least this many random bytes is assumed to fill a buffer that a package draws from later.
+ * A single id or key never needs that many.
+ */
 const poolBytesMin = 256;
 
 export function replaceRandomness(): void {

@@ -27,7 +27,7 @@ export function replace(owner: object, replacements: Readonly<Record<string, Rep
     const proxy = proxyOf(original as AnyFunction, replacement);
     proxies.add(proxy);
     Reflect.defineProperty(owner, name, { value: proxy, writable: true, configurable: true });
-    // Keeps `date.constructor === Date` true.
+    // Point the prototype's `constructor` at the proxy too, so that `new Date().constructor === Date` holds.
     if (original.prototype?.constructor === original)
       Reflect.set(original.prototype, 'constructor', proxy);
   }

@@ -66,8 +66,9 @@ export class Scheduler {
   }
 
   /**
-   * Each event is a real immediate. After it, Node.js runs the ticks, then the promises, and then reports
-   * unhandled rejections, as after any callback. Within a promise, the ticks would come last.
+   * Runs the next event, which always happens inside a real `setImmediate` callback. Afterwards Node.js runs
+   * `nextTick` callbacks and then promise callbacks, as it does for a real event. If events ran inside a
+   * promise callback instead, that order would be reversed.
    */
   #runNext(step: () => void, onError: (error: unknown) => void): void {
     // Schedule the next step before running the event, so that it inherits no async context that the event

@@ -84,7 +84,8 @@ function restore(snapshot: Snapshot): void {
   const { owner, names, values } = snapshot;
   for (const [name, descriptor] of values)
     if (!isReplacement(owner[name])) Reflect.defineProperty(owner, name, descriptor);
-  // Delete only added functions, because Node.js itself adds data to some of its objects.
+  // Of the properties that were added since the snapshot, delete only functions. Other values may have been
+  // added by Node.js itself, and must stay.
   for (const name of Reflect.ownKeys(owner).filter((each) => !names.includes(each))) {
     const { value } = Object.getOwnPropertyDescriptor(owner, name) ?? {};
     if (typeof value === 'function' && !isReplacement(value)) Reflect.deleteProperty(owner, name);

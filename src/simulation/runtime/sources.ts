@@ -39,7 +39,10 @@ export interface EsSource extends Omit<RewrittenModule, 'head' | 'body'> {
   readonly path: string;
   readonly url: string;
   readonly namespaces: readonly string[];
-  /** TypeScript outside a package of ES modules is compiled to CommonJS, so it may use `require`. */
+  /**
+   * True for a TypeScript file whose package is not `"type": "module"`. Compilers turn such a file into
+   * CommonJS, so it may use `require` as well as `import`.
+   */
   readonly seesCommonJs: boolean;
   /** Takes the values of `commonJsNames`, and returns the function of the module. */
   enclose(
@@ -85,8 +88,8 @@ export function warningOf(name: string, parent: string) {
 }
 
 /**
- * Resolves a name and captures any warning. Node.js would send it to the test runner, and only on a cache
- * miss.
+ * Resolves a module name, and stores any warning of Node.js in `warnings` so that it does not reach the test
+ * runner. The path cache is bypassed, because Node.js warns only when a name is not cached.
  */
 function resolveWithWarnings(name: string, parent: string): string {
   const { emitWarning } = realProcess;
@@ -105,7 +108,10 @@ function resolveWithWarnings(name: string, parent: string): string {
 /** Implements `import.meta.resolve`, with a cache. */
 export const resolveUrl = remembered(importMetaResolve);
 
-/** Like `locate`, for a `require` with its own folders. `search`: the JSON of `paths` and `options`. */
+/**
+ * Like `locate`, for a `require` with custom search directories. `search` is the JSON text of `{ paths,
+ * options }`, because the cache accepts only strings.
+ */
 export const locateFrom = remembered((name: string, filename: string, search: string): string => {
   const { paths, options } = JSON.parse(search);
   return nodeModule._resolveFilename(name, { id: filename, filename, paths }, false, options);

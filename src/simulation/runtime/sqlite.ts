@@ -39,7 +39,8 @@ export function replaceSqlite(exports: object): void {
   const { DatabaseSync, StatementSync } = exports as Sqlite;
   const { prototype } = DatabaseSync;
   calendar ??= new DatabaseSync(':memory:');
-  // A module may prepare its statements before the simulation, so this applies to all callers.
+  // Remember which database each statement belongs to. This is done for all callers, not only for guests,
+  // because a module may prepare its statements before the simulation starts.
   prototype.prepare = new Proxy(prototype.prepare, {
     apply(original, database, given) {
       const statement = Reflect.apply(original, database, given);

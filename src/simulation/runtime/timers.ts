@@ -59,7 +59,7 @@ export function firingTimer(): readonly Resource[] {
 abstract class Timer {
   _destroyed = false;
   readonly #guest: Guest;
-  /** The callback keeps the context of the program's own AsyncLocalStorage. */
+  /** Runs the callback in the async context that set the timer, so AsyncLocalStorage works in it. */
   readonly #context = new AsyncResource('SimulatedTimer');
   #cancel: (() => void) | null = null;
   #hasRef = true;
@@ -183,7 +183,8 @@ class Immediate extends Timer {
     super(guest);
     this._onImmediate = callback;
     const fire = (): void => {
-      // Node.js exits without running an immediate that is unreferenced, if nothing else is left.
+      // Skip an unreferenced immediate if nothing else keeps the process alive, because Node.js would exit
+      // first.
       if (!this.hasRef() && !guest.isHeld) return void this.close();
       const latest = this._onImmediate;
       this.close().invoke(latest, given);
@@ -216,8 +217,8 @@ function clear({ guest, real }: Call, timer: unknown): void {
 }
 
 /**
- * Implements `clearImmediate`. Objects that are not immediates are ignored: Node.js would decrement its
- * count of immediates, and then never run the scheduler's.
+ * Implements `clearImmediate`. Anything that is not an immediate is ignored. The real function would lower
+ * Node's count of pending immediates anyway, and the scheduler's own immediate would then never run.
  */
 function clearSoon({ real }: Call, timer: unknown): void {
   if (timer instanceof Timer) timer.close();
@@ -233,7 +234,7 @@ interface Enrolled {
 const enrolled = new WeakMap<Enrolled, Timeout>();
 
 function activate({ guest, real }: Call, item: Enrolled): Timeout | undefined {
-  // For an object without a timeout, the real function only warns that it is deprecated.
+  // Call the real function with an empty object, which only emits its deprecation warning.
   real({});
   if (item instanceof Timeout) return item.refresh();
   const { _idleTimeout: ms = -1 } = item;

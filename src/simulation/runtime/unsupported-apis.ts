@@ -150,7 +150,10 @@ function refuseCall(prefix: string, owner: object, name: string, hint: string): 
   });
 }
 
-/** Packages ask whether the global exists, so only the use of its properties is refused. */
+/**
+ * Refuses any use of a storage global such as `localStorage` by a guest. Reading the global itself is
+ * allowed, because packages do that to detect the feature.
+ */
 function refuseStorage(name: string, hint: string): void {
   const original = Object.getOwnPropertyDescriptor(globalThis, name);
   if (original?.get === undefined || guarded.has(name)) return;

@@ -15,7 +15,10 @@ import { stackHere } from './source-locations.ts';
 /** The arguments of `process.emitWarning`. */
 type Warning = readonly [message: string, type: string, code?: string | undefined];
 
-/** Node.js does not expose the text of a warning, so it is known only after the first call. */
+/**
+ * The warning of one deprecated function. It is missing until the function has been called once, because
+ * Node.js reveals the text only by emitting the warning.
+ */
 interface Deprecation {
   warning?: Warning;
 }
@@ -34,10 +37,11 @@ let isInstalled = false;
 export function replaceWarnings(): void {
   if (isInstalled) return;
   isInstalled = true;
-  // `fs` is left out: its streams would mistake a wrapped `open` method for an override.
+  // Wrap the deprecated functions of these modules. `fs` is left out, because its streams would mistake our
+  // wrapper of their deprecated `open` method for an override by the program.
   for (const owner of [crypto, net, process, timers, util])
     Object.defineProperties(owner, wrapDeprecated(owner));
-  // These accessors cannot be redefined, so shadow them in the subclasses.
+  // The deprecated accessors of OutgoingMessage cannot be redefined, so put the wrappers on its subclasses.
   const accessors = wrapDeprecated(http.OutgoingMessage.prototype, 'all');
   for (const { prototype } of [http.ClientRequest, http.ServerResponse])
     Object.defineProperties(prototype, accessors);

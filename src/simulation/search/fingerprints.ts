@@ -81,8 +81,8 @@ function loadedFiles(): readonly string[] {
     'node:inspector',
   );
   const session = new Session();
-  // Start with the `require` cache, because V8 does not list JSON files, or scripts that left no function
-  // behind.
+  // Start with the files in the `require` cache. The inspector does not list JSON files, and may omit a
+  // script none of whose functions are still in use.
   const files = new Set(Object.keys(nodeModule.createRequire(import.meta.url).cache));
   session.connect();
   session.on('Debugger.scriptParsed', ({ params: { url } }) => {

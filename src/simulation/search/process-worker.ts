@@ -71,8 +71,8 @@ export function workerInput(): WorkerInput {
 }
 
 /**
- * Limits V8's inlining. The work is spread over thousands of functions, and V8 would spend a third of the
- * processor time inlining them, while a worker is already running on every core.
+ * Makes V8 inline less. A simulation runs thousands of different functions, and V8 would spend a third of the
+ * processor time on inlining them. No idle core could do that work, because each runs a worker.
  */
 export function limitInlining(): void {
   setFlagsFromString('--max-inlined-bytecode-size-cumulative=200');

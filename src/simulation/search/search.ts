@@ -143,7 +143,10 @@ export async function search<Plan extends SearchPlan, Run extends RunResult>(
   return { ...totals, ...(unresponsive ?? latest[isDecided ? 'valid' : 'unknown']) };
 }
 
-/** A run without a verdict proves nothing, neither about its operations nor about its faults. */
+/**
+ * Returns the run's evidence. If the run has no verdict, none of its operations count as checked and none of
+ * its faults as effective.
+ */
 function evidenceOf({ verdict, evidence }: RunResult): Evidence {
   if (verdict !== 'unknown') return evidence;
   const faults = { requested: evidence.faults?.requested ?? [], effective: {} };
@@ -177,8 +180,8 @@ async function expectRepeatable<Plan extends SearchPlan, Run extends RunResult>(
   const isBaseline = plan.seed === baselineSeed;
   const again = await target.run(plan, isBaseline);
   if (again.trace === run.trace) return;
-  // Collecting the data for `suspects` is slow, so it takes extra runs here. Only the baseline has collected
-  // it already, because that run initializes the modules.
+  // The two runs differ, so find the modules that may be to blame. That needs data which is slow to collect,
+  // so run the plan twice more to collect it. The fault-free run has already collected it.
   const examined = async (known: Run) => (isBaseline ? known : target.run(plan, true));
   const suspects = target.suspects?.(await examined(run), await examined(again)) ?? [];
   throw notDeterministic(plan.seed, run, again, suspects);

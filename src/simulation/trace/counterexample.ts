@@ -34,7 +34,10 @@ export function formatTrace(steps: readonly Step[]): string {
   return lines.join('\n');
 }
 
-/** Can the step be left out? This holds for handshakes, and for a request that its fault already names. */
+/**
+ * Can the step be left out? That is true for a handshake, for a message that the preceding fault step already
+ * describes, and for a wait whose source location is unknown.
+ */
 export function isRedundant(steps: readonly Step[], at: number): boolean {
   const { event, location } = steps[at] as Step;
   if (event.kind === 'waiting') return !location;
@@ -43,7 +46,10 @@ export function isRedundant(steps: readonly Step[], at: number): boolean {
   return isHit || event.message.name === handshake;
 }
 
-/** Can the step be left out of a counterexample? There, a response also stands for its request. */
+/**
+ * Can the step be left out of a counterexample? Besides redundant steps, that includes a request whose
+ * response follows directly, because the line of the response names the request too.
+ */
 function isImplied(steps: readonly Step[], at: number): boolean {
   const { who, event } = steps[at] as Step;
   if (isRedundant(steps, at)) return true;

@@ -166,7 +166,8 @@ function formatProgramFault(fault: CallFault, at: FaultSite, purpose: Purpose): 
     case 'skew-program':
       return `its clock jumps by ${offsetOf(effect.offsetMs)} ${moment}`;
     case 'pause-program':
-      // A program cannot be stopped within a write, so the message is on its way in any case.
+      // For a message, always say "after". A program cannot be paused in the middle of a write, so the
+      // message is sent even if the pause was planned to come before it.
       return `is paused for ${timeOf(durationMs)} ${'message' in at ? `after ${site}` : moment}`;
     case 'file': {
       const short = formatShortWrite(at, purpose);

@@ -36,9 +36,9 @@ export type ProgramEvent =
   | { readonly kind: 'log'; readonly line: string }
   | { readonly kind: 'call'; readonly call: Call; readonly result: CallResult }
   | { readonly kind: 'pending-call'; readonly call: Call }
-  /** A request or data when it is sent, a response when it is read. */
+  /** A network message. A response is recorded when it is read, and any other message when it is sent. */
   | { readonly kind: 'message'; readonly message: Message }
-  /** A request or data that is read much later than usual. */
+  /** A message other than a response that its receiver reads much later than usual. */
   | { readonly kind: 'late-message'; readonly message: Message; readonly afterMs: number }
   | {
       readonly kind: 'network-failure';

@@ -127,7 +127,7 @@ function checkAtEnd(
   checkWeakReads(recorded);
 }
 
-/** Writes at `one` that were not merged yet are lost with the disk of their node. */
+/** Did any node lose its disk? If so, its writes at level `one` that were not merged yet may be missing. */
 function hasLostDisk(machines: readonly MachineView[], removals: Removals): boolean {
   return machines.some(
     ({ storageId, diskSurvived }) => !diskSurvived || removals.wasDeclaredLost(storageId),
@@ -234,7 +234,10 @@ function countUpTo({ index, key }: WatchPosition, changes: readonly Change[]): n
   );
 }
 
-/** The cursor of a simulated client always names its cluster. */
+/**
+ * Parses the cursor of a watch into one position for each partition. No cluster id is passed, because the
+ * cursor of a simulated client always contains one.
+ */
 function positionsIn(cursor: string): readonly WatchPosition[] {
   const partitions = cursor.split('.').length;
   return parseCursor(cursor, null, partitions);

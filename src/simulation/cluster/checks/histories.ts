@@ -58,7 +58,7 @@ export function checkKeys(history: readonly Operation[]): HistoryResult {
   return { decided, undecided };
 }
 
-/** Guarded keys are counters too: the holders of a lock increment them. */
+/** Is the key a counter? That includes the class `guarded`, whose keys are incremented under a lock. */
 function isCounted(key: string): boolean {
   return classOf(key) === 'counter' || classOf(key) === 'guarded';
 }
@@ -103,8 +103,9 @@ export function checkCounters(recorded: readonly Recorded[], mayLose = false): v
 }
 
 /**
- * Can this read serve as the final count? Increments at `one` are merged later, so for their keys only the
- * final read at `all` is certain to include them.
+ * Can the result of this read be used as the counter's final value? Keys of the class `tally` are also
+ * incremented at level `one`, and those increments are merged later. So for them, only the read at `all` that
+ * ends the run is certain to include every increment.
  */
 function isFinal({ key, consistency, planned }: Recorded): boolean {
   if (classOf(key) === 'tally') return planned < 0 && consistency === 'all';

@@ -17,8 +17,8 @@ interface Cluster {
 }
 
 /**
- * Leaves out removed machines whose name has since been reused with another disk. Members accept only the
- * latest disk of each name, so such a machine can never learn that it was removed.
+ * Returns the machines, except removed ones whose name now belongs to a node with another disk. Members talk
+ * only to the latest disk of each name, so nobody can tell the old machine that it was removed.
  */
 export function reachableMachines({
   machines,

@@ -144,8 +144,8 @@ export class SimulatedClients {
       name,
       node: nodeId(address.node),
       publicKey: address.publicKey,
-      // Most frames arrive in the tick in which they are sent, because the cluster takes much longer than
-      // the network.
+      // Deliver most frames without delay, in the tick in which they are sent. The network between a client
+      // and a node is fast compared with the time that the cluster needs for a request.
       delay: () => (random.chance(0.2) ? random.between(1, 3) : 0),
       events: {
         onUp: () => this.loop.run(events.onUp),
@@ -296,7 +296,8 @@ class Duplicates {
     const decoded = decodeRequests(frame, { clusterId });
     if (decoded.kind === 'dropped') return;
     for (const request of decoded.requests) {
-      // The client of a PBFT cluster repeats its requests itself, and a copy would need its signature.
+      // Do not duplicate signed requests, which only PBFT clients send. A copy would need the client's
+      // signature, and those clients already repeat their requests themselves.
       if (request.seal !== undefined) continue;
       const delays = this.#generateDelays(request);
       if (delays.length > 0) this.#repeated.get(socket).add(request.id);
@@ -344,8 +345,9 @@ class Duplicates {
 }
 
 /**
- * Changes the effect of a refusal from `none` to `unknown`. Refusals that the log decides are the same for
- * every attempt, so they are left unchanged.
+ * Changes the `effect` of a refusal from `none` to `unknown`, because the duplicate of the refused request
+ * may still take effect. A refusal that was decided when the log entry was applied is left unchanged, because
+ * the duplicate gets the same refusal.
  */
 function withoutProof(result: Result): Result {
   if (result.kind !== 'refused' || result.refusal.effect !== 'none') return result;

@@ -450,8 +450,8 @@ async function runTransaction(
 }
 
 /**
- * Key classes whose one-step operations run without a transaction, so that plain and transactional
- * operations conflict.
+ * For these classes of keys, a planned transaction with only one step is sent as a plain read or write. This
+ * tests conflicts between plain operations and transactions.
  */
 const singles = { fields: true, fork: true } as const;
 

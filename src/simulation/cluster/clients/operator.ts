@@ -140,7 +140,10 @@ export class Operator {
     this.#begin('adding a spare member', (change) => change.join({ node: spare, zone: '' }));
   }
 
-  /** A refused join may take effect later, if a paused node had received an earlier attempt. */
+  /**
+   * Starts the machines of members that were added although their join request was refused. That can happen
+   * when a paused node resumes and handles an earlier attempt of the same request.
+   */
   async #startLateMembers(): Promise<void> {
     const { refused, db, file, machines, sleep } = this.#context;
     for (; refused.size > 0; await sleep(lateMs)) {
@@ -376,7 +379,10 @@ export class QuorumGuard implements Observer {
     return true;
   }
 
-  /** The last committed configuration, all later ones, and the next one, which may begin at any time. */
+  /**
+   * Returns the configurations whose majorities must survive: the group's last committed one, all that were
+   * written after it, and the one that the placement table asks for, which the group may adopt at any time.
+   */
   #inUse(group: GroupId, machines: Machines): readonly Configuration[] {
     const row = newestRow({ machines: machines.current, partitions: this.#partitions });
     const next = row === null ? [] : [desiredConfiguration(row, group)];

@@ -146,7 +146,10 @@ function isRelevant({ f, consistency, outcome, failure }: Recorded): boolean {
   return f !== 'read' || (consistency !== 'one' && outcome === 'ok');
 }
 
-/** An acknowledged write at `one` takes effect later, when it is merged. */
+/**
+ * Converts a recorded call to an operation of the history. A write at `one` gets an unknown outcome even if
+ * it was acknowledged, because it takes effect only later, when it is merged.
+ */
 function asOperation(recorded: Recorded, at: number): Operation {
   const { client, f, key, consistency, input, output, call, outcome } = recorded;
   const isOpen = outcome === 'unknown' || consistency === 'one';

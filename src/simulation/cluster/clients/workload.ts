@@ -222,7 +222,8 @@ class PlannedClient {
   }
 
   /**
-   * Drops the waiting operations at `all`. A replica may be gone permanently, so they would block the rest.
+   * Drops the queued operations at level `all` when the recovery phase begins. If a replica is gone for good,
+   * they can never complete, and would block the operations that are queued behind them.
    */
   onRecovery(): void {
     const kept = this.#waiting.filter(({ consistency }) => consistency !== 'all');

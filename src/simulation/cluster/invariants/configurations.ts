@@ -217,7 +217,7 @@ export class ConfigurationChanges implements Invariant {
   }
 }
 
-/** Does every majority of one share a member with every majority of the other? */
+/** Is the change from `before` to `after` safe? It is if their majorities are certain to overlap. */
 function overlaps(before: Configuration, after: Configuration): boolean {
   if (isJoint(before)) return isSame(leftJoint(before), after);
   if (!isJoint(after)) return !needsJoint(before, after);

@@ -134,8 +134,8 @@ export class Disks implements Invariant {
   }
 
   /**
-   * Whatever a node recovers at startup is durable, so it replaces the tracked state. RecoveryAfterCrash
-   * must compare the two first.
+   * Replaces the tracked contents of the disk with what the node found on it at startup. RecoveryAfterCrash
+   * must run before this, because it compares the tracked contents with the recovered ones.
    */
   onStart({ name, storageId }: MachineView, { groups }: Recovered): void {
     const disk = this.disk(storageId);

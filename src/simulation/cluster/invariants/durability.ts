@@ -174,7 +174,10 @@ function holds(durable: DurableReplica, index: number, expected: number | undefi
   return found !== undefined && (expected === undefined || found === expected);
 }
 
-/** Has the replica merged the dot? Then it may be missing from the journal. */
+/**
+ * Tells whether the replica has merged the write at `one` with this id (its dot). A merged write no longer
+ * has to be in the journal.
+ */
 type HasMerged = (name: string) => boolean;
 
 /**

@@ -15,7 +15,10 @@ import type { Invariant, ReplicaView } from './observations.ts';
 
 type Raft = ReplicaView['raft'];
 
-/** Maps the name of a message to the reason why it must not be sent, or to null if it is allowed. */
+/**
+ * Records why the message must not be sent, or null if it may be. The same message can be evaluated several
+ * times, for example when a request arrives twice. Once it has been allowed, it stays allowed.
+ */
 class Objections extends Map<string, string | null> {
   /** A request may arrive several times. The message is allowed if any one of those times justified it. */
   add(message: string, objection: string | null): void {
@@ -118,8 +121,8 @@ export class VoteRequests implements Invariant {
   }
 
   /**
-   * Checks the replica before each message of its group, because only such a message can change a candidate's
-   * log or end its candidacy at once.
+   * Looks at the replica before it handles each message of its group. The message may change a candidate's
+   * log or end its candidacy, and afterwards we could not tell whether its vote requests were justified.
    */
   onInput(machine: MachineView, input: Input): void {
     if (input.kind !== 'message' || input.message.kind !== 'group') return;

@@ -225,7 +225,8 @@ export class UndisruptedLeader implements Invariant {
     const listener = this.#listeners.get(name);
     if (listener === undefined) return;
     const { refused } = listener;
-    // A change of the members resets connections.
+    // A new address book means that the members have changed, which resets the node's connections. So forget
+    // when the node last heard from its leaders.
     if (addressBook !== null) listener.heard.clear();
     for (const { to, message } of addressBook === null && refused.size > 0 ? messages : []) {
       if (message.kind !== 'group' || message.message.kind !== 'vote') continue;
@@ -326,7 +327,10 @@ export class CheckQuorum implements Invariant {
     this.#leaderships.delete(name);
   }
 
-  /** Counts one tick of the leader, even if a late host has reported several ticks at once. */
+  /**
+   * Advances the leader's timer by one tick, and checks that it has heard from a majority recently. An input
+   * that reports several ticks at once still counts as one.
+   */
   #onTick({ name, node }: MachineView, group: GroupId, leadership: Leadership): void {
     const raft = node?.replica(group)?.raft;
     if (!raft?.isLeader || raft.isQuiet) {
@@ -353,8 +357,8 @@ export class CheckQuorum implements Invariant {
 }
 
 /**
- * A new configuration restarts the timeout, because it may need a voter that has been silent for
- * long.
+ * Restarts the leader's timeout if the voters have changed. The new majority may need a voter that has been
+ * silent for a long time, and the leader gets a full timeout to hear from it.
  */
 function onConfiguration(leadership: Leadership, sets: readonly NodeId[][]): void {
   if (JSON.stringify(sets) === JSON.stringify(leadership.sets)) return;

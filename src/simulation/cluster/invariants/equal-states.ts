@@ -163,10 +163,10 @@ interface Range {
 }
 
 /**
- * A tombstone is purged only after every replica has reported in the log that it has passed it;
- * this includes former replicas that are not released. Until then a write at `one` from before the
- * deletion may arrive and would restore the old value. So when a node saves a state without the
- * tombstone, there must have been such a point in the log since it last saved one with it.
+ * Checks that a tombstone (the marker of a deleted key) is not purged too early. Every replica must first
+ * report in the log that it has passed the tombstone, including former replicas that the group has not
+ * released yet. Until then, a write at `one` from before the deletion may still arrive and would restore the
+ * old value. The check runs when a node saves a state without a tombstone that its previous saved state had.
  */
 export class TombstonePurges implements Invariant {
   /** The watermarks of each group, in log order. */
@@ -219,7 +219,8 @@ export class TombstonePurges implements Invariant {
   #onConfiguration(group: GroupId, index: LogIndex): void {
     const before = membersOf(this.#configurations.committedAt(group, index - 1));
     const now = membersOf(this.#configurations.committedAt(group, index));
-    // Watermarks from before a node left do not cover what it writes after it returns.
+    // When a node joins the group, cancel any watermarks from its earlier membership (`passed: null`). They
+    // say nothing about the writes that it accepts from now on.
     for (const node of now) {
       if (!before.includes(node)) this.#marks.get(group).push({ at: index, node, passed: null });
     }
@@ -315,8 +316,8 @@ export class Watermarks implements Invariant {
     for (const record of persist?.records ?? []) this.#check(machine, record);
     for (const { message } of messages) {
       if (message.kind !== 'propose-watermark') continue;
-      // Ignore a watermark that is sent while the replica is dropped: it belongs to the old replica, not
-      // the next.
+      // Ignore the watermark if the same Ready also drops the node's replica of the group. The watermark
+      // belongs to the dropped replica, and does not bind a replica that the node creates later.
       const isDropped = persist?.drops.some(({ group }) => group === message.group) === true;
       if (!isDropped) this.#announce(machine, message.group, message.index);
     }
@@ -335,8 +336,8 @@ export class Watermarks implements Invariant {
     const raft = machine.node?.replica(group)?.raft;
     for (const { term, payload } of record.entries) {
       if (payload.kind !== 'command' || payload.command.kind !== 'watermark') continue;
-      // Count only the leader's own watermark. A replicated entry may come from an earlier disk of the
-      // node.
+      // Count the entry only if this node is the leader and wrote it about itself in the current term. An
+      // entry that it received from another leader may describe an earlier disk of this node.
       const isOwn = payload.command.node === machine.name && raft?.isLeader && raft.term === term;
       if (isOwn) this.#announce(machine, group, payload.command.index);
     }

@@ -99,8 +99,8 @@ export function createInvariants(plan: Plan, others: OtherObservers): Invariants
   checkMarks(references);
   checkExpirations(references);
   checkLogTime(references);
-  // An invariant that compares old and new state must come before the one that stores the new
-  // state.
+  // The order matters. For example, RecoveryAfterCrash compares a recovered disk with the state that `disks`
+  // has tracked, so it must run before `disks` replaces that state.
   const invariants: readonly Invariant[] = [
     new RecoveryAfterCrash(disks),
     disks,

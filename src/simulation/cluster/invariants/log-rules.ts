@@ -181,9 +181,9 @@ export class LeaderCompleteness implements Invariant {
 }
 
 /**
- * A leader counts replicas only for entries of its own term (Raft paper, section 5.4.2). Figure 8
- * shows how an older entry that is on a majority can still be overwritten. That needs three leaders
- * in a certain order, which is rare, so the rule itself is checked.
+ * Checks that a leader advances its commit index only to an entry of its own term (Raft paper, section
+ * 5.4.2). An older entry can be overwritten even if a majority has it (figure 8). Runs rarely get as far as
+ * that overwrite, which needs three leaders in a certain order, so the rule is checked directly.
  */
 export class CommitsInOwnTerm implements Invariant {
   onView(
@@ -213,8 +213,9 @@ interface Waiting {
 }
 
 /**
- * Messages are repeated until they are answered, but a leader proposes what they ask for only once while
- * it waits in the log. Otherwise a slow log grows faster than it is replicated, and never recovers.
+ * Checks that a leader does not propose a command again while the same command is in its log and not yet
+ * applied. Nodes repeat some requests until they are answered. If each repeat added an entry, a slow log
+ * would grow faster than it is replicated, and would never recover.
  */
 export class ProposedOnce implements Invariant {
   /** By `node group`. */

@@ -93,10 +93,11 @@ export class Removals implements Invariant {
 }
 
 /**
- * A node reports that a group has released a departing member only after the configuration without
- * it is committed (Ongaro's thesis, section 4.1; docs/internals/decisions/008, rule 2). An uncommitted one
- * may be overwritten, and the next leader would still have the member. This is checked when the
- * report is sent: when the control group acts on it, the configuration is nearly always committed.
+ * Checks that a node reports a departing member as released by a group only after the group has committed a
+ * configuration without that member (Ongaro's thesis, section 4.1; docs/internals/decisions/008, rule 2). An
+ * uncommitted configuration may be overwritten, and the next leader would still have the member. The check
+ * runs when the report is sent. Later, the configuration is nearly always committed, which would hide the
+ * bug.
  */
 export class ReleaseReports implements Invariant {
   readonly #configurations: ConfigurationRules;
@@ -151,7 +152,8 @@ export class ReleaseReports implements Invariant {
       )
     )
       return true;
-    // The node may never have joined the control group, whose configuration then did not change.
+    // A node that never joined the control group leaves it without any change of configuration. So for that
+    // group, it is enough that the latest committed configuration lacks the node.
     const last = this.#configurations.committedAt(group, Number.POSITIVE_INFINITY);
     return group === controlGroup && isWithout(last);
   }
@@ -305,8 +307,8 @@ export class AddressBooks implements Invariant {
 export const foreignTermMin = 1_000_000;
 
 /**
- * A node drops frames of other clusters and of unknown disks. The simulator sends such frames with
- * a term that no cluster reaches, so the term shows whether a node believed one.
+ * Checks that nodes drop frames from other clusters and from unknown disks. The simulator forges those frames
+ * with a term that no real run reaches. If a node ever has such a term, it has accepted one.
  */
 export class ForeignFrames implements Invariant {
   /** The latest incarnation of each peer that a node has heard from. */

@@ -103,7 +103,8 @@ export class MergedOnce implements Invariant {
   /** Checks that the replica remembers every dot that it has merged, even after a restart or a snapshot. */
   onView({ name }: MachineView, replica: ReplicaView, { before, now }: ReplicaChange): void {
     if (replica.machine.kind !== 'data' || before?.appliedIndex === now.appliedIndex) return;
-    // A state from disk or from a snapshot is checked completely.
+    // If the state was just loaded from disk or from a snapshot, check all merges up to its applied index.
+    // Otherwise check only the newly applied ones.
     const isWhole = before === null || now.start.index > before.appliedIndex;
     const from = isWhole ? 0 : before.appliedIndex;
     for (const { index, dot } of this.#merges.get(replica.group)) {

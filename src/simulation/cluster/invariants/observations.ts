@@ -198,7 +198,7 @@ export class Observations implements Observer {
 
   #addRequest(machine: MachineView, name: string, request: Request): void {
     const watched = this.#nodes.get(machine.name);
-    // The network may deliver a request twice. The response to the first copy is checked.
+    // If the network delivers a request twice, keep the first copy, and check the response against that.
     if (watched === undefined || watched.asked.has(name)) return;
     const { partitions, committed } = this.#options;
     const group = groupOf(request, partitions);

@@ -72,7 +72,8 @@ export class JustifiedStatements implements Observer {
   #checkExecution(name: NodeId, executed: number): void {
     const knowledge = this.#nodes.get(name);
     const { committed, states } = knowledge;
-    // A copy of the state replaces all batches up to its sequence number.
+    // Check each newly executed sequence number, from the highest down. Stop at one for which another node
+    // has sent its state, because that state stands in for all batches up to that number.
     for (let at = executed; at > knowledge.executed && !states.has(at); at--) {
       // A node that is its own quorum receives no votes.
       if (committed.has(at) || this.#isQuorum(1)) continue;
@@ -155,8 +156,8 @@ class Stored {
   }
 
   /**
-   * Does the stored state justify sending this statement? A later vote or a checkpoint also counts, because
-   * it may replace a vote before that is written.
+   * Has the node stored enough on disk to send this statement? For a vote, a stored vote of a later view or a
+   * stable checkpoint is enough too, because either may replace the vote before it is written.
    */
   covers(statement: Statement): boolean {
     if (statement.kind === 'checkpoint') return true;

@@ -51,8 +51,8 @@ interface Reference {
   /** Entries that changed nothing because of a lock. */
   readonly locked: Set<number>;
   /**
-   * True if an entry was missed, so the state is unknown. Only a bug can cause this: a node compacts an
-   * entry only after a Ready has saved its effect, and `Commits` reads the entry at that Ready.
+   * True if a committed entry was missed, so the reference state is unknown. Only a bug in a node can cause
+   * this, because `Commits` reads every entry before a correct node may compact it.
    */
   isLost: boolean;
   /** By key: when its value should expire. */

@@ -67,7 +67,10 @@ export class LeaderMessages implements Invariant {
     this.#campaigns.delete(machine);
   }
 
-  /** A node can win an election and step down again between two views. */
+  /**
+   * Looks for a new leadership after every step. A node can win an election and step down again before its
+   * next Ready, and that leadership would otherwise go unnoticed.
+   */
   onStepped(machine: MachineView): void {
     for (const group of this.#campaigns.get(machine)) this.#observe(machine, group);
   }
@@ -126,15 +129,16 @@ export class LeaderMessages implements Invariant {
     const held = acknowledged.get(to) ?? 0;
     switch (message.kind) {
       case 'append':
-        // The next leader may already have overwritten the log.
+        // Compare the sent entries with the sender's log only if the sender is still in the message's term.
+        // In a later term, a new leader may have overwritten that log.
         return raft.term === message.term ? foreignEntry(raft, message) : null;
       case 'heartbeat':
         return claimed > held ? `${to} has acknowledged index ${held}, not ${claimed}` : null;
       case 'install-snapshot':
         return this.#wrongSnapshot(group, message);
       case 'timeout-now':
-        // The successor must have all committed entries, unless the leader has already stepped down. A
-        // removed leader does so without waiting for its successor to catch up.
+        // A leader may hand over only to a node that has acknowledged all committed entries. The exception is
+        // a leader that has already stepped down: one that was removed from the group does not wait.
         if (!isLeading(leadership) || held >= commitIndex) return null;
         return `${to} has acknowledged only index ${held} of ${commitIndex}`;
       default:
@@ -221,8 +225,8 @@ export class Acknowledgements implements Invariant {
   onInput(machine: MachineView, input: Input): void {
     if (input.kind !== 'message' || input.message.kind !== 'group') return;
     const { group, message } = input.message;
-    // Compare with the replica's term, not with the highest term received. A node without a replica may
-    // ignore one leader and then follow an earlier one.
+    // Skip messages from a term before the replica's own. The highest term received so far would be the wrong
+    // limit: a node without a replica may ignore a leader, and later follow one of a lower term.
     const ownTerm = machine.node?.replica(group)?.raft.term ?? 0;
     if (!isFromLeader(message) || message.term < ownTerm) return;
     const groups = this.#received.get(machine);
@@ -239,7 +243,8 @@ export class Acknowledgements implements Invariant {
       if (envelope.kind !== 'group' || isFromLeader(envelope.message)) continue;
       const { group, message } = envelope;
       const replica = machine.node?.replica(group);
-      // A message that has waited for the disk says nothing about the log of a later term.
+      // Skip the message if the replica has moved to another term while the message waited for a disk write.
+      // The log may have changed since then, so the message cannot be checked against it.
       if (replica?.raft.term !== message.term) continue;
       const received = this.#received.get(machine).get(group);
       const objection = falseClaim(
@@ -292,7 +297,8 @@ function mismatch(raft: Raft, index: LogIndex, received: Received | null): strin
   const own = raft.termAt(index);
   const leaders = received?.ends.get(index);
   if (own !== undefined && own === leaders) return null;
-  // Everything up to the start of the log is committed, so it is in the log of every later leader.
+  // Accept an index that the replica has compacted. Compacted entries are committed, so they match the log of
+  // every later leader.
   if (received !== null && index <= raft.view().start.index) return null;
   if (leaders === undefined) return `nothing that it received in that term ends at index ${index}`;
   const found = own === undefined ? 'nothing' : `an entry of term ${own}`;

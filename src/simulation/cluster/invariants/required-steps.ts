@@ -121,7 +121,7 @@ function skippedConfiguration(
   { before, now }: ReplicaChange,
 ): string | null {
   const { configuration, configurationIndex: index, start, lastIndex } = now;
-  // Committed entries cannot have changed since the last view.
+  // Search only the entries that were uncommitted at the previous check, because the others cannot change.
   const settled = before?.commitIndex ?? start.index;
   const open = raft.entriesBetween(logIndex(settled + 1), lastIndex);
   const last = open.findLast(({ payload }) => payload.kind === 'configuration');

@@ -340,8 +340,8 @@ export class RequestLimit implements Invariant {
   readonly #requestsMax: number;
 
   constructor(limits: Partial<Bounds>) {
-    // Requests that wait for other clients have their own limit. A request that exceeds a limit is held until
-    // it is refused.
+    // The limit is doubled, because requests that wait for other clients have a separate limit of the same
+    // size. One more is allowed, because a node briefly holds the request that it is about to refuse.
     this.#requestsMax = 2 * (limits.pendingRequestsMax ?? defaults.pendingRequestsMax) + 1;
   }
 
@@ -404,7 +404,8 @@ export class ConfirmedReads implements Invariant {
     const { answeredAt, configurations } = this.#heard.get(machine).get(group);
     const hasConfirmed = (node: NodeId) =>
       node === machine.name || (answeredAt.get(node) ?? 0) > askedAt;
-    // The configuration may have changed since the read was confirmed.
+    // Accept a majority of any configuration that was in force since the read arrived, because the
+    // configuration may have changed between the confirmation and the response.
     const inForce = configurations.filter(
       (_, i) => (configurations[i + 1]?.at ?? this.#events) >= askedAt,
     );

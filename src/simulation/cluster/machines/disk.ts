@@ -228,7 +228,9 @@ export class SimulatedDisk {
     this.#openings += 1;
   }
 
-  /** Can the storage that `lock` gave this number still write? False after a crash or close. */
+  /**
+   * Is the storage still open? `opening` is the number that `lock` returned. False after a crash or close.
+   */
   isOpen(opening: number): boolean {
     return this.#openings === opening;
   }
@@ -356,7 +358,7 @@ export class SimulatedFiles {
     }
   }
 
-  /** Flips a bit of the log. Numbers beyond the end start again from 0. */
+  /** Flips one bit in one block of the log. A `block` or `bit` that is too large wraps around. */
   flipLogBit(block: number, bit: number): void {
     const { length } = this.#blocks;
     if (length > 0) this.#blocks[block % length] = flipped(this.#blocks[block % length], bit);
@@ -479,8 +481,8 @@ function replayLog(files: SimulatedFiles, onWarning: (text: string) => void): Lo
 }
 
 /**
- * Adds the drops that the log lacks, so that later records are not mistaken for those of the dropped
- * replica.
+ * Appends a record to the log for each dropped replica that only the state files know about. Without that
+ * record, later log records of the group would seem to belong to the dropped replica.
  */
 function logDrops(
   files: SimulatedFiles,

@@ -423,7 +423,7 @@ class MachineClock {
     this.arm(1);
   }
 
-  /** Schedules the next tick `ticks` after the last one, unless an earlier one is scheduled. */
+  /** Sets the timer to fire `ticks` after the last delivered tick, unless it is set to fire earlier. */
   arm(ticks: number): void {
     const due = this.#countedUntil + ticks;
     if (this.#armed && this.#due <= due) return;

@@ -407,8 +407,8 @@ class Connection implements FabricClient {
     fabric.schedule(() => {
       const current = fabric.endpoint(node);
       if (current === endpoint) endpoint.onClientFrame(frame, this);
-      // A machine without power does not respond. After a restart, it resets connections that it does not
-      // know.
+      // If a new process has replaced the one that we connected to, it resets the unknown connection. If no
+      // process runs at all, the frame is lost silently, as with a machine that has no power.
       else if (current !== undefined) this.onLost();
     }, this.#lastRequestAt - fabric.now);
   }

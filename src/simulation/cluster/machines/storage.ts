@@ -118,7 +118,8 @@ class SimulatedStorage implements Storage {
   }
 
   /**
-   * One log write at a time. Waiting batches are written together, up to the next snapshot or drop.
+   * Starts the next write, unless one is in progress. Waiting batches are combined into one log write, up to
+   * the next batch that has a snapshot or drops a replica.
    */
   #advance(): void {
     const [first] = this.#jobs;

@@ -356,7 +356,7 @@ export class MemberCoverage implements Invariant {
       case 'member-departing':
         if (command.how === 'leaving') this.#counts.count('rare member left');
         else if (command.force) this.#counts.count('rare member declared lost');
-        // Without `force`, the cluster has removed the member by itself.
+        // Without `force`, no operator asked for this: the cluster itself has declared a dead member lost.
         else this.#counts.count('rare dead member removed');
         return;
       case 'member-removed':
@@ -396,7 +396,8 @@ export class ElectionCoverage implements Invariant {
     if (last === undefined) return;
     const who = membersOf(last.configuration).includes(input.from) ? 'stale' : 'removed';
     this.#counts.count(`rare vote requested by a ${who} member`);
-    // The candidate has missed the removal of the old disk, and mistakes the new disk for it.
+    // Count the case in which this node was removed and has rejoined with an empty disk, and the candidate
+    // has missed that. The candidate then takes the empty node for the voter that it used to be.
     const wasRemoved = missed.some(({ configuration }) => !membersOf(configuration).includes(name));
     if (isEmpty && wasRemoved && storageId !== storageOf(name)) {
       this.#counts.count(`rare vote requested by a ${who} member from an empty replaced node`);

@@ -25,7 +25,7 @@ export class TimelineObserver implements Observer {
   readonly #partitions: number;
   #hasNewRoles = false;
   #tick = 1;
-  /** Events of one tick keep their order: each is a little later than the one before. */
+  /** A counter that makes each event of a tick slightly later than the previous one, to keep their order. */
   #step = 0;
 
   readonly #skippedMs: () => number;

@@ -294,7 +294,10 @@ export function isCart(key: string): boolean {
   return classOf(key) === 'shared' && Number(key.slice(1)) % 2 === 1;
 }
 
-/** Must the key's history be linearizable? Tally and shared keys rely on writes at `one`, which are not. */
+/**
+ * Must the key's history be linearizable? Not for the classes `tally` and `shared`, because they rely on
+ * writes at level `one`, which give no such guarantee.
+ */
 export function isLinearizable(key: string): boolean {
   return !['tally', 'shared'].includes(classOf(key));
 }

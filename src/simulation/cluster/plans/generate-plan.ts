@@ -52,7 +52,8 @@ const ticksUsual = 3000;
 export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan {
   const random = seededRandom(`${seed}/plan`);
   const shape = random.stream('shape');
-  // Generated even when the number is given, so that the rest of the plan does not depend on that.
+  // Draw the number of nodes even if `options.nodes` is given. Skipping the draw would shift the random
+  // stream, and so change the rest of the plan.
   const drawn = shape.chance(0.5) ? 3 : 5;
   const nodes = options.nodes ?? drawn;
   const ticks = options.ticks ?? ticksUsual;
@@ -129,8 +130,8 @@ function generateNetwork(random: Random): NetworkConditions {
 function generateDisk(random: Random): DiskDelay {
   const usual = random.chance(0.6) ? 0 : random.between(0, 1);
   const spread = random.between(0, 3);
-  // With slow disks, more is in progress when a fault happens. But two writes must take less than
-  // an election timeout, or no leader could remain.
+  // Make the disks slow in some runs, so that more writes are in progress when a fault happens. Keep the
+  // delay small: if two writes took longer than an election timeout, no leader could stay in office.
   const extra = random.chance(0.15) ? random.between(2, 4) : 0;
   return { delayMin: usual + extra, delayMax: usual + spread + 2 * extra };
 }

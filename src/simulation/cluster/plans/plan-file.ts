@@ -73,7 +73,7 @@ function readFailure(field: JsonField): ExpectedFailure | null {
 // Reads a plan from a file. Every field is checked here, so a run never gets a plan that could not
 // have been generated. Unknown fields are errors.
 
-/** A single node has nobody to agree with, and more than nine are too slow to simulate. */
+/** The allowed cluster sizes. One node cannot test consensus, and more than nine are too slow. */
 export const nodesRange = { min: 2, max: 9 } as const;
 /** Ten million ticks are about a day of virtual time. */
 export const ticksRange = { min: 1, max: 10_000_000 } as const;

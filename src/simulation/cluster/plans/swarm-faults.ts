@@ -194,8 +194,8 @@ export function generateMembership(draw: MembershipOptions, mix: Mix): Scheduled
       planned.push({ id: firstReturnId + at, turn: 0, fault });
     }
   } else {
-    // Generate no other changes here. They would delay the replacement of a node until the stale member has
-    // caught up (see `generateStaleElection`).
+    // Generate only the scenario in which an outdated member starts an election while a replaced node is
+    // still empty. Other membership changes would delay the replacement until that member has caught up.
     const election = generateStaleElection({ ...draw, random: draw.random.stream('votes') });
     planned.push(...election.map((fault, at) => ({ id: firstReturnId + at, turn: 0, fault })));
   }
@@ -252,7 +252,7 @@ function generateMembershipFaults(
   }
 }
 
-/** The leaving node may be isolated for a while, with writes that no other node has. */
+/** Sometimes adds a fault that isolates the leaving node, so it may hold writes that no other node has. */
 function withIsolation(
   random: Random,
   leave: MembershipFault,
@@ -408,15 +408,15 @@ function generateStaleElection({ random, members, ticks }: MembershipOptions): r
   const sometimes = (...faults: Fault[]) => (random.chance(0.5) ? faults : []);
   const everywhere = { replicationFactor: members.length, deadNodeTimeoutMs: null };
   return [
-    // Put a replica on every node first. Otherwise the replacement would stall whenever the stale member
-    // has to take over a replica.
+    // Restart the stale member. It then leads no group, and starts elections even in idle groups.
     { kind: 'configure', at: after(-spreadTicks), ...everywhere },
     // A restart ends its leaderships, and makes it campaign in idle groups too.
     { kind: 'kill', at: after(0), node: stale, for: 10 },
     ...drop(stale, 0, staleTicks, 'append', 'heartbeat', 'install-snapshot', 'not-a-member'),
     ...sometimes({ kind: 'leave', at: after(random.between(20, 600)), node: stale, force: true }),
     { kind: 'leave', at: after(20), node, force: true },
-    // The leaving node may keep its replicas for a while, and may find no successor as a leader.
+    // Sometimes drop the messages that tell a node that it was removed or that hand over a leadership. The
+    // leaving node then keeps its replicas for a while, and may find no successor where it leads.
     ...sometimes(...drop(node, 0, random.between(100, 400), 'not-a-member', 'timeout-now')),
     ...rejoinsAfter.map((delay): Fault => ({ kind: 'join', at: after(delay), node, zone: '' })),
     ...drop(node, 0, staleTicks, 'install-snapshot'),

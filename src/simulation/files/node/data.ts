@@ -209,7 +209,8 @@ function* readAll(calls: SystemCalls, fd: number): Steps<Buffer> {
       const error = new RangeError(`File size (${size}) is greater than 2 GiB`);
       throw Object.assign(error, { code: 'ERR_FS_FILE_TOO_LARGE' });
     }
-    // With a byte to spare, the read that reaches the end is short, and no further one is needed.
+    // Ask for one byte more than the file has. A short read then shows that the end was reached, which saves
+    // a second read.
     const chunk = Buffer.alloc(Math.min(size + 1, chunkBytes));
     const count = yield* calls.read(fd, chunk, null);
     chunks.push(chunk.subarray(0, count));
@@ -240,8 +241,8 @@ function countOf(name: string, given: unknown, max: number): number {
 }
 
 /**
- * Parses the position argument of `read`, which rejects values that other functions treat as the current
- * position.
+ * Parses the `position` argument of `read`. Unlike other `fs` functions, `read` throws for an invalid
+ * position instead of using the file's current one.
  */
 function readPositionOf(given: unknown): number | null {
   if (typeof given !== 'bigint') return positionOf(integerOf('position', given ?? -1, -1));

@@ -82,7 +82,7 @@ export function* direntsOf(calls: SystemCalls, path: string, options: Options): 
 }
 
 function* entriesOf(calls: SystemCalls, path: string, options: Options, syscall: string) {
-  // Node.js follows links to directories only when it lists plain names.
+  // Like Node.js, follow symbolic links to directories only in a `readdir` without `withFileTypes`.
   const followsLinks = syscall === 'scandir' && !options.withFileTypes;
   const entries: { name: string; inode: Inode; parent: string }[] = [];
   const parents = [path];

@@ -86,7 +86,10 @@ export const functions = {
   cp,
 } satisfies Record<string, FileFunction>;
 
-/** The promise form takes more kinds of data, and has the native `realpath` and Linux's `lchmod`. */
+/**
+ * The functions of `fs.promises`. They differ from the callback forms in three ways: writes also accept
+ * iterables, `realpath` behaves like `realpath.native`, and `lchmod` fails as it does on Linux.
+ */
 export const promiseFunctions = {
   ...functions,
   lchmod() {

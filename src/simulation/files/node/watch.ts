@@ -20,7 +20,8 @@ type StartArguments = [path: unknown, persistent: boolean, recursive: boolean, O
 /** Replaces the `start` method of the native handle. Returns 0 or a negative error number. */
 export function startWatch(calls: SystemCalls, { self, real }: Call, given: unknown[]): number {
   const [path, isPersistent, isRecursive, encoding = 'utf8'] = given as StartArguments;
-  // Node.js frees a native handle only if it was started. A start that fails also closes it.
+  // Start the real handle with an empty path, which fails and closes it. Node.js would never free a native
+  // handle that was not started.
   outside(() => real('', false, false, 'utf8'));
   let inode: Inode;
   try {
@@ -49,7 +50,7 @@ class Watcher {
   readonly #calls: SystemCalls;
   readonly #watch: Watch;
   readonly #listener: Listener;
-  /** Events keep the context of the program's own AsyncLocalStorage. */
+  /** Runs the listener in the async context that created the watcher, so AsyncLocalStorage works in it. */
   readonly #context = new AsyncResource('SimulatedWatcher');
   /** The last event that is still unread. Linux merges a new event into it if the two are equal. */
   #lastUnread: { readonly event: WatchEvent; readonly name: string } | null = null;

@@ -11,8 +11,8 @@ import { installDispatcher, loadUndici } from './undici.ts';
 const timingsMax = 1_000_000;
 
 /**
- * Keeps responses alive. Otherwise the garbage collector would abort unread ones at a nondeterministic
- * time.
+ * Holds on to every response of `fetch`. Node.js aborts an unread response when it is garbage collected,
+ * which would happen at a different moment in each run.
  */
 const keptResponses = new WeakMap<Guest, unknown[]>();
 
@@ -24,7 +24,7 @@ export function replaceFetch(): void {
 
 function fetch({ guest, real }: Call, ...given: unknown[]): unknown {
   socketsOf(guest, 'fetch');
-  // Node.js keeps the timing of each request, and starts a real timer when its buffer for them is full.
+  // Keep Node's buffer of request timings from filling up, because Node.js would then start a real timer.
   performance.setResourceTimingBufferSize(timingsMax);
   performance.clearResourceTimings();
   if (!hasDispatcher()) installDispatcher();

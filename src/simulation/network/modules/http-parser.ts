@@ -52,15 +52,16 @@ const runTicks: () => void = Reflect.get(process, '_tickCallback');
  */
 export function pushBytes(socket: Socket & ParsedSocket, bytes: Buffer): boolean {
   const { parser } = socket;
-  // Node.js removes its `onSocketPause` listener when the parser gets its data from the events of the stream,
-  // and no longer directly from the handle. Nothing needs to be imitated in that case.
+  // Push the bytes normally unless the parser would read directly from the native handle. Node.js keeps its
+  // `onSocketPause` listener on the socket only in that mode, so the listener tells us which it is.
   if (!parser || !socket.listeners('pause').some(({ name }) => name === 'onSocketPause'))
     return socket.push(bytes);
   const slot: number = Reflect.get(parser.constructor, 'kOnBody');
   const onBody = parser[slot] as Parser[number];
   parser[slot] = (part) => {
     onBody.call(parser, part);
-    // The scope restores the context of the guest afterwards.
+    // Run the pending ticks outside the guest. `runInAsyncScope` restores the guest's async context
+    // afterwards.
     new AsyncResource('SimulatedParser').runInAsyncScope(() => outside(runTicks));
   };
   try {

@@ -27,9 +27,9 @@ const globalSettings = [
 ];
 
 /**
- * Gives each process its own socket pools in an agent, which may be shared, as the global one is. This
- * happens here because an agent asks for the name of a pool before it uses any. The pools end with their
- * process.
+ * Wraps the method with which an HTTP agent names a socket pool, and gives each simulated process its own
+ * pools in that agent. Processes may share an agent, such as the global one. This is the place to separate
+ * them, because an agent always asks for a pool's name before it uses the pool.
  */
 function poolName({ guest, self, real }: Call, ...given: unknown[]): unknown {
   socketsOf(guest, 'http.request');
@@ -45,7 +45,8 @@ function divideAgent(agent: Agent, settings: readonly string[]): void {
     const isUnused = Object.keys(pools).length === 0 && currentGuest() !== undefined;
     if (isUnused) Reflect.set(agent, name, Object.create(null));
     divideMember(agent, name, () => Object.create(null));
-    // Reuse the agent's pools if they are unused, because the caller may already hold a reference to them.
+    // If the original pool object is still empty, make it the current guest's own, because the calling code
+    // in Node.js may already hold a reference to it.
     if (isUnused) Reflect.set(agent, name, pools);
   }
   divideMember(agent, 'totalSocketCount', () => 0);

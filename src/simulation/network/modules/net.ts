@@ -141,7 +141,7 @@ function destroy({ self, real }: Call, ...given: unknown[]): unknown {
 function setIdleTimeout({ guest, self, real }: Call, ms: unknown, callback?: () => void): unknown {
   const socket = self as NodeSocket;
   idleTimers.get(socket)?.close();
-  // Node.js needs no timer to turn the timeout off, or to reject its argument.
+  // Leave it to Node.js if the timeout is turned off or invalid, because it starts no real timer then.
   if (socket.destroyed || typeof ms !== 'number' || !(ms > 0 && ms < Infinity))
     return real(ms, callback);
   if (ms > delayMsMax) warnOfOverflow(ms, `Timer duration was truncated to ${delayMsMax}.`);

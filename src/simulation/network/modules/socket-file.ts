@@ -17,8 +17,8 @@ export type SocketName = { readonly name: string } | SystemErrorCode;
 const names = new WeakMap<Inode, string>();
 
 /**
- * Creates the socket file and returns a unique name for its listener. `taken` lists the names of the host's
- * listeners, one of which may have used this path before its file was removed.
+ * Creates the socket file and returns a name for its listener that is not in `taken`. The path alone may not
+ * be unique: an older listener can still be open although its file at this path was removed.
  */
 export function createSocketFile(
   guest: Guest,
@@ -81,7 +81,10 @@ function onFile<Result>(
   }
 }
 
-/** A program cannot notice that `close` has failed to remove the file, so no faults are injected here. */
+/**
+ * Runs the steps hidden from the observer, so no disk fault is injected into them. Such a fault would be
+ * unfair, because a program is never told that `close` failed to remove the socket file.
+ */
 function* withoutFaults<Result>(steps: Steps<Result>): Steps<Result> {
   let step = steps.next();
   while (!step.done) step = steps.next(yield Object.assign(step.value, { isObserved: false }));

@@ -20,7 +20,10 @@ interface Request {
 /** Linux's default keep-alive settings. */
 const keepAliveDefault: KeepAlive = { idleMs: 7_200_000, probingMs: 9 * 75_000 };
 
-/** Before 1.52, libuv reports an orderly end if a reset has already arrived when it reads the last bytes. */
+/**
+ * True for libuv before 1.52. If a reset has already arrived when those versions read the last bytes, they
+ * report a normal end of the stream instead of the reset.
+ */
 const hidesLateResets = Number(process.versions.uv.split('.')[1]) < 52;
 
 export class SocketHandle extends Handle {
@@ -78,7 +81,7 @@ export class SocketHandle extends Handle {
     return this.connect(request, ip, port);
   }
 
-  /** As in libuv, a socket that does not read lets its process exit. */
+  /** Starts reading. As in libuv, the socket keeps its process alive while it is reading. */
   readStart(): number {
     this.setActive(!this.#hasSeenEnd && !this.#isClosed);
     this.#schedule();

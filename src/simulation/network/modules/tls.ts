@@ -101,8 +101,8 @@ function construct(call: Call, stream?: Socket, options?: tls.TLSSocketOptions):
     return stream;
   }
   const refuse = () => refusal('new tls.TLSSocket for a client', 'use tls.connect')(call);
-  // Creating a TLSSocket is allowed, because packages do so just to get at a Node.js class. Using it is
-  // refused.
+  // Let the constructor succeed, because some packages create a TLSSocket only to get at an internal class of
+  // Node.js. Refuse only the methods that would use the socket.
   const unused = { _start: refuse, _write: refuse, _writev: refuse, connect: refuse };
   // Give Node.js a plain stream. For a socket it would need the real handle, and without a stream it would
   // open a real one.

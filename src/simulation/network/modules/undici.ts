@@ -67,8 +67,9 @@ export function freeUndiciParserOf(socket: object): void {
 }
 
 /**
- * Initializes the parser with a connection attempt that fails for lack of a socket. Otherwise the first
- * real connection would wait for the parser, and the first run would settle promises in a different order.
+ * Makes undici load its HTTP parser now, by starting a connection attempt that fails at once. Otherwise only
+ * the first run would wait for the parser, and its promises would settle in a different order than in later
+ * runs.
  */
 async function warmUp({ connect }: Undici): Promise<void> {
   await Promise.allSettled([(async () => connect({}))()]);

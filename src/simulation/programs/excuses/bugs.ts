@@ -32,8 +32,8 @@ function isError(value: unknown): boolean {
 }
 
 /**
- * Recognizes an assertion error by its class or code, which survive renaming. Jest's have a `matcherResult`
- * instead.
+ * Is this a failed assertion? The class name and `code` are checked too, because a program may change the
+ * error's `name`. Jest's assertion errors are recognized by their `matcherResult`.
  */
 export function isFailedAssertion(error: unknown): boolean {
   const { code, name, constructor: type, matcherResult } = Object(error);
@@ -44,8 +44,8 @@ export function isFailedAssertion(error: unknown): boolean {
 }
 
 /**
- * Is this a programming error, such as a TypeError? The engine never sets a cause, so an error that has
- * one, such as `fetch failed`, only reports another failure.
+ * Is this a programming error, such as a TypeError? An error that wraps another one does not count, because
+ * JavaScript's own errors never do. For example, `TypeError: fetch failed` only reports a network error.
  */
 export function isMistake(error: unknown): boolean {
   if (!isError(error) || wrappedErrorsOf(error).length > 0) return false;

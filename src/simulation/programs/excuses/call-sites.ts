@@ -25,7 +25,10 @@ interface Call extends CallSite {
   readonly column: number;
 }
 
-/** Used when the source is unavailable. It looks like a failed check, so the error is not excused. */
+/**
+ * The result if the source cannot be read. It describes `if (…) throw …`, so the error counts as a check of
+ * the program that failed, and is not blamed on a fault.
+ */
 const unknownSite: CallSite = { isInHandler: false, isConditional: true, isThrown: true };
 const conditionals = ['IfStatement', 'SwitchCase', 'ConditionalExpression', 'LogicalExpression'];
 const callsByPath = new Map<string, readonly Call[]>();

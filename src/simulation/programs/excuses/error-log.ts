@@ -118,7 +118,8 @@ function startWatching(): () => void {
     return Reflect.apply(emit, this, given);
   }
   EventEmitter.prototype.emit = watchedEmit;
-  // Without a listener, Node.js warns when `read` handles a rejection that it has already reported.
+  // `ErrorLog.read` adds handlers to promises that may already have been reported as unhandled rejections.
+  // Node.js prints a warning for that unless `rejectionHandled` has a listener.
   const ignore = (): void => undefined;
   realProcess.on('rejectionHandled', ignore);
   const stopWatchingAssertions = watchAssertions();

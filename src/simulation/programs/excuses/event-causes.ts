@@ -46,8 +46,8 @@ interface EventCausesOptions {
 }
 
 /**
- * How many timers a cause is passed through. Without a limit, an interval that was started after a fault
- * would excuse errors forever.
+ * A timer that is set in reaction to a fault also counts as caused by that fault. This limits the length of
+ * such a chain of timers. Without a limit, a repeating timer would excuse errors forever.
  */
 const timersMax = 3;
 
@@ -133,8 +133,8 @@ export class EventCauses {
   }
 
   /**
-   * Records a retry delay as a consequence of the fault, because it also delays whoever waits for this
-   * client.
+   * Records the wait before a retry as a delay that the fault caused. Another program may time out while it
+   * waits for this one, and the recorded delay then explains that timeout.
    */
   #addBackoff({ cause, timers }: Link, ms: number): Delay | null {
     const failure = this.#failures.get(cause.resource ?? '');
@@ -145,8 +145,9 @@ export class EventCauses {
   }
 
   /**
-   * Finds the cause of a timer that fires. If the inherited cause has passed through `timersMax` timers, it
-   * tries to explain this timer as a new timeout, so that the next timer can still inherit a cause.
+   * Finds the fault, if any, that explains why a timer fires. Usually the timer inherits it from the event
+   * that set the timer. If there is none, or the chain of timers has reached `timersMax`, this checks whether
+   * the timer is itself a timeout that a fault has caused, which starts a new chain.
    */
   #linkOfTimer(link: Link | null, setMs: number): Link | null {
     const inherited = this.#afterTimer(link);
@@ -155,8 +156,8 @@ export class EventCauses {
   }
 
   /**
-   * Passes a cause through a timer, but only until the process has recovered. Otherwise a retry's own
-   * timeout would be blamed on the fault.
+   * Returns the cause that a timer inherits from the event that set it. Returns null if the process has
+   * recovered in the meantime, so that a later, unrelated timeout is not blamed on the old fault.
    */
   #afterTimer(link: Link | null): Link | null {
     if (link === null || link.timers >= timersMax) return null;
@@ -168,8 +169,9 @@ export class EventCauses {
   #asTimeout(setMs: number): Link | null {
     const { history, program } = this.#options;
     if (history.latestFault === null) return null;
-    // A delay counts if this process has communicated with others. For the test, delays of other programs
-    // always count, because it may wait for them through `finished` or a shared variable.
+    // Decide which delays can explain this timeout. A process that has talked to others may be waiting for
+    // any of them. The test may also wait for another program without talking to it, through `finished` or a
+    // shared variable, so for the test the delays of other programs always count.
     const counts = (delay: Delay): boolean =>
       this.#hasCommunicated || (program === 'test' && delay.program !== program);
     const fault =

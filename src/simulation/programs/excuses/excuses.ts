@@ -30,8 +30,8 @@ export interface Decision {
   /** The error that best explains the end. Undefined for an exit without a known reason. */
   readonly error: unknown;
   /**
-   * True if the error came right after a fault, and counts as a failure only because it looks like a failed
-   * check.
+   * True if the error came right after a fault but is not excused, because it looks like a check that the
+   * program made on purpose, as in `if (…) throw …`.
    */
   readonly isCheckAfterFault?: boolean;
 }
@@ -152,8 +152,8 @@ export class Excuses {
     const decision = this.#decide(latest, sightings);
     if (decision.cause === null && isVerdict(decision.error)) return decision;
     const isResponse = latest.isUncaught || isInHandler(framesIn(trace.stack ?? ''));
-    // The latest error need not be the reason for the exit: a shutdown that takes several events can raise
-    // errors of its own.
+    // Blame the exit on the latest error only if the process exited in response to it. Even then it may not
+    // be the real reason, because a shutdown can raise errors of its own. When in doubt, prefer the fault.
     const isCertain = cause !== null || decision.cause !== null || hidesBug(decision.error);
     return isResponse && (isCertain || direct === null)
       ? decision
@@ -175,8 +175,8 @@ export class Excuses {
     if (isListening())
       scheduler.after(0, () => {
         this.shutdown = isListening() ? null : cause;
-        // Require a failed resource: a timer that closes a server may be intended, and merely coincide with
-        // a fault.
+        // Report the shutdown only if a connection, call or file operation failed. If only a timer fired, the
+        // program may have meant to close its server, and the fault was a coincidence.
         if (this.shutdown?.resource) onShutdown(cause.fault);
       });
   }
@@ -195,7 +195,8 @@ export class Excuses {
       const first = firstCauseOf(each, outer);
       const wrapped = wrappedErrorsOf(each).filter((inner) => !path.includes(inner));
       if (wrapped.length === 0 || each instanceof DsysError) return this.#explain(each, first);
-      // If an error wraps several others, each one that the user's code created needs a cause of its own.
+      // If an error wraps several errors, as an AggregateError does, those that the user's code created do
+      // not inherit the outer error's cause. Each of them must be explained by a fault separately.
       const isAdded = (inner: unknown) =>
         wrapped.length > 1 && framesOf(inner)[0]?.owner === 'user';
       const causes = wrapped.map((inner) =>
@@ -204,7 +205,8 @@ export class Excuses {
       return causes.includes(null) ? null : (causes[0] ?? null);
     };
     const excuse = explain(error, cause, []);
-    // A handler may have replaced a failed assertion by an error of its own.
+    // An error handler may have caught a failed assertion and thrown another error instead. So look for an
+    // earlier error with the same cause that shows a bug, and report that one.
     const at = sightings.findIndex((each) => each.error === error);
     const hidden = sightings
       .slice(0, at < 0 ? undefined : at)
@@ -226,7 +228,8 @@ export class Excuses {
     if (errnoOf(error) !== undefined) return null;
     if (error instanceof DsysError)
       return this.causeOfCallError(error, history.isHealed && cause === null);
-    // An error handler may make a system call that fails for a reason of its own, as with EADDRINUSE.
+    // Do not excuse a failed system call unless it is about a connection. For example, EADDRINUSE from
+    // `listen` is the program's own problem, even if it happens while the program handles a fault.
     const { syscall } = Object(error);
     if (syscall !== undefined && !connectionCalls.includes(syscall)) return null;
     if (isFailedCheck(error)) return null;
@@ -234,7 +237,10 @@ export class Excuses {
     return cause ?? (isRefusal ? (this.#lostConnections.at(-1) ?? null) : null);
   }
 
-  /** Did a driver reject the call because it has no connection? That can happen long after the fault. */
+  /**
+   * Does the stack trace show a database driver or a Node.js socket rejecting a call from the user's code?
+   * They do that when they have lost their connection, possibly long after the fault that broke it.
+   */
   #isRefusalOfDriver([top, ...callers]: readonly Frame[]): boolean {
     if (top === undefined || !callers.some(({ owner }) => owner === 'user')) return false;
     if (top.owner === 'runtime') return /^node:(net|internal\/(errors|streams))/.test(top.path);
@@ -244,12 +250,12 @@ export class Excuses {
   }
 }
 
-/** Is this error the user's code reporting a violation, or a bug in that code? */
+/** Does this error show that the user's program is wrong, as a failed check or a programming error does? */
 function isVerdict(error: unknown): boolean {
   return isUsersBug(error) || isFailedCheck(error);
 }
 
-/** Does the error behind an exit reveal a bug? Here, programming errors in packages count too. */
+/** Does the error that led to an exit show a bug? Unlike in `isUsersBug`, errors in packages count too. */
 function hidesBug(error: unknown): boolean {
   return isFailedAssertion(error) || isMistake(error) || wrappedErrorsOf(error).some(isUsersBug);
 }

@@ -29,9 +29,9 @@ const destructive: readonly FaultName[] = [
 const outages: readonly FaultName[] = ['refuse', 'split', 'half-open', 'power-cut'];
 
 /**
- * A delay explains a wait only if the wait outlasts it by less than this many times the delay's length. Even
- * a short delay can cause a timeout if the work was already slow. But after a much longer wait, the awaited
- * event would not have come without the delay either.
+ * Limits for how long a delay can be blamed for a wait. For example, a delay of 100 ms explains a timeout up
+ * to 2 seconds after the delay has ended. A program that is still waiting after that would have been stuck
+ * without the delay too.
  */
 const waitPerDelayMax = 20;
 

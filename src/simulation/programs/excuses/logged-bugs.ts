@@ -23,8 +23,8 @@ export class LoggedBugs {
   }
 
   /**
-   * Handles a logged error. Servers also reject bad input with a TypeError, so that counts as a bug only
-   * right after a fault.
+   * Handles an error that the program has logged. A failed assertion can always be a bug. Another error, such
+   * as a TypeError, counts only right after a fault, because servers also log those for bad input.
    */
   onLog(error: Error, isAfterFault: boolean): void {
     if (!isAfterFault && !isFailedAssertion(error)) return;

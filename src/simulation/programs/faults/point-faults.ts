@@ -69,8 +69,8 @@ export function generateFault(
 }
 
 function generateDuration(random: Random, { durationsMs, elapsedMs }: Situation): number {
-  // Sometimes pick any duration, because a deadline that the program only compares with the clock has no
-  // timer.
+  // Sometimes pick a duration that is unrelated to the program's timers. A program may have a deadline that
+  // it checks by reading the clock, and no timer would reveal that deadline to us.
   if (random.chance(0.15)) return random.between(1, 10) * 10 ** random.between(1, 4);
   const classes = new Map(durationsMs.toSorted((a, b) => a - b).map((ms) => [classOf(ms), ms]));
   // Sometimes derive the duration from the length of the run, to hit races that involve no timer.

@@ -26,8 +26,8 @@ function withOneReset(plan: FaultPlan): readonly FaultPlan[] {
 }
 
 /**
- * Tries the last fault alone, at the first few visits of its point. The earlier faults may only have
- * shifted the visit count, as a restart does.
+ * Returns plans with only the last fault, at each of the first few visits of its injection point. The earlier
+ * faults may have mattered only because they made the program visit that point more often.
  */
 function withLastAlone(plan: FaultPlan): readonly FaultPlan[] {
   const last = plan.faults.at(-1);
@@ -47,8 +47,8 @@ function withLastAlone(plan: FaultPlan): readonly FaultPlan[] {
 }
 
 /**
- * Tries the crash alone at its program's points. The other faults may only have held the program where a
- * crash does harm.
+ * Returns plans with only the last crash, moved to each injection point of the crashing program. The other
+ * faults may have mattered only because they kept the program at a place where a crash does harm.
  */
 function withCrashAlone(plan: FaultPlan, baseline: ReachedPoints): readonly FaultPlan[] {
   const crash = plan.faults.findLast(({ effect }) => effect.kind === 'crash');
@@ -73,8 +73,8 @@ function visitsUpTo(last: number): readonly number[] {
 }
 
 /**
- * Tries removing each fault together with the retry that it causes, so later faults at that point come one
- * visit earlier.
+ * Returns plans that each lack one fault. Without that fault the program retries once less, so later faults
+ * at the same injection point are moved one visit earlier.
  */
 function withoutOneRetry(plan: FaultPlan): readonly FaultPlan[] {
   return plan.faults.flatMap((removed) => {
