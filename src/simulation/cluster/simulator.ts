@@ -81,9 +81,9 @@ function createOutcome(parts: {
 // Runs a simulation tick by tick: first with the faults of the plan, then a recovery phase in which
 // everything must complete.
 
-/** The same limit for runs that change the members. It is longer because partitions move one at a time. */
+/** Half a minute. If no operation completes in this time, none ever will. */
 const recoveryTicksMax = 3000;
-/** Changes of the members take longer, because data moves one partition after the other. */
+/** The same limit for runs that change the members. It is longer because partitions move one at a time. */
 const elasticRecoveryTicksMax = 6000;
 /** How often the state is checked in the recovery phase, in ticks. */
 const checkTicks = 10;

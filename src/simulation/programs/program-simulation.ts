@@ -252,7 +252,8 @@ class ProgramSimulation implements RunContext {
     const { cause, exitCode, startMs } = end;
     const { name } = program;
     const { ending, step } = describeEnd(name, end);
-    // Once the test has ended, the run goes on only to see whether servers recover.
+    // After the test has ended, the run continues only to see whether the missing servers recover. The end of
+    // any other program is then no failure, and the program is simply restarted.
     const isOver = this.#healers.has('') && !this.servers.isMissing(name);
     if (isOver) {
       if (this.#programs.has(name)) program.crash(restartMs, 'crash', createCrashEvent(exitCode));

@@ -42,7 +42,8 @@ export async function searchSeeds(settings: Settings): Promise<Finding> {
     settings.seeds,
     (run) => {
       excuses.add(run.excuses);
-      // A run that has ended before its assertions has not tested the situation.
+      // Count a label of `sometimes` only for runs with a verdict. A run without one ended before its
+      // assertions, so it has not tested the situation even if it reached it.
       for (const [label, isReached] of Object.entries(run.situations))
         reached.set(
           label,

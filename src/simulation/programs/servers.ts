@@ -154,14 +154,17 @@ export class Servers {
     return null;
   }
 
-  /** True if some port is still closed. A server may choose other ports at each start, so this can last. */
+  /**
+   * Has a server other than `except` lost a port to a fault and not reopened it? That may never happen,
+   * because a server may choose different ports at each start.
+   */
   hasLostPorts(except: string): boolean {
     return [...this.#servers].some(([program, { lost }]) => program !== except && lost.size > 0);
   }
 
   explainRefusal(program: string, port: number): Cause | null {
     const server = this.#servers.get(program);
-    // Any fault may have delayed the first start of a server.
+    // If the server has never listened, blame the latest fault, because any fault may have delayed its start.
     const isStarting = server?.host.hasListened === false;
     const fault = isStarting ? this.#history.latestFault : server?.lost.get(port);
     return fault ? { fault, resource: program, isOwnRequest: true, closedPort: port } : null;
@@ -170,7 +173,8 @@ export class Servers {
   onExcused({ resource, closedPort }: Cause): void {
     const server = this.#servers.get(resource ?? '');
     if (closedPort === undefined || server === undefined) return;
-    // After a restart, a server that lets the system choose its port gets another one.
+    // Require the server to reopen this port, unless it already has or the system chose the port for it. A
+    // port that the system chooses is different after each restart.
     if (!portsOf(server.opened).has(closedPort) && !server.host.hasChosen(closedPort))
       server.promised.add(closedPort);
   }
@@ -211,8 +215,8 @@ export class Servers {
   }
 
   /**
-   * Marks servers whose port another program has taken over. Replicas that all listen in the fault-free run
-   * do not count.
+   * Marks each server whose port another program has taken over, as a standby does. Two servers that both
+   * listen until the end of the fault-free run are peers, so neither counts as replacing the other.
    */
   #findReplacedServers(): void {
     const servers = [...this.#servers.values()];

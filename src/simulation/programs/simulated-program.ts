@@ -242,7 +242,8 @@ export class SimulatedProgram {
         const bug = bugInLog(line);
         if (bug === null) return;
         const isAfterFault = excuses.events.current !== null;
-        // The log is the only trace of an error that a synchronous `catch` has turned into an exit.
+        // Remember the logged error. If the program has caught it with `catch` and now exits, the log is the
+        // only place where we can see why.
         if (isAfterFault) excuses.errors.add(bug);
         loggedBugs.onLog(bug, isAfterFault);
       },
@@ -268,8 +269,8 @@ export class SimulatedProgram {
   }
 
   /**
-   * Makes listening an injection point. Without it, a server that gets no requests would never be
-   * restarted.
+   * Called when the program starts to listen, which is a point at which it may be crashed. A server that gets
+   * no requests may have no other such point, so its restart would never be tested.
    */
   #onListen(site: SiteContext, port: number | string): void {
     this.#context.servers.onListen(this.name);
@@ -341,8 +342,8 @@ export class SimulatedProgram {
   #worldOf(process: Process): World {
     const context = this.#context;
     const { guest } = process;
-    // Resume the program in an event of its own, so that it does not continue while paused or after a
-    // crash.
+    // Runs `work` outside the guest, and then returns to the program in one of the guest's events. That way,
+    // the program does not continue while it is paused or after it has crashed.
     const ask = (work: () => Promise<void>) => outside(work).then(() => guest.sleep(0));
     const world: World = {
       seed: Number(context.seed),

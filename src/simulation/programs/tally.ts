@@ -39,7 +39,10 @@ export class Tally {
     this.situations[label] ||= isReached;
   }
 
-  /** The assertions of the test are the check, so every operation counts as checked. */
+  /**
+   * Returns the evidence of this run. Every operation counts as checked, because no history checker is
+   * involved: the test's own assertions do the checking.
+   */
   evidence(requested: readonly string[], ofCluster: Readonly<Record<string, number>>): Evidence {
     const more = Object.entries(ofCluster).flatMap(([kind, count]) =>
       Array<string>(count).fill(faultName(kind)),

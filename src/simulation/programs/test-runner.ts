@@ -85,8 +85,8 @@ export function roleInReplay(
   if (test !== wanted.test) return 'skip';
   if ((place && wanted.place && isAtPlace(place, wanted.place)) ?? call === wanted.call)
     return 'repeat';
-  // Calls that failed originally must fail again, or the test would make extra calls and shift their
-  // numbers.
+  // Make a call fail again if it failed in the original test. Otherwise the test could go on to make calls
+  // that it did not make then, and the wanted call would get a different number.
   return wanted.failedCalls?.includes(call) ? 'fail' : 'skip';
 }
 

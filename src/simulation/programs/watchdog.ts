@@ -71,8 +71,8 @@ export class Watchdog {
   }
 
   /**
-   * Checks the time periodically, for a run without a cluster, whose ticks would otherwise do that. A long
-   * sleep of all programs counts as only one interval.
+   * Calls `onTimePassed` periodically. This is for runs without a cluster; in the others, the cluster's ticks
+   * do it. If all programs sleep for a long time, that counts as only one interval.
    */
   checkRegularly(): void {
     const { scheduler, timeMs } = this.#options;

@@ -119,7 +119,7 @@ export class OperationRun {
     const { key, value, kind } = this.#planned;
     const known = random.chance(staleShare) ? memory.get(key) : undefined;
     const seen = known ?? (await this.#read());
-    // A value that is not in the log yet has no version that a condition could name.
+    // Skip a value that is not in the log yet (index 0), because it has no version to pass as `ifVersion`.
     if (seen === null || (seen.text !== null && seen.index === 0)) return;
     const text = kind === 'append' ? (seen.text ?? '') + (value ?? '') : (value ?? '');
     await this.#write('cas', [seen.text, text], (db, options) =>
@@ -141,7 +141,7 @@ export class OperationRun {
     if (result !== null) recorder.succeed(recorded, result.value ?? null);
   }
 
-  /** Records the entries, and that the other keys between them do not exist. */
+  /** Runs a scan. Records each entry as a read, and each key that it skipped as a read of no value.  */
   async #scan(): Promise<void> {
     const { db, recorder, keys, random } = this.#context;
     const prefix = this.#planned.key;

@@ -15,12 +15,12 @@ import type { Invariant, ReplicaView } from './observations.ts';
 
 type Raft = ReplicaView['raft'];
 
-/**
- * Records why the message must not be sent, or null if it may be. The same message can be evaluated several
- * times, for example when a request arrives twice. Once it has been allowed, it stays allowed.
- */
+/** Maps the name of a message to the reason why it must not be sent, or to null if it is allowed. */
 class Objections extends Map<string, string | null> {
-  /** A request may arrive several times. The message is allowed if any one of those times justified it. */
+  /**
+   * Records why the message must not be sent, or null if it may be. The same message can be evaluated several
+   * times, for example when a request arrives twice. Once it has been allowed, it stays allowed.
+   */
   add(message: string, objection: string | null): void {
     if (this.get(message) !== null) this.set(message, objection);
   }

@@ -408,9 +408,10 @@ function generateStaleElection({ random, members, ticks }: MembershipOptions): r
   const sometimes = (...faults: Fault[]) => (random.chance(0.5) ? faults : []);
   const everywhere = { replicationFactor: members.length, deadNodeTimeoutMs: null };
   return [
-    // Restart the stale member. It then leads no group, and starts elections even in idle groups.
+    // Put a replica on every node first. Otherwise the replacement would stall whenever the stale member
+    // has to take over a replica.
     { kind: 'configure', at: after(-spreadTicks), ...everywhere },
-    // A restart ends its leaderships, and makes it campaign in idle groups too.
+    // Restart the stale member. It then leads no group, and starts elections even in idle groups.
     { kind: 'kill', at: after(0), node: stale, for: 10 },
     ...drop(stale, 0, staleTicks, 'append', 'heartbeat', 'install-snapshot', 'not-a-member'),
     ...sometimes({ kind: 'leave', at: after(random.between(20, 600)), node: stale, force: true }),

@@ -14,7 +14,7 @@ export function describeAddress(out: object, { ip, port }: Address): number {
 
 export class Handle {
   readonly sockets: ProcessSockets;
-  /** Events keep the context of the program's own AsyncLocalStorage. */
+  /** Runs callbacks in the async context that created the handle, so AsyncLocalStorage works in them. */
   readonly #context = new AsyncResource('SimulatedHandle');
   #isActive = false;
   #isRequesting = false;

@@ -99,7 +99,8 @@ export class ClientSite {
       inject(faults.filter((fault) => fault.trigger.when === when && !ofLink.includes(fault)));
       return new Promise((resolve) => guest.soon(resolve));
     };
-    // Only one fault can happen to a frame, and only at the first attempt of a transaction.
+    // Keep only the first fault, because a frame can be hit by only one. It is used up when the call first
+    // sends its request, so the retries of a transaction are not hit.
     const unsent = ofLink.slice(0, 1);
     if (faults.length > 0) await injectAt('before');
     const release = guest.hold();
@@ -115,7 +116,8 @@ export class ClientSite {
       return result;
     } catch (error) {
       context.onOperation(error);
-      // The callback of a transaction can throw any error, which keeps the cause that it has.
+      // Link only errors of the client library to a fault. Any other error comes from the user's transaction
+      // callback, and says nothing about the cluster.
       if (error instanceof DsysError)
         excuses.events.onFailure(excuses.causeOfCallError(error, isLate));
       const code = error instanceof DsysError ? error.code : null;

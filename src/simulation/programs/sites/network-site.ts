@@ -176,7 +176,8 @@ export class NetworkSite implements NetworkObserver {
   #hitConnection(fault: CallFault, effect: ConnectionEffect, send: Send): void {
     const { hosts, bytes } = send;
     const { message, seen } = victimOf(effect, send);
-    // A fault that hits a response is shown as a step of the program that waits for it.
+    // Choose the program under whose name the fault is shown: the one that waits for the message if it is a
+    // response, and otherwise the sender.
     const name = message.role === 'response' ? hosts[0] : this.#host;
     const durationMs = durationOf(effect, bytes) ?? fault.durationMs;
     const finiteMs = Number.isFinite(durationMs) ? durationMs : 0;
