@@ -23,7 +23,10 @@ export interface Exported {
 }
 
 const image = 'quay.io/coreos/etcd:v3.7.4';
-/** Differs from the directory of a distribution's etcd package, which may already contain data. */
+/**
+ * Where etcd keeps its data. The directory of a distribution's etcd package is avoided, because it may
+ * already contain data.
+ */
 const dataDirectory = '/var/lib/etcd-production';
 const clientPort = 2379;
 const quotaBytes = 8 * 2 ** 30;

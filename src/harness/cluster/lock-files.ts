@@ -138,7 +138,10 @@ function removeAbandoned(path: string): void {
   }
 }
 
-/** Links a complete file into place, so that a lock always names its owner. */
+/**
+ * Tries to create the lock file, and returns false if it exists. The file is written under another name and
+ * then hard-linked, so no other command ever sees a lock without its owner's pid.
+ */
 function linkLock(path: string): boolean {
   const own = `${path}.${process.pid}`;
   const { startTime } = processFacts(process.pid);
@@ -155,8 +158,9 @@ function linkLock(path: string): boolean {
 }
 
 /**
- * Is the lock held? A file that has just disappeared counts as held, because another command may be about
- * to create it. An empty file is left over from a power failure.
+ * Is the lock held by a live process? A file that has just disappeared counts as held, so that the caller
+ * does not delete a lock that another command creates next. An empty file is not held: only a power failure
+ * leaves one.
  */
 function isHeld(path: string): boolean {
   if (readTextIfAny(path) === '') return false;

@@ -79,9 +79,9 @@ export class FaultTurns {
   }
 
   /**
-   * Gives every node the fault once. The two orders test different things: an old leader comes back with work
-   * that it could not finish, and a follower with the elections that it has started. A fixed order could miss
-   * either case.
+   * Injects the fault at each node in turn. Both orders are needed, because they test different recoveries. A
+   * former leader comes back with writes that it could not finish, and a follower comes back after starting
+   * elections that it could not win.
    */
   async #runRound(kind: TurnKind, order: 'leader first' | 'leader last'): Promise<void> {
     const { system, leaders } = this.#options;

@@ -16,7 +16,7 @@ interface Violation {
 
 interface Rule {
   observe(state: State): Violation | null;
-  /** Why the states so far could not have broken the rule; null: they could. */
+  /** Says what the nodes have not published yet for the rule to be really tested. Null if it was tested. */
   missing(): string | null;
   /** True if the rule is about this state, but cannot use the value of its field. */
   cannotUse?(state: State): boolean;

@@ -19,8 +19,8 @@ export interface Field {
   readonly shape: string;
   readonly fits: (value: Json) => boolean;
   /**
-   * The value to assume if the field is null or missing, as Go encodes an empty list. By default, it is
-   * required.
+   * The value to assume if the field is null or missing, for example because Go encodes an empty list as
+   * null. Without `empty`, the field is required.
    */
   readonly empty?: Json;
 }
@@ -117,8 +117,8 @@ export function isRead({ type, txn }: JsonMap): boolean {
 }
 
 /**
- * Is this error really a result? The errors "no such key" and "wrong value" say something about a register's
- * value.
+ * Is this error response a normal result of the operation? A read or cas that fails with "no such key", or a
+ * cas that fails with "wrong value", still tells the checker something about the register's value.
  */
 function isFinding({ type, key }: JsonMap, code: Json): boolean {
   if (type === 'cas') return code === errors.missingKey || code === errors.otherValue;
@@ -135,8 +135,8 @@ function fieldIn(
   extra: readonly string[],
 ): Json | undefined {
   const hasContent = (value: Json) => fits(value) && canonical(value) !== canonical(empty ?? null);
-  // A missing field may stand for an empty value, unless another field holds what looks like its content. The
-  // field is then probably misnamed.
+  // A missing field usually gets its `empty` default. But if an unexpected field holds a non-empty value of
+  // the right type, the program has probably used the wrong field name, so do not apply the default.
   const isMisnamed = !(name in answer) && extra.some((other) => hasContent(answer[other] ?? null));
   const value = answer[name] ?? (isMisnamed ? undefined : empty) ?? answer[name];
   return value !== undefined && fits(value) ? value : undefined;

@@ -66,7 +66,7 @@ export function nodeNames(plan: {
 
 export class ProgramSystem implements SystemUnderTest {
   readonly nodes: readonly NodeId[];
-  /** Set to `raft` whatever the program implements, so that random faults spare a majority of the nodes. */
+  /** Always `raft`, whatever the program implements. It only makes random faults leave a majority running. */
   readonly consensus = 'raft';
   /** Aborts after Ctrl-C or a protocol violation. */
   readonly signal: AbortSignal;
@@ -79,7 +79,7 @@ export class ProgramSystem implements SystemUnderTest {
   /** The nodes that have responded to `init` and the other startup requests. */
   readonly #ready = new Set<string>();
   readonly #faults = new Map<string, LiveEffect>();
-  /** The client of each request, indexed by msg_id, which is therefore unique across clients. */
+  /** The client that sent each request. A request's msg_id is its index here, so no two clients share one. */
   readonly #askers: string[] = [''];
   readonly #open = new Map<unknown, (reply: Reply) => void>();
   /** The client faults that have affected at least one request. */
@@ -154,7 +154,7 @@ export class ProgramSystem implements SystemUnderTest {
     const lastError = faults.find((effect) => effect.node === node);
     if (lastError !== undefined) this.#met.add(lastError);
     if (lastError?.how === 'slow') await this.sleep(lastError.delayMs);
-    // Without the pause, a client that retries immediately would block the event loop.
+    // Wait a millisecond before refusing, or a client that retries at once would block the event loop.
     if (!this.#ready.has(node) || lastError?.how === 'refuse')
       return this.sleep(1).then(() => 'refused');
     if (lastError === undefined || lastError.how === 'slow')
@@ -267,7 +267,10 @@ export class ProgramSystem implements SystemUnderTest {
     } else if (!isLost) this.#onAnswer(envelope);
   }
 
-  /** Late and repeated responses are not an error, and neither is gossip that also goes to a client. */
+  /**
+   * Handles a message from a node to a client. A late or repeated response is ignored, and so is a message
+   * that is no response, such as gossip. A response to a request that the client never sent is a violation.
+   */
   #onAnswer(envelope: Envelope): void {
     const { dest, body } = envelope.message;
     const { in_reply_to: id, type } = body;
@@ -318,7 +321,8 @@ function ended(node: string, how: string, nodes: readonly string[]): ProtocolVio
     'exit code 126': 'make the program executable (chmod +x), or name its interpreter first',
     'exit code 127': 'check the command after --; a program in this directory begins with ./',
   };
-  // A program that expects nodes to be numbered from n0 has no entry for the last node.
+  // If the last node has ended, guess that the program numbers nodes from n0. With nodes n1 to n3, such a
+  // program has no entry for n3.
   const mayExpectN0 = !(how in hints) && nodes[0] !== 'n0' && node === nodes.at(-1);
   const hint = hints[how] ?? 'its log should say why';
   return { node, what: `has ended (${how})`, hint, ...(mayExpectN0 && { guess: namesHint }) };

@@ -250,7 +250,8 @@ export class TestRun {
     };
     const warnings = [...found.warnings, ...this.#invariants.warnings];
     const findings = { ...found, difference, doubt, warnings, ...ofChecks };
-    // After a protocol violation the history is cut short, so what the checker says about it is noise.
+    // If a node has broken the protocol, the test was aborted and the history is incomplete. Drop the
+    // checker's explanation and witness in that case, because they would only mislead.
     const { verdict, operations, evidence } = result;
     const kept = protocolViolation === null ? result : { verdict, model, operations, evidence };
     const checked = withFindings(withWitnessTimes(kept, history), findings);
@@ -258,8 +259,8 @@ export class TestRun {
   }
 
   /**
-   * Returns a doubt if isolating nodes had no effect. Nodes that never talk to each other can publish any
-   * states, so their invariants prove nothing.
+   * Returns a reason to doubt the result if the `isolate` fault never dropped a message. The nodes may then
+   * not be talking to each other at all, in which case the invariants on their states prove nothing.
    */
   #isolationDoubt(effective: FaultCounts['effective']): string | null {
     const isNeeded =
@@ -310,7 +311,8 @@ export class TestRun {
     const counts = [...this.#tally.values()];
     const operations = counts.reduce((sum, { asked }) => sum + asked, 0);
     const failed = counts.reduce((left, { answered }) => left - answered, operations);
-    // A cas that was refused says nothing about its key, so the history leaves it out.
+    // Count the requests that are not in the history. These are cas operations that the node refused for a
+    // reason other than the comparison, which say nothing about the key's value.
     const refused = Math.max(0, operations - this.#recorder.operations.length);
     const lastError = counts.find((each) => each.lastError !== '')?.lastError ?? '';
     const { messages } = system;
@@ -319,7 +321,7 @@ export class TestRun {
     progress.begin('waiting until the nodes agree');
     const durations = durationsOf(this.#recorder.operations);
     const ofNodes = all.slice(0, plan.nodes);
-    // After an outage, another wait for a success would only delay the verdict.
+    // Skip waiting for a successful request if an outage was already found, because the test has failed.
     const probe = () => (outage === null ? this.#probe(ofNodes, steps) : null);
     const silence = await (workload.finish === undefined ? probe() : this.#settle(ofNodes));
     const times = [...(workload.latencies?.() ?? durations)];
@@ -335,8 +337,8 @@ export class TestRun {
       omitted: [{ reason: omissionReasons.failed, operations: refused }],
       answered: refused,
       warnings: this.#extraFieldWarnings(),
-      // Report only the random faults as requested, if there are any. Otherwise the effects of the turns
-      // would hide that no random fault had one.
+      // If random faults were requested, list only those, and not the faults of `--tolerate` and
+      // `--recover-from`. Otherwise the latter would hide that none of the random faults took effect.
       faults: {
         requested: plan.faults.length > 0 ? plan.faults : kinds,
         effective: faults.effective,

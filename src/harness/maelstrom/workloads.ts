@@ -301,9 +301,8 @@ async function consume(client: ProgramClient, from: Offsets): Promise<Offsets> {
 const emptyPollsMax = 20;
 
 /**
- * A node may return a few messages at a time, and sometimes none although there are more. So a key whose
- * `highest` offset has not come yet is polled again. A node that returns more messages than were sent is
- * not asked again.
+ * Polls all messages of each key, up to its `highest` offset. A node may return only a few messages at a
+ * time, or even none, so this polls repeatedly. It stops early if the node returns more than `sent` messages.
  */
 async function pollToEnd(
   client: ProgramClient,

@@ -78,7 +78,7 @@ export class Callers {
 
   #answer(questions: readonly Question[], listing: SocketListing<NodeId>): void {
     const callers = callersIn(listing);
-    // A listing that fails can take seconds, so it is not repeated.
+    // If the listing failed completely, do not retry it, because each failure can take seconds.
     const hasFailed = listing.problem !== null && listing.sockets.length === 0;
     for (const question of questions) {
       const caller = callers.get(question.ends);

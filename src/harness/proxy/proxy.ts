@@ -118,7 +118,8 @@ export class FaultyProxy {
     const connections = [...this.#connections];
     for (const connection of connections) this.#applyFaults(connection);
     if (!effects.some(isRefusal)) this.#sharingServices.clear();
-    // Identify the callers, because `listen` must not close a client address that other nodes use too.
+    // Otherwise a fault refuses clients, so find out who is connected at the client addresses. If other nodes
+    // use such an address too, `listen` must keep it open.
     else
       for (const each of connections) if (each.route.from === 'clients') this.#identify(each, null);
     const lookups = connections.flatMap(({ lookup }) => lookup ?? []);
@@ -142,8 +143,8 @@ export class FaultyProxy {
   }
 
   /**
-   * Should this port be closed? An address that replicas also use stays open, and its clients are reset
-   * instead.
+   * Should the proxy close this port because a fault refuses the node's clients? Not if other nodes connect
+   * to the same port. It then stays open, and only the connections of clients are reset.
    */
   #refusesAll({ from, to }: Route): boolean {
     return (
@@ -200,7 +201,8 @@ export class FaultyProxy {
     const { route, relay, caller } = connection;
     const apply = (known: Caller) =>
       relay.apply(this.#rules.rulesOf(connection, this.#partiesOf(route, known)));
-    // HTTP/2 can only be parsed from its first byte, so force the client to reconnect.
+    // A rule for single etcd calls needs to parse HTTP/2, which is only possible from the first byte of a
+    // connection. So reset a connection that is already being relayed, and let the client reconnect.
     if (connection.isDirect && this.#hasKeyRule(route)) relay.reset();
     else if (isFinal(caller)) apply(caller);
     else if (!this.#dependsOnCaller(connection)) relay.apply(noRules);
@@ -286,8 +288,8 @@ export class FaultyProxy {
   }
 
   /**
-   * Records a guess if the connection ends at once. Its caller may then have closed the socket before the
-   * lookup, so that a node was mistaken for a client.
+   * Notes that the caller's identity is only a guess if the connection ends right after the lookup. The
+   * caller may have closed its socket before the lookup, and a node would then be mistaken for a client.
    */
   #watchEarlyEnd(connection: Connection): void {
     const { socket } = connection;

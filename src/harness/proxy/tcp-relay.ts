@@ -88,7 +88,7 @@ class SocketEndpoint implements Callee {
   reset(): void {
     const socket = this.#socket;
     this.#socket = null;
-    // Only a socket that is open for writing can send a reset.
+    // Send a TCP reset if the socket is connected and still writable. Otherwise it can only be closed.
     if (socket?.writable && !socket.connecting) socket.resetAndDestroy();
     else socket?.destroy();
   }

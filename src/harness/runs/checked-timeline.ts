@@ -65,7 +65,7 @@ function withExplanation(
   { directory, isCutOff }: TimelineInput,
   timeline: RecordedTimeline,
 ): readonly TimelineEvent[] {
-  // A run that was cut off has open requests although its nodes are not stuck.
+  // Do not explain a run that was aborted. Its unanswered requests would make the nodes look stuck.
   const found = directory === null || isCutOff ? null : explainFailedTest({ directory }, timeline);
   if (found === null) return timeline.events;
   // The first sentence is the verdict, which the page shows by itself.
@@ -103,8 +103,8 @@ function replaceVerdict(
   result: HistoryResult,
 ): readonly TimelineEvent[] {
   const others = events.filter(({ kind }) => kind !== 'verdict');
-  // Skip the clues from reads if messages were recorded, because those say more about what happened to a
-  // write.
+  // Derive clues from the history's reads only if no messages were recorded. Messages show better what
+  // happened to a write.
   const clues = events.some(({ kind }) => kind === 'message') ? [] : cluesOf(result, operations);
   const verdict = verdictOf(result, operations, others.at(-1)?.t ?? 0, clues);
   const told = operationsOf(verdict);

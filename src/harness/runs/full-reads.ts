@@ -36,7 +36,10 @@ export interface FinalReads {
 const retryMs = 100;
 const roundPauseMsMax = 1000;
 const readPauseMsMin = 250;
-/** Scales the pause between reads with the size of the set, so that the history grows only linearly. */
+/**
+ * The pause between reads is 1 ms for every this many elements in the set. Reading a large set less often
+ * keeps the size of the history linear in the length of the run.
+ */
 const elementsPerMs = 5;
 const probeMsMax = 1000;
 const queueWarning =
@@ -150,7 +153,8 @@ export class FullReads {
       const appears = () => waitUntil({ ask, everyMs: retryMs, timeoutMs: probeMsMax, signal });
       if (!(await appears()) || (await appears())) return false;
       this.#forget(reads);
-      // Mark the add as uncertain, because whether the element is delivered again depends on the queue.
+      // The first read has consumed the element. Mark its add as having an unknown outcome, because the queue
+      // may or may not deliver the element again.
       recorder.doubt(add);
       await reader.disconnect();
       return true;
@@ -187,7 +191,8 @@ export class FullReads {
     const operations = await reader.record((client) =>
       this.#work.workload.readAll(client, this.steps),
     );
-    // A read during a restart can have come from either process, so it is compared with no other.
+    // If the node restarted during the read, either the old or the new process may have answered. Give the
+    // read an incarnation number of its own, so that the checker compares it with no other read.
     const isCertain = this.#incarnationOf(node) === before;
     const incarnation = isCertain ? before : this.#nextIncarnation(node, '');
     for (const operation of operations) operation.incarnation = incarnation;
@@ -195,8 +200,8 @@ export class FullReads {
   }
 
   /**
-   * Returns a number that changes when this node restarts, or any node that the adapter reaches only
-   * through it.
+   * Returns a number that changes whenever this node restarts. It also changes when a node without clients of
+   * its own restarts, because this node may be serving that node's data.
    */
   #incarnationOf(node: string): number {
     const { cluster, adapter } = this.#work;
@@ -216,7 +221,8 @@ export class FullReads {
   }
 
   /**
-   * Finds a node whose read failed and that cannot be explained as one of the followers that refuse reads.
+   * Returns a failed read that counts as a problem, if any. Followers may refuse reads, so as many failures
+   * as before the faults are tolerated, unless every read failed.
    */
   #findSilent(reads: readonly FullRead[]): FullRead | undefined {
     const failed = reads.filter(({ error }) => error !== null);

@@ -182,7 +182,8 @@ function readHistoryFile(path: string): HistoryFile {
 function decodedHistory(bytes: Buffer, name: string): string {
   const isCompressed = bytes[0] === 0x1f && bytes[1] === 0x8b;
   const plain = isCompressed ? decompressed(bytes, name) : bytes;
-  // The checkers recognize Jepsen's binary format by its first word, and name the file to use instead.
+  // For Jepsen's binary format, return only its magic word. The checker recognizes that word, and tells the
+  // user which file to use instead.
   return plain.toString('latin1', 0, 6) === 'JEPSEN' ? 'JEPSEN' : decodeText(plain, name);
 }
 

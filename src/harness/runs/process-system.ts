@@ -82,8 +82,8 @@ export class ProcessSystem implements SystemUnderTest {
   }
 
   async inject(effect: LiveEffect, forMs: number | null = null): Promise<() => Promise<void>> {
-    // A random fault may be meant for only the first few requests. A proxy cannot count them, so apply it
-    // to all.
+    // A client fault may be limited to the first few requests. A cluster behind a proxy cannot count
+    // requests, so there the fault applies to all of them.
     const isForAll = effect.kind === 'clients' && !can(kindOf(this.cluster), 'counted faults');
     const played = isForAll ? { ...effect, first: null } : effect;
     const { started } = await startFaults(this.cluster, [played], forMs);

@@ -42,7 +42,8 @@ async function record(cluster: Cluster, run: Run, signal: AbortSignal): Promise<
       return { ...event, t, epochMs: event.epochMs + began };
     });
     if (moved.length > 0) appendFileSync(timelineFile(run), formatEvents(moved), { mode: 0o600 });
-    // A round that began before the end may miss a crash, so poll a user's servers once more.
+    // For a user's servers, do one more round after the signal. The round that was in progress may have
+    // missed a crash at the very end.
     if (isLast || (signal.aborted && cluster.file.servers === undefined)) return;
     isLast = signal.aborted;
     if (cluster.file.servers !== undefined) recordCrashes(cluster);

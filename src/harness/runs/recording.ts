@@ -201,8 +201,8 @@ export function historyOfRecording(
 }
 
 /**
- * Returns how far the wall clock has drifted from the monotonic one, as it does while the machine sleeps.
- * After a clock skew fault, the drift is unbounded.
+ * Returns how far the wall clock has drifted from the monotonic clock since the recording began, for example
+ * because the machine slept. Returns Infinity if a fault has skewed the clock of a node.
  */
 function driftMsOf({ at, micros }: RecordingStart, events: readonly ClusterEvent[]): number {
   if (events.some(({ kind, detail }) => kind === 'fault' && detail.kind === 'skew'))

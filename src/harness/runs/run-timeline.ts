@@ -89,8 +89,8 @@ export function recordedTimeline(input: TimelineInput): RecordedTimeline {
   const opening = cluster.find((event) => event.kind === 'opening');
   const events = [...cluster, ...operations.map(operationEventOf)]
     .filter((event) => event !== opening)
-    // Move the initial status of a user's servers to the start, because it arrives just after the first
-    // operations.
+    // For a user's servers (0 partitions), move the initial status to time 0. It is recorded only just after
+    // the first operations.
     .map((event) =>
       'isInitial' in event && opening?.partitions === 0 ? { ...event, t: 0 } : event,
     )

@@ -139,7 +139,7 @@ class ServerWorkload {
     });
     const losing = plan.lose === undefined ? 0 : loseResponses(cluster, plan.lose, over.signal);
     const all = [load, losing, this.#reads.repeat(over.signal)] as const;
-    // Wait for all tasks to end before throwing the error of any.
+    // Wait until all three tasks have ended, even if one fails, so that none is running when we throw.
     await Promise.allSettled(all);
     const [{ faults, steps }, lose] = await Promise.all(all);
     const lost = lose === 0 ? {} : { lose };

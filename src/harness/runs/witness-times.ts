@@ -14,7 +14,8 @@ export function withWitnessTimes(result: HistoryResult, text: HistoryText): Hist
   const timed = witness.map((operation): Operation => {
     const [call, end] = operation.times;
     const time = times.get(operation.line - 1);
-    // A line for a whole operation has no `time`, and its call and return are microseconds already.
+    // In a history with one line per operation, lines have no `time` field, and `times` is already in
+    // microseconds. In one with separate call and return lines, look up the time of each line.
     if (time === undefined) return { ...operation, micros: [call, end] };
     return { ...operation, micros: [time, end === null ? null : (times.get(end) ?? time)] };
   });

@@ -160,7 +160,8 @@ function contextOf(
   const timeMs = (period.until - period.from) / 1000;
   const outage = `no write succeeded in ${secondsText(outageMs)} of the ${secondsText(timeMs)} of the run`;
   return {
-    // Without random faults, the user may have injected some from another terminal.
+    // If no random faults were requested, report those in the cluster's event history. The user may have
+    // injected them from another terminal.
     faults:
       requested.length > 0
         ? { requested, effective: faults.effective }
@@ -171,8 +172,8 @@ function contextOf(
 }
 
 /**
- * Returns the prefix for the run's keys. An upstream server outlives its clusters, so there it includes the
- * cluster id.
+ * Returns the prefix for the run's keys. If a server was started outside dsys, the prefix includes the
+ * cluster id, because that server may still hold the keys of a run with the same name in an earlier cluster.
  */
 function keyPrefix({ file: { servers, clusterId } }: Cluster, run: Run): string {
   const hasUpstream = servers?.services.some(({ upstreams }) => upstreams !== undefined);

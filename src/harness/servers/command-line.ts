@@ -52,7 +52,8 @@ export function readArgument(found: YamlValue): string {
 
 function splitCommand(found: YamlValue): string[] {
   const [first = [], ...others] = splitLines(found);
-  // No program begins with a dash, so such a line can only continue the command.
+  // Look for a second command, which is an error. A line that begins with a dash is not one: it holds more
+  // flags of the first command.
   const second = others.find(([name]) => !name?.startsWith('-'));
   if (second !== undefined)
     found.fail(
@@ -77,7 +78,8 @@ function splitLines(found: YamlValue): string[][] {
   const text = readArgument(found);
   const hasComments = text.includes('\n') && !found.isFolded;
   const folded = found.isFolded ? text.replaceAll(unfoldedBreak, ' ') : text;
-  // In a folded block, YAML has turned the line break after a backslash into a space.
+  // Join lines that end with a backslash. In a folded YAML block, the line break has already become a space,
+  // so a backslash followed by a space and a dash counts too.
   const joined = folded.replaceAll(
     /(?<!\\)((?:\\\\)*)\\(?:[\n ](-)|\n)/g,
     (_, backslashes, dash) => (dash === undefined ? backslashes : `${backslashes} -`),

@@ -144,8 +144,9 @@ export function placeholderNames(facts: Facts, service?: Service): readonly stri
 }
 
 /**
- * Finds a misspelled placeholder, and ignores other words in braces. A text with spaces may be a script, so
- * there a word counts only if it has a dot and begins like a placeholder.
+ * Finds a misspelled placeholder, and ignores other words in braces. A word without a dot counts if it
+ * resembles a placeholder, unless the text has spaces and so may be a script. A word with a dot counts if it
+ * resembles a placeholder or begins like one.
  */
 export function findTypo(
   text: string,

@@ -14,8 +14,8 @@ import { namesError } from './server-exit.ts';
 const errorLengthMax = 200;
 
 /**
- * Records crashed nodes. One that is just being started also looks crashed, but has no exit code and is
- * skipped.
+ * Records the crashed nodes in the event history. Nodes without an exit code are skipped, because a node that
+ * is just being started also looks crashed.
  */
 export function recordCrashes(cluster: Cluster): void {
   for (const { name, crash } of crashedNodes(cluster))

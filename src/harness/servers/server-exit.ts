@@ -61,8 +61,9 @@ export function namesError(line: string): boolean {
 }
 
 /**
- * The last lines that name an error, each with the line after it, and the last lines of all. Indented lines
- * are stack frames or fields of objects, which would push the message out of sight.
+ * Selects the log lines to show for a failure: the last few that mention an error, each with the line after
+ * it, and the last lines of the log. If there is such an error, other indented lines are left out, because
+ * they are stack frames or object fields that would push the message out of sight.
  */
 export function errorLines(output: readonly string[]): readonly string[] {
   const lines = output.filter((line) => !noisePattern.test(line)).map((text, at) => ({ text, at }));

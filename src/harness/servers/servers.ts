@@ -47,8 +47,9 @@ export async function withServers<Result>(
 }
 
 /**
- * Creates the cluster's directory and its reaper. The reaper deletes the directory, so it must never belong
- * to someone else.
+ * Creates the cluster's directory, and starts the process that deletes it when this command ends (the
+ * reaper). Throws if the directory already exists, because the reaper must never delete someone else's
+ * cluster.
  */
 function claim(paths: ClusterPaths): Reaper {
   makeHome(paths);
@@ -72,7 +73,8 @@ export async function watchServers(
   onCrash: OnCrash | null,
   signal?: AbortSignal,
 ): Promise<void> {
-  // Count sightings, because a node that another command is starting or deleting briefly looks crashed.
+  // Count how often each node was seen as crashed, and do not trust a single sighting. A node that another
+  // command is starting or deleting looks crashed for a moment.
   let timesSeen = new Map<string, number>();
   while (!signal?.aborted && existsSync(cluster.paths.root) && !isReplaced(cluster)) {
     const crashed = crashedNodes(cluster);

@@ -71,8 +71,8 @@ export function scenarioOf({ nodes, consensus, start, events, calls }: RecordedT
 }
 
 /**
- * Returns the scenario's alias for a node. Aliases are assigned by role, because another node may lead on
- * replay.
+ * Returns the name that the scenario uses for a node, such as `was-node1`. The scenario binds these names by
+ * role, because a different node may be the leader when it is replayed.
  */
 function nameOf(node: string): string {
   return `was-${node}`;

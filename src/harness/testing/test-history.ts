@@ -55,7 +55,8 @@ export class TestHistory {
     const isHealthy = last.faults.length + start.faults.length === 0 && allNodesRun(cluster);
     const mayOutlast = (write: RecordedCall): boolean => {
       if (!isOpen(write)) return (write.return ?? 0) >= deletionMicros && leavesValue(write);
-      // Drop a write that has been unanswered for a whole test without faults: it will not take effect later.
+      // Keep a write without a response, because it may still take effect. The exception is one that was sent
+      // before the previous reset, if the cluster was healthy: by now it would have taken effect.
       return write.call >= last.micros || !isHealthy;
     };
     const writes = calls.filter(mayHaveWritten);

@@ -18,7 +18,7 @@ export type CopiedEntry = Pick<Entry, 'key' | 'value' | 'expiresAt' | 'siblings'
 
 const batchKeysMax = 100;
 const batchesMax = 64;
-/** Larger values are written alone, because the size of a batch is limited. */
+/** A value larger than this is written on its own and not in a batch, because a batch has a size limit. */
 const batchedBytesMax = 8 << 10;
 /** A generous timeout, because the nodes may be busy for a while. */
 const timeoutMs = 30_000;
@@ -40,7 +40,8 @@ export async function copyEntries(
   let count = 0;
   const registrations: CopiedEntry[] = [];
   for await (const entry of entries) {
-    // The parts of a large Redis collection must arrive in their order (redis/storage/export.ts).
+    // Before writing the head of a large Redis collection, finish all queued writes. The parts of a
+    // collection must be written in the order in which they were exported (redis/storage/export.ts).
     if (decodeHead(entry.value) !== null) await copy.flush();
     if (entry.key.startsWith(registrationPrefix)) registrations.push(entry);
     else if ((await copy.add(entry)) && !isInternal(entry.key)) count += 1;
@@ -140,8 +141,8 @@ export async function copyKeys(from: Cluster, to: Cluster, prefix: string): Prom
 }
 
 /**
- * Converts expiry times from the cluster's clock, which may have jumped, so that each value keeps its
- * remaining TTL.
+ * Converts expiry times from the cluster's clock to this machine's. The cluster's clock may be ahead after
+ * `dsys advance`, and each value must keep its remaining TTL.
  */
 export async function* onMachineTime(
   { paths }: Cluster,

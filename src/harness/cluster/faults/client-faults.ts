@@ -95,8 +95,9 @@ export function lossRule(cluster: Cluster, named: readonly NodeId[], wanted: Los
   const mayBeOfRedis = gateways.length > 0 && /^\w+$/.test(operation ?? '');
   if (operation !== null && !known.includes(operation) && !mayBeOfRedis)
     throw usage(`this cluster has no operation "${operation}"`, `use ${known.join(', ')}`);
-  // Reads, and all requests to etcd, do not identify their sender. One from the Redis gateway would be hit
-  // twice, at the gateway and at a node, so by default the rule applies only at the gateway if there is one.
+  // If no nodes are named and the cluster has a Redis gateway, apply some rules only at the gateway. Reads,
+  // and all requests to etcd, do not say who sent them. A node could not tell that such a request has already
+  // passed the gateway, so the rule would hit it twice.
   const isAnonymous = operation === 'get' || hasProxy(cluster);
   const nodes = named.length === 0 && isAnonymous ? gateways : named;
   return { kind: 'lose', nodes, key, operation, times, before, tally: randomUUID() };

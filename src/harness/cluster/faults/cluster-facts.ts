@@ -42,7 +42,7 @@ export function diagnosed({ paths }: Pick<Cluster, 'paths'>, cause: unknown): un
   try {
     return diagnose(cause, () => clusterFacts(readCluster(paths)));
   } catch (unreadable) {
-    // The cluster is deleted or damaged, which must not hide the first error.
+    // If cluster.json is gone or damaged, return the original error without a hint instead of hiding it.
     if (unreadable instanceof DsysError) return cause;
     throw unreadable;
   }

@@ -24,9 +24,10 @@ import {
 import { faultsIfReadable, lostBy } from './faults.ts';
 
 /**
- * Returns the current warnings. Call it before ending faults too, because most warnings disappear with
- * them. `started` lists faults that are too new to have matched any bytes. If `earlier` is given, only
- * those client connections count as bypassing the proxy.
+ * Returns warnings about active faults that miss their target. Call this before ending a fault, because most
+ * warnings disappear with the fault. The faults in `started` have just begun, so they get no warning for not
+ * having matched any traffic. If `earlier` is given, a direct client connection is reported only if it is in
+ * that list.
  */
 export function faultWarnings(
   cluster: Cluster,
@@ -153,8 +154,8 @@ function socketWarnings(facts: Facts, earlier?: readonly PortPair[]): readonly F
   const suspected = bypasses.filter(
     (link) => link.from === null && faultsOn(facts, [link]).length > 0,
   );
-  // Count only lasting connections, because the readiness checks of dsys also connect directly for a
-  // moment.
+  // Report a direct client connection only if it appears in two listings. The readiness checks of dsys also
+  // connect directly, but only for a moment.
   const lasting = suspected.length === 0 ? [] : (earlier ?? directClients(cluster));
   const ofClients = suspected.filter(({ ends }) => lasting.includes(ends));
   return [
@@ -272,7 +273,8 @@ function idleWarnings(
     const message = `${name} has no effect: there is no link that it could affect`;
     return [{ kind: 'no-links', nodes: cluster.nodes, faults: [id], message, hint }];
   }
-  // The members of `--engine etcd` are known to connect to each other through the proxy.
+  // Warn about unused links only for a user's own servers. The members of `--engine etcd` always connect to
+  // each other through the proxy.
   if (state === null || !cluster.file.servers) return [];
   if (links.some((link) => state.calls.some((call) => isUsed(link, call)))) return [];
   const message = `${name} has had no effect so far: no connection on its links has passed through the proxy`;

@@ -279,8 +279,9 @@ export async function confirmFaults(cluster: Cluster, members = cluster.nodes): 
 }
 
 /**
- * Returns the Redis gateway if it must confirm a change of the faults. A gateway started by an earlier
- * version never confirms, so one that has not confirmed anything yet is included only if a fault targets it.
+ * Returns the Redis gateway's name if we must wait for it to confirm a change of the faults, or else an empty
+ * list. A gateway that an earlier dsys version started never confirms. So if this one has never confirmed
+ * anything, we wait for it only if a fault affects it.
  */
 function gatewayToTell(cluster: Cluster): readonly string[] {
   const record = liveProcess(cluster.paths, gatewayName);
@@ -294,8 +295,8 @@ function gatewayToTell(cluster: Cluster): readonly string[] {
 }
 
 /**
- * Has the node read the current faults? Stopped and paused nodes count as yes, because they read the file
- * first thing.
+ * Has the node read the current faults.json? A stopped or paused node counts as yes, because it reads the
+ * file as soon as it starts or resumes.
  */
 function hasConfirmed(cluster: Cluster, node: string): boolean {
   const record = liveProcess(cluster.paths, node);
@@ -316,7 +317,8 @@ function placeOf(cluster: Cluster, effect: LiveEffect): string {
     const { nodes, key, operation, before, containing, links } = effect;
     return JSON.stringify([nodes, key, operation, before, containing, links]);
   }
-  // Stream faults that set different kinds of limits do not replace each other: the proxy applies both.
+  // Include the names of the fault's limits in the key. For example, a bandwidth limit then does not replace
+  // a fault that slices the data, and the proxy applies both.
   const { direction, connections, ...amounts } = ('stream' in effect && effect.stream) || {};
   const variant = Object.keys(amounts).sort();
   if (effect.kind === 'clients' && effect.node !== gatewayName && hasProxy(cluster))

@@ -29,8 +29,8 @@ export async function findShortBypasses(
 }
 
 /**
- * Finds direct connections to a paused node. It has not accepted them, so only the callers' sockets have an
- * owner.
+ * Finds connections from other nodes that go straight to the paused node's own ports. A paused node cannot
+ * accept connections, so they are found through the sockets of the callers.
  */
 function directCallsTo(cluster: Cluster, to: NodeId): readonly Bypass[] {
   const ports = namedPorts(cluster, to).map(({ own }) => own);

@@ -88,8 +88,9 @@ export function chooseTrial(sides: readonly Side[], voters: Voters): Trial | nul
 }
 
 /**
- * Scores a sample key. A good one has a replica on both sides, and can be written on one of them,
- * preferably the one with the control group's quorum, as the user would expect.
+ * Scores how well a key demonstrates the split. Most important is that a write succeeds on some side. Next,
+ * writes should succeed exactly on the side where the control group has its quorum, as the user expects.
+ * Last, each side should have a replica of the key.
  */
 function rate(puts: readonly TrialPut[], sides: readonly Side[]): number {
   const succeeds = puts.some((put) => put.hasQuorum);

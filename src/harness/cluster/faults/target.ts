@@ -354,7 +354,7 @@ function contradiction(message: string): DsysError {
   });
 }
 
-/** Returns a random seed, small enough that the seeds after it are safe integers too. */
+/** Returns a random seed. It is below 2^32, so callers can count up from it without losing precision. */
 export function freshSeed(): number {
   return randomInt(2 ** 32);
 }

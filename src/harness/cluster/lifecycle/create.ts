@@ -83,8 +83,8 @@ export function makeHome(paths: ClusterPaths): void {
 }
 
 /**
- * Creates the cluster's directory. The caller holds the `up` lock, so an unfinished one is a leftover and
- * is replaced.
+ * Creates the cluster's directory. If an unfinished one exists, it is replaced: the caller holds the `up`
+ * lock, so no other command can still be working on it.
  */
 function claimDirectory(paths: ClusterPaths): void {
   makeHome(paths);

@@ -74,7 +74,8 @@ export async function stopNodes(
 /** Deletes all files of a stopped cluster. */
 export function deleteCluster(paths: ClusterPaths): void {
   assertStopped(paths);
-  // If the nodes have crashed, the proxy and their children may still run.
+  // Kill leftover processes first. After the nodes have crashed, the proxy and the nodes' child processes may
+  // still be running.
   for (const name of directoriesOf(paths)) {
     const record = readPidRecord(nodePaths(paths, name));
     if (record !== null) signalProcess(record, 'SIGKILL');

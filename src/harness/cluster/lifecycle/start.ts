@@ -281,8 +281,8 @@ export async function bringUp(
 }
 
 /**
- * Waits for restarted nodes. A server may need its peers to become ready, so while they may be unreachable
- * it only has to listen.
+ * Waits until restarted nodes are back. A server may be unable to become ready without its peers. So if a
+ * peer is down or a fault is active, this only waits until the server listens.
  */
 async function waitUntilBack(
   cluster: Cluster,
@@ -365,8 +365,8 @@ interface ReadinessPlan {
 export class Readiness {
   readonly #plan: ReadinessPlan;
   /**
-   * For each group, the term and last log index of its leader when it was first seen. The leader's
-   * no-op entry is committed once the commit index reaches it.
+   * For each group, the term and last log index of its leader when we first saw that leader. A new leader
+   * begins its term with a no-op entry, which is committed once the commit index reaches this index.
    */
   readonly #noops = new Map<number, { readonly term: number; readonly index: number }>();
 

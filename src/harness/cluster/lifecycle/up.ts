@@ -62,7 +62,8 @@ export async function withPlan<Result>(
   const { name } = await nameAndConfig(options);
   const paths = clusterPaths(name);
   makeHome(paths);
-  // Plan with the resolved name, because another command may have created a first cluster meanwhile.
+  // Pass the name that was resolved above, so that the plan is for the cluster whose lock we hold. Resolving
+  // it again could give another name, if another command has created a cluster meanwhile.
   const plan = () => planUp({ ...options, name });
   return withUpLock(paths, options.limit, async () => work(await plan()));
 }
@@ -135,7 +136,8 @@ async function startAndWait(attempt: Attempt): Promise<UpResult> {
     const { report, isReady } = await waitFor(attempt, started);
     await serveRedis(attempt);
     const elapsedMs = monotonicMs() - attempt.startedAt;
-    // A removed node may not have exited yet.
+    // Find the nodes that were removed from the cluster. Prefer the report, because `removedAtStart` only
+    // sees nodes that have already exited.
     const without = report?.membership.removed ?? removedAtStart(cluster, started);
     await Promise.all(without.map((node) => tryToRecoverWrites(cluster, node, progress.warn)));
     const redis = gatewayReport(cluster.paths);
@@ -188,7 +190,7 @@ async function waitFor(attempt: Attempt, started: readonly StartedNode[]): Promi
     );
     return { report: await probeCluster(cluster, null), isReady };
   }
-  // Loads the client while the nodes start.
+  // Connect now, so that the client library loads while the nodes are still starting.
   const db = await connectTo(cluster);
   try {
     await waitUntilListening(cluster, started, limit);

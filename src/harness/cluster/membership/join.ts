@@ -157,7 +157,8 @@ function isListed({ members }: ClusterFile, { node, storageId }: Member): boolea
 
 /**
  * Asks the control group to add the member. If the request certainly failed, the new node's files are
- * deleted. An interrupted join cannot continue if the control group has removed the member meanwhile.
+ * deleted. If this resumes an interrupted join and the control group has removed the member in the meantime,
+ * it throws an error that says so.
  */
 async function requestJoin({ cluster, db, draft, limit }: Admission): Promise<void> {
   try {
@@ -168,7 +169,8 @@ async function requestJoin({ cluster, db, draft, limit }: Admission): Promise<vo
     if (failed && draft.isNew && !isMember) removeNode(cluster.paths, draft.name);
     if (draft.isNew || !(cause instanceof DsysError) || cause.code !== 'already-exists')
       throw cause;
-    // The node that responds may not have applied the removal yet.
+    // `already-exists` may mean that the member was added and then removed. Poll for that removal for a
+    // moment, because the node that we ask may not have applied it yet.
     const state = await waitForControl(db, { ...limit, timeoutMs: removalSeenMs }, ({ row }) =>
       isGivenUp(row, draft.member),
     );
@@ -218,7 +220,7 @@ export function removedWhileJoining(
 ): DsysError {
   markJoined(paths, node);
   const timeout = `${settings.deadNodeTimeoutMs / 1000} s`;
-  // Only a node that is listed in cluster.json can be replaced.
+  // Suggest `replace` if the node is listed in cluster.json, which that command requires, or else `join`.
   const again = nodes.includes(node) ? dsys`replace ${node}` : dsys`join ${node}`;
   return new DsysError({
     code,

@@ -375,7 +375,8 @@ export async function replaceNode(
         await rescueWrites(cluster, node, progress.warn);
       }
       const draft = await draftReplacement(cluster, old, release);
-      // cluster.json keeps the old member until the control group has committed the new one.
+      // The callback below swaps the members in cluster.json. `admit` calls it only after the control group
+      // has committed the new member.
       const admission = { cluster, db, draft, wait: 'ready', limit, progress } as const;
       const removed = { node: nodeId(node), at: new Date(wallMs()).toISOString() };
       return admit(admission, (file, member) => withMember(withoutMember(file, removed), member));

@@ -69,7 +69,8 @@ export function isOutdated(
   const isIn = (list: readonly { readonly storageId: string }[], id: string): boolean =>
     list.some(({ storageId }) => storageId === id);
   if (row.members.some(({ storageId }) => isIn(file.removed, storageId))) return true;
-  // The list of removed members is bounded, so a full one may have dropped an entry.
+  // The row is also outdated if cluster.json has a member that the row has never heard of. That test is
+  // unreliable if the row's list of removed members is full, because it may have dropped that member.
   if (row.removed.length >= limits.removedMembersMax) return false;
   return file.members.some(({ storageId }) => !isIn([...row.members, ...row.removed], storageId));
 }
@@ -94,9 +95,9 @@ export function isInPlace(row: ControlRow, views: readonly GroupView[], node: st
 }
 
 /**
- * Has the node joined the control group? Being a learner is enough, unless the node should vote and the
- * number of voters is even. Its promotion is then worth waiting for, because it lets the group survive one
- * more failure.
+ * Has the node joined the control group? Usually it is enough that it is a learner. But if it is meant to
+ * vote and the group has an even number of voters, it must be a voter, because one more voter then lets the
+ * group survive one more failure.
  */
 function hasJoinedControl(row: ControlRow, control: GroupView | undefined, node: string): boolean {
   if (control === undefined) return false;
@@ -260,7 +261,7 @@ export function groupViews(answers: readonly NodeStatus[], groups: number): Grou
   return reports.map((each) => groupView(each, liarsMax(nodes + 1)));
 }
 
-/** Returns the highest number that more than `doubted` nodes have reached. */
+/** Returns the highest of the numbers after ignoring the `doubted` highest ones, which may be lies. */
 export function reached(numbers: readonly number[], doubted: number): number {
   const falling = [...numbers].sort((a, b) => b - a);
   return falling[Math.min(doubted, falling.length - 1)] ?? 0;

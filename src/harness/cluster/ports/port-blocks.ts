@@ -212,9 +212,9 @@ function canBind(port: number): Promise<boolean> {
 }
 
 /**
- * Does something accept connections on this port? On macOS, binding 127.0.0.1 succeeds even if another
- * program listens on all addresses, and would steal its clients. A socket that connects to itself does not
- * count.
+ * Does any program accept connections on this port? Trying to bind the port is not enough: on macOS, binding
+ * 127.0.0.1 succeeds even if another program listens on all addresses, and would steal its clients. A TCP
+ * socket can connect to itself on an unused port, which does not count.
  */
 export function isAnswered(port: number): Promise<boolean> {
   return new Promise((resolve) => {

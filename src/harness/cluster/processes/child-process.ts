@@ -134,7 +134,10 @@ export interface GatedProcess {
 const gateScript =
   `exec >&4 2>&4 4>&- ${markDescriptor}<&3 3<&-; echo $$ >&${markDescriptor} && ` +
   `read -r _ <&${markDescriptor} && exec "$@"`;
-/** The script of the monitor. It ignores signals, because some servers signal their whole process group. */
+/**
+ * A shell script that starts a server, waits for it, and prints its exit status. The script ignores signals,
+ * because some servers signal their whole process group.
+ */
 const monitorScript = (restore: string) =>
   `trap : HUP INT QUIT TERM USR1 USR2; /bin/sh -c '${restore}${gateScript}' dsys "$@"; echo $?`;
 

@@ -22,7 +22,8 @@ export function lastLines(path: string, count: number, bytesMax = tailBytes): st
   const start = Math.max(0, size - Math.min(bytesMax, blockBytes));
   const lines = readBlock(path, start, size).toString().split('\n');
   if (lines.at(-1) === '') lines.pop();
-  // The block may begin in the middle of a line, so shorten the first line at its start instead of its end.
+  // If we did not read from the start of the file, the first line may lack its beginning. So when that line
+  // is too long, show its end instead of its start.
   const show = (line: string, at: number) =>
     at === 0 && start > 0 && line.length > shownLengthMax
       ? `… ${line.slice(-shownLengthMax)}`

@@ -97,7 +97,8 @@ export async function spawnServer(
       await killProcess(record);
       throw cause;
     });
-    // Do not start if cluster.json is gone: the reaper deletes it before it reads the pid files.
+    // Let the server start only if cluster.json still exists. The cleanup process (the reaper) deletes that
+    // file before it reads the pid files, so it may have missed this server.
     mayStart = existsSync(cluster.clusterFile);
     return record;
   } finally {

@@ -172,8 +172,8 @@ export function recordedProcess(record: PidRecord): ProcessFacts {
 }
 
 /**
- * Has the process ended? Cheap enough for polling. Outside Linux it avoids `ps`, so a reused pid can fool
- * it.
+ * Has the process ended? This is cheap enough for polling. Outside Linux it only checks that the pid exists,
+ * because `ps` is slow, so it misses the end if another process has reused the pid.
  */
 export function hasEnded(record: PidRecord): boolean {
   if (process.platform === 'linux') return recordedProcess(record).condition === 'gone';
@@ -247,8 +247,8 @@ function startedAt(startTime: string): number {
 const msPerTick = 10;
 
 /**
- * Parses `/proc/<pid>/stat`, where the program name may contain spaces and parentheses. A killed process can
- * be a zombie while some of its threads still exit. Until the last one has, its ports and files are open.
+ * Parses `/proc/<pid>/stat`, where the program name may contain spaces and parentheses. A zombie counts as
+ * gone only when its last thread has exited, because its ports and files stay open until then.
  */
 export function parseProcStat(stat: string): ProcessFacts {
   return factsOfFields(statFields(stat));
@@ -293,8 +293,9 @@ export function parsePs(line: string | null): ProcessFacts {
 }
 
 /**
- * Does a record from an earlier dsys version describe the process that started at `now`? Those versions
- * stored the start time in the user's locale and time zone, so only the time of the record can be compared.
+ * Does a pid record from an earlier dsys version describe the process whose start time is `now`? Those
+ * versions stored the start time in the user's locale and time zone, so the texts cannot be compared.
+ * Instead, the process must have started at about the time when the record was written.
  */
 export function isFormerStartTime(
   former: { readonly startTime: string; readonly startedAt: number },
@@ -497,7 +498,8 @@ export class ProcessTree {
     const isStill = ({ pid, isPaused, isBlocked }: ProcessEntry): boolean => {
       const wasSignaled = signaled.has(pid);
       signaled.add(pid);
-      // The caller of vfork() stays blocked as long as its child is stopped.
+      // A blocked process counts as stopped once it has been signaled. A parent in vfork() stays blocked for
+      // as long as its child is stopped, so it would never show up as paused.
       return isPaused ? wasSignaled : !send(pid, 'SIGSTOP') || (isBlocked && wasSignaled);
     };
     let stillListings = 0;
@@ -509,8 +511,9 @@ export class ProcessTree {
   }
 
   #includes(entry: ProcessEntry, table: ProcessTable): boolean {
-    // A known pid still counts after its process has ended. It may have been a session leader, and the pid of
-    // one is not reused while the session exists.
+    // A known pid still counts after its process has ended, so that the processes of a session are found
+    // after its leader has died. That is safe, because the system does not reuse that pid while the session
+    // exists.
     const isKnown = (pid: number): boolean =>
       this.#known.has(pid) &&
       (!table.entries.has(pid) || table.entries.get(pid)?.startTime === this.#known.get(pid));
@@ -518,8 +521,9 @@ export class ProcessTree {
   }
 
   /**
-   * Is this an orphaned descendant of the server? Orphans are adopted by an ancestor of the server, so only
-   * a few processes need their marks read.
+   * Did the server start this process, although the process has since lost its parent? The marks that it has
+   * inherited (see `marksOf`) decide that. They are read only if the process is younger than the server and
+   * its current parent is not, because an orphan is adopted by an ancestor of the server.
    */
   #isOrphan({ pid, parent, startTime }: ProcessEntry, table: ProcessTable): boolean {
     const server = this.#record?.server;

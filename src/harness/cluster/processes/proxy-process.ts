@@ -256,7 +256,8 @@ export async function stopIdleProxy(cluster: Proxied): Promise<void> {
 }
 
 /**
- * A cluster behind a proxy. Without `file`, upstream servers are unknown and do not keep the proxy running.
+ * A cluster behind a proxy. If `file` (cluster.json) is missing, dsys cannot know about servers that were
+ * started elsewhere, so it does not keep the proxy running for them.
  */
 type Proxied = Pick<Cluster, 'paths' | 'nodes'> & Partial<Pick<Cluster, 'file'>>;
 

@@ -45,8 +45,8 @@ function clustersIn(directory: string): readonly string[] {
 }
 
 /**
- * Kills a user's servers, which can only be found through their pid files. Deleting cluster.json first
- * keeps new ones from starting.
+ * Kills a user's servers, which can only be found through their pid files. It deletes cluster.json first,
+ * because a server is allowed to start only while that file exists.
  */
 async function killServers(root: string): Promise<void> {
   const paths = clusterPaths(basename(root), dirname(root));

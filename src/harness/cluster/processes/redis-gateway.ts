@@ -65,7 +65,7 @@ export function gatewayReport(paths: ClusterPaths): GatewayReport | null {
     lastAction: readLastAction(files),
     exit: null,
     beforeBoot: record !== null && isFromBeforeBoot(record),
-    // The gateway has no peers that could suspect it.
+    // These fields are about failure detection between nodes, in which the gateway takes no part.
     answered: true,
     observers: 0,
     suspectedBy: 0,

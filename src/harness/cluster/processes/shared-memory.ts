@@ -20,8 +20,9 @@ export function noteSharedMemory(record: PidRecord, pids: readonly number[]): vo
   if (directory === undefined) return;
   const sinceMs = record.startedAt - slackMs;
   const creators = [record.pid, ...pids];
-  // Skip older segments, because an earlier process may have had the same pid. If the creation time is
-  // unknown, a segment counts only if it is in use.
+  // Select the segments that one of these pids has created since the server started. An older segment comes
+  // from an earlier process with the same pid. If the creation time is unknown, select the segment only if it
+  // is in use.
   const own = listSegments().filter(
     ({ creator, createdMs, isAttached }) =>
       creators.includes(creator) && (createdMs === null ? isAttached : createdMs >= sinceMs),

@@ -115,8 +115,8 @@ const memoryError = /^FATAL ERROR: .*out of memory|std::bad_alloc/;
 const ownLine = /^\d{4}-\d\d-\d\dT/;
 
 /**
- * Detects an out-of-memory crash. If the node has logged anything after the error, it came from an earlier
- * process.
+ * Detects an out-of-memory crash in the node's output. An error that is followed by normal log lines is
+ * ignored, because it comes from before a restart.
  */
 function outOfMemory(lines: readonly string[]): ExitReason | null {
   const at = lines.findLastIndex((line) => memoryError.test(line));

@@ -147,7 +147,10 @@ function assertNotRefused(answers: readonly NodeAnswer<NodeStatus>[]): void {
   }
 }
 
-/** Checks the processes after the responses, so that a node that has just died is not shown as up. */
+/**
+ * Builds the report. The processes are inspected after the nodes have responded, so a node that died in
+ * between is not shown as up.
+ */
 function reportFrom(
   cluster: Cluster,
   answered: ReadonlyMap<string, NodeStatus>,
@@ -185,7 +188,8 @@ function reportFrom(
     }),
     ...(etcd && { endpoints: members.map(({ addresses }) => endpointOf(addresses.client)) }),
   };
-  // Skip this check for etcd, whose member ids differ from those in cluster.json.
+  // Ignore the control group's state if it is older than cluster.json. That cannot be determined for etcd,
+  // whose member ids differ from those in cluster.json.
   const isOld = control !== null && etcd === undefined && isOutdated(control.row, cluster.file);
   const row = isOld ? null : (control?.row ?? null);
   return clusterReport({
@@ -199,7 +203,7 @@ function reportFrom(
     faultsProblem: problem,
     warnings,
     aheadMs: followJumps(cluster.paths.root, wallMs)(),
-    // etcd needs a quorum to read the locks, so a successful read proves that it has one.
+    // For etcd, `control` comes from a read that needs a quorum, so having it proves that there is one.
     hasQuorum: etcd !== undefined && control !== null,
     areCut: etcd && ((one, other) => areCut(effects, one, other)),
     redis: gatewayReport(cluster.paths),
@@ -322,8 +326,8 @@ function crashOf(
 }
 
 /**
- * Returns the hint for a crash. The node's own hint may be incomplete: it knows neither the id of the fault
- * that filled its disk, nor whether that has ended.
+ * Returns the hint for a crash, usually the one that the node itself gave. If a fault filled its disk, the
+ * hint is rebuilt, because the node knew neither the fault's id nor whether the fault is still active.
  */
 function crashHint(
   cluster: Cluster,

@@ -44,8 +44,8 @@ export function removedAdvice(node: string): Advice {
 }
 
 /**
- * Returns the node's state for choosing a step. Nodes that `resume` or `start` cannot bring back count as
- * running.
+ * Returns the node's state for deciding whether to suggest `dsys resume` or `dsys start`. If neither would
+ * help, the node is reported as `running`, so that neither is suggested.
  */
 function processStateOf(node: NodeReport, { membership }: ClusterReport): ProcessState {
   const { name, state, crash, upstream } = node;

@@ -89,8 +89,8 @@ export async function pastEventsOf(cluster: Cluster): Promise<readonly TimelineE
 export async function pastWithReplicasOf(cluster: Cluster): Promise<readonly TimelineEvent[]> {
   await using db = await connectIfStore(cluster);
   const events = await new Follower(cluster, db, new ReplicaSampler()).catchUp();
-  // Add a final event. Otherwise the page would end at the last change, and an ended fault would seem to
-  // continue.
+  // Add an event at the current time, so that the page's timeline extends to now. Otherwise it would end at
+  // the last change, and a fault that has ended would look as if it were still active.
   return [...events, { t: monotonicMs(), kind: 'note', node: null, text: 'This page was written' }];
 }
 
@@ -120,7 +120,10 @@ export class TimelineCollector {
     this.events.push(...initialEvents(now));
   }
 
-  /** Called after every step, because a node that is killed loses its records. */
+  /**
+   * Fetches the nodes' new events. Call this after every step of a scenario or lesson, because the nodes keep
+   * their events in memory and lose them when they are killed.
+   */
   async catchUp(passage?: Passage): Promise<void> {
     if (this.#follower === null) return;
     for (const event of await this.#follower.catchUp()) this.events.push(event);
@@ -183,7 +186,8 @@ class Follower {
     const needsStatus = this.#round % roundsPerStatus === 0;
     this.#round += 1;
     if (needsStatus && !this.#readAgain()) return null;
-    // Take the samples first, so that the records cover their time and they can be sorted in among them.
+    // Sample the replicas before fetching the nodes' events. The events then reach past the time of the
+    // samples, so both can be merged in time order.
     const samples = await this.#sampleReplicas();
     const [records, statuses] = await this.#ask(needsStatus);
     const passages = [...this.#passages.newLines()].flatMap((line) => parseEvents(wholeLine(line)));
@@ -209,7 +213,10 @@ class Follower {
     return this.#sampler?.hasNewKeys ? [...events, ...((await this.next()) ?? [])] : events;
   }
 
-  /** Returns the events for a removed cluster, whose own record of how the nodes ended is gone. */
+  /**
+   * Returns the final events for a cluster that was deleted. Its event history was deleted with it, so every
+   * node that was not already down is reported as stopped now.
+   */
   removal(): readonly TimelineEvent[] {
     const t = monotonicMs();
     const stopped = this.#clusterState.sortedNodes
@@ -268,7 +275,10 @@ class Follower {
     };
   }
 
-  /** The time from which to request records, ignoring long-silent nodes to avoid refetching everything. */
+  /**
+   * The time from which to request events: the oldest point up to which some node's events were fetched.
+   * Nodes that have been silent for long are ignored, or we would fetch the same old events again and again.
+   */
   get #since(): number {
     const known = this.#cluster.nodes.map((node) => this.#untilOf(node));
     const latest = Math.max(...known);
@@ -282,8 +292,8 @@ class Follower {
   }
 
   /**
-   * Returns the time up to which a node's records are known. The past of a node that appears after the
-   * first round is skipped, because it would seem to happen now.
+   * Returns the time up to which a node's events have been fetched. For a node that first responds after the
+   * first round, older events are skipped, because the timeline would show them as happening now.
    */
   #untilOf(node: string): number {
     return this.#until.get(node) ?? (this.#round > 1 ? this.#began : 0);
@@ -467,7 +477,8 @@ export class ClusterEvents {
     if (node === null) return this.#ofCluster(t, event);
     const command = commands[kind];
     if (command === undefined) return reported(event, t, node);
-    // The event is written when the command finishes, but a server is down from the moment that it began.
+    // An event is recorded when its command has finished. For a user's servers, use the time at which the
+    // command began instead, because the server is unavailable from then on.
     const began = typeof detail.since === 'number' ? Math.min(t, detail.since - this.epochMs) : t;
     const from = this.#hasServers && kind !== 'resume' ? began : t;
     const note = { t: from, kind: 'note', node: null, text: `dsys ${command} ${node}` } as const;

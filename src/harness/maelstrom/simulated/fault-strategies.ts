@@ -20,8 +20,8 @@ import { slowedDown, timeScalesOf, type WantedTest } from './time-scales.ts';
 
 export interface SimulatedTestPlan extends FaultPlan {
   /**
-   * The test settings. If a node sends a type of message after `silenceMs` without one, it is assumed to have
-   * taken up a new role.
+   * The test settings. `silenceMs` is used to guess role changes: if a node sends a type of message that it
+   * has not sent for this long, it is assumed to have a new role, such as candidate or leader.
    */
   readonly test: TestPlan & { readonly silenceMs?: number };
 }
@@ -103,8 +103,8 @@ function generateLoad(
   return {
     latency: latency.meanMs > 0 ? latency : { meanMs: oneOf([1, 3, 10, 30]), distribution },
     rate: lowered >= 10 ? Math.ceil(lowered) : Number(lowered.toPrecision(2)),
-    // Sometimes use more clients. With only a few, all of them end up waiting for an isolated node. With
-    // more, that node is left with unfinished work.
+    // Often use four times as many clients. A few clients soon all wait for a node that is isolated, and the
+    // load stops. With more, requests keep arriving, and that node collects work that it cannot finish.
     clients: clients * oneOf([1, 4, 4]),
   };
 }
@@ -124,7 +124,8 @@ function generateFaults(context: Context): readonly PlannedFault[] {
   const additions: readonly Strategy[] = [
     generateRandom,
     ...(kinds.includes('reorder') ? [generateStragglers, generateStragglers] : []),
-    // Only one of the two strategies may use message triggers, because those fire in the order of the plan.
+    // Never combine `generateInterruptions` with `generateLeaderChanges`. Both trigger their faults on
+    // messages, and such faults fire strictly in the order of the plan, so one would hold up the other.
     ...(mayInterrupt && main !== generateLeaderChanges ? [generateInterruptions] : []),
   ];
   const isCombined = random.chance(main === generateRandom ? 0.7 : 0.35);
@@ -220,7 +221,10 @@ function generateStragglers(context: Context): readonly PlannedFault[] {
   return [timed(0, effect, timeMs)];
 }
 
-/** Hits one node after the other as soon as it takes up a role, for long enough to replace it. */
+/**
+ * Generates faults that hit each node that seems to have just become leader or candidate, because it begins
+ * to send a certain type of message. Each fault lasts long enough for another node to take over.
+ */
 function generateLeaderChanges(context: Context): readonly PlannedFault[] {
   const { random, members, kinds, timeMs, scaleMs } = context;
   const weighted = Object.entries(context.types).flatMap(([type, { weight }]) =>
@@ -242,8 +246,9 @@ function generateLeaderChanges(context: Context): readonly PlannedFault[] {
 }
 
 /**
- * Cuts the power of all nodes but one between sending a message and writing to disk, so they may forget
- * what they told the remaining node. That node stays off for longer, or it would repair the loss.
+ * Cuts the power of all nodes but one after they have sent a message and before they write to disk. They may
+ * then forget what they told the remaining node. That node is kept down for longer than the others, because
+ * it would otherwise give them the lost data back.
  */
 function generateInsideCuts(context: Context): readonly PlannedFault[] {
   const { random, diskMoments, timeMs } = context;
@@ -311,7 +316,7 @@ function generateEffect(
       return { ...effect, delayMs: delayMs(), jitterMs: random.chance(0.5) ? 0 : delayMs() };
     case 'reorder':
       return { ...effect, windowMs: delayMs() };
-    // Programs have no connections that could break.
+    // Always set `breaks` to false: these programs exchange lines through dsys, and have no connections.
     case 'isolate':
       return { ...effect, breaks: false };
     case 'partition': {

@@ -58,7 +58,7 @@ const directoryOf = (node: string): string => `/dsys/${node}`;
 /** Limits on what the nodes may print in one run: the number of messages, and the total length. */
 const messagesMax = 1_000_000;
 const printedMax = 256 << 20;
-/** The silence threshold for old replay files, whose plans do not contain one. */
+/** The value of `silenceMs` (see `SimulatedTestPlan`) for old replay files, which do not store it. */
 const releasedSilenceMs = 200;
 /** The maximum length of a node's log. Beyond this, only the end is kept. */
 const logLengthMax = 4 << 20;
@@ -230,8 +230,8 @@ export class SimulatedTestRun implements ProgramHost {
   }
 
   /**
-   * Cuts the power if a cut is due at this operation. The node is then dead on return, so the operation has
-   * no effect.
+   * Cuts the node's power if a cut is planned just before this file operation. The node is dead when this
+   * method returns, so the operation never happens.
    */
   #cutPowerIfDue(node: string, operation: FileOperation): void {
     const cut = this.#insideCuts.take(node, operation);
@@ -309,7 +309,7 @@ export class SimulatedTestRun implements ProgramHost {
         t: Math.floor(time / 1000),
         who,
         event: { kind: 'witness', operation },
-        // The explanation below the trace refers to the lines of the history.
+        // Show the operation's line in the history file, because the checker's explanation refers to it.
         location: `line ${operation.line}`,
       };
     });

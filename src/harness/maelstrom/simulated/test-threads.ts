@@ -106,8 +106,8 @@ class Thread implements PoolWorker<Job, SimulatedTestResult> {
   }
 
   /**
-   * Watches for a stuck run. It counts intervals instead of measuring time, which also passes while the
-   * whole process is stopped.
+   * Watches for a run in which a node's code never returns. It counts timer intervals instead of reading the
+   * clock, because the clock also advances while this whole process is suspended, as with Ctrl-Z.
    */
   #watch({ seed, test }: SimulatedTestPlan, stuck: AbortController): NodeJS.Timeout {
     let seen = 0;

@@ -20,8 +20,8 @@ const jitterMax = 2.5;
 /** A run must last at least this many time scales, so that the program can react a few times. */
 const scalesPerRunMin = 5;
 /**
- * Limits on how far a run is stretched: its total cost without requests, in timer firings, and its number of
- * requests.
+ * Limits on how much longer a run is made for a slow program. The first limits the cost of simulating the run
+ * without any requests, measured in timer firings. The second limits the number of requests.
  */
 const idleCostMax = 50_000;
 const requestsMax = 10_000;

@@ -27,8 +27,8 @@ interface Reading {
 }
 
 /**
- * A transfer counts as certain only if its source account had at least this balance. A transfer does nothing
- * if the balance is too low, and a stale snapshot can make the balance look lower than it is.
+ * A transfer is assumed to have taken effect only if its source account had at least this balance. With less,
+ * it may have done nothing: it may have read a stale balance that was too low for the amount.
  */
 const reserve = 20;
 
@@ -40,7 +40,7 @@ export function amountClues(
   if (shown === undefined) return [];
   const all = readingsUntil(shown, history);
   const readings = limitToWrongAccount(all);
-  // Skip to the last correct read, because a read that was merely stale is followed by correct ones.
+  // Look for the error only after the last correct read. A wrong read before that one was merely stale.
   const since = readings.findLastIndex(
     ({ operation, broken, isQuiet }) => operation !== shown && isQuiet && broken.length === 0,
   );
@@ -71,9 +71,9 @@ export function amountClues(
 }
 
 /**
- * Keeps only the account that is still wrong in the last read, and only reads that came long enough after
- * that account's last write. At a node that lags, some account is stale in almost every read, and a stale
- * value can also hide an error.
+ * Narrows the readings to the one account that is wrong in the last read. It also drops reads that came so
+ * soon after a write to that account that they may be stale. At a lagging node, stale values would otherwise
+ * look like errors, or hide a real one.
  */
 function limitToWrongAccount(readings: readonly Reading[]): readonly Reading[] {
   const last = readings.at(-1);

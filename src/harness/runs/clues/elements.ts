@@ -126,8 +126,8 @@ function absenceRemark(reads: readonly Sighting[], write: Operation, read: Opera
 }
 
 /**
- * If a set is read only once, the last write that is missing from it is the only clue to when the losses
- * ended.
+ * For a set that was read only once, returns the last write that is missing from that read. No other reads
+ * exist to compare, so that write is the only clue to when the losses stopped.
  */
 function lastLossClues(read: Operation, history: readonly Operation[]): readonly FoundClue[] {
   const isOnlyRead = history.every((each) => each === read || listsReadBy(each).length === 0);

@@ -38,7 +38,7 @@ class AdapterThread {
     this.#worker.on('message', (response: AdapterResponse) => this.#onResponse(response));
     this.#worker.on('error', ({ message }) => this.#onEnd(message));
     this.#worker.on('exit', (code) => this.#onEnd(`it ended with exit code ${code}`));
-    // The timer of each request keeps the process alive instead.
+    // Do not let an idle thread keep the process alive. While a request is pending, its timer does that.
     this.#worker.unref();
   }
 
