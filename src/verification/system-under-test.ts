@@ -68,8 +68,9 @@ export interface Adapted {
 }
 
 /**
- * Did the fault take effect? The nodes of a store confirm each fault and always exchange messages, so it
- * did unless it needs a link in a one-node cluster, or the system saw it miss.
+ * Did the fault take effect? A fault on links cannot in a cluster of one node. Otherwise the system's
+ * `hasHit` decides. Without `hasHit` the answer is yes, because the nodes of a store confirm each fault and
+ * exchange messages all the time.
  */
 export function tookEffect(system: SystemUnderTest, effect: LiveEffect): boolean {
   return (system.nodes.length > 1 || !needsLink(effect)) && (system.hasHit?.(effect) ?? true);
@@ -167,8 +168,8 @@ export async function unmetCondition(system: SystemUnderTest, goal: Goal): Promi
   if (system.adapter !== undefined)
     return (await unmetCondition(system, 'all-up')) || ((await system.adapter.missing()) ?? '');
   const store = storeOf(system);
-  // Check the pending writes before the hashes, or a write that is merged in between could be missing on a
-  // replica.
+  // Wait until all writes at `one` are merged before comparing the hashes. In the opposite order, a write
+  // could be merged between the two checks, and some replicas might not have it yet.
   if ((await pendingWrites(store)) > 0) return 'writes at `one` are not merged yet';
   return disagreement(await store.db.hashes({ timeoutMs: 1000 }));
 }

@@ -173,8 +173,8 @@ function secretsOf(configuration: unknown): Secrets {
 }
 
 /**
- * Reserves the masks that already occur in the data. It runs before any masking, so a secret gets the same
- * mask in all files.
+ * Finds words in the report that already look like masks, such as `REDACTED2`, so that no secret is replaced
+ * with one of them. It runs before any file is masked, so a secret gets the same mask in all files.
  */
 function avoidMasksOf({ lines, replay, history }: FailureReport, secrets: Secrets): void {
   for (const text of [...lines, replay?.text ?? '']) secrets.avoidMasksIn(text);
@@ -182,7 +182,8 @@ function avoidMasksOf({ lines, replay, history }: FailureReport, secrets: Secret
   try {
     for (const piece of typeof text === 'string' ? [text] : text) secrets.avoidMasksIn(piece);
   } catch (cause) {
-    // A history that cannot be read gets its warning when its file is written. Anything else is a bug.
+    // Ignore a file system error here. It happens again when the history is saved, and becomes a warning
+    // then.
     if (!(cause instanceof Error && 'code' in cause)) throw cause;
   }
 }
@@ -247,8 +248,8 @@ function endOfLog(path: string): string {
     const buffer = Buffer.alloc(size - position);
     const text = buffer.toString('utf8', 0, readSync(file, buffer, { position }));
     if (position === 0) return text;
-    // The first line is incomplete, and could begin in the middle of a secret. If it is the only line,
-    // only its first word is left out.
+    // We started reading in the middle of a line, possibly inside a secret that could then not be recognized.
+    // So drop that partial line. If it is the only line, drop just its first word.
     const lineEnd = text.search(/\n./s);
     const start = lineEnd >= 0 ? lineEnd : text.search(/\s|$/);
     return `(only the last ${logBytesMax >> 20} MiB of this log are kept)${text.slice(start)}`;

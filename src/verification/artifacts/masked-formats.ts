@@ -57,7 +57,10 @@ export function maskSummary<Summary>(summary: Summary, secrets: Secrets): Summar
 }
 
 const replayTexts = ['why', 'story', 'message', 'args', 'command'];
-/** Fields that a replay compares with what it sees, but that may quote a request or an error. */
+/**
+ * Fields that may quote a request or an error, and so a secret, but that a replay must still be able to
+ * match. They are masked with `maskName`, which leaves plain words alone.
+ */
 const replayNames = ['cue', 'symptom', 'test', 'containing'];
 
 /** Masks a JSON replay file, and recomputes its checksum if it has one. */

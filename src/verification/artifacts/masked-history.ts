@@ -16,10 +16,7 @@ const field = new RegExp(
 const number = /^:?[+-]?\d[\d.eE+-]*[NM]?$/;
 const logEvent = /\s:(invoke|ok|fail|info)\s/;
 
-/**
- * Words that are never masked because the checkers rely on them, even if no field or operation has their
- * name.
- */
+/** Words that have a meaning in the history formats, so masking them would change what a checker finds. */
 const fixedWords = ['append', 'nemesis', 'jepsen.util', 'null', 'true', 'false'];
 const fieldsWithWords = ['f', 'type', 'Type'];
 
@@ -84,15 +81,16 @@ class HistoryMasker {
   }
 
   #maskPiece(text: string): string {
-    // Keep numeric strings in a history with increments, because a counter may continue from one.
+    // If the history has increments, leave numeric strings unmasked. A later increment may add to that value,
+    // and the checker must be able to verify the sum.
     const isCount = this.#words.has('incr') && number.test(text);
     if (isCount || this.#words.has(text)) return text;
     const known = this.#replacements.get(text);
     if (known !== undefined) return known;
     let masked = this.#hidden.has(text) ? this.#secrets.maskWhole(text) : this.#secrets.mask(text);
     if (masked === text) return text;
-    // Avoid collisions: the mask of the first secret followed by the digit 2 would look like the mask of
-    // the second.
+    // Make sure that different texts stay different. For example, one secret followed by `2` could become
+    // `REDACTED2`, which may also be the mask of another secret.
     while (this.#taken.has(masked)) masked = this.#secrets.newMask();
     this.#taken.add(masked);
     this.#replacements.set(text, masked);

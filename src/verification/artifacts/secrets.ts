@@ -64,7 +64,10 @@ export class Secrets {
     return this.#mask(text, this.#values);
   }
 
-  /** Masks a text that must still match another one later. Secrets that are plain words are left in it. */
+  /**
+   * Masks a name that a replay compares later, such as that of a test or a message type. Secrets that are
+   * plain words are not masked here, because such a name would then no longer match.
+   */
   maskName(text: string): string {
     const unusual = this.#values.filter((value) => !isWord(value));
     return this.#mask(text, unusual);
@@ -134,7 +137,7 @@ export class Secrets {
     });
   }
 
-  /** The value of any variable is masked where it follows its name. */
+  /** Masks the values of environment variables where they follow their names, as in `NAME=value`. */
   #withoutVariables(text: string): string {
     if (!/[=:]/.test(text)) return text;
     const find = (plain: string) => this.#findVariables(plain);

@@ -210,8 +210,8 @@ function checkAndBlame(whole: CheckCase): CheckerResult {
     options: lenient,
   });
   if (verdict !== 'valid') return result;
-  // A counter or a balance does not show which writes it contains, so the server may be at fault instead of
-  // the adapter.
+  // For a counter or a bank, also mention that the server may be at fault. A sum does not show which writes
+  // it includes, so a wrong claim by the adapter looks the same as a lost or repeated write.
   const isSum = whole.workload === 'counter' || whole.workload === 'bank';
   const otherwise = isSum ? '; if it is right, the server has lost or repeated writes' : '';
   const blame =

@@ -18,8 +18,8 @@ export function isOffset(value: Json | undefined): value is Offset {
 }
 
 /**
- * Converts an offset to a bigint. Beyond 2^53, a number stands for its printed digits, not its binary
- * value.
+ * Converts an offset to a bigint. A number beyond 2^53 is converted through its decimal text, because the
+ * exact value of the floating-point number may differ from the digits that were printed.
  */
 export function exactOffset(offset: Offset): bigint {
   return BigInt(Math.abs(Number(offset)) < 1e21 ? String(offset) : offset);

@@ -123,8 +123,8 @@ function readsLists(operations: readonly Operation[]): boolean {
 }
 
 /**
- * Detects a set or counter workload. If another tool has marked some reads as final, the other reads may be
- * stale, so the data only has to converge.
+ * Decides between the set and counter models. If a tool other than dsys has marked some reads as final, it
+ * chooses the converging variant, in which only those reads must be up to date.
  */
 function additive(operations: readonly Operation[]): Workload {
   const isConverging = operations.some(

@@ -97,8 +97,8 @@ function findLost(add: Operation, reads: readonly SetRead[]): readonly Anomaly[]
   if (missing === undefined) return [];
   const { isFinal, line, node } = missing.read;
   const read = `${isFinal ? 'final ' : ''}read${node === undefined ? '' : ` at ${node}`}`;
-  // Do not mention later reads after a final one, because the final reads of other nodes may have the
-  // element.
+  // Say "and all later reads" only if the element is certain to stay missing. After a final read it is not,
+  // because the final reads at other nodes may have the element.
   const others = isFinal || missing === reads.at(-1) ? '' : ' and all later reads';
   const why = `${element}, added on line ${add.line}, is missing from the ${read} on line ${line}${others}`;
   return [{ name: 'lost-element', why, story: [], witness: [add, missing.read] }];
@@ -136,8 +136,8 @@ export function findDuplicate(
 }
 
 /**
- * Creates the result for a set or counter. One that stays empty proves nothing, unless an add was
- * acknowledged before a read.
+ * Creates the result for a set or counter. The verdict is `unknown` if every read was empty or 0 and no add
+ * was acknowledged before the last read, because such a history proves nothing.
  */
 export function additiveResult(
   about: Pick<CheckerResult, 'model' | 'operations'>,

@@ -89,7 +89,8 @@ export async function injectRandomFaults(options: {
     if (isOver()) break;
     const { effect, lastedMs } = await failLeader(system, random, kind, isOver);
     injected.push(effect);
-    // If the end of the run cut the fault short, the servers may not even have noticed it.
+    // If the end of the run cut the fault short, do not count it as effective, because the servers may not
+    // have noticed it. A kill or restart always has an effect.
     if (lastedMs < afterFailoverMs[0] && kind !== 'kill' && kind !== 'restart')
       tooShort.add(effect);
   }
@@ -120,8 +121,9 @@ const outages: readonly RandomFaultKind[] = ['kill', 'pause', 'partition', 'isol
 const pollMs = 100;
 
 /**
- * Real servers take seconds to replace a leader, so a short run with random faults may never see that. The
- * first fault of each kind therefore hits a leader alone, and lasts until clients have used another one.
+ * Injects a fault at the leader alone, and keeps it active until clients have used a new leader. The first
+ * fault of each kind is injected this way. Real servers take seconds to replace a leader, so a short run with
+ * only random faults might never test a failover.
  */
 async function failLeader(
   system: SystemUnderTest,

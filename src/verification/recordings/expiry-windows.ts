@@ -17,9 +17,9 @@ const toleranceMs = 2000;
 type Window = readonly [earliest: number, latest: number | null];
 
 /**
- * Returns a function that gives the expiry window of a write. A value may outlive its TTL while its
- * partition has no leader, so the window has an end only if a time jump made it due and the cluster
- * confirmed that.
+ * Returns a function that gives the earliest and latest time at which a written value expires. Usually there
+ * is no latest time, because a value outlives its TTL while its partition has no leader. There is one only if
+ * `advance` moved the time past the TTL and confirmed that everything due had expired.
  */
 export function expiryWindows(
   calls: readonly RecordedCall[],
@@ -37,7 +37,8 @@ export function expiryWindows(
   const latestOf = ({ return: end }: RecordedCall, ttl: number): number | null => {
     let due = (end ?? Infinity) + ttl + slack;
     for (const jump of jumps.filter((each) => each.call > (end ?? Infinity))) {
-      // Count only jumps that have returned, because the others may not have happened.
+      // A jump of the cluster's clock brings the expiry closer. Count only jumps whose call has returned,
+      // because the others may not have happened.
       if (jump.return !== null) due -= lengthOf(jump);
       if (jump.outcome === 'ok' && due < jump.call) return jump.return;
     }

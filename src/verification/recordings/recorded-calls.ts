@@ -28,8 +28,8 @@ export function latestCalls(lines: readonly RecordedCall[]): readonly RecordedCa
 }
 
 /**
- * The calls of a history that starts at this time. A write that began earlier may have taken effect before
- * the start, among calls that are not known, so it counts as one without a response.
+ * Returns the calls for a history that starts at `startMicros`. Earlier reads are dropped. An earlier write
+ * is kept with an unknown outcome, because it may have taken effect either before or after the start.
  */
 export function callsSince(
   calls: readonly RecordedCall[],
@@ -152,7 +152,10 @@ function contentOf(
 
 type ValueAt = (key: string, version: number) => string | null | undefined;
 
-/** A condition on the version is a read of the value that has this version, if some call has seen it. */
+/**
+ * Turns the `ifVersion` condition of a write into a read of the value that has that version. If no call has
+ * seen that version, the value is unknown and the access stays as it is.
+ */
 function withCondition(access: KeyAccess, valueAt: ValueAt): KeyAccess {
   const { key, ifVersion } = access;
   const read =

@@ -57,7 +57,8 @@ export class Bindings {
   /** Resolves a word to a node. For the word `replica`, `key` says whose replica is meant. */
   async node(word: string, key = ''): Promise<string> {
     const { nodes } = this.#system;
-    // `nodeN` may mean the Nth node: after some have left and joined, the second may be called node4.
+    // If no node is called `node2`, that word means the second node. After nodes have left and joined, its
+    // real name may be node4, for example.
     const position = /^node(\d+)$/.exec(word)?.[1];
     const named = nodes.includes(word) ? word : nodes[Number(position ?? 0) - 1];
     const node = this.#names.get(word) ?? named ?? (await this.#waitFor(word, key));

@@ -59,7 +59,8 @@ function noted<Result extends { readonly via: string }>(
 
 function register(client: StoreClient): Register {
   const { db, consistency, random, nodes } = client;
-  // The version stands in for the expected value, because every value is written only once.
+  // The cas is implemented as a write on the condition that the version has not changed since the last read.
+  // That is the same as comparing values, because the workload writes each value only once.
   let ifVersion = 0;
   const cas = {
     async read(key: string) {

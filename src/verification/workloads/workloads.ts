@@ -75,8 +75,9 @@ export class BaseClient {
   #recordFailure(asked: Recorded, { code, outcome, message, details }: DsysError): Recorded {
     const { recorder, clients, keepsErrors } = this.#options;
     let recorded = asked;
-    // In a history, a failed cas means that the comparison was false. A cas that failed for another reason is
-    // therefore left out, or recorded as a failed write.
+    // In a history, a failed cas tells the checker that the key had another value. So a cas that failed for
+    // any other reason must not be recorded as one. It is left out or, with `keepsErrors`, recorded as a
+    // failed write.
     if (asked.f === 'cas' && outcome === 'failed' && code !== 'condition-failed') {
       const { client, key, input, call } = asked;
       recorder.forget(asked);

@@ -50,8 +50,8 @@ export function operationsOfIntervals(
 }
 
 /**
- * Finds a repeated operation id, which suggests that a second history begins in the same file. A file in
- * which all ids are equal is accepted.
+ * Finds an operation id that occurs twice, which suggests that two histories were concatenated. A file in
+ * which all ids are the same is accepted, because its ids evidently mean nothing.
  */
 function repeatedId<Entry extends { readonly line: number }>(
   entries: readonly Entry[],

@@ -9,8 +9,8 @@ import { type Malformed, malformed, type Operation } from './history.ts';
 import { isList, isMap, type Json } from './json.ts';
 
 /**
- * The origin is a multiple of this, so a shifted time keeps its last 15 digits and can still be found in
- * the file.
+ * Large timestamps are made smaller by subtracting a multiple of this. A shifted time then keeps its last 15
+ * digits, so the user can still find it in the file.
  */
 const originStep = 10n ** 15n;
 
@@ -60,7 +60,7 @@ export function findInexact(
   const operandsOf = operands[workload];
   if (operandsOf === undefined) return null;
   const expected = `integers and sums within ±(2^53 - 1) (model ${workload})`;
-  // No sum that a checker calculates is further from zero than the sum of all absolute values.
+  // Add up the absolute values. If that total is exact, so is every sum that a checker can calculate.
   let added = 0;
   for (const operation of operations) {
     const { f, input, outcome, line } = operation;

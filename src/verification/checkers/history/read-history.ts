@@ -201,8 +201,8 @@ function canBeKeyed({ f, input }: Operation): boolean {
 }
 
 /**
- * Can this operation's value only be a key and a value? For example, a read is called without a value, so the
- * first element of its `[key nil]` must be a key.
+ * Is this operation's input certainly a `[key value]` pair, and not just a value that is a list? For example,
+ * a read has no value when it is called, so the `k` in its input `[k nil]` must be a key.
  */
 function isCertainlyKeyed(operation: Operation): boolean {
   const { f, input } = operation;
@@ -212,7 +212,10 @@ function isCertainlyKeyed(operation: Operation): boolean {
   return f !== 'write' && input[1] === null && !isList(input[0] ?? null);
 }
 
-/** Do the reads return their key? If none does, the pairs in the calls mean something else. */
+/**
+ * Does some read return `[key value]` with the key that it was called with? Also true without any reads. If
+ * not, the pairs in this history are not keys and values.
+ */
 function namesKeys(operations: readonly Operation[]): boolean {
   const reads = operations.filter(({ f, output }) => f === 'read' && output !== null);
   return reads.length === 0 || reads.some((read) => respondTo(read) !== undefined);
@@ -222,8 +225,8 @@ const isObserved = (operations: readonly Operation[]): boolean =>
   operations.some(({ f }) => f !== 'write');
 
 /**
- * Is the history impossible for a single register, because a successful cas expected a value that it never
- * had?
+ * Would the history be impossible if it were about one register whose values are pairs? That is so if a
+ * successful cas expected a value that no operation wrote.
  */
 function isImpossibleAsOne(operations: readonly Operation[]): boolean {
   const written = new Set(

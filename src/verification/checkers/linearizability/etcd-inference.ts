@@ -136,7 +136,8 @@ function rangesOf(operation: Operation): readonly FoundRange[] {
   const asked = mapOf(mapOf(operation.input).Range);
   const { Range: found, Revision: now } = mapOf(operation.output);
   if (isMap(found)) return [{ asked, found, seenAt: numberOf(asked.Revision) || numberOf(now) }];
-  // A transaction may have read before it wrote.
+  // The reads of a transaction may have come before its own write, so they count as seen at the revision
+  // before the one in the response.
   return executed(operation).map(([step, result]) => ({
     asked: mapOf(step.Range),
     found: result,
@@ -191,8 +192,8 @@ function newestRevision(operations: readonly Operation[]): number {
 }
 
 /**
- * Every revision was written by some operation. If there are too few of them, clients are missing,
- * and any verdict would be wrong. Returns null if the history can be whole.
+ * Checks that the history has enough writes to account for all revisions of etcd. If not, the operations of
+ * some clients are missing, and any verdict would be wrong. Returns a message in that case, or else null.
  */
 export function missingWrites(operations: readonly Operation[]): string | null {
   const written = writtenRevisions(operations);

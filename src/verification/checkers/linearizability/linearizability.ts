@@ -73,8 +73,8 @@ type ObjectResult =
     };
 
 /**
- * Limits the short search that is tried first. A search checks its budget every 1,024 steps, and this one
- * may do so once for every 32 operations, which allows 32 steps for each operation.
+ * Sets the budget of the short search that is tried first: one budget check for every 32 operations. A search
+ * checks its budget every 1,024 steps, so this allows 32 steps for each operation.
  */
 const operationsPerQuestion = 32;
 
@@ -174,8 +174,8 @@ function describeGaveUp(
 
 interface Violation {
   /**
-   * The strict entries contradict each other. The relaxed ones are those that could have resolved
-   * the contradiction, but do not.
+   * The operations of the violation. Those that are not marked `isRelaxed` contradict each other. The relaxed
+   * ones may or may not have taken effect, and neither choice resolves the contradiction.
    */
   readonly entries: readonly ModelEntry[];
   /** The longest valid order, as positions in `entries`. */
@@ -367,7 +367,7 @@ function explainBlocked({ kind, witness }: ExplainedViolation): string | null {
   return `no possible state explains the response to ${clientOf(blocked)}: ${kind.show(blocked)}`;
 }
 
-/** Detects two holders of a lock by counting. */
+/** Detects that two clients held a lock at once, because it was acquired too often for its releases. */
 function explainDoubleAcquire({ kind, witness, all }: ExplainedViolation): string | null {
   if (kind.name !== 'mutex') return null;
   const acquired = witness.filter(({ f }) => f === 'acquire');
@@ -424,8 +424,8 @@ interface StaleReadCase {
 }
 
 /**
- * Returns true if `each` wrote or read another value before the read started, and after all writes
- * of the old value had finished.
+ * Does the operation `each` prove that `value` was outdated when `read` began? It does if it wrote or read a
+ * different value after all writes of `value` had finished, and before `read` was called.
  */
 function replaces(each: Operation, { value, read, all, initial }: StaleReadCase): boolean {
   const next = writtenBy(each) ?? observedBy(each);

@@ -13,8 +13,8 @@ export interface Model {
   /** Returns the state after an operation of `kind` in `state`, or `impossible`. */
   step(state: number, kind: number): number;
   /**
-   * Returns false if moving from state `before` to `after` rules out one of the `requiredLeft` operations
-   * that must still take effect. Absent if only `step` can decide that.
+   * An optional way to prune the search. Returns false if, after a move from state `before` to `after`, one
+   * of the operations that must still take effect has become impossible. `requiredLeft` is their number.
    */
   canFollow?(before: number, after: number, requiredLeft: number): boolean;
   /** Returns true if operations of this kind never change the state. */
@@ -73,7 +73,7 @@ export interface SearchProblem {
 // The kinds of objects that can be checked. Each says which operations matter and translates them
 // into a problem for the search.
 
-/** An operation, or a relaxed one, which may also never have taken effect. */
+/** An operation to check. If `isRelaxed` is true, the search may also assume that it never took effect. */
 export interface ModelEntry {
   readonly operation: Operation;
   readonly isRelaxed: boolean;

@@ -82,7 +82,8 @@ class RegisterModel implements Model {
     this.#hasWrites = this.#steps.some(({ needs, makes }) => needs === null && makes !== null);
     this.initial = this.#stateOf(initial);
     const states = this.#values.size + 1;
-    // The result of an append depends on the previous value, so it has no role.
+    // `roles` lists the state that each kind of operation needs and produces. That cannot be listed if there
+    // are appends, because the result of an append depends on the previous value.
     this.roles = this.#hasAppends
       ? null
       : { states, forgotten: unobserved, roleOf: (kind) => this.#steps[kind] ?? noStep };
@@ -390,7 +391,10 @@ function readsOf(operations: readonly Operation[]): KnownValue[] {
   });
 }
 
-/** Tracks the operation that was called last, and the last one whose value differs from that operation's. */
+/**
+ * Remembers two operations: the one that was called last, and the latest one with a different value. For any
+ * value, one of the two is then the latest operation that saw another value.
+ */
 class LatestCalls {
   #first: KnownValue | null = null;
   #second: KnownValue | null = null;

@@ -193,14 +193,17 @@ class Search {
     return twin >= 0 && !this.#isLinearized(twin);
   }
 
-  /** An optional operation is too late if a linearized operation was called after its return. */
+  /**
+   * Is it too late for this optional operation to take effect? It is if the order so far contains an
+   * operation that was called after this one had returned.
+   */
   #isTooLate(interval: Interval): boolean {
     return interval.return !== null && interval.return < this.#latestCall;
   }
 
   /**
-   * Moves past the return of an optional operation. A required one should have taken effect by
-   * then.
+   * Handles a return event whose operation is not in the order yet. An optional operation is skipped. A
+   * required one had to take effect before its return, so the search backtracks.
    */
   #pass(event: number): number | null {
     if (this.#pending.isEnd(event)) return this.#backtrack();
@@ -243,15 +246,16 @@ class Search {
     return isForced;
   }
 
-  /** Returns true if taking effect immediately cannot rule out any order. */
+  /** Is this move always safe, so that the search need not try any alternative to it? */
   #isFree(kind: number, stateBefore: number): boolean {
     if (this.#problem.model.isPure(kind)) return true;
     return this.#supply?.isIdle(stateBefore, this.#state) === true;
   }
 
   /**
-   * Marks operations that can no longer take effect as done, so that configurations which differ
-   * only in them are equal. Returns true if one of them had not taken effect.
+   * Marks optional operations as done once it is too late for them to take effect. The search then recognizes
+   * positions that differ only in those operations as already visited. Returns true if one of them had not
+   * taken effect.
    */
   #expireOptionals(): boolean {
     let missedAny = false;
@@ -331,8 +335,9 @@ function scatter(operation: number): number {
 }
 
 /**
- * Assigns a bit to each operation. Those that never returned come first, in their own words. The others are
- * linearized almost in order, so the memo needs to store only a few of their words.
+ * Assigns each operation a bit in the set of linearized operations. Those that never returned come first, in
+ * 32-bit words of their own. The bits of the others are set almost in order, so most of their words are all
+ * ones or all zeros, and the memo does not have to store those.
  */
 function layoutOf(intervals: readonly Interval[]): {
   readonly bitOf: Int32Array;
@@ -487,8 +492,9 @@ class Supply {
   }
 
   /**
-   * Returns true if the step stays in the forgotten state and no operation can be affected by that.
-   * The search can then take it immediately.
+   * Is this move irrelevant to all remaining operations, so that the search can take it at once? It is if the
+   * states before and after it are both `forgotten`, meaning that no remaining operation needs them, and no
+   * remaining operation requires the register not to have some value.
    */
   isIdle(before: number, after: number): boolean {
     const { forgotten } = this.#roles;

@@ -31,8 +31,8 @@ export function readsEveryNode(operations: readonly Operation[]): boolean {
 }
 
 /**
- * Checks the final reads. Finds nothing for a register, because linearizability already implies all of
- * this.
+ * Checks the reads that were made at every node at the end of a run. For the model `register` it does
+ * nothing, because the linearizability check already covers those reads.
  */
 export function checkFinalReads(
   model: string,

@@ -112,8 +112,8 @@ export function firstWhere<Item>(items: readonly Item[], isPast: (item: Item) =>
 }
 
 /**
- * Given writes in call order, returns a function that maps a time to the earliest moment by which a later
- * write has succeeded. By then, every older value is gone.
+ * Returns a function that says by when a value from a given time was certainly overwritten. That is the
+ * earliest return of any successful write that was called after that time. `writes` must be in call order.
  */
 export function overwriteTimes(writes: readonly Operation[]): (after: number) => number {
   const done = writes.filter(({ outcome }) => outcome === 'ok');

@@ -29,8 +29,8 @@ export interface CheckedKey {
 }
 
 /**
- * If real-time order needs more edges than this, it is not checked. Each pair of operations that directly
- * follow each other needs one.
+ * The most edges for real-time order in the dependency graph, which needs one for each pair of operations
+ * that directly follow each other. If a history needs more, real-time order is not checked.
  */
 const realtimeEdgesMax = 2_000_000;
 
@@ -151,8 +151,8 @@ class VisibleWrites {
   }
 
   /**
-   * Returns writes of these values that the access may have seen. The list may be cut short, but has two if
-   * two exist.
+   * Returns writes of these values that the access may have seen. The list may be incomplete, because callers
+   * only need to know whether there is more than one such write.
    */
   ofValues(values: readonly Json[], access: Access): readonly Access[] {
     const call = access.times[0];
@@ -178,7 +178,8 @@ class VisibleWrites {
 function countRealtimeEdges(operations: readonly Operation[]): number {
   const returnOf = (each: Operation | undefined): number => each?.return ?? Infinity;
   const byReturn = operations.toSorted((a, b) => returnOf(a) - returnOf(b) || 0);
-  // The operations from `first` to `next` have returned, and no operation has run entirely after them.
+  // `byReturn[first]` up to `byReturn[next]` are the operations that directly precede the current call: they
+  // have returned, and no other operation has both begun and returned since.
   let first = 0;
   let next = 0;
   let latestCall = -1;

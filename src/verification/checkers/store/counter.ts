@@ -26,9 +26,9 @@ export const counter: ObjectKind = {
 };
 
 /**
- * A fast path that tries only the order suggested by the versions in the responses. If that order works,
- * the history is valid, whatever the versions mean; if not, that proves nothing. It is needed because many
- * callers that add and subtract allow more orders than the full search can try.
+ * A fast check that tries only the order given by the version numbers in the responses. If that order is
+ * linearizable, the history is valid; if not, that proves nothing. It is needed because many concurrent
+ * increments and decrements allow more orders than the full search can try.
  */
 export const counterByVersions: ObjectKind = {
   ...counter,
@@ -40,7 +40,10 @@ export const counterByVersions: ObjectKind = {
 };
 
 interface CounterOperation extends Pick<Operation, 'f' | 'input' | 'output' | 'outcome'> {
-  /** True for an increment without a response that was called after the counter became monotonic. */
+  /**
+   * True for an increment without a response that was called in the last part of the history, in which the
+   * counter only grows or only shrinks (see `MonotonicRun`).
+   */
   readonly isInLastRun: boolean;
 }
 

@@ -15,7 +15,8 @@ export function expiriesOf(
   const writes = accesses.filter(isWrite);
   const replacing = writes.filter((write) => !keepsTtl(write));
   const clearedAt = overwriteTimes(replacing);
-  // If a later write can inherit the TTL, it is not known which value expires.
+  // An increment, or a write that keeps the TTL, passes the TTL on to a new value. If there is such a write,
+  // we cannot know which value is the one that expires.
   const isInherited = writes.some(keepsTtl);
   const [first] = accesses;
   const expiries: Access[] = [];

@@ -105,8 +105,8 @@ function checkKey(
 ): CheckedKey & { readonly result: CheckerResult } {
   const strong = recorded.filter(({ f }) => f !== 'read-one');
   const explicit = [...strong, ...writes].sort((a, b) => a.times[0] - b.times[0]);
-  // The initial value may expire only if some access keeps an earlier TTL or has failed. Otherwise the reads
-  // show that the value has no TTL.
+  // Decide whether the key's value from before the history may have had a TTL. That is assumed only if some
+  // access shows or keeps an earlier TTL, or has failed. Otherwise the reads show that it had none.
   const mayExpire =
     allowUnwritten && recorded.some((each) => keepsTtl(each) || each.outcome === 'fail');
   const accessesFrom = (initial: Json): readonly Access[] => {
@@ -118,7 +118,7 @@ function checkKey(
     const operations = accessesFrom(initial);
     const own = { ...conventions, initials: [initial] };
     const { why, ...result } = checkAccesses(operations, { conventions: own, budget });
-    // A key without a completed operation is no reason to doubt the others.
+    // Keep `why` only for a verdict other than `valid`.
     results.push(result.verdict === 'valid' || why === undefined ? result : { ...result, why });
     if (result.verdict !== 'invalid') break;
   }
@@ -152,8 +152,8 @@ function checkAccesses(
 }
 
 /**
- * Bounds expiries in time. Unlike a write without a response, an expiry cannot happen after the value was
- * overwritten.
+ * Gives each expiry a deadline in the search. An expiry is modeled like a write without a response, which
+ * could happen at any later time. But a value cannot expire after it has been overwritten.
  */
 function withBoundedExpiries(kind: ObjectKind): ObjectKind {
   return {
@@ -246,8 +246,9 @@ function hasCheckedRead(
 }
 
 /**
- * Returns the reads that count as unchecked, because their value was only assumed to have been written. For
- * an assumed initial value that is only the first read, since later reads are checked against it.
+ * Returns the reads that count as unchecked, because no recorded operation wrote their value and the checker
+ * only assumed a write. If that value is the key's initial one, only its first read is unchecked, because the
+ * later reads are checked against the first.
  */
 function uncheckedReads(keys: readonly KeyAssumptions[]): ReadonlyMap<Operation, string> {
   const unchecked = new Map<Operation, string>();

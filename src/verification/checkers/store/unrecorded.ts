@@ -30,7 +30,8 @@ const unreadValue = { unread: true };
 
 export function assumptionsOf(accesses: readonly Access[]): Assumptions {
   const done = accesses.filter(({ f, outcome }) => outcome === 'ok' && f !== 'read-one');
-  // Only an operation that was called before any had returned can have been the first to take effect.
+  // Find out which operations may have been the first to take effect, and so may have seen the initial value.
+  // These are the ones that were called before any operation had returned.
   const firstEnd = done.reduce((first, each) => Math.min(first, endOf(each)), Infinity);
   const isEarly = ({ times }: Access): boolean => times[0] <= firstEnd;
   const isCounter = accesses.some(({ f }) => f === 'incr');
@@ -56,8 +57,8 @@ export function assumptionsOf(accesses: readonly Access[]): Assumptions {
       output: null,
       expiry: undefined,
       outcome: 'unknown',
-      // The assumed write begins with the read of its value, or with an earlier failed cas. No other earlier
-      // operation can depend on it.
+      // Let the assumed write begin when the read of its value was called, or at an earlier failed cas, which
+      // it may explain. No other earlier operation can depend on this write.
       times: [Math.min(access.times[0], failedCas?.times[0] ?? Infinity), null],
       isImplied: true,
     })),

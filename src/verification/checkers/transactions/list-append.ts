@@ -193,7 +193,8 @@ function findReorderedAppends({ key, appends }: KeyHistory, read: Read): readonl
   for (const text of elementsOf(read).map(canonical)) {
     seen.add(text);
     const { transaction, previous } = appends.get(text) ?? {};
-    // A dirty read may see any part of a transaction that is being rolled back.
+    // Check only appends of committed transactions. While a transaction is being rolled back, a dirty read
+    // may see any subset of its appends.
     if (transaction?.outcome !== 'ok' || previous === undefined || seen.has(previous)) continue;
     const found = `${nameOf(read.transaction)} read key ${key} without ${previous} before ${text}`;
     const why = `${found}, although ${nameOf(transaction)} appended them in this order`;
@@ -256,8 +257,8 @@ function addDependencies(graph: DependencyGraph, known: Known): void {
 }
 
 /**
- * The appends that can follow the first `length` elements: the next one, or after the last element
- * all appends that were never read.
+ * Returns the committed appends that may come directly after the first `length` elements of the list. Within
+ * the known order, that is the next element. At its end, it is any append that was never read.
  */
 function nextAppends({ history, order, committed }: Known, length: number): readonly Append[] {
   if (length < order.length) {

@@ -45,9 +45,9 @@ export function addOverwrites(
 }
 
 /**
- * Keeps only the overwrites that lie on a cycle. A transaction that reads another value after its own write
- * was either overwritten or read a stale value, which weak levels allow. But the reads in a cycle cannot
- * all be stale.
+ * Keeps only the overwrites that are part of a cycle. If a transaction writes a key and then reads another
+ * value, it was either overwritten or read a stale value, which weak isolation levels allow. So one such read
+ * proves nothing. But in a cycle of them, the reads cannot all have been stale.
  */
 function withinCycles(overwrites: readonly Overwrite[], size: number): readonly Overwrite[] {
   if (overwrites.length === 0) return [];

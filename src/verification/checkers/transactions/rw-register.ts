@@ -125,8 +125,9 @@ function checkRead(
 }
 
 /**
- * Finds a transaction that read two keys from two writers, each of which wrote both keys. Whichever writer
- * came second, the reader saw only a part of it. Without reads before the writes, no cycle shows this.
+ * Finds a transaction that saw only part of another one. For example, T1 and T2 both write x and y, and the
+ * reader gets x from T1 and y from T2. The dependency graph shows no cycle for this unless the writers also
+ * read those keys, so it needs a check of its own.
  */
 function findFracturedRead(reader: Transaction, writes: Writes): readonly Finding[] {
   const sources = new Map<string, Transaction>();
@@ -135,8 +136,8 @@ function findFracturedRead(reader: Transaction, writes: Writes): readonly Findin
     if (writer !== undefined && writer !== reader && writer.outcome !== 'fail')
       sources.set(key, writer);
   }
-  // For each writer: the other writers whose value the reader saw instead of this writer's, each with one key
-  // on which that happened.
+  // `hiddenBy.get(a).get(b)` is a key that the writer `a` wrote, but for which the reader saw the value of
+  // `b`.
   const hiddenBy = new Map<Transaction, Map<Transaction, string>>();
   for (const writer of new Set(sources.values())) {
     const others = new Map<Transaction, string>();
