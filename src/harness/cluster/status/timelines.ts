@@ -362,7 +362,7 @@ class Follower {
     return { t, kind: 'gateway', address, condition: redis?.state ?? 'stopped' };
   }
 
-  /** Applies the event unless it is known, because a node and a command may report the same change. */
+  /** Applies the event, or returns false if the state already has it, as when two sources report it. */
   #isNews(event: TimelineEvent): boolean {
     if (this.#clusterState.shows(event)) return false;
     this.#clusterState.apply(event);

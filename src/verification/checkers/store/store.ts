@@ -118,7 +118,8 @@ function checkKey(
     const operations = accessesFrom(initial);
     const own = { ...conventions, initials: [initial] };
     const { why, ...result } = checkAccesses(operations, { conventions: own, budget });
-    // Keep `why` only for a verdict other than `valid`.
+    // Drop the `why` of a valid result. It only says that this key has no completed operation, which is no
+    // reason to doubt the other keys.
     results.push(result.verdict === 'valid' || why === undefined ? result : { ...result, why });
     if (result.verdict !== 'invalid') break;
   }
