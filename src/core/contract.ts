@@ -29,11 +29,11 @@ export type Input =
   /** All persist batches up to `number` are durable. */
   | { readonly kind: 'persisted'; readonly number: number }
   /**
-   * All state batches up to `number` are in the storage engine; `synced`: they survive a power
-   * failure.
+   * The storage engine has written all state batches up to `number`. If `synced` is true, they also survive a
+   * power failure.
    */
   | { readonly kind: 'state-saved'; readonly number: number; readonly synced: boolean }
-  /** A frame of this incarnation arrived on a new connection, or a connection was lost. */
+  /** The first frame from this process of the peer has arrived on a new connection. */
   | { readonly kind: 'peer-up'; readonly peer: NodeId; readonly incarnation: Incarnation }
   | { readonly kind: 'peer-down'; readonly peer: NodeId }
   /** The host has read the cluster file again, because the node wanted it (`wantsMembers`). */

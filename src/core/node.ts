@@ -93,8 +93,8 @@ export class Node {
   #ticksSinceHeartbeat = 0;
   #heartbeats = 0;
   /**
-   * The longest sleep that was planned at the last tick. It is remembered because it depends on the
-   * members, which may change.
+   * The longest time that the node could sleep, as of the last tick. It is stored because it depends on the
+   * number of members, which may change before the next tick.
    */
   #sleepTicks: number = limits.aliveTicks;
 
@@ -280,7 +280,8 @@ export class Node {
   #activate(replica: Replica): void {
     this.#awake.add(replica);
     replica.touch();
-    // Report unconnected peers as down, or a peer that never connects would keep the group awake.
+    // Tell the group which peers are not connected. Otherwise its leader would wait for them to catch up, and
+    // the idle group could never stop its timers.
     for (const peer of this.#parts.liveness.peers) {
       if (!this.#parts.liveness.connected(peer)) replica.raft.onPeerDown(peer);
     }
@@ -340,7 +341,8 @@ export class Node {
   #onTick(ticks: number, wallMs: number): void {
     this.#parts.clock.wallMs = wallMs + this.#parts.time.aheadMs;
     this.#parts.time.tick(ticks);
-    // Time beyond the longest planned sleep is a stall of this process, and does not count as silence.
+    // If more time has passed than the node planned to sleep, this process has stalled. Do not count the
+    // excess as silence of the peers, because their messages may be waiting unread.
     const sleepTicks = Math.max(this.#sleepTicks, this.#parts.liveness.heartbeats.aliveTicks);
     const observedTicks = Math.min(ticks, sleepTicks);
     for (const peer of this.#parts.liveness.tick(observedTicks)) this.#onLeaderLost(peer);
@@ -369,7 +371,8 @@ export class Node {
     this.#ticksSinceHeartbeat += ticks;
     if (this.#ticksSinceHeartbeat < this.#parts.liveness.heartbeats.aliveTicks) return;
     this.#ticksSinceHeartbeat = 0;
-    // Only some heartbeats carry the clock. The others are identical, so the host encodes them only once.
+    // Only some heartbeats carry the clock. All the rest have identical bytes, which lets the host encode
+    // them once and reuse the frame.
     const wallMs = this.#physicalMs;
     const alive: PeerMessage =
       this.#heartbeats % heartbeatsPerClock === 0 ? { kind: 'alive', wallMs } : { kind: 'alive' };

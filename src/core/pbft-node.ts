@@ -119,7 +119,8 @@ export class PbftNode {
       self,
       members: this.#members,
       seals,
-      // Allow twice the usual clock margin here, so that honest nodes agree although their clocks differ.
+      // A timestamp may be twice as far ahead here as a node accepts from a client directly. So a request
+      // that one honest node has accepted is also accepted by the others, although their clocks differ.
       mayBeOrdered: (request) =>
         validateOrdered(request) === null &&
         seals.isAuthentic(request) &&
@@ -280,8 +281,8 @@ export class PbftNode {
       const reply = { connection, reply: { id, result: known } };
       this.#unsaved.hold({ messages: [], replies: [reply] });
     } else if (!this.#isDraining) {
-      // If too many callers wait, drop the oldest without a response; its client will retry. A single node
-      // cannot say that a write failed.
+      // If too many callers are waiting, forget the oldest without a response; its client will retry. A
+      // refusal could be wrong, because the other nodes may still execute the request.
       const [oldest] = this.#callers.keys();
       if (oldest !== undefined && this.#callers.size >= limits.pendingRequestsMax)
         this.#callers.delete(oldest);
@@ -393,7 +394,8 @@ export class PbftNode {
     const { sequence, digest } = proof.statement;
     const digester = this.#options.newDigester();
     digester.change(rows, []);
-    // Also skip the state if the missing batches have arrived and were executed in the meantime.
+    // Discard the copy if it does not match the signed digest, or if this node has meanwhile executed the
+    // missing batches itself.
     const isTrue = digester.value(applied) === digest && digester.rows === rows.length;
     if (!isTrue || sequence <= this.#executed) {
       this.#pbft.onInstalled(installation, null);

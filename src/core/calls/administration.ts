@@ -43,8 +43,8 @@ export class Administration {
       return;
     }
     const command = commandOf(operation);
-    // Validate before proposing. A refused command need not enter the log, and one that older versions
-    // cannot read must not.
+    // Validate the command before proposing it. This keeps refused commands out of the log, which is
+    // essential if members with an older version could not read them.
     const expected = control.validate(command);
     if (expected.kind === 'refused') {
       this.#calls.refuse(call, replica, expected);
@@ -168,8 +168,8 @@ export class Leases {
   }
 
   /**
-   * Applies a jump of the cluster's clock. It jumps for the clients too, so no lease was renewed in the
-   * skipped time.
+   * Applies a jump of the cluster's clock (`dsys advance`). The clients' clocks jump too, so no client has
+   * renewed its lease in the skipped time, and leases that were due in that time expire.
    */
   advance(ticks: number): void {
     // First give an expiry time to the leases that have begun since the last tick.
@@ -191,8 +191,8 @@ export class Leases {
   }
 
   /**
-   * Renews a lease. Counting from now, before leadership is confirmed, is safe: a later leader would count
-   * from even later.
+   * Renews a lease. The new TTL starts now, before this node has confirmed that it still leads. That is safe:
+   * if a newer leader exists, it starts the TTL again when it takes over.
    */
   #renew(call: Call, { lease }: Of<'lease-renew'>, replica: Replica): void {
     const row = this.#locks?.leases.get(String(lease));
@@ -210,7 +210,7 @@ export class Leases {
     const holder = () => this.#locks?.holderOf(name) ?? null;
     const isOver = () => after === null || (holder()?.token ?? 0) !== after;
     const answer = (): Result => ({ kind: 'holder', holder: holder() });
-    // Confirm leadership before responding, so that the response is not older than the request.
+    // Confirm leadership first, because a deposed leader could respond with an outdated holder.
     const next = () => this.#reads.ask({ call, replica, writers: () => [], answer });
     // At the deadline, respond with the unchanged holder.
     const atDeadline = () => this.#calls.answer(call, answer());
@@ -291,8 +291,8 @@ export class Leases {
 }
 
 /**
- * Converts a TTL to ticks. The margin is needed because a node's time is that of its last tick, and an idle
- * node sleeps between ticks.
+ * Converts a TTL to ticks, and adds the longest time that an idle node sleeps. A node's time advances only
+ * with each tick, so without this margin a lease could expire early.
  */
 function ticksOf(ms: number): number {
   return Math.ceil(ms / limits.tickMs) + limits.aliveTicksLarge;

@@ -41,7 +41,10 @@ interface News {
    * The heartbeat round `id` has confirmed that this node was the leader at this index; null if it failed.
    */
   readonly confirmation: LogIndex | null;
-  /** The index of a confirmed read is applied, and so are the transactions that change its response. */
+  /**
+   * This replica has applied the log up to a read's index, and the open transactions that write the keys of
+   * the read have ended.
+   */
   readonly state: undefined;
   /** Every replica has applied a write. */
   readonly copies: undefined;
@@ -151,8 +154,8 @@ const endings: { readonly [Each in Event]: Ending } = {
 /** The events that can happen when an entry or a snapshot is applied. */
 const stateEvents = ['state', 'key', 'turn', 'change', 'holder'] as const;
 /**
- * A call keeps waiting for these events even after its caller got a response. That way, a write with
- * consistency `all` still tells the other replicas at once that it is committed.
+ * A call keeps waiting for these events even after it was answered, for example with a timeout. If a write
+ * with consistency `all` commits after that, the leader still tells the other replicas at once.
  */
 const raftEvents: ReadonlySet<Event> = new Set(['entry', 'confirmation', 'state']);
 /**
@@ -371,8 +374,8 @@ export class Calls {
     for (const each of this.#waitingAt(replica)) {
       if (only !== undefined && each.wait.for !== only) continue;
       const { notLeading } = endings[each.wait.for];
-      // Release what the call holds: without a quorum its wait may never end, and must not block the writes
-      // of other groups.
+      // A call without a `notLeading` refusal keeps waiting, but `end` frees what it holds, such as its room
+      // in the write queue. Its wait may never end, and would otherwise block the writes of other groups.
       if (notLeading === undefined) end(each);
       else this.refuse(each.call, replica, notLeading);
     }
@@ -520,9 +523,9 @@ export function isChange({ operation, session }: Request): boolean {
 }
 
 /**
- * Corrects the effect in a refusal, which describes only the last attempt. While an earlier attempt may
- * still take effect on another node, "none" becomes "unknown". Refusals that the log decided are exempt,
- * because they are the same for every attempt.
+ * Changes a refusal's effect from "none" to "unknown" if an earlier, forwarded attempt may still take effect
+ * on another node. A refusal that the log decided, such as `condition-failed`, stays unchanged, because every
+ * attempt gets that same result.
  */
 function withUnresolvedAttempts({ request, unresolved }: Call, result: Result): Result {
   if (result.kind !== 'refused' || !isChange(request) || unresolved === 0) return result;

@@ -26,8 +26,9 @@ interface Forwarded {
   /** The attempt that is waited for; null while no leader is known. */
   current: { readonly id: number; readonly target: NodeId } | null;
   /**
-   * True if this retry period has already followed a peer's hint about who leads. Only one hint is followed
-   * per period, or two nodes that name each other as the leader would cause a flood of requests.
+   * True if the request was already resent, in this retry period, to a leader that a peer has named. That is
+   * allowed once per period, because two nodes that name each other would otherwise cause a flood of
+   * requests.
    */
   followed: boolean;
 }
@@ -190,8 +191,9 @@ interface Arrivals {
 }
 
 /**
- * Detects duplicates of forwarded requests. A duplicate would not be executed twice, but it would be
- * answered twice: refused, for example because a queue is full, while the first copy takes effect.
+ * Detects forwarded requests that the network has delivered twice. The second copy would not be executed
+ * again, but it would get a response of its own. That response could be a refusal, such as "the queue is
+ * full", although the first copy takes effect.
  */
 export class ForwardArrivals {
   readonly #byPeer = new Map<NodeId, Arrivals>();
@@ -210,8 +212,8 @@ export class ForwardArrivals {
   }
 
   /**
-   * Forgets a peer's ids, because a new data directory under the same name starts counting from the
-   * beginning.
+   * Forgets the request ids that a peer has sent. If the peer returns with a new data directory, its ids
+   * start from the beginning and would look like duplicates.
    */
   forget(peer: NodeId): void {
     this.#byPeer.delete(peer);

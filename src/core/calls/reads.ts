@@ -103,8 +103,9 @@ export class Reads {
   }
 
   /**
-   * Continues a confirmed read. `writers` are the transactions to wait for, or null until the index has
-   * been applied.
+   * Continues a read after leadership was confirmed: waits until `index` is applied and the open transactions
+   * on its keys have ended, then responds. `writers` lists those transactions, and is null until `index` is
+   * applied.
    */
   #onConfirmed(
     question: Question,
@@ -113,7 +114,8 @@ export class Reads {
   ): void {
     const { call, replica, answer } = question;
     const isApplied = replica.appliedIndex >= index;
-    // Wait only for the transactions that were open at first. Later ones can be ordered after this read.
+    // Wait only for the transactions that were already open when `index` was applied. Any that began later
+    // can count as happening after this read.
     const open = isApplied ? stillOpen(replica, writers ?? question.writers) : null;
     if (open === null || open.length > 0) {
       const next = () => this.#onConfirmed(question, index, open);
@@ -233,7 +235,7 @@ export class Turns {
     this.#turns.delete(replica);
   }
 
-  /** Returns true if there was such a turn. */
+  /** Ends the replica's turns for which `isOver` is true. Returns true if it has ended any. */
   #end(replica: Replica, isOver: (key: string, turn: Turn) => boolean): boolean {
     const turns = this.#turns.get(replica);
     if (turns === undefined) return false;
@@ -262,9 +264,9 @@ interface WatchRequest {
 }
 
 /**
- * Watches of clients: each is answered by any replica of the partition, as soon as there is a change after
- * the index that the client has seen. Without changes it is answered shortly before the client gives up, so
- * that the client learns how far the replica is.
+ * Serves the watch requests of clients, on any replica of the partition. A request is answered as soon as
+ * there is a change after the index that the client has seen. If nothing changes, it gets an empty response
+ * shortly before its timeout, which tells the client the replica's current index.
  */
 export class Watches {
   readonly #calls: Calls;

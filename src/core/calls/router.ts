@@ -104,8 +104,8 @@ export class Router {
   /** Forwards the call if the client wants that, or tells the client which node to ask. */
   #passOn(call: Call, route: Route): void {
     const { forwarding, liveness, calls } = this.#options;
-    // Do not forward to this node itself. That would happen on a leader that is about to leave the group,
-    // and no longer counts as a copy.
+    // If the route leads to this node itself, refuse instead of forwarding. This happens on a leader that is
+    // about to leave the group, and so may no longer answer reads or writes at `one`.
     if (call.request.forward && !route.isHere) {
       forwarding.start(call, route);
       return;

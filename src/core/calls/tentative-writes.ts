@@ -74,7 +74,8 @@ export class TentativeWrites {
       calls.refuse(call, null, refused);
       return;
     }
-    // Our timestamp must be greater than the client's, unless the client's clock is wrong.
+    // Advance this node's clock past the client's timestamp, so that the write gets a later one. `update`
+    // ignores a timestamp that is too far ahead.
     clock.update(session.issuedAt);
     const write = this.#addToJournal(request);
     const number = write.delta === undefined ? null : this.#numberOf(request);
@@ -91,7 +92,10 @@ export class TentativeWrites {
     this.#removeFrom(replica, ({ journal, partition }) => journal.settle(partition));
   }
 
-  /** The leader has merged these writes of a replica that is no longer part of the group. */
+  /**
+   * Removes writes from the journal after the leader has reported them as merged. This is for a replica that
+   * has left its group, and so no longer sees the merges in its own log.
+   */
   settleDots(replica: Replica, dots: readonly Dot[]): void {
     this.#removeFrom(replica, ({ journal }) => journal.settleDots(dots));
   }

@@ -101,7 +101,10 @@ export class TransactionCalls {
     led.coordinator.begin(session, parts);
   }
 
-  /** A message for the leader of a partition. Another replica passes it on, but only once. */
+  /**
+   * Handles a transaction message if this node leads the partition. Otherwise it relays the message toward
+   * the leader, unless the message was already relayed once.
+   */
   onMail({ group, message, isRelayed }: TransactionEnvelope): void {
     const replica = this.#options.replicas.get(group);
     const led = replica === undefined ? null : this.#ledOf(replica);

@@ -60,7 +60,8 @@ export class Writes {
   /** Refuses the call when this leader cannot accept a change by a client now. */
   refuseChange(call: Call, replica: Replica, { issuedAt }: SessionRef): boolean {
     if (this.#calls.refuseWithoutQuorum(call, replica)) return true;
-    // Refuse a client whose clock is far ahead, because it would leave no room for later timestamps.
+    // Refuse a client whose clock is weeks ahead. Accepting its timestamp would make the writes of clients
+    // with correct clocks look old.
     const latestMs = Math.max(this.#clock.wallMs, this.#clock.last.wallMs);
     if (issuedAt.wallMs <= latestMs + limits.issuedAheadMsMax) return false;
     this.#calls.refuse(call, replica, clientClockAhead);
@@ -124,7 +125,8 @@ export class Writes {
     const { fence = null } = call.request;
     const isPlain = fence === null && (operation.kind !== 'put' || operation.ttlMs === undefined);
     const options = isPlain ? {} : { options: { fence, wallMs: this.#time.latestMs } };
-    // Our timestamp must be greater than the client's, unless the client's clock is wrong.
+    // Advance this node's clock past the client's timestamp, so that the write gets a later one. `update`
+    // ignores a timestamp that is too far ahead.
     this.#clock.update(session.issuedAt);
     const hlc = this.#clock.now();
     const command = { kind: 'write', operation, session, hlc, ...options } as const;
@@ -212,7 +214,10 @@ class WriteQueue {
   readonly #waiting: QueuedWrite[] = [];
   #proposedBytes = 0;
   #waitingBytes = 0;
-  /** Prevents recursion in `end`: a write that it begins may end at once if this node no longer leads. */
+  /**
+   * True while `end` is running, to prevent recursion. `end` begins waiting writes, and if this node no
+   * longer leads, each of them fails at once and calls `end` again.
+   */
   #isEnding = false;
 
   constructor(calls: Calls, bounds: WriteBounds) {

@@ -39,9 +39,9 @@ export class HybridClock {
   }
 
   /**
-   * Later readings will be greater than `remote`, unless it is refused. A timestamp that is not ahead
-   * of our latest reading is always accepted: after the physical clock went back, our own readings are
-   * ahead of it too.
+   * Advances the clock past `remote`, or refuses a timestamp that is too far ahead of the physical clock. A
+   * timestamp that is not ahead of our latest reading is always accepted, because our own physical clock may
+   * have been set back.
    */
   update(remote: Timestamp): ClockUpdate {
     const aheadMs = remote.wallMs - this.wallMs;
@@ -104,8 +104,8 @@ export class ClusterTime {
   }
 
   /**
-   * The earliest time that a majority of the clocks has not passed yet. If fewer clocks are known, the
-   * latest of them.
+   * The earliest time that a majority of the clocks has not passed. With three clocks, it is the middle one.
+   * If fewer than a majority are known, it is the latest of them.
    */
   get latestMs(): number {
     const clocks = this.#clocks.sort((a, b) => a - b);

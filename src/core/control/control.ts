@@ -132,8 +132,8 @@ function outcomeOf(row: ControlRow, command: MembershipCommand, plan: Planner): 
 }
 
 /**
- * Members join with a new data directory, and prove with each start that they still have it. A name
- * may be used again, a data directory never.
+ * Records that a member has started. Refuses the start if the member's data directory is not the one with
+ * which it joined.
  */
 function onMemberStarted(row: ControlRow, command: MemberStartedCommand): CommandOutcome {
   const { node, storageId, incarnation, featureLevel } = command;
@@ -263,8 +263,8 @@ function byDepartedNode(a: { readonly node: NodeId }, b: { readonly node: NodeId
 }
 
 /**
- * Detects a command for an earlier member of the same name: if the data directory differs, the intended
- * member has already left.
+ * Returns an error message if the command names another data directory than the member has now, or else null.
+ * Such a command was meant for an earlier member of the same name, which has already left.
  */
 function otherDirectory({ members }: ControlRow, command: MemberDepartingCommand): string | null {
   const { node, storageId } = command;
@@ -284,8 +284,8 @@ function unknown(row: ControlRow, node: NodeId): CommandOutcome | null {
 }
 
 /**
- * Refuses a departure that the cluster's feature level does not support. A lost member's own level is
- * ignored, because it might be the only one that cannot be upgraded.
+ * Refuses to remove a member if the cluster's feature level is too low for that. When the member is lost,
+ * only the levels of the others count, because a lost member can no longer be upgraded.
  */
 function unsupported(
   row: ControlRow,
@@ -365,9 +365,9 @@ function wrongTimeout(row: ControlRow, timeoutMs: number | null): CommandOutcome
 }
 
 /**
- * The highest feature level that all members have announced (model/control-row.ts). Members that have not
- * started yet count as 0. Lost members are ignored, because they cannot be upgraded, and at a low level
- * cannot be removed either.
+ * The highest feature level that all members have announced (model/control-row.ts). A member that has never
+ * started counts as 0. Lost members are ignored: they cannot be upgraded, so they would otherwise hold the
+ * level down forever.
  */
 export function announcedLevel(row: ControlRow): number {
   const { members, departures } = row;

@@ -1,6 +1,6 @@
-// Keeps the latest changes of a partition in memory, for watchers. They are complete after the log index
-// `floor`. All partitions of a node share one memory limit: each time that half of it has been added, every
-// partition drops its older generation of changes.
+// Keeps the latest changes of a partition in memory, for watchers. Every change after the log index `floor`
+// is present. Each partition keeps an older and a newer list of changes. All partitions of a node share one
+// memory limit, and whenever new changes have filled half of it, every partition drops its older list.
 
 import { type LogIndex, logIndex } from '../model/ids.ts';
 import { type Bounds, limits } from '../model/limits.ts';

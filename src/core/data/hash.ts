@@ -267,7 +267,10 @@ function hex(word: number): string {
   return word.toString(16).padStart(8, '0');
 }
 
-/** A small value in a buffer of its own costs five times its size, so small values share a slab. */
+/**
+ * Small values share a buffer (a slab) of this size. In a buffer of its own, a small value would take five
+ * times its size in memory.
+ */
 const slabBytes = 2048;
 /** Larger values get their own buffer, so that little space is wasted at the end of a slab. */
 const sharedBytesMax = slabBytes >> 2;
@@ -278,8 +281,9 @@ let slab = new Uint8Array(slabBytes);
 let used = slabBytes;
 
 /**
- * Copies `value` out of the network frame that it arrived in, which could otherwise not be freed as
- * long as the key exists. Slabs are small, so that overwritten values free them soon.
+ * Copies `value` out of the network frame that it arrived in. Otherwise the stored value would keep the whole
+ * frame in memory. Small values are copied into shared slabs, which are kept small because a slab is freed
+ * only when none of its values is in use.
  */
 export function ownBytes(value: Uint8Array): Uint8Array {
   const { buffer } = value;

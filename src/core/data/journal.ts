@@ -30,8 +30,8 @@ export interface JournalOptions {
   /** The origin of this node's new writes, which is different for each incarnation. */
   readonly origin: Origin;
   /**
-   * The last counter of a dropped journal of the same incarnation: its dots must not be used again,
-   * because the log would take new writes for duplicates.
+   * If this process has dropped an earlier journal of the group, the number of its last write. Numbering
+   * continues from there, because the log would ignore a write with a reused number as a duplicate.
    */
   readonly lastCounter?: number;
 }
@@ -54,7 +54,10 @@ export type MergedState = Pick<Partition, 'read' | 'merged' | 'resolver'>;
 
 /** A tentative write has no position in the log yet. */
 const noPosition = { index: logIndex(0), term: term(0) };
-/** No purge can conflict with a node's own write, because the node has applied all purges before it. */
+/**
+ * Passed as `purgedUpTo` when this node applies its own pending writes for a local read. It means that no
+ * purged tombstone can conflict with them.
+ */
 const nothingPurged = logIndex(0);
 
 /** The pending writes of a key, applied to the replica's row. */
@@ -200,8 +203,9 @@ export class Journal {
   }
 
   /**
-   * The lowest log index that any pending or future write of this node has seen. `appliedIndex` must be
-   * durable. Otherwise the node could restart at a lower index and accept a write there.
+   * The lowest log index that this node had applied when it accepted any of its pending writes, or
+   * `appliedIndex` if that is lower. `appliedIndex` must be durable, or the node could restart at a lower
+   * index and accept a write there.
    */
   watermark(appliedIndex: LogIndex): LogIndex {
     let lowest: number = appliedIndex;

@@ -121,7 +121,7 @@ export class Keys {
     return decision.outcome;
   }
 
-  /** Removes the tombstones up to `passed`. Returns their number. */
+  /** Removes the tombstones whose log index is at most `passed`, and returns how many there were. */
   purge(passed: LogIndex): number {
     const purged = this.tombstones.takePassed(passed);
     for (const { key } of purged) this.items.purge(key);
@@ -344,8 +344,8 @@ interface LiveKeys {
 /** Up to this many changes are applied one by one. */
 const singlyMax = 32;
 /**
- * Once the noted changes exceed twice the number of keys by this much, the order is restored without
- * waiting for a scan.
+ * `KeyOrder` normally sorts its added and removed keys only when a scan needs them. To limit memory, it sorts
+ * earlier if their number exceeds twice the number of keys plus this amount.
  */
 const notesMin = 1024;
 

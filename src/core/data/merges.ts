@@ -32,8 +32,8 @@ import type { ChangedRows } from './rows.ts';
 
 export function decideMerge(question: MergeQuestion): MergeDecision {
   const { current, write, resolver } = question;
-  // Handle increments first: each must be counted, even if a later one, whose vector covers it, was merged
-  // before it.
+  // Handle increments before the duplicate check below. If a later increment was merged first, the key's
+  // vector already covers this one, which would then be skipped without ever being counted.
   if (write.delta !== undefined) return mergeIncrement(question, write.delta);
   if (current !== null && covers(current.version.vector, write.dot)) {
     return { outcome: 'known', item: null, conflict: null };
@@ -93,8 +93,8 @@ function mergeLatest(question: MergeQuestion): MergeDecision {
 }
 
 /**
- * Rejects a write to a key whose tombstone may have been purged. That delete may have won, so a conflict is
- * recorded.
+ * Discards a write because the key may have been deleted concurrently, and the tombstone purged since. The
+ * delete is taken to be the winner, and the write is recorded as the loser of a conflict.
  */
 function loseToPurgedDelete({ write, at }: MergeQuestion): MergeDecision {
   const loser = { hlc: write.hlc, dot: write.dot, value: write.value };
@@ -311,10 +311,9 @@ export class MergedDots {
   }
 
   /**
-   * Limits the size of the item's version vector. A vector is needed to see whether it covers a
-   * pending tentative write or the item's own dot, so other origins can be dropped. If there are
-   * still too many, more are dropped; a write that the item had seen may then be reported as a
-   * conflict, but is not lost.
+   * Shrinks the item's version vector if it has too many origins (writers). It keeps the origin of the item's
+   * own value, and origins whose writes may not all be merged yet, up to a hard limit. If that limit drops a
+   * needed origin, one of its writes may later be reported as a conflict, but is not lost.
    */
   trimmed<Row extends ItemRow>(item: Row): Row {
     const { vector } = item.version;
@@ -466,16 +465,16 @@ function conflictOf({ key, loser, winner }: ConflictRow, item: ItemRow | null): 
   const value = item?.value ?? null;
   const present = item === null ? null : dotOf(item);
   const isPresent = present?.origin === dot?.origin && present?.counter === dot?.counter;
-  // A winning delete counts as overwritten only if the key has a value, because its tombstone may have been
-  // purged.
+  // If the winner was a delete, a missing tombstone proves nothing, because it may have been purged. So the
+  // delete counts as overwritten only if the key has a value now.
   const isOverwritten = isDelete ? value !== null : !isPresent;
   return { key, loser, winner: { value: isOverwritten ? null : value, dot, hlc }, isOverwritten };
 }
 
 /**
- * Removes the entries from a context that nobody can have seen in this group: log positions after `at`, and
- * writes of other groups. Contexts come from clients, which may have read them from a different key or
- * cluster.
+ * Cleans the version vector that a client sent with its write. It removes what the client cannot have seen in
+ * this group: log positions from `at` on, and writes of other groups. Such entries appear if the client read
+ * the vector from a different key or cluster.
  */
 export function knownAt(context: VersionVector, group: GroupId, at: Position): VersionVector {
   return onlyOrigins(context, (origin, counter) =>

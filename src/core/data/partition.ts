@@ -195,8 +195,8 @@ export class Partition {
   }
 
   /**
-   * Replaces everything. `changed`: the storage engine does not have these rows yet. `stored`:
-   * items on disk, which are loaded when they are needed.
+   * Replaces the whole state with `rows`. Set `changed` if the storage engine does not have these rows yet.
+   * `stored` gives access to further keys on disk, which are loaded when they are needed.
    */
   restore(
     rows: Iterable<StateRow>,
@@ -246,7 +246,10 @@ export class Partition {
     }
   }
 
-  /** The index of the oldest tombstone that is kept for this node's sake, or null if there is none. */
+  /**
+   * The log index of the oldest tombstone that cannot be purged because `node` has not yet announced that it
+   * has applied the delete. null if there is none.
+   */
   oldestTombstoneNotPassedBy(node: NodeId): LogIndex | null {
     // Do not load the tombstones that are still on disk: purging them is not urgent.
     return this.#keys.tombstones.oldestAfter(this.#owners.passedBy(node));
@@ -320,7 +323,10 @@ export class Partition {
     return this.#tables.reduce((sum, { count }) => sum + count, 1);
   }
 
-  /** Loads the stored tombstones before the first of them could be read as an ordinary key. */
+  /**
+   * Loads all tombstones from disk at the first operation after a restore. If one were loaded singly, like an
+   * ordinary key, it would be missing from the list of tombstones to purge.
+   */
   #touch(): void {
     if (!this.#isUntouched) return;
     this.#isUntouched = false;
@@ -352,8 +358,8 @@ export class Partition {
 
   #applyMerge(at: Position, { write }: MergeCommand): ApplyResult {
     const { follows = 0 } = write;
-    // A write cannot be merged before the one that it follows, or while its key is locked. Its node offers
-    // it again.
+    // Postpone the merge if an earlier write that must come first (`follows`) is not merged yet, or if a
+    // transaction has locked the key. The node that accepted the write will offer it again.
     if (follows > 0 && !this.hasMerged({ ...write.dot, counter: follows })) return locked;
     if (this.transactions.locks.isLocked(write.key)) return locked;
     this.#advance(laterOf(this.#hlc, write.hlc));
@@ -386,8 +392,8 @@ export class Partition {
   }
 
   /**
-   * Stops keeping tombstones for a former replica, and purges at once. If it was the last node that they
-   * were kept for, no later command would trigger the purge.
+   * Stops keeping tombstones for a former replica, and purges those that no other node needs. The purge
+   * happens here because no later command may come to trigger it.
    */
   #applyOwnerReleased({ node }: OwnerReleasedCommand): ApplyResult {
     if (this.#owners.release(node)) this.#touchMachine();

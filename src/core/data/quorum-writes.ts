@@ -65,8 +65,8 @@ function decidePutOrDelete(question: WriteQuestion, operation: PutOrDelete): Wri
   if (isConditional && operation.ifVersion !== (found?.index ?? 0)) {
     return refused('condition-failed', found);
   }
-  // A conditional write needs no context: by naming the current version, its writer shows that it has seen
-  // it.
+  // Ignore the context of a conditional write. Its condition names the current version, which proves that the
+  // writer has seen the current value.
   const context =
     isConditional || operation.context === null ? null : knownAt(operation.context, group, at);
   const value = operation.kind === 'put' ? ownBytes(operation.value) : null;

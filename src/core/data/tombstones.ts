@@ -1,5 +1,6 @@
-// The tombstones of a partition. A tombstone can be purged once every node that may still have unmerged
-// writes (see `Owners`) has announced that all of them have seen the delete.
+// The tombstones of a partition, which mark deleted keys. A tombstone is kept so that an older write with
+// consistency `one` that is merged late cannot bring the key back. It can be purged once every node that may
+// still hold such a write (see `Owners`) has announced that it has none from before the delete.
 
 import type { ItemRow, MachineRow } from '../model/applied-state.ts';
 import type { WatermarkCommand } from '../model/command.ts';
@@ -9,13 +10,13 @@ export class Tombstones {
   /** All tombstones. Invariant: in log order. */
   readonly #indexByKey = new Map<string, LogIndex>();
 
-  /** The oldest tombstone after `passed`; null when there is none. */
+  /** The log index of the oldest tombstone after the index `passed`, or null if there is none. */
   oldestAfter(passed: LogIndex): LogIndex | null {
     for (const index of this.#indexByKey.values()) if (index > passed) return index;
     return null;
   }
 
-  /** The row of a key was replaced. A tombstone that only gets a larger vector keeps its index. */
+  /** Updates the list of tombstones after a key's row has changed from `before` to `after`. */
   note({ before, after }: { readonly before: ItemRow | null; readonly after: ItemRow }): void {
     const index = tombstoneIndex(after);
     const known = before === null ? null : tombstoneIndex(before);
@@ -24,7 +25,7 @@ export class Tombstones {
     if (index !== null) this.#indexByKey.set(after.key, index);
   }
 
-  /** Removes and returns the tombstones up to `passed`, in log order. */
+  /** Removes and returns the tombstones whose log index is at most `passed`, in log order. */
   takePassed(passed: LogIndex): { readonly key: string; readonly index: LogIndex }[] {
     const taken: { key: string; index: LogIndex }[] = [];
     for (const [key, index] of this.#indexByKey) {
@@ -119,7 +120,10 @@ export class Owners {
     return true;
   }
 
-  /** Returns true when the watermark changed. A newer incarnation may announce a lower one. */
+  /**
+   * Stores the watermark that a node has announced, and returns true if it has changed. After a restart, a
+   * node may announce a lower watermark than before.
+   */
   record({ node, incarnation, index }: WatermarkCommand): boolean {
     const known = this.#watermarks.get(node);
     if (!this.#isOwner(node) || (known && !isNews(known, { incarnation, index }))) return false;

@@ -173,8 +173,8 @@ export class Transactions {
     const known = this.locks.table.get(transactionName(proposal.txn));
     if (known !== undefined) return this.#vote(known, null);
     const no = this.obstacleTo(proposal.part);
-    // A lock may be released before the entry is applied, so `locked` is not final. A snapshot read is the
-    // exception, because it is retried soon anyway.
+    // Do not vote no yet because of a locked key: the lock may be released before this proposal is applied. A
+    // read-only snapshot does get its no at once, because the coordinator asks again soon anyway.
     const isFinal = no !== null && (no.reason !== 'locked' || isSnapshot([proposal]));
     return isFinal ? this.#vote(proposal, no) : null;
   }
@@ -303,7 +303,10 @@ const overloaded = because('overloaded');
 /** The writes of a transaction need no condition or context, because its reads were already validated. */
 const unconditional = { ifVersion: null, context: null } as const;
 
-/** Why the partition cannot vote for a transaction that it may have seen before. */
+/**
+ * The reason for voting no when the client's session already has a result for this transaction, or has
+ * expired so that the partition cannot tell.
+ */
 function causeOf(known: Exclude<SessionLookup, null>): AbortCause {
   if (known.kind !== 'session-expired') return because('timeout');
   return { reason: 'expired', name: '', issueAfter: known.horizon };
@@ -396,9 +399,9 @@ function keysOnlyRead({ reads, writes }: Part): Iterable<string> {
 }
 
 /**
- * Remembers the greatest fencing token (the mark) of each lock. A smaller token belongs to an earlier
- * holder and is refused (Burrows, Chubby, 2006, section 2.4). If there are too many locks, the lowest mark
- * is forgotten and then applies to all unknown locks, so no mark ever decreases.
+ * Remembers the greatest fencing token (the mark) of each lock. A smaller token belongs to an earlier holder
+ * and is refused (Burrows, Chubby, 2006, section 2.4). If there are too many locks, the one with the lowest
+ * mark is evicted. Its mark becomes the `floor` for all locks without a row, so no mark ever decreases.
  */
 class Fences {
   readonly table = new RowTable<MarkRow>(({ name }) => name);

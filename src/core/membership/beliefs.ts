@@ -168,8 +168,8 @@ export class Beliefs {
   }
 
   /**
-   * Declares no member dead before this tick, because refutations may still be waiting in this process's
-   * queues.
+   * Declares no suspected member dead before `untilTick`. Used after this process has stalled, because
+   * messages that prove a member alive may still be unread.
    */
   holdConvictions(untilTick: number): void {
     for (const suspicion of this.#suspicions.values()) suspicion.holdUntil(untilTick);
@@ -196,8 +196,9 @@ export class Beliefs {
   }
 
   /**
-   * Adds a member. It keeps the incarnation from an earlier membership, so that old rumours are ignored. A
-   * new disk under the same name starts from 0, and refutes rumours about the old disk.
+   * Adds a member. One that returns keeps its last incarnation number, so that older rumours about it are
+   * ignored. One with a new disk (`isNew`) starts at 0, and must refute any rumours about its predecessor
+   * itself.
    */
   #welcome(node: NodeId, isNew: boolean): void {
     const nothing = { incarnation: memberIncarnation(0) };
@@ -237,12 +238,15 @@ export class Beliefs {
   #suspicion(accuser: NodeId, now: number): Suspicion {
     const { suspicionSpread, suspicionConfirmations } = this.#timing;
     const min = suspicionTicksMin(this.#living, this.#timing);
-    // The suspect and its accuser cannot confirm the suspicion.
+    // Subtract 2 because neither the suspect nor its accuser can confirm the suspicion.
     const expected = Math.min(suspicionConfirmations, this.#living - 2);
     return new Suspicion({ accuser, now, limits: { expected, min, max: min * suspicionSpread } });
   }
 
-  /** The first few confirmations are passed on, so that they count elsewhere too. */
+  /**
+   * Counts another member's confirmation of a suspicion. The first few are gossiped on, so that the other
+   * members shorten their timeouts too.
+   */
   #confirm(rumour: Rumour): void {
     if (this.#suspicions.get(rumour.node)?.confirm(rumour.by)) this.#gossip.add(rumour);
   }

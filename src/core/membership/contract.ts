@@ -189,9 +189,9 @@ export function syncScale(members: number): number {
 }
 
 /**
- * How slow this process itself seems to be (Lifeguard, LHA-Probe); 0 is healthy. Each point adds one base
- * period and timeout, so that a slow member does not declare others dead. Answered probes reduce the score;
- * failed probes, missing nacks, refuted suspicions and stalls increase it.
+ * A score for how slow this process itself seems to be (Lifeguard, LHA-Probe); 0 is healthy. The probe period
+ * and timeout are multiplied by the score plus one, so that a slow member does not declare healthy ones dead.
+ * Answered probes reduce the score; failed probes, missing nacks, refuted suspicions and stalls increase it.
  */
 export class LocalHealth {
   readonly #max: number;

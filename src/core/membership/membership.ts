@@ -130,7 +130,10 @@ export class Membership {
     if (this.#now >= this.#tryDeadAt) this.#tryDead();
   }
 
-  /** A stall does not count as time, and nobody is declared dead during the following period. */
+  /**
+   * Handles a stall of this process, during which it could not read responses. Open probes get their full
+   * time again, and no member is declared dead for one more probe period.
+   */
   #onStall(lateTicks: number): void {
     const { probeTicks, stallDoubtMax } = this.#timing;
     this.#health.worsen(Math.min(stallDoubtMax, Math.ceil(lateTicks / probeTicks)));
@@ -197,8 +200,8 @@ export class Membership {
   }
 
   /**
-   * Responds to a sync if the sender wants that. Otherwise this is the response to our own sync, which
-   * shows that the others know this member.
+   * Handles a `sync` message. If it is a request, sends our own beliefs back. Otherwise it is the response to
+   * our request, which shows that this member has joined the group.
    */
   #onSync(from: NodeId, wantsAnswer: boolean): void {
     if (wantsAnswer) {

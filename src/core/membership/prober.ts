@@ -14,8 +14,8 @@ interface Probe {
   readonly target: NodeId;
   readonly sequence: number;
   /**
-   * True for a regular probe. False if a lost connection caused it; it then says nothing about this
-   * member's own health.
+   * True for a regular, periodic probe. False for an extra probe after a lost connection, whose result does
+   * not affect this member's own health score.
    */
   readonly inTurn: boolean;
   timeoutAt: number;
@@ -57,7 +57,10 @@ export class Prober {
     this.#nextTurnAt = timing.probeTicks + random.below(timing.probeTicks);
   }
 
-  /** When the next open probe needs attention. Turns may start a little late. */
+  /**
+   * When the next open probe times out or ends. The start of the next regular probe is not included, because
+   * it may be a little late.
+   */
   get dueAt(): number {
     let dueAt = Number.POSITIVE_INFINITY;
     for (const { asked, timeoutAt, endsAt } of this.#probes.values()) {
@@ -132,8 +135,8 @@ export class Prober {
   }
 
   /**
-   * Probes a disconnected node through other members at once. Those that have no connection to it also
-   * respond at once.
+   * Called when the connection to `node` is lost. Asks other members to probe it, without first waiting for a
+   * direct ping to time out. A member that has also lost its connection to `node` responds at once.
    */
   onDisconnected(node: NodeId, now: number): void {
     this.#cutOff.add(node);

@@ -26,8 +26,8 @@ export interface ItemRow {
   readonly value: Uint8Array | null;
   readonly version: Version;
   /**
-   * The write that the value comes from; null when the log ordered it, with version.index as
-   * counter.
+   * Identifies the write with consistency `one` that the value comes from. null if the value was written
+   * through the log, in which case `version.index` identifies the write.
    */
   readonly dot: Dot | null;
 }
@@ -76,8 +76,8 @@ export interface SessionRow {
   /** The greatest `issuedAt` of the client's writes. */
   readonly lastIssued: Timestamp;
   /**
-   * A write that was issued at or before this time may have been executed before the session
-   * existed.
+   * Writes that were issued at or before this time are refused. They may already have been executed in an
+   * earlier session of this client that was evicted.
    */
   readonly horizon: Timestamp;
   /** The results of all lower sequence numbers were removed. */
@@ -346,8 +346,8 @@ export class RowTable<Row extends StateRow & RemovedRow> {
 }
 
 /**
- * The keys that a storage found after a restart. They are loaded when they are needed, so that the start is
- * fast. A key that was taken belongs to the caller.
+ * The keys that are on disk after a restart. They are loaded only when needed, so that the start is fast.
+ * Each key can be taken once, and the caller must keep it from then on.
  */
 export interface StoredItems {
   /** The number of keys with a value that were not taken. */

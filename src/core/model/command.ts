@@ -49,8 +49,8 @@ export interface WatermarkCommand {
 }
 
 /**
- * A former replica has no tentative writes left, or its disk is lost: no tombstones are kept for
- * it.
+ * Tells a partition to stop keeping tombstones for a former replica. Logged once that node has no unmerged
+ * writes left, or its disk is lost.
  */
 export interface OwnerReleasedCommand {
   readonly kind: 'owner-released';
@@ -171,8 +171,8 @@ export interface MemberJoinedCommand {
 }
 
 /**
- * Control group: every group replaces the member. `leaving`: it is running and hands its data over.
- * `lost`: its disk is considered lost.
+ * Control group: starts to remove a member, which every group then replaces. `how` is `leaving` if the member
+ * is running and hands its data over, or `lost` if its disk is considered lost.
  */
 export interface MemberDepartingCommand {
   readonly kind: 'member-departing';

@@ -23,8 +23,9 @@ export const limits = {
   aliveTicksLarge: 30,
   silenceTicksLarge: 90,
   /**
-   * After this process has stalled, at most this many ticks (half the shortest election timeout) are
-   * counted, because messages from leaders may be waiting to be read.
+   * After this process has stalled, Raft timers advance by at most this many ticks (half the shortest
+   * election timeout). Otherwise a follower would start an election before reading the heartbeats that have
+   * arrived.
    */
   lateTicksMax: 15,
   /**
@@ -41,7 +42,7 @@ export const limits = {
   probeTimeoutTicks: 20,
   /** The number of other members that are asked to probe a member that does not respond. */
   indirectProbes: 3,
-  /** A suspicion lasts at least this × log10(members) periods. */
+  /** A suspicion lasts at least this many probe periods, multiplied by log10 of the number of members. */
   suspicionMultiplier: 3,
   /** Without confirmations, a suspicion lasts this many times longer than the minimum. */
   suspicionSpread: 6,
@@ -95,8 +96,8 @@ export const limits = {
   /** The maximum size of the uncommitted entries of a group. */
   uncommittedBytesMax: 16 << 20,
   /**
-   * The maximum size of uncommitted client writes in all groups of a node. Heartbeats would have to wait
-   * behind more data, so further writes are queued.
+   * The maximum size of uncommitted client writes in all groups of a node. Further writes are queued, because
+   * sending more data at once would delay heartbeats.
    */
   proposedBytesMax: 4 << 20,
   /** The maximum size of the writes that are queued because of `proposedBytesMax`. */

@@ -105,8 +105,8 @@ export interface ReplicaQuery {
   readonly kind: 'replica';
   readonly group: GroupId;
   /**
-   * The key. The field is not called `key`, because operations with that field are routed by it, and faults
-   * may drop them.
+   * The key to look up. The field is not called `key`, because an operation with a `key` field is routed to
+   * that key's partition, and can be dropped by faults that match keys.
    */
   readonly ofKey: string;
   /** Longer values are truncated to this size. */
@@ -114,8 +114,8 @@ export interface ReplicaQuery {
 }
 
 /**
- * A tentative write that only a removed node still has. Refused until it is merged, so that the
- * client repeats it; merged only once.
+ * Asks the cluster to merge a write with consistency `one` that was saved from a removed node. The request is
+ * refused until the merge is applied, so the client keeps repeating it. The write is merged only once.
  */
 interface HandIn {
   readonly kind: 'hand-in';

@@ -24,21 +24,26 @@ export type LogRecord =
   /** All data of the group was removed. Later records belong to a new replica. */
   | ({ readonly kind: 'group-dropped' } & GroupDrop);
 
-/** Records that this node dropped a group for the `life`th time. A new replica must respect `hardState`. */
+/**
+ * Records that this node has deleted its replica of a group. `life` counts these deletions. A later replica
+ * of the group must start with the term and vote in `hardState`.
+ */
 export interface GroupDrop {
   readonly group: GroupId;
   readonly life: number;
   readonly hardState: HardState;
 }
 
-/** Becomes durable as a whole, drops and snapshots first. */
+/**
+ * A batch of writes that the storage must make durable. Drops and snapshots are written before the records.
+ */
 export interface PersistBatch {
   readonly number: number;
   /** Installed atomically and synced before the records are written. */
   readonly snapshots: readonly { readonly group: GroupId; readonly snapshot: Snapshot }[];
   /**
-   * Groups whose state is removed. `life` and hard state are stored and synced before the
-   * `group-dropped` records are written. No group is in both lists.
+   * The groups whose replicas are deleted. Each drop is synced before its `group-dropped` record is written.
+   * A group never appears both here and in `snapshots`.
    */
   readonly drops: readonly GroupDrop[];
   readonly records: readonly LogRecord[];
@@ -124,11 +129,9 @@ const noHardState: HardState = { term: term(0), votedFor: null };
 export const dotKey = ({ origin, counter }: Dot): string => `${origin}/${counter}`;
 
 /**
- * Reads the records of a write-ahead log: the log, hard state and journal of each group since it
- * was last dropped, combined with the state in the storage engine. All storages use this code. It
- * never returns a log with missing entries, but reports the gap.
- *
- * All groups of a log. Records must be added in the order in which they were written.
+ * Rebuilds the Raft log, hard state and journal of every group from the records of a write-ahead log. All
+ * storages use this class at recovery. Records must be added in the order in which they were written. If
+ * entries are missing, it reports the gap instead of returning an incomplete log.
  */
 export class LogReplay {
   readonly #groups = new Map<GroupId, GroupReplay>();
@@ -201,8 +204,9 @@ export class GroupReplay {
   }
 
   /**
-   * Combines the log with the storage engine, which has the state at `point` and the last `drop`.
-   * If a crash prevented the drop from being logged, the log is obsolete.
+   * Combines the replayed log with what the storage engine has: the state at `point`, and the group's last
+   * `drop`. If the engine has a drop that the log lacks, the node crashed in between, and the log is
+   * discarded.
    */
   join(point: AppliedPoint | null, drop: GroupDrop | null = null): JoinedLog {
     const life = drop?.life ?? 0;
@@ -231,8 +235,8 @@ export class GroupReplay {
   }
 
   /**
-   * Joins a log whose start is unknown. It either continues after the applied point, or begins with its
-   * first entry.
+   * Decides where a log starts when its older segments were deleted. If all its entries come after the
+   * applied point, it starts at that point. Otherwise its first entry becomes the start.
    */
   #joinTail(point: AppliedPoint): JoinedLog {
     const [first, ...rest] = this.#entries;
@@ -267,8 +271,8 @@ export class GroupReplay {
   }
 
   /**
-   * Applies a `log-start` record. One that lies before the current start is only a copy at the head of a
-   * later segment.
+   * Applies a `log-start` record. Every new segment repeats the last such record, so one that lies before the
+   * current start is only a copy and is ignored.
    */
   #restart(start: LogStart): void {
     if (start.index + 1 < this.#firstIndex) return;

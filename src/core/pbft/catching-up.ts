@@ -18,7 +18,10 @@ type StatePart = Extract<PbftMessage, { readonly kind: 'state' }>;
 const repeatedMax = 16;
 /** Another node is asked for the state after this many calls of `ask` in which no chunk has arrived. */
 const silentAsksMax = 5;
-/** How many calls of `ask` a copy of the state may take at first. The limit doubles whenever it is hit. */
+/**
+ * The timeout for copying the state from another node, counted in calls of `ask`. It doubles each time that a
+ * copy takes longer.
+ */
 const copyAsksMax = 100;
 
 export class CatchingUp {
@@ -44,8 +47,8 @@ export class CatchingUp {
   #copyAsksMax = copyAsksMax;
   install: Installation | null = null;
   /**
-   * True if a node needs a copy of the state and nobody has kept one, so the primary must reach the next
-   * checkpoint.
+   * True if some node needs a copy of the state, but no node has one to offer. The primary then proposes
+   * batches, even empty ones, until the next checkpoint creates a copy.
    */
   isCheckpointNeeded = false;
 
@@ -204,8 +207,8 @@ export class CatchingUp {
   }
 
   /**
-   * The latest checkpoint that can be offered to others. One honest signer is enough, because what it has
-   * executed is committed.
+   * The latest checkpoint that this node can prove to others. It needs only f + 1 signatures instead of a
+   * quorum: one of these signers is honest, and an honest node executes only committed batches.
    */
   get #latestProof(): Signed<Checkpoint> | null {
     const { stable, self, low, faultyMax } = this.#state;
@@ -279,8 +282,8 @@ export class CatchingUp {
   }
 
   /**
-   * The view in which requests are being ordered. A node that has left it alone uses the view that most
-   * others report.
+   * The view in which the cluster is ordering requests. While this node is changing views, the others may be
+   * carrying on without it, so it returns the median of the views that they report.
    */
   get activeView(): Term {
     const { isChanging, view } = this.#state;

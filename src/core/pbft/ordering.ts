@@ -24,8 +24,8 @@ export function addRequest(state: PbftState, request: Request): void {
 }
 
 /**
- * True if the primary has a reason and room to begin a batch. With `isNeeded`, even an empty batch is
- * proposed.
+ * True if this node is the primary, has requests to order, and has not too many batches in progress. With
+ * `isNeeded`, it may propose a batch even without requests.
  */
 export function mayPropose(state: PbftState, isNeeded: boolean): boolean {
   const { isPrimary, lastProposed, executed, high, unordered, bounds } = state;
@@ -137,8 +137,8 @@ function prepareIfAgreed(state: PbftState, slot: Slot): void {
 }
 
 /**
- * Signs a `commit` vote. It can be signed again at any time, because its proof is part of every later
- * `view-change`.
+ * Returns this node's `commit` vote for a prepared batch, and signs one if necessary. Signing again later is
+ * safe, because every later `view-change` of this node reports that the batch was prepared.
  */
 export function commitVote(
   state: PbftState,
@@ -159,7 +159,10 @@ function decideIfCommitted(state: PbftState, slot: Slot, vote: PbftVote): void {
   if (proof.signatures.length >= state.quorum) decide(state, slot, proof);
 }
 
-/** Marks a batch as committed. The proof is valid in any view, because a quorum's votes convince everyone. */
+/**
+ * Marks a batch as committed, and executes what is ready. `proof` has the `commit` votes of a quorum, so it
+ * counts even if it comes from a different view than this node's.
+ */
 function decide(state: PbftState, slot: Slot, proof: Signed<PbftVote>): void {
   slot.committed = proof;
   executeCommitted(state);

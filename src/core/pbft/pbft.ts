@@ -32,11 +32,11 @@ const doublingsMax = 6;
 const busyFactor = 4;
 const busyFactorMax = 5;
 /**
- * Each tick that executes a batch undoes this share of one timeout doubling. The timeout shrinks slowly,
- * because a single batch does not prove that the primary works.
+ * How much the number of timeout doublings decreases in each tick in which a batch was executed. It decreases
+ * slowly, because a single batch does not prove that the primary works.
  */
 const doublingEnded = 0.1;
-/** The primary counts as ignoring a request once that has waited this many times the timeout. */
+/** If a request has waited for this many timeouts, the primary is considered to be ignoring it. */
 const ignoredFactor = 5;
 
 export class Pbft {
@@ -213,8 +213,9 @@ export class Pbft {
   }
 
   /**
-   * Accepts a request that another node has relayed. A recently executed one is ignored, because the sender
-   * may just be behind. If it keeps relaying it, the request is ordered again, which is harmless.
+   * Accepts a client's request that another node has relayed. A request that was executed recently is
+   * ignored, because the relaying node may just be behind. If that node keeps relaying it, the request is
+   * eventually ordered a second time, which is harmless.
    */
   #onRelay(request: Request): void {
     const { seals, recent, waiting, mayBeOrdered } = this.#state;
@@ -241,8 +242,9 @@ export class Pbft {
   }
 
   /**
-   * How many ticks to wait before replacing the primary. It grows on a busy machine, where every primary is
-   * slow. A liar can exploit that, but only up to a limit.
+   * How many ticks to wait before replacing the primary. The timeout grows with the usual wait of a request,
+   * because on a busy machine every primary is slow. That growth is capped, so a faulty primary cannot extend
+   * its timeout forever by being slow.
    */
   get #patience(): number {
     const { bounds, usualWait } = this.#state;

@@ -51,8 +51,9 @@ export class PbftState {
   /** The slots of the sequence numbers after the stable checkpoint. */
   readonly slots = new Map<LogIndex, Slot>();
   /**
-   * The known batches. Each is kept until a checkpoint covers its sequence number, even if a later view has
-   * put another batch there, because a node with proof of the earlier one may bring it back.
+   * The known batches, by digest. Each is kept until a checkpoint covers its sequence number, even if a later
+   * view has proposed another batch for that number. A further view change can still choose the earlier
+   * batch, if some node has proof that it was prepared.
    */
   readonly batches = new Map<Digest, BatchRow>();
   readonly waiting = new Map<string, Waiting>();

@@ -20,8 +20,8 @@ export function startViewChange(state: PbftState, view: Term): void {
 }
 
 /**
- * This node's `view-change` message. It is the same after a restart, because a node that is changing views
- * accepts no more proofs of earlier ones.
+ * Returns this node's `view-change` message, and signs one if necessary. Rebuilding it after a restart gives
+ * the same message, because the prepared batches that it lists do not change during a view change.
  */
 export function ownChange(state: PbftState): Signed<ViewChange> {
   const { view, stable, self } = state;
@@ -41,7 +41,8 @@ export function onViewChange(state: PbftState, from: NodeId, signed: Signed<View
   if (isPast || view <= known) return;
   if (!state.proofs.isFrom(from, signed) || !state.proofs.isJustified(signed)) return;
   state.changes.set(from, signed);
-  // The primary may resign. It cannot choose its successor, or a liar could resign forever.
+  // If the primary itself asks for a view change, follow at once. Go to the next view, not to the one that it
+  // names, or a faulty primary could choose a view in which it is the primary again.
   const hasResigned = !state.isChanging && from === state.primaryOf(state.view);
   if (hasResigned) startViewChange(state, nextView(state));
   joinOthers(state);

@@ -109,7 +109,10 @@ function without(table: PlacementTable, other: PlacementTable): readonly GroupPl
   );
 }
 
-/** Counts the load of each node, and chooses a node at its limit only if there are too few others. */
+/**
+ * Counts how often each node was chosen. `choose` avoids nodes that have reached the limit, unless there are
+ * too few others.
+ */
 class Load<T> {
   readonly #count = new Map<T, number>();
   readonly #cap: number;

@@ -299,14 +299,17 @@ export function electorate(options: {
   return voters.map(({ node }) => node);
 }
 
-/** The last of the voters that share their zone with the most others. */
+/** A voter from the zone that has the most voters. If several qualify, it returns the last one. */
 function mostCrowded(voters: readonly RingMember[]): RingMember {
   return voters.reduce((most, voter) =>
     sharedZoneCount(voter, voters) >= sharedZoneCount(most, voters) ? voter : most,
   );
 }
 
-/** The first other member whose zone has the fewest voters. */
+/**
+ * A candidate that is not a voter yet, from the zone that has the fewest voters. If several qualify, it
+ * returns the first one.
+ */
 function leastCrowded(
   candidates: readonly RingMember[],
   voters: readonly RingMember[],

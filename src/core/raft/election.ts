@@ -140,9 +140,9 @@ function grantPreVote(state: RaftState, from: NodeId, request: RequestVote): voi
 }
 
 /**
- * If two pre-candidates with equal logs ask each other at the same time, both would win and then
- * split the vote. So the one with the lower name goes first, unless the other one has already
- * refused it.
+ * True if this node should refuse `other` a pre-vote because it wants to go first itself. If two
+ * pre-candidates with equal logs granted each other's request, both would start an election and split the
+ * vote. So the node with the lower name goes first, unless `other` has already refused it.
  */
 function isMyTurn(state: RaftState, other: NodeId, request: RequestVote): boolean {
   if (state.role !== 'pre-candidate' || state.votes.has(other)) return false;
@@ -150,8 +150,8 @@ function isMyTurn(state: RaftState, other: NodeId, request: RequestVote): boolea
 }
 
 /**
- * A node with an older log is campaigning, so there is no leader. This node has the better log and
- * should campaign soon.
+ * Shortens the election timeout of a follower that has no leader. Called when a node with an older log asks
+ * for votes, because this node has the better chance to win.
  */
 function campaignSoon(state: RaftState): void {
   const isLeaderGone = state.leader === null || state.leaseWaived;
@@ -230,9 +230,8 @@ function nextTerm(state: RaftState): Term {
 }
 
 /**
- * Voters may campaign. So may a node that was a voter before an uncommitted change: if it has the
- * longest log, the others cannot win without its vote. It does not count itself (thesis, section
- * 4.2.2).
+ * True for a voter, and for a former voter whose removal is not committed yet. The former voter may have the
+ * longest log, in which case no other node can win. It does not count its own vote (thesis, section 4.2.2).
  */
 function mayCampaign(state: RaftState): boolean {
   const { configurations, self, isConfigurationCommitted } = state;
@@ -291,9 +290,9 @@ function admitNewer(state: RaftState, from: NodeId, message: RaftMessage): boole
 }
 
 /**
- * Handles a message from an older term. This node may have raised its term while it was disconnected, and
- * would then ignore the leader forever. So it responds with its term: a leader steps down, which lets the
- * next election include this node, and a candidate catches up.
+ * Handles a message from an older term, by responding with our term. A leader then steps down, and a
+ * candidate adopts the term. Without this, a node that raised its term while it was disconnected would ignore
+ * the leader forever.
  */
 function admitOlder(state: RaftState, from: NodeId, message: RaftMessage): boolean {
   const { term } = state;

@@ -63,8 +63,8 @@ function isStored({ log }: RaftState, entry: Entry | undefined): boolean {
 }
 
 /**
- * Suggests where the logs may agree: never below the commit index, and skipping whole terms that
- * are higher than the leader's term at that point.
+ * Refuses an append that does not match our log, with a hint where the leader should try next. The hint is
+ * our last entry up to `prevIndex` whose term is at most `prevTerm`, but never below the commit index.
  */
 function refuse(state: RaftState, to: NodeId, append: Append): void {
   const { log } = state;
@@ -90,8 +90,8 @@ function isContiguous({ prevIndex, entries }: Append): boolean {
 export function onHeartbeat(state: RaftState, from: NodeId, heartbeat: Heartbeat): void {
   followLeader(state, from);
   state.commitTo(logIndex(Math.min(heartbeat.commitIndex, state.log.lastIndex)));
-  // Do not go quiet if the leader was reported as down, because that report would not come again to wake
-  // the group.
+  // Keep the election timer running if the leader's node is already reported as down. A quiet follower relies
+  // on that report to wake up, and the report would not come a second time.
   const mayRest = !state.down.has(from) && hasEverything(state, heartbeat.commitIndex);
   state.quiet = heartbeat.quiesce && mayRest;
   reportProgress(state, from, heartbeat.readRound);

@@ -64,7 +64,10 @@ export class RaftState {
   /** Ticks of this group. Does not advance while the group is quiet. */
   now = 0;
   quiet = false;
-  /** True when the connection to the leader was lost: its lease no longer protects it. */
+  /**
+   * True if the connection to the leader was lost. This node then considers vote requests at once, although
+   * it has heard from the leader recently.
+   */
   leaseWaived = false;
   /** This follower reports to the leader as soon as it has applied this index; 0 if no report is due. */
   reportAppliedAt = 0;
@@ -118,8 +121,8 @@ export class RaftState {
   get isLeaseValid(): boolean {
     if (this.leadership !== null) return true;
     if (this.leader === null || this.leaseWaived) return false;
-    // The timer does not run while the group is quiet. Heartbeats between nodes extend the lease
-    // then.
+    // While the group is quiet, the timer is stopped and the lease stays valid. The heartbeats between nodes
+    // then show whether the leader is alive.
     return this.timer.elapsed < limits.electionTicksMin;
   }
 

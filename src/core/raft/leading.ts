@@ -129,7 +129,8 @@ function repeatAppend(state: RaftState, leadership: Leadership, progress: Progre
   } else if (progress.mode === 'replicate' && progress.inFlight > 0) {
     if (progress.next > state.log.start.index) sendAppend(state, progress, 0);
     else {
-      // All appends in flight may be lost, and the entries are already compacted: send a snapshot.
+      // The unanswered appends may be lost, and their entries are already compacted. Go back to probing,
+      // which leads to a snapshot if the member lacks them.
       progress.becomeProbe();
       leadership.appendsDue = true;
     }
@@ -166,7 +167,7 @@ function onAppended(
   progress: Progress,
   answer: Appended,
 ): void {
-  // No member can have more entries of this term than its leader, so the sender is faulty.
+  // Ignore a response about an index beyond the end of our log. We never sent it, so the sender is faulty.
   if (answer.index > state.log.lastIndex) return;
   progress.applied = Math.max(progress.applied, answer.appliedIndex);
   if (answer.success) onMatched(state, leadership, progress, answer.index);

@@ -118,9 +118,9 @@ export class Log {
   }
 
   /**
-   * The highest index up to `upTo` whose term is at most `term`: the last point where a log with
-   * `term` at `upTo` may agree with this one. start.index - 1 when that point is compacted. Binary
-   * search works because terms never decrease.
+   * Finds the highest index up to `upTo` whose entry has a term of at most `term`. Leaders and followers use
+   * it to guess where their logs agree. Returns `start.index - 1` if that entry is compacted. Binary search
+   * works because terms never decrease.
    */
   lastIndexOfTermAtMost(term: Term, upTo: LogIndex): LogIndex {
     let low = this.#start.index - 1;
@@ -343,8 +343,8 @@ export class Persistence {
   }
 
   /**
-   * The log was truncated at `index`, so writes in progress prove nothing beyond it, even if the
-   * same entry is appended again.
+   * Called when the entries from `index` on were removed. Disk writes that are in progress contain the old
+   * entries, so their completion must not mark anything from `index` on as durable.
    */
   truncatedFrom(index: number): void {
     this.#unstableFrom = Math.min(this.#unstableFrom, index);

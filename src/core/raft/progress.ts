@@ -17,8 +17,8 @@ export interface SnapshotTransfer {
   chunk: number;
   sentAt: number;
   /**
-   * True after this chunk was sent again: only then may an acknowledgement go back to an earlier
-   * chunk.
+   * True if this chunk was sent a second time. Only then may an acknowledgement make the transfer go back to
+   * an earlier chunk.
    */
   resent: boolean;
 }
@@ -188,9 +188,9 @@ export class Progress {
 }
 
 /**
- * Thresholds for whether a learner keeps up with the log (thesis, section 4.2.1). A round ends when the
- * learner has everything that the log contained at its start. A quick round means that it has caught up,
- * and a slow one that it has fallen behind. The two differ so that the status does not flicker.
+ * A learner catches up in rounds, each of which ends when it has all entries that existed at the round's
+ * start (thesis, section 4.2.1). It has caught up if a round takes less than `quickTicks`, and has fallen
+ * behind if one takes more than `slowTicks`. The gap between the two keeps the status from flickering.
  */
 const quickTicks = limits.electionTicksMin;
 const slowTicks = limits.electionTicksMax;

@@ -81,7 +81,8 @@ function notifyRemoved(state: RaftState, leadership: Leadership): void {
   const isGone = ({ node }: Progress) => !state.configurations.isMember(node);
   const gone = [...leadership.progress.values()].filter(isGone);
   if (gone.length === 0) return;
-  // Do not wait for a response: a former leader may still need the outcome of its proposals.
+  // Send even if an earlier probe is unanswered, because this is the last chance. A removed node that was the
+  // leader may still need to learn whether its proposals were committed.
   for (const progress of gone) if (progress.mode === 'probe') progress.paused = false;
   replicateToAll(state, leadership);
   for (const progress of gone) sendCommit(state, progress);
@@ -162,8 +163,8 @@ function whyNotNow(state: RaftState, { transfer }: Leadership): ChangeRefusal | 
   if (isJoint(configuration) || index > state.appliedIndex) {
     return { kind: 'change-in-progress', configuration, index };
   }
-  // An earlier leader may have left an uncommitted configuration that only this node knows
-  // (Ongaro's correction of single-server changes, 2015).
+  // Allow no change until an entry of this term is committed. Otherwise the change could conflict with an
+  // uncommitted configuration of an earlier leader (Ongaro's correction of single-server changes, 2015).
   return state.hasCommittedInTerm ? null : { kind: 'term-not-committed' };
 }
 
@@ -211,8 +212,9 @@ function refusePromotion(
 }
 
 /**
- * The learner has the log, including the entry that made it a learner. A former voter that does not
- * know this entry would not vote when the new majority needs it.
+ * True if the learner keeps up with the log, and has the entry with the current configuration. A node that
+ * was removed and added again needs that entry: without it, it believes that it is not a member, and refuses
+ * to vote.
  */
 export function isCaughtUp(state: RaftState, { catchUp, match }: Progress): boolean {
   return catchUp.isCaughtUp && match >= state.configurations.currentIndex;

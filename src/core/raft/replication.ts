@@ -11,15 +11,12 @@ import type { Leadership, RaftState } from './group-state.ts';
 import type { Progress, SnapshotTransfer } from './progress.ts';
 
 /**
- * How a leader sends its log and its snapshots to the members (Raft paper, sections 5.3 and 7).
- * Appends are sent once per output, however many entries were proposed. Each lagging member has one
- * snapshot chunk in flight.
+ * Sends each member the entries or the snapshot chunk that it should get now (Raft paper, sections 5.3 and 7;
+ * progress.ts). It runs once per output, however many entries were proposed.
  *
- * A majority is enough to commit an entry. With `lateMembers`, new entries therefore go at once only to the
- * members that are needed for one, and to the others with the next heartbeat, many in one message. If one of
- * the others answers first, the members that were asked before it are avoided for a while.
- *
- * Sends every member what it should have by now, as far as its state allows (progress.ts).
+ * A majority is enough to commit an entry. So if `lateMembers` is set, new entries go at once only to a
+ * majority, and the remaining members get them in one message with the next heartbeat. A member that is slow
+ * to respond is left out of that majority for a while.
  */
 export function replicate(state: RaftState, leadership: Leadership): void {
   leadership.appendsDue = false;
@@ -43,8 +40,8 @@ export function replicateToAll(state: RaftState, leadership: Leadership): void {
 }
 
 /**
- * Called with every heartbeat, to send all members the entries that they lack. It first notes how far each
- * was sent before, so that late members can be detected.
+ * Called with every heartbeat, to send all members the entries that they lack. It first saves in `askedIndex`
+ * the last entry that each member was already sent, which `findLateMembers` needs.
  */
 export function replicateWithHeartbeat(state: RaftState, leadership: Leadership): void {
   for (const progress of leadership.progress.values()) progress.askedIndex = progress.next - 1;
@@ -52,8 +49,8 @@ export function replicateWithHeartbeat(state: RaftState, leadership: Leadership)
 }
 
 /**
- * Called when a member has the log up to `index`. Marks the members that were sent those entries earlier
- * and still lack them as late.
+ * Called when some member has confirmed the log up to `index`. Any other member that was sent its entries
+ * earlier, but has not confirmed them yet, is marked as late.
  */
 export function findLateMembers(state: RaftState, leadership: Leadership, index: LogIndex): void {
   for (const { node, match, askedIndex } of leadership.progress.values()) {
@@ -107,9 +104,9 @@ export function resumeNewMembers(state: RaftState, leadership: Leadership): void
 }
 
 /**
- * A member whose log ends before this index gets a snapshot instead of entries. Entries from before it
- * joined may list an earlier node of the same name. With only some of those, it would vote as that node,
- * without knowing what that node had acknowledged.
+ * A member whose log ends before this index gets a snapshot instead of entries. Entries from before the
+ * member joined may list an earlier node of the same name as a voter. If the member had received only those,
+ * it would vote in that node's place, without the entries that the earlier node had acknowledged.
  */
 function firstSendable({ log, configurations }: RaftState, { node }: Progress): number {
   return Math.max(log.start.index, configurations.memberSince(node) - 1);
@@ -150,8 +147,8 @@ export function sendCommit(state: RaftState, progress: Progress): void {
 const resendTicks = 2 * limits.heartbeatTicks;
 
 /**
- * The member needs entries that are compacted, or older than its membership. Waits until the member
- * answers, and until the entry that added it is applied.
+ * Starts sending a snapshot to a member that cannot be sent entries (see `firstSendable`). Does nothing while
+ * the member is not responding, or while the entry that added it is not applied here.
  */
 function beginSnapshot(state: RaftState, leadership: Leadership, progress: Progress): void {
   const since = state.configurations.memberSince(progress.node);
@@ -211,8 +208,9 @@ export function onSnapshotAck(
 }
 
 /**
- * Moving forward is always allowed. Moving back is allowed only after a chunk was repeated: an old
- * acknowledgement must not start a second transfer, but a restarted member has lost its chunks.
+ * Moves a snapshot transfer to the chunk that the member asks for, or returns false to ignore the request. A
+ * request for an earlier chunk is usually a delayed acknowledgement. It counts only after the current chunk
+ * had to be resent, because the member may then have restarted and lost its chunks.
  */
 function moveTo(transfer: SnapshotTransfer, nextChunk: number): boolean {
   if (nextChunk <= transfer.chunk && !transfer.resent) return false;
@@ -233,7 +231,10 @@ export function resendChunks(state: RaftState, leadership: Leadership): void {
   }
 }
 
-/** A snapshot in progress still needs the entries after this index; Infinity when there is none. */
+/**
+ * The highest index up to which the log may be compacted. A member that is receiving a snapshot will need the
+ * entries after it. Infinity if no snapshot is being sent, or if the log has grown too large to wait.
+ */
 export function compactionFloor(state: RaftState): number {
   if (state.leadership === null || state.log.bytes > 4 * state.bounds.logBytesMax) {
     return Number.POSITIVE_INFINITY;
@@ -339,12 +340,11 @@ function sendHeartbeat(
 }
 
 /**
- * Linearizable reads without a log entry (ReadIndex; Raft paper, section 8; thesis, section 6.4):
- * remember the commit index, confirm by a round of heartbeats that this node still leads, and
- * answer once that index is applied.
+ * Starts a round of heartbeats that confirms this node's leadership for all waiting reads (ReadIndex; Raft
+ * paper, section 8; thesis, section 6.4). Each read is answered once the current commit index is applied.
  *
- * Starts a round for all waiting reads, but only after this leader has committed an entry of its
- * term: until then its commit index may be behind what an earlier leader acknowledged.
+ * The round waits until this leader has committed an entry of its own term. Before that, its commit index may
+ * be behind what an earlier leader acknowledged.
  */
 export function beginReadRound(state: RaftState, leadership: Leadership): void {
   if (!leadership.reads.canBegin || !state.hasCommittedInTerm) return;

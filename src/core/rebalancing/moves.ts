@@ -81,7 +81,7 @@ export class Moves {
   /** Takes the next step of a group's move. Returns false if the group is already in place for this row. */
   #advance(replica: Replica, row: ControlRow, budget: Budget): boolean {
     const { configuration } = replica.raft;
-    // A group may have been moved by a newer row than this node has applied.
+    // Wait if the group was configured from a newer placement than this node knows, so as not to undo that.
     if (replica.group !== controlGroup && epochOf(configuration) > row.epoch) return true;
     const isReleasing = releaseLost(replica, row);
     const wanted = desiredRow(row, replica.group);
@@ -148,9 +148,11 @@ export class Moves {
   }
 
   /**
-   * Selects the nodes that may vote in the control group now. A new voter must have been stable for a
-   * while, or the majority would depend on a node that comes and goes. But adding one to an even number of
-   * voters does not raise the majority, so that happens at once, unless a live voter leaves in exchange.
+   * Selects which of the `ready` nodes may vote in the control group now. A new voter must have been
+   * reachable for a while, or the majority would depend on a node that comes and goes.
+   *
+   * One node may skip this wait if the number of voters is even and no live voter is leaving (`someGo`).
+   * Going from 2 to 3 voters, for example, does not raise the majority.
    */
   #stableOf(
     ready: readonly NodeId[],
@@ -180,7 +182,10 @@ function releaseLost(replica: Replica, row: ControlRow): boolean {
   return departed.length > 0;
 }
 
-/** True if a member is leaving, and the group's log does not contain the placement without it yet. */
+/**
+ * True if a member is departing, and this group's configuration still has an epoch from before the departure.
+ * The group must log the newer epoch before it can report that it no longer needs the member.
+ */
 function isReportDue({ group, raft }: Replica, { departures }: ControlRow): boolean {
   if (group === controlGroup) return false;
   const epoch = epochOf(raft.configuration);
@@ -228,12 +233,12 @@ interface DeparturesOptions {
 }
 
 /**
- * How the control group learns that a departing member is no longer needed. The leader of each group
- * reports it once the member is out of the committed configuration and none of its writes with
- * consistency `one` can be left, and repeats that until the control group has recorded it. The
- * configuration must belong to a placement without the member: then no later leader of the group can add
- * the member again, however old its view of the control group is (moves.ts). The control group itself
- * releases the member last.
+ * Tells the control group when a departing member is no longer needed. The leader of each group reports this,
+ * repeatedly, once the member is out of the committed configuration and has no unmerged writes left. The
+ * control group itself releases the member last.
+ *
+ * The configuration must have the epoch of a placement without the member. Then no later leader of the group
+ * can add the member again, however old its view of the control group is.
  */
 export class Departures {
   readonly #options: DeparturesOptions;

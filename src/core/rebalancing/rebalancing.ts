@@ -114,8 +114,8 @@ export class Rebalancer {
   }
 
   /**
-   * True if the cluster file should be read again. The leader may have joined while this node was cut off,
-   * so that this node refuses its connections.
+   * True if no leader has been heard for so long that the cluster file should be read again. The leader may
+   * be a node that joined while this one was cut off, and this node refuses connections from unknown nodes.
    */
   get wantsMembers(): boolean {
     return this.#leaderlessTicks >= leaderlessTicksMax;
@@ -190,8 +190,8 @@ export class Rebalancer {
     const committed = committedBy(message);
     if (replica !== null && committed !== null && message.term >= replica.raft.term) {
       this.#removalCheck.onLeaderHeard(replica);
-      // A heartbeat's commit index is capped at what this node has, so it does not show how far behind the
-      // node is.
+      // Remember the leader's commit index: the replica is up to date once it has applied that far.
+      // Heartbeats do not count, because their commit index is capped at what this node already has.
       if (message.kind !== 'heartbeat') replica.provenAt ??= committed;
     }
     return replica;
@@ -199,8 +199,8 @@ export class Rebalancer {
 
   #createFor(group: GroupId, message: RaftMessage): Replica | null {
     const { factory, durability, replicas, onCreated, outbox } = this.#options;
-    // Heartbeats also create the replica, because the first append may be lost and is only repeated after a
-    // response.
+    // Any message of a leader creates the replica, even a heartbeat. The first append may be lost, and the
+    // leader repeats it only after a heartbeat was answered.
     if (committedBy(message) === null) return null;
     const isStale = message.term < factory.promiseOf(group).term;
     if (this.#isRemoved || isStale || !factory.knows(group) || durability.isDropping(group)) {
@@ -247,9 +247,9 @@ export class Rebalancer {
   }
 
   /**
-   * The members may have changed. `newDisks` are names with a data directory that was not known here. A
-   * leader that was elected before the old disk was removed must not count the acknowledgements of the
-   * new one, so it steps down; the next leader has the removal in its log.
+   * Updates the node after the members may have changed. `newDisks` are members with a data directory that
+   * was not known here. If this node leads a group that still lists one of them, it steps down, so that it
+   * does not mistake the new disk's acknowledgements for those of the old one.
    */
   #onMembers(newDisks: readonly NodeId[]): void {
     if (!this.hasNews) return;
@@ -282,7 +282,10 @@ function committedBy(message: RaftMessage): LogIndex | null {
   }
 }
 
-/** The term and vote that the next replica of the group must respect. */
+/**
+ * The term and vote to keep when a replica is dropped. A later replica of the group starts with them, so that
+ * this node never votes twice in one term.
+ */
 function promiseOf({ raft }: Replica, retiredIn: NotAMember['term'] | undefined): HardState {
   const { term, votedFor } = raft.view();
   const isNewer = retiredIn !== undefined && retiredIn > term;

@@ -107,8 +107,8 @@ export class Releases {
   }
 
   /**
-   * Reminds the departed nodes that the group is waiting for. Nodes that still hold a replica find out by
-   * themselves.
+   * Reminds each former replica that the group still keeps tombstones for it. A node that never learned that
+   * it was a member would otherwise not ask to be released.
    */
   #remindDeparted({ group, machine, raft }: Replica): void {
     if (machine.kind !== 'data' || !raft.isLeader) return;
@@ -236,8 +236,9 @@ export class RemovalCheck {
   }
 
   /**
-   * True if the node may be told that it has left the group. In the control group, that requires it to have
-   * left the cluster: the news stops the node, and until then other groups may need its vote.
+   * True if `node` may be told that it was removed from the group. For the control group, the node must have
+   * left the cluster entirely: this message makes it exit, and other groups may still need its vote before
+   * that.
    */
   #wasRemoved(replica: Replica, node: NodeId): boolean {
     if (!isSettled(replica) || membersOf(replica.raft.configuration).includes(node)) return false;
@@ -261,8 +262,8 @@ export class RemovalCheck {
     if (replica.raft.isLeader || this.#doubts.get(replica)?.question !== question) return false;
     const { configurationIndex, configuration } = replica.raft.view();
     const { self } = this.#options;
-    // A configuration entry that is newer than the response may have added this node again. After a
-    // snapshot, that entry's index is unknown, so the list of members is checked too.
+    // Ignore the response if a newer configuration entry has added this node again. After a snapshot, the
+    // configuration can look newer than it is, so also check that it really lists this node.
     return configurationIndex < index || !membersOf(configuration).includes(self);
   }
 
@@ -301,9 +302,9 @@ function isNamed({ members }: ControlRow, node: NodeId): boolean {
 }
 
 /**
- * True for a leader that has applied its latest configuration, which is not a joint one. What it says about
- * the members then remains true, and its state includes everybody who departed. (A leader may commit
- * entries before its own disk has them, and applies them later.)
+ * True for a leader that has applied its latest configuration, which must not be a joint one. Only then is
+ * its list of members final, and its list of departed nodes complete. A committed configuration is not
+ * enough, because a leader can commit an entry before it has stored and applied it.
  */
 export function isSettled({ raft, appliedIndex }: Replica): boolean {
   if (!raft.isLeader) return false;

@@ -83,7 +83,8 @@ export class Announcements {
     const { leader } = replica.raft;
     const oldest = partition.oldestTombstoneNotPassedBy(self);
     if (leader === null || oldest === null) return;
-    // The watermark must still hold after a crash, so only synced state counts.
+    // Use the synced index instead of the applied one. After a crash the replica may fall back to the synced
+    // index, and the announcement must still be true then.
     const index = journal.watermark(replica.syncedIndex);
     if (index < oldest) {
       if (replica.syncedIndex < oldest) this.#saver.requestSync();

@@ -90,8 +90,8 @@ export class Durability {
   }
 
   /**
-   * True while the removal of the group is not durable. A new replica must wait for that: it depends on
-   * the term that is stored with the removal.
+   * True while the deletion of this group's replica is not durable yet. No new replica may be created until
+   * then, because it must start from the term that is stored with the deletion.
    */
   isDropping(group: GroupId): boolean {
     return this.#dropping.has(group);
@@ -144,7 +144,9 @@ function newBatch(number: number): OpenBatch {
 
 /** Sync after this many bytes of log, which limits what a restart must replay. */
 const syncEveryBytes = 2 << 20;
-/** Sync after this long without new entries, so that an idle node needs no log at all. */
+/**
+ * After this long without new entries, the applied state is synced, so that a restart has no log to replay.
+ */
 const restTicks = 100;
 /** The logs may grow to this multiple of their limit, so that a lagging member needs no snapshot. */
 const waitForMembersFactor = 4;
@@ -246,7 +248,8 @@ export class StateSaver {
     if (!synced) return null;
     const releasable = new Map<GroupId, LogIndex>();
     for (const [replica, index] of batch.points) {
-      // A snapshot that is being installed replaces the old log with a synced write of its own.
+      // Skip a replica that was dropped or is installing a snapshot. This batch describes its old state, and
+      // the snapshot is synced separately.
       if (replica.installing !== null || replica.dropped) continue;
       replica.syncedIndex = index;
       releasable.set(replica.group, index);

@@ -99,8 +99,8 @@ export class ReplicaFactory {
   }
 
   /**
-   * True if this data directory belongs to an initial member. A new disk under the same name does not,
-   * because it does not know what the old disk promised.
+   * True if this node is an initial member of the cluster, and still has its original data directory. A node
+   * with a new disk does not count, because it lacks the votes and entries that the old disk held.
    */
   get #isFounder(): boolean {
     const { bootstrap, self, storageId } = this.#options;
@@ -176,8 +176,9 @@ export class ReplicaFactory {
   }
 
   /**
-   * True if the log may list this node as a member only because an earlier replica or disk of the same name
-   * was one. The replica must then first prove that its state is recent (see `provenAt`).
+   * True if an earlier replica or disk with this node's name may have been in the group. The log could then
+   * list this node as a member on account of that predecessor. So the new replica must catch up with a leader
+   * before it accepts writes (see `provenAt`).
    */
   #needsProof(group: GroupId): boolean {
     const { bootstrap, self, recovered } = this.#options;
@@ -213,9 +214,9 @@ export class ReplicaFactory {
 }
 
 /**
- * After a crash between installing a snapshot and recording it, recovery discards the old log and
- * starts a new one after the snapshot. The log on disk must say so before anything is appended, or the
- * next recovery would take the new entries for a continuation of the old ones.
+ * Returns the `log-start` records to write at startup, for groups whose log is empty and starts at the
+ * applied point. Recovery discards a group's old log if the node crashed while installing a snapshot. Without
+ * this record, the next recovery would take new entries for a continuation of that old log.
  */
 export function newStarts({ groups }: Recovered): readonly LogRecord[] {
   return groups.flatMap(({ group, point, start, entries }) =>

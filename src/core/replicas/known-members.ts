@@ -69,8 +69,8 @@ export class KnownMembers {
   }
 
   /**
-   * Takes the members from the cluster file. This node keeps its own entry, because only a member may tell
-   * it that it was removed.
+   * Updates the members from the cluster file. This node stays in the list even if the file omits it, because
+   * only another member may tell it that it was removed.
    */
   onListed({ members, removed }: ListedMembers): readonly NodeId[] {
     const own = this.#listed.members.filter(({ node }) => node === this.#self);

@@ -44,9 +44,9 @@ export class Replica {
    */
   retiredTo: NodeId | null = null;
   /**
-   * Once this index is applied, the state is recent enough to accept writes with consistency `one`. It is
-   * null until a leader is heard. The log alone is no proof, because it may list this node as a member on
-   * behalf of an earlier replica or disk of the same name.
+   * The index that this replica must apply before it may accept writes with consistency `one`. null while it
+   * waits for a leader to name one. Being listed as a member in its own log is not enough, because that entry
+   * may refer to an earlier replica or disk of the same name.
    */
   provenAt: LogIndex | null = logIndex(0);
   /** True once the replica was removed from this node. Nothing may use it any more. */
@@ -88,8 +88,8 @@ export class Replica {
   }
 
   /**
-   * Proposes a command. Give it a `name` if others keep requesting it until it is done, so that
-   * `isProposed` can detect that.
+   * Proposes a command. Pass a `name` for a command that may be requested repeatedly, so that callers can
+   * check with `isProposed` whether it is already in the log.
    */
   propose(command: Command, name?: string): ProposeResult {
     this.touch();
@@ -128,8 +128,8 @@ export class Replica {
   }
 
   /**
-   * True once the state is known to be recent (see `provenAt`). A leader hears from no other leader, so an
-   * applied entry of its own term is its proof.
+   * True once the replica has applied the log up to `provenAt`. A leader has no other leader to name that
+   * index, so it qualifies as soon as it has applied an entry of its own term.
    */
   #isProven(): boolean {
     const { isLeader, term } = this.raft;
@@ -138,8 +138,8 @@ export class Replica {
   }
 
   /**
-   * True when this node is no longer a member of the group: a leader said so, or its own log does and
-   * there is no leader. It receives no more entries, so no call may wait for one here.
+   * True if this node is no longer a member of the group. Either a leader has said so, or the node knows no
+   * leader and its own log does not list it. It will receive no more entries, so no call may wait for one.
    */
   get hasLeftGroup(): boolean {
     return this.retiredTo !== null || (this.raft.leader === null && !this.raft.isMember);

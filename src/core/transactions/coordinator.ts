@@ -45,8 +45,8 @@ interface Open {
   readonly own: Part;
   readonly others: readonly GroupPart[];
   /**
-   * A snapshot read waits for locks instead of aborting, because it holds none that a writer would wait
-   * for.
+   * True for a transaction that only reads a snapshot. If its keys are locked, it waits instead of aborting.
+   * That cannot deadlock, because writers do not wait for its locks.
    */
   readonly isSnapshot: boolean;
   readonly startedAt: number;
@@ -80,7 +80,7 @@ export class Coordinator {
     return this.#open.size + this.#settled.size + this.#forgettable.length === 0;
   }
 
-  /** True while the transaction may still commit because of this coordinator. */
+  /** True if this coordinator has begun the transaction, and its outcome is not applied yet. */
   isOpen(txn: SessionRef): boolean {
     return this.#open.has(transactionName(txn));
   }
