@@ -80,7 +80,10 @@ function durationOf(text: string): number {
   throw new DsysError({ code: 'usage', message, hint: 'use a time from 1s to 1h' });
 }
 
-/** The maximum number of clients when levels are compared. More would only measure this process. */
+/**
+ * The maximum number of clients when consistency levels are compared. With more, the benchmark would measure
+ * the speed of this client process instead of the cluster.
+ */
 const clientsMax = 32;
 
 async function benchLevels(

@@ -143,7 +143,8 @@ async function play(
 }
 
 /**
- * Did the scenario do anything? One that only injects faults has done its job, although it has no verdict.
+ * True if the scenario has checked something or injected a fault. A scenario that only injects faults counts
+ * as passed, although it has no verdict.
  */
 function hasPassed({ checked, faults }: Evidence): boolean {
   return checked > 0 || Object.keys(faults?.effective ?? {}).length > 0;

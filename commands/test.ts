@@ -46,8 +46,8 @@ import {
 const workloads = Object.keys(maelstromWorkloads) as readonly MaelstromWorkloadName[];
 const possible = randomFaultKinds.filter((kind) => kindsIn('test').some((each) => each === kind));
 /**
- * The default faults of a simulation. They exclude those that a program can survive only by using a disk or
- * detecting duplicates.
+ * The default faults of a simulation. Faults that a program can survive only by writing to disk or by
+ * detecting duplicate messages are left out.
  */
 const simulatedFaults = 'pause,split,isolate,slow,flaky,reorder';
 const operationsMax = 1_000_000;
@@ -335,8 +335,8 @@ function planOf(target: Target, flags: FlagsOf<typeof Test>): TestPlan {
 }
 
 /**
- * Returns the settings that dsys may adjust. Maelstrom's defaults count as given, and so does the timeout
- * when --availability is set.
+ * Returns which settings dsys may adjust by itself, because the user has not chosen them. With Maelstrom's
+ * flags, Maelstrom's defaults count as chosen. --availability also fixes the timeout.
  */
 function openSettingsOf(flags: FlagsOf<typeof Test>): OpenSettings {
   const isOpen = (value: unknown): boolean => value === undefined && !usesMaelstromFlags(flags);

@@ -48,8 +48,8 @@ export default class Ui extends DsysCommand<typeof Ui> {
 }
 
 /**
- * Finds the `dsys test` run to show. Without a name it is the newest, if that is still running or there is
- * no cluster.
+ * Finds the `dsys test` run to show: the named one, or else the newest. Returns null if that run has ended
+ * and a cluster exists.
  */
 async function testOf(word: string | undefined) {
   const { findRun, programTests } = await import('../src/harness/runs/runs.ts');

@@ -230,8 +230,8 @@ export class DsysError extends Error {
 }
 
 /**
- * Creates an error on behalf of DsysError itself. If the class referred to itself, the bundler would rename
- * it, and Node.js would print the new name.
+ * Lets methods of DsysError create an instance without naming their own class. The bundler renames a class
+ * that refers to itself, and Node.js would then print errors under the wrong name.
  */
 function errorOf(options: DsysErrorOptions): DsysError {
   return new DsysError(options);
@@ -253,8 +253,8 @@ export function maskPasswords(text: string): string {
 }
 
 /**
- * Masks passwords in the details, except in `key`, which programs compare, and in non-enumerable
- * properties.
+ * Masks passwords in an error's details. `key` is left unchanged, because programs compare it with their own
+ * keys. Non-enumerable properties are copied as they are.
  */
 function maskDetails(details: DsysError['details']): DsysError['details'] {
   const masked = Object.defineProperties({}, Object.getOwnPropertyDescriptors(details));

@@ -75,14 +75,17 @@ export function readTemplate(kind: TemplateKind, word: string): Template {
  */
 const forCaller = ['WATCH_REPORT_DEPENDENCIES', 'NODE_TEST_CONTEXT', 'NODE_V8_COVERAGE'];
 const heapSize = /--max[-_](?:old|semi)[-_]space[-_]size(?:[-_]percentage)?=\d+/g;
-/** Under Yarn's Plug'n'Play there is no node_modules, and only these files can find the packages of dsys. */
+/**
+ * Matches the Node.js options that load Yarn's Plug'n'Play. Child processes need them to find the packages of
+ * dsys, because there is no node_modules.
+ */
 const yarnLoader =
   /--(?:require|experimental-loader) (?:"[^"]*\.pnp\.cjs"|\S*\.pnp\.(?:cjs|loader\.mjs))/g;
 
 /**
- * The environment for the Node.js programs of dsys. NODE_OPTIONS is meant for the program of the caller: it
- * can name files relative to its directory, or let a program wait for a debugger. Only the size of the heap
- * and the loaders of Yarn are passed on.
+ * The environment for the Node.js processes that dsys starts. Most of NODE_OPTIONS is removed, because it is
+ * meant for the user's program: it may name relative paths, or wait for a debugger. Only the heap size and
+ * Yarn's loaders are kept.
  */
 export function ownEnvironment(from: NodeJS.ProcessEnv = process.env): NodeJS.ProcessEnv {
   const { NODE_OPTIONS: options = '', ...others } = from;

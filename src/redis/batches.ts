@@ -81,8 +81,8 @@ export class Batches {
     const before = [...new Set(names.flatMap((name) => this.#latest.get(name) ?? []))];
     const sizeIn = (batch: Batch): number =>
       keys.filter((key) => !batch.names.has(key)).length + (use === 'more' ? unnamedKeys : 0);
-    // Join an earlier batch that has not begun, but only if there is just one. Two such batches could end
-    // up waiting for each other.
+    // The job may join an earlier batch that has not begun, but only if it depends on exactly one such batch.
+    // If it joined one of two, the two batches could end up waiting for each other.
     const [waiting, second] = before.filter(({ hasBegun }) => !hasBegun);
     const fits =
       waiting && !second && sizeIn(waiting) <= waiting.room && waiting.entries.length < entriesMax;
@@ -125,7 +125,8 @@ export class Batches {
       const { result: responses, changedKeys, afterCommit } = await this.#commit(entries, deadline);
       deadline.renew(performance.now());
       for (const effect of afterCommit) effect();
-      // As in Redis, blocked clients are served before the writer can send its next command.
+      // Let blocked clients (such as BLPOP) try again before responding to the writer. As in Redis, they are
+      // then served before the writer's next command.
       void this.#waiters.wake(changedKeys).then(() => {
         for (const respond of responses) respond();
       });
@@ -172,8 +173,8 @@ function partsAfter(cause: unknown, entries: readonly Entry[]): (readonly Entry[
 }
 
 /**
- * Retries an aborted job with the keys that it missed. A script may have looped only because a key looked
- * absent.
+ * Returns an aborted job for another try with the keys that were not loaded, or rejects it if there are none.
+ * A key that is not loaded looks absent, which may be the only reason why a script ran too long.
  */
 function secondChance(entry: Entry, { missedKeys, cause }: BatchAborted): Entry[] {
   const known = new Set(entry.keys);

@@ -46,7 +46,8 @@ type Attempt = (space: Keyspace) => Reply | Blocked | undefined;
 type Transact = <Result>(work: (space: Keyspace) => Result) => Promise<Result>;
 
 /**
- * One blocking command. An attempt that has begun is always completed, so a timeout never loses an element.
+ * One running blocking command, such as BLPOP. Its timeout never interrupts an attempt that has begun, so an
+ * element cannot be popped without being returned.
  */
 export class Waiter {
   isBlocked = false;
@@ -57,8 +58,8 @@ export class Waiter {
   #onAttempted: (() => void) | null = null;
 
   /**
-   * Runs the command until it has a reply. If the cluster is down at the first attempt, `timeoutMsOf` says
-   * how long to wait, or undefined to fail at once.
+   * Runs the command until it has a reply. If the cluster is down at the first attempt, the command waits for
+   * `timeoutMsOf()`, or fails at once if that is undefined.
    */
   async run(
     first: Attempt,
@@ -142,8 +143,8 @@ async function tryOnce(attempt: Attempt, transact: Transact) {
     });
   } catch (cause) {
     const isRefused = cause instanceof DsysError && cause.retryable && cause.outcome !== 'unknown';
-    // An attempt that found no element wrote nothing, so it can be retried even if the outcome of its
-    // shared transaction is unknown.
+    // If the command found no element, it wrote nothing. It can then be retried even if the outcome of the
+    // transaction, which it shares with other commands, is unknown.
     if (isRefused || (hasFound ? hadNoEffect(cause) : isOutage(cause))) return new Outage(cause);
     throw cause;
   }

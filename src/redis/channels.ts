@@ -45,8 +45,8 @@ export class Channels {
   readonly pattern = new Subscriptions();
   readonly shard = new Subscriptions();
   /**
-   * Caches compiled patterns. The key is a pattern's set of subscribers, so the entry goes away with that
-   * set.
+   * Caches compiled patterns. Each is keyed by the Set of its subscribers, so that it is garbage collected
+   * when the last of them has unsubscribed.
    */
   readonly #compiled = new WeakMap<object, Pattern>();
 

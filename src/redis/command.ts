@@ -14,10 +14,11 @@ export interface Command {
   /** The number of words including the name, as in Redis. A negative arity -n means at least n words. */
   readonly arity: number;
   /**
-   * Decides how the command is executed (execution.ts). `read`, `write`: uses keys. `script`: calls other
-   * commands. `listing`: reads which keys exist. `flush`: deletes them. `ordered`: uses no key, but follows
-   * the client's earlier commands. `instant`: need not even do that. `setting`: changes what later commands
-   * mean, so it runs alone.
+   * Decides how the command is executed (execution.ts). `read` and `write` use keys, and `script` calls other
+   * commands. `listing` reads which keys exist, and `flush` deletes all keys.
+   *
+   * The rest use no keys. `ordered` waits for the client's earlier commands, and `instant` does not.
+   * `setting` changes what later commands mean, so it runs alone.
    */
   readonly kind:
     | 'read'
@@ -53,7 +54,10 @@ export interface Command {
   readonly fastPath?: (args: Words) => FastPath | null;
 }
 
-/** Resolves to undefined if the command needs a transaction after all. */
+/**
+ * Runs a command as a single operation of the store, which is faster than a transaction. Resolves to
+ * undefined if the command turns out to need a transaction.
+ */
 export type FastPath = (db: Store, key: string, limit: TimeLimit) => Promise<Reply | undefined>;
 
 export type Commands = Readonly<Record<string, Command>>;

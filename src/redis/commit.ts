@@ -55,8 +55,8 @@ export class Commit<Result> {
       for (const { replacedLog } of changes) if (replacedLog !== null) unused.add(replacedLog);
       for (const { value } of changes) if (value?.log) inUse.add(value.log.name);
       const changedKeys = changes.map(({ key }) => key);
-      // Mark a log that was extended and then replaced as unused. If it was deleted before its new segments
-      // arrived, no sweep would find those segments.
+      // An earlier attempt may have added segments to a log that its key no longer uses. Have that log
+      // deleted again: if it was already deleted before those segments arrived, no sweep would find them.
       for (const [log, key] of this.#extended)
         if (!inUse.has(log) && changedKeys.includes(key)) unused.add(log);
       return { ...committed, changedKeys };
@@ -76,8 +76,7 @@ export class Commit<Result> {
         });
       } catch (cause) {
         if (!(cause instanceof NeedsMoreTime || cause instanceof StaleRead)) throw cause;
-        // This is progress, so renew the deadline: the cluster responded, and StaleRead means that another
-        // transaction committed.
+        // Restart the timeout before trying again, because both errors show that the cluster is responding.
         deadline.renew(performance.now());
         this.#isBulk ||= cause instanceof NeedsMoreTime;
       }

@@ -9,7 +9,10 @@ const cursorsMax = 10_000;
  * itself.
  */
 export class Cursors {
-  /** Maps cursors to keys and back, because a command that runs again must get the same cursor. */
+  /**
+   * Maps cursors to keys, and `#cursors` maps them back. The second map gives a command the same cursor if
+   * its transaction runs it again.
+   */
   readonly #keys = new Map<string, string>();
   readonly #cursors = new Map<string, string>();
   /** Starts from the current time, so that the cursors of an earlier gateway process are not reused. */

@@ -25,8 +25,8 @@ export class Database {
   readonly waiters = new Waiters();
   readonly batches: Batches;
   /**
-   * The queue for commands whose fast path failed. They cannot join `batches`, which may be waiting for
-   * them.
+   * The queue for commands that were started as a single store operation, but turned out to need a
+   * transaction. They cannot use `batches`, because a batch there may already be waiting for them.
    */
   readonly fallbacks: Batches;
 
@@ -190,8 +190,8 @@ export class Execution {
   }
 
   /**
-   * Deletes all keys, in several transactions. The command itself runs without keys, only to check its
-   * arguments.
+   * Deletes all keys, in several transactions. `check` is the command itself, which only validates its
+   * arguments and provides the reply.
    */
   async #flush(check: Work): Promise<Reply> {
     const reply = withoutKeys(check);

@@ -77,7 +77,10 @@ class Tracker {
   readonly #known = new Map<string, Expiry>();
   /** Keys that have changed, and must be read. */
   readonly #unread = new Set<string>();
-  /** Keys that are being read. Newer information removes a key, so that the result is ignored. */
+  /**
+   * The keys whose expiry time is being read. If a key changes during its read, it is removed from this set,
+   * which makes `#read` ignore the outdated result.
+   */
   readonly #reading = new Set<string>();
   #isReading = false;
   #isStopped = false;
@@ -171,8 +174,8 @@ class Tracker {
     const stored = await this.#db.get(storeKeyOf(key)).catch(() => null);
     const isCurrent = this.#reading.delete(key);
     if (stored === null) this.#unread.add(key);
-    // If the key is gone and its time is up, keep its entry: the watch will show whether it expired or was
-    // deleted.
+    // If the key is gone and its expiry time has passed, keep that time. It is needed to tell an expiry from
+    // a deletion when the watch reports the change.
     const isDue = (this.#known.get(key)?.atMs ?? Infinity) <= timeOfDay();
     if (stored !== null && isCurrent && (stored.found || !isDue)) this.set(key, expiryOf(stored));
     return stored !== null;

@@ -70,8 +70,8 @@ export class GatewayFaults {
   }
 
   /**
-   * Returns the fault if it hits this command. The handshake commands of a client library do not use up a
-   * limited fault.
+   * Returns the active fault if it applies to this command. A fault that is limited to a number of commands
+   * counts only commands about data, so that a client library's handshake does not use it up.
    */
   #strike(isAboutData: boolean): Fault | undefined {
     const isChoosy = this.fault?.first !== null || this.fault.after;

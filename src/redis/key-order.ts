@@ -32,8 +32,8 @@ export class Deadline {
   }
 
   /**
-   * Runs `work` with the remaining time. If it fails long after the deadline, this process was paused and
-   * the cluster may be fine, so the work is retried once if it had no effect.
+   * Runs `work` with the remaining time as its timeout. If it fails long after the deadline, this process was
+   * probably paused, and the cluster may be fine. In that case, work that had no effect is retried once.
    */
   async limit<Result>(work: (limit: TimeLimit) => Promise<Result>): Promise<Result> {
     try {
@@ -47,7 +47,10 @@ export class Deadline {
     }
   }
 
-  /** Resolves when the work has ended, to the time of the last progress: now, unless the cluster was down. */
+  /**
+   * Waits for `work` to end, and resolves to the time of the last progress. That is the current time, unless
+   * `work` failed because the cluster was down.
+   */
   endOf(work: Promise<unknown>): Promise<number> {
     return work.then(
       () => performance.now(),

@@ -195,7 +195,9 @@ export class Keyspace {
     return this.#slot(key).expiresAt;
   }
 
-  /** For WATCH. 0: the key is absent; NaN: its new version is not known yet. */
+  /**
+   * The key's version, for WATCH. It is 0 if the key is absent, and NaN if this transaction has changed it.
+   */
   versionOf(key: string): number {
     const slot = this.#slot(key);
     if (slot.value === null) return 0;
@@ -238,7 +240,10 @@ export class Keyspace {
     });
   }
 
-  /** Puts the shared collections back as they were. Nothing may be awaited between a command and this. */
+  /**
+   * Undoes the commands' changes to cached collections. Other transactions share these, so call this before
+   * awaiting anything, or they would see uncommitted changes.
+   */
   undo(): void {
     for (const { content } of this.#origins.values()) content.onChange = null;
     for (const undo of this.#undos.splice(0).reverse()) undo();
@@ -266,8 +271,8 @@ export class Keyspace {
 
   #load(key: string): Slot {
     const stored = this.#inputs.keys.get(key);
-    // Delete an expired key now. The cluster does so only a moment later, and a plain INCR would still find
-    // it until then.
+    // Delete an expired key in this transaction. The cluster deletes it only a moment later, and until then
+    // an INCR that runs outside of a transaction would still see the old value.
     if (stored && isExpired(stored, this.now)) return this.#add(key, deleted());
     const head = decodeHead(stored?.value ?? null);
     const whole = head === null && stored?.value ? decodeValue(stored.value) : null;
@@ -304,7 +309,7 @@ export class Keyspace {
 /** The transaction is too large. Its commands may succeed in separate transactions. */
 export class LimitExceeded extends Aborted {}
 
-/** A job was aborted halfway, perhaps after a long time, so its transaction must begin again. */
+/** Thrown when one job of a batch was aborted halfway. The whole transaction must then begin again. */
 export class BatchAborted extends Error {
   readonly job: object;
   readonly missedKeys: readonly string[];

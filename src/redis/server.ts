@@ -21,8 +21,8 @@ const clientsMax = 10_000;
 /** How long a client may still send after its last response. */
 const lingerMs = 1000;
 /**
- * How many bytes of requests are read ahead. Without that, the disconnect of a blocked client would go
- * unnoticed, because it only shows at the end of the input.
+ * How many bytes of requests are read ahead while a command is blocked. The server must keep reading to
+ * notice that a blocked client has disconnected.
  */
 const readAheadBytes = 1 << 20;
 
@@ -106,7 +106,7 @@ class Connection implements Link {
   }
 
   end(): void {
-    // A blocked client gets no response.
+    // If the client is waiting in a blocking command, close the socket at once, without a response.
     if (this.#session.isBlocked) this.#socket.destroy();
     this.#session.close();
     this.#input.destroy();
@@ -126,7 +126,7 @@ class Connection implements Link {
     this.#isDeaf = commandFaults.request !== undefined;
     const reply = this.#isDeaf ? null : session.execute(words);
     const bytes = words.reduce((sum, { length }) => sum + length, 0);
-    // The response to HELLO uses the version that it has chosen.
+    // Read `session.protocol` only now, because HELLO's own response must use the version that it chose.
     this.#answers.add(reply, session.protocol, bytes, commandFaults);
   }
 

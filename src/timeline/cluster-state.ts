@@ -176,7 +176,9 @@ export class ClusterState {
     return newest;
   }
 
-  /** The leader with the highest term that any node knows of. That leader may have lost its state since. */
+  /**
+   * The leader with the highest term that any node reports. Unlike with `leaderOf`, it may have died since.
+   */
   followedLeaderOf(group: number): { readonly node: string; readonly term: number } | null {
     let newest = this.leaderOf(group);
     for (const { replicas } of this.nodes.values()) {
@@ -236,7 +238,9 @@ export function clusterStateAt(events: readonly TimelineEvent[], t: number): Clu
   return clusterState;
 }
 
-/** A minimal list of events that rebuilds a state. It replaces the beginning of a timeline that was cut. */
+/**
+ * The fewest events that rebuild this state. When old events of a timeline are dropped, these replace them.
+ */
 export function eventsOfState({
   opening,
   t,

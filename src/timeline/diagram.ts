@@ -163,7 +163,7 @@ function inLane(from: string, kind: RowKind, text: string): Content {
 
 function operationContent(event: OperationEvent): Content {
   const { node, client, outcome } = event;
-  // Omit the names of the store's own clients, which are long random strings.
+  // Show only client names that start with `client`. Other names are long random ids of the client library.
   const text = `${client.startsWith('client') ? `${client}: ` : ''}${operationText(event)}`;
   if (node === null) return inLane(clientLane, 'client', text);
   if (outcome === 'unknown') return { kind: 'client', from: clientLane, to: node, text };
@@ -199,7 +199,10 @@ function storeMessageText({ what, group, index, term }: MessageEvent): string {
   return known === '' ? what : `${what} (${known})`;
 }
 
-/** In a run of `simulate`, the programs are under test, so the cluster's lane shows only who leads it. */
+/**
+ * The row for an event in a run of `simulate`. The user's programs are under test there, so the only cluster
+ * event that gets a row is the election of a leader.
+ */
 function programRunContent(event: TimelineEvent): Content | null {
   if (event.kind === 'step') return stepContent(event);
   if (event.kind !== 'role' || event.group !== 0 || event.role !== 'leader') return null;

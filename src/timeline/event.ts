@@ -35,8 +35,8 @@ export interface TimelineHeader extends Moment {
   /** Only in a run of `simulate`: its programs, which are under test instead of the nodes. */
   readonly programs?: readonly string[];
   /**
-   * Set for a history that has only the order of its events and no times. `t` is then the position, in
-   * thousandths.
+   * Set for a history that has only the order of its events, without times. `t` is then an event's position
+   * divided by 1000.
    */
   readonly isUntimed?: true;
 }

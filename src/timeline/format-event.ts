@@ -82,8 +82,8 @@ export class EventFormatter {
 }
 
 /**
- * True if `told` must come after this sentence, because merging it into an earlier one would change the
- * meaning.
+ * True if the new statement `told` must be printed after this open sentence. Merging `told` into an earlier
+ * sentence would then show the events in the wrong order.
  */
 function mustComeAfter({ state, item, items, line }: Open, told: Statement): boolean {
   if (told.state !== 'condition') return state === told.state && items.includes(told.item);

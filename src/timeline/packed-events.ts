@@ -28,8 +28,8 @@ interface Packed {
 }
 
 /**
- * Times are stored in microseconds, relative to the previous event, or (for send times) to the message's
- * arrival.
+ * Packs events into one string. Each event's time is stored in microseconds since the previous event. A
+ * message's send time is stored relative to its arrival.
  */
 export function packEvents(events: readonly TimelineEvent[]): string {
   const tables: Table<unknown[]>[] = [];

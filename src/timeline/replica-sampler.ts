@@ -7,13 +7,13 @@ import type { ReplicaEvent } from './replica-event.ts';
 
 const usedMax = 8;
 /**
- * The maximum number of selected keys. There can be several, because several pages may show the same
- * cluster.
+ * The maximum number of keys that users have selected for viewing. There can be several, because several
+ * browser pages may show the same cluster.
  */
 const selectedMax = 4;
 /**
- * A key is sampled for at least this long, so that a workload with many new keys does not replace it before
- * it is seen.
+ * A key is sampled for at least this long. Otherwise, in a workload with many keys, newer keys would displace
+ * it before a user could see it.
  */
 const keptMsMin = 2000;
 

@@ -46,7 +46,7 @@ interface Open {
   readonly others: readonly GroupPart[];
   /**
    * True for a transaction that only reads a snapshot. If its keys are locked, it waits instead of aborting.
-   * That cannot deadlock, because writers do not wait for its locks.
+   * That cannot deadlock, because a transaction that writes never waits for a lock, but aborts.
    */
   readonly isSnapshot: boolean;
   readonly startedAt: number;

@@ -60,7 +60,7 @@ export interface RecordedCall {
 /** The files in the directory of a recording. */
 export const recordingFiles = {
   calls: 'calls.jsonl',
-  /** A client that fails to write removes this file, to show that the recording has a gap. */
+  /** A client that cannot append to the recording deletes this file, to mark the recording as incomplete. */
   start: 'start.json',
 } as const;
 
@@ -129,7 +129,10 @@ export function cachedBriefly(ask: () => boolean, nowMs = monotonicMs): () => bo
   };
 }
 
-/** Keeps ids unique, because each thread and each copy of this module has its own counter. */
+/**
+ * A prefix that keeps call ids unique. The counter alone is not enough, because each thread and each copy of
+ * this module has its own.
+ */
 const idPrefix = nowMicros().toString(36);
 let lastId = 0;
 
@@ -347,7 +350,8 @@ class RecordedAttempt implements Transaction {
   };
 
   readonly incr: Transaction['incr'] = async (key, delta) => {
-    // Record the read too. It shares a request with the increment, which reports any error.
+    // An increment also reads the key, so record a read. Its error can be ignored here, because `incr` below
+    // shares the same request and reports it.
     this.get(key).catch(() => undefined);
     const sum = await this.#tx.incr(key, delta);
     this.#noteWrite(key, String(sum), 'keep');

@@ -19,7 +19,8 @@ const files = ['ca', 'cert', 'key'] as const;
 /** Reads the named certificates. Throws `invalid-argument`. */
 export function parseEtcdUrl(url: string): EtcdAddress {
   const [, login, hosts, query = ''] = pattern.exec(url) ?? [];
-  // An unescaped ? in the password would make its end look like options.
+  // If the password contains an unescaped `?`, the rest of it is parsed as the query. Reject such an address,
+  // or the error about an unknown option would print part of the password.
   const isCutOff = login === undefined && query.includes('@') && !/^(tls|ca|cert|key)=/.test(query);
   if (hosts === undefined || isCutOff)
     throw invalid(`${JSON.stringify(withoutPassword(url))} is not an address`);

@@ -148,7 +148,8 @@ export class KeyOperations {
     const done = await transaction.commit();
     if (done.why !== null)
       return { kind: 'transacted', txn: '', outcome: 'aborted', why: done.why, values: [] };
-    // The transaction has committed, so a later error must not claim that nothing was changed.
+    // The transaction has committed, but the lookups below can still fail. Count it as unresolved, so that
+    // such an error does not claim that nothing was changed.
     call.unresolved += 1;
     const read = parts.flatMap(({ part }) => part.reads.filter(({ version }) => version === null));
     const values = read.map(async ({ key }): Promise<ReadValue> => {

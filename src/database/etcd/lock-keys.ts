@@ -76,7 +76,7 @@ export class Locks {
       const done = await new EtcdTransaction(this.#servers, call)
         .expect(lockKey(name), logIndex(0))
         .put(lockKey(name), bytesOf(JSON.stringify({ client, value, since })), BigInt(lease))
-        // Safe to repeat: the holder's lease shows whether an earlier attempt has succeeded.
+        // A retry is safe. If an earlier attempt has taken the lock, the check below finds our own lease.
         .commit({ isRepeatable: true });
       if (done.why === null) return { lease, token: done.version.index, value, since };
       const { holder, revision } = await this.#read(call, name);

@@ -55,8 +55,8 @@ export function serversOf({ clientURLs }: Member): readonly string[] {
 }
 
 /**
- * Asks the named servers for all members. Rejects if none of them answers. `isForLong`: the result will be
- * stored, so it is worth finding out which of the published addresses can be reached from here.
+ * Asks the servers in `address` for the list of members, and rejects if none responds. Set `isForLong` if the
+ * result will be stored: it then takes the time to test which of the members' addresses are reachable.
  */
 export async function findMembers(
   address: EtcdAddress,

@@ -83,7 +83,10 @@ export function failureOf({ kind, message }: RpcError, call: Call, at: string): 
   }
 }
 
-/** etcd executes a write that fills its database, and then reports this error instead of the result. */
+/**
+ * True for etcd's error that its database is full. The write that fills the database gets this error too,
+ * although it was executed.
+ */
 export function isFull(message: string): boolean {
   return /database space exceeded/.test(message);
 }

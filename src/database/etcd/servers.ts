@@ -42,7 +42,10 @@ export interface EtcdMember {
 
 /** An operation of the library. Its requests may still be running after it has ended. */
 export interface EtcdCall extends Call {
-  /** True once the caller may have been told that nothing happened. No write may be sent after that. */
+  /**
+   * True once the call has ended for its caller. No write may be sent after that, because the caller may have
+   * been told that the call had no effect.
+   */
   hasEnded: boolean;
   /** The newest revision that was known before the last write was sent. */
   revisionBefore: LogIndex;
@@ -250,8 +253,8 @@ export class Servers {
     try {
       const response = await askStatus(null).catch(async (error: unknown) => {
         if (!isDenied(error) && !(isAboutToken(error) && this.#login.hasUser)) throw error;
-        // Newer servers require a login for the status, but name their cluster even when they refuse a
-        // watch.
+        // Newer servers show their status only after a login, but the password must not go to the wrong
+        // cluster. So first request a watch: even its refusal contains the cluster id.
         this.#expectOwn(await connection.exchange(WatchService.watch, anyWatch, limits(null)));
         const token = await this.#login.tokenFrom(connection, timeoutMs);
         return askStatus(token).catch((cause: unknown) => {
@@ -334,8 +337,8 @@ const anyWatch = WatchRequest.fromPartial({
 });
 
 /**
- * The version to assume if a server shows its status only to root. All releases that do so have at least
- * the features of this one.
+ * The etcd version to assume if a server shows its status, and thus its version, only to root. Every release
+ * with that restriction has at least the features of 3.4.42.
  */
 const firstVersionWithRootStatus = '3.4.42';
 
@@ -439,8 +442,8 @@ class Login {
 }
 
 /**
- * For errors of a preparatory step, such as a login: if its response was lost, the request itself was never
- * sent.
+ * Converts the error of a preparatory step, such as a login, from `lost` to `silent`. The actual request was
+ * never sent, so its outcome must not be reported as unknown.
  */
 function notSent(error: unknown): unknown {
   const isLost = error instanceof RpcError && error.kind === 'lost';

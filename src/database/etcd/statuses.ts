@@ -199,8 +199,8 @@ export class Statuses {
   }
 
   /**
-   * Lists only the members that this client knows. dsys never changes etcd's members, so none may appear to
-   * be joining.
+   * Describes the etcd cluster as the state of a dsys control group. Members that this client does not know
+   * are left out, or they would appear to be joining.
    */
   #controlRow(members: readonly Member[]): ControlRow {
     const known = members.filter(({ node }) => this.#servers.nodes.includes(node));

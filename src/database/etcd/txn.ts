@@ -140,7 +140,8 @@ export class EtcdTransaction {
       .catch(() => {
         throw error;
       });
-    // If the key is missing, only an unchanged revision proves that it was not written and then deleted.
+    // The write was not executed if the key has not changed since before it was sent. A missing key may have
+    // been written and deleted again, so in that case the whole store must be unchanged.
     const newest = Number(response.kvs[0]?.modRevision ?? response.header?.revision);
     if (newest > this.#call.revisionBefore) throw error;
     this.#call.unresolved -= 1;

@@ -67,7 +67,8 @@ export class EtcdWatches {
     if (feed.position === after && feed.failure !== null) {
       this.#open.delete(feed);
       feed.close();
-      // Old servers also refuse a watch like this when its login has expired. A read shows the reason.
+      // Old servers refuse a watch for lack of permission even if the login has only expired. Try a read,
+      // whose error shows the real reason.
       if (feed.isRefused) await this.#revision(call, range);
       throw feed.failure;
     }
@@ -119,7 +120,8 @@ class Feed {
   }
 
   /**
-   * With `isInParts`, etcd splits large responses into fragments, which is slow if they have many changes.
+   * Opens the watch stream. With `isInParts`, etcd splits large responses into fragments. That is slow, so it
+   * is used only after a response was too large.
    */
   async open(
     servers: Servers,
@@ -201,8 +203,8 @@ class Feed {
     for (const change of this.#incomplete) this.#changes.push(change);
     this.#incomplete = [];
     if (this.#changes.length > bufferedMax) this.#stream?.pause();
-    // etcd periodically reports progress without changes. Advancing the position lets it compact older
-    // revisions.
+    // A response without events only reports etcd's current revision. Advance to it, so that the watch can
+    // still resume after etcd has compacted older revisions.
     const isProgress = events.length === 0 && !created && !canceled;
     if (isProgress && this.#changes.length === 0) this.position = revisionIn(header);
     if (this.#changes.length > 0) this.#wake();

@@ -109,7 +109,8 @@ export class Operations implements Activity {
     const sorted = tookMs.sort((a, b) => a - b);
     const p50 = percentile(sorted, 0.5);
     const p99 = percentile(sorted, 0.99);
-    // Cap the period's length. After a pause, the operations all ended recently, not during the pause.
+    // Limit the reported length of the period. After a long idle time or a pause, the operations all ended
+    // recently, and spreading them over the whole time would understate the rate.
     const ms = rounded(Math.min(t - since, 5 * ratePeriodMs));
     this.#emit({ t, kind: 'rate', node: this.#node, ms, done, failed, p50, p99 });
   }
@@ -158,8 +159,8 @@ export function percentile(sorted: readonly number[], share: number): number | n
 const periodMs = 100;
 const eventsMax = 12;
 /**
- * In a busy period, sources that have recorded almost nothing may still record until the total reaches this
- * limit.
+ * The hard limit of events in one period. Between `eventsMax` and this limit, only sources with fewer than
+ * `firstEvents` events may still record.
  */
 const othersMax = 36;
 const firstEvents = 4;

@@ -248,8 +248,8 @@ const pbftGroups = [groupId(0), pbftOrder];
 const removed = 'was removed from the cluster';
 
 /**
- * A quick check that nothing recorded has changed, as in most turns. Conflicts only come with new entries,
- * so they need no check.
+ * True if the replica's role, term, leader and applied index are as last recorded, which is the usual case.
+ * Its conflicts need no check, because they change only when entries are applied.
  */
 function isSame(
   { applied, role, term, leader }: Known,

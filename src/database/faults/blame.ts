@@ -45,7 +45,8 @@ export function symptomOf({ code, details }: DsysError): Symptom | null {
   const named = namesIn(details.nodes ?? details.paused ?? details.node);
   switch (code) {
     case 'unavailable': {
-      // A node that lists the replicas has responded, so the client has reached it.
+      // Without `replicas`, any part may have failed. With them, a node has responded to the client, so the
+      // problem lies between the nodes.
       if (!('replicas' in details)) return { parts: anywhere, suspects: null };
       const reachable = namesIn(details.reachable) ?? [];
       const replicas = namesIn(details.replicas);
@@ -75,8 +76,8 @@ export function symptomOf({ code, details }: DsysError): Symptom | null {
     case 'still-running':
       return 'timeoutMs' in details ? { parts: ['slow disk'], suspects: named } : null;
     case 'start-failed':
-      // A dsys node reports why it has exited, so no fault is blamed. For a user's server, only the log is
-      // known.
+      // Blame a fault only if a user's server has exited, of which dsys has just the last log lines. A dsys
+      // node reports its own reason in `exit`.
       if ('exit' in details || !('lastLines' in details)) return null;
       return { parts: ['links', 'clients'], suspects: null, exited: details.node };
     default:
@@ -108,14 +109,15 @@ function canCause(effect: LiveEffect, incident: Incident): boolean {
     symptom.parts.includes(part) && isSuspect(node, incident) && runs(node, incident);
   const { timeoutMs } = error.details;
   const share = typeof timeoutMs === 'number' ? timeoutMs / stepsPerOperation : harmfulDelayMs;
-  // Between nodes, a delay can also cause elections, however long the client waits.
+  // A delay counts if it takes a large share of the timeout. `harmfulDelayMs` counts whatever the timeout is,
+  // because such a delay can cause elections.
   const isLong = delayOf(effect) >= Math.min(share, harmfulDelayMs);
   switch (effect.kind) {
     case 'skew':
       return isAt('clock', effect.node) && Math.abs(effect.ms) >= skewMsMin(error);
     case 'disk-full': {
       const hasExited = ['disk-full', 'unknown'].includes(facts.nodes.get(effect.node) ?? '');
-      // A node that cannot write may not have exited yet.
+      // A full disk makes a node exit, but a node that is still running may be affected too.
       const isAffected = hasExited || runs(effect.node, incident);
       return symptom.parts.includes('full disk') && isSuspect(effect.node, incident) && isAffected;
     }
@@ -128,7 +130,8 @@ function canCause(effect: LiveEffect, incident: Incident): boolean {
     default: {
       const liesToClients =
         effect.kind === 'corrupt' && ['silent', 'wrong-value'].includes(effect.how);
-      // Only a client of PBFT notices a wrong value, and then says which nodes have responded.
+      // Any client notices a silent node. Only a PBFT client notices a wrong value, and its error then has
+      // the detail `answered`.
       const isNoticed = liesToClients && (effect.how === 'silent' || 'answered' in error.details);
       if (isNoticed && isAt('clients', effect.node)) return true;
       return symptom.parts.includes('links') && isLong && disturbsSuspect(effect, incident);
@@ -137,8 +140,8 @@ function canCause(effect: LiveEffect, incident: Incident): boolean {
 }
 
 /**
- * The smallest clock skew that can cause this error. Sessions expire after an hour, but a client's clock
- * may be weeks ahead.
+ * The smallest clock skew that can cause this error. `clock-ahead` needs a skew of weeks. Other errors need
+ * an hour, which is the time after which sessions expire.
  */
 function skewMsMin({ code }: DsysError): number {
   return code === 'clock-ahead' ? limits.issuedAheadMsMax : 3_600_000;

@@ -92,8 +92,9 @@ export function lieAbout(value: Uint8Array): Uint8Array {
   return lie;
 }
 
-// How a corrupt node of a PBFT cluster lies to other nodes. Its signature is valid, so only the protocol can
-// expose it. Each lie tests a rule: a node that does not follow it ends in another state than the others.
+// The code below forges the messages of a corrupt PBFT node. It signs them with the node's real key, so only
+// the rules of the protocol can expose them. Each kind of lie tests one rule: a node that skips that rule
+// ends up with a different state than the others.
 
 /** The number of forged batches that the corrupt node remembers. */
 const toldMax = 1000;
@@ -170,7 +171,8 @@ export class PbftForge implements Forge {
 
   /**
    * Forges a proposal. The sequence number selects the kind of lie, so all deceived nodes get the same one.
-   * Some proposals stay true, so a node that forgets its vote may later receive the true batch.
+   * Some proposals are sent unchanged, so that a node may get both a forged and the true batch, which tests
+   * that it remembers its first vote.
    */
   #prePrepare(message: PrePrepare): PrePrepare {
     this.#proposals += 1;
@@ -218,8 +220,8 @@ export class PbftForge implements Forge {
   }
 
   /**
-   * Forges a proof. It has the signatures that other nodes gave to a different statement, or this node's
-   * own signature, once or repeated.
+   * Forges a proof, in one of three ways in turn: with signatures that belong to a different statement, with
+   * only this node's signature, or with that signature repeated.
    */
   #proof<Made extends Statement>(statement: Made, signatures: Signed['signatures']): Signed<Made> {
     this.#proofs += 1;
@@ -248,9 +250,9 @@ function withLie(request: Request): Request {
   return { ...request, operation: withLies(request.operation) };
 }
 
-// Makes a node corrupt (a Byzantine fault; Lamport, Shostak and Pease 1982). The node itself follows the
-// protocol and does not know that its frames are changed on their way out. `silent` is a cut link
-// (links.ts) for other nodes, so only its replies to clients are handled here.
+// The code below makes a node corrupt (a Byzantine fault; Lamport, Shostak and Pease 1982) by changing its
+// outgoing frames. The node itself follows the protocol. For the fault `silent`, only replies to clients are
+// dropped here; links.ts drops the frames to other nodes.
 
 /** The probability that an old frame is sent again together with a new one. */
 const replayShare = 1 / 3;

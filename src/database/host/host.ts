@@ -120,7 +120,8 @@ export class Host implements TransportEvents {
     const { node, trace } = this.#options;
     this.#guard(() => {
       const ready = node.takeReady();
-      // Send before writing: a commit waits longer for a follower's write than for the local one.
+      // Send before writing to the local disk. A commit also needs a follower's write, which takes longer
+      // because of the network, so it should start first.
       this.#send(ready);
       this.#persist(ready);
       for (const { connection, replies } of packReplies(ready.replies)) {
@@ -196,7 +197,10 @@ export class Host implements TransportEvents {
     if (node.wantsMembers) node.step({ kind: 'members', listed: readMembers() });
   }
 
-  /** A removal is final, so the notice must name this node's storage and come from a member. */
+  /**
+   * Handles a peer's notice that this node was removed from the cluster. That stops the node for good, so the
+   * notice counts only if it names this data directory and comes from a member.
+   */
   #onRemovalNotice({ header, removed }: RemovalNotice): void {
     const { counters, identity, peers } = this.#options;
     const state = removed === identity.storageId ? peers.onFrame(header) : null;
@@ -276,7 +280,10 @@ export class Host implements TransportEvents {
     }
   }
 
-  /** Called after sending, because it may close the connection that a message was for. */
+  /**
+   * Applies a new list of members. Call it after sending, because it may close a connection that a pending
+   * message still needs.
+   */
   #connect(book: MemberLists): void {
     this.#options.peers.setMembers(book.members, book.removed);
     this.#options.transport.setMembers(reachable(book));
@@ -304,7 +311,10 @@ function withoutValues({ id, result }: Reply): Reply {
   return { id, result: refuse({ reason: 'overloaded', effect: 'none', message, reach: nowhere }) };
 }
 
-/** Includes removed members, so that they can be notified, unless a new member has their name. */
+/**
+ * The nodes to connect to: the members, and removed members so that they can be told of their removal. If a
+ * new member has the name of a removed one, only the new one is included.
+ */
 function reachable({ members, removed }: MemberLists): readonly Member[] {
   const byName = new Map([...removed, ...members].map((member) => [member.node, member]));
   return [...byName.values()];

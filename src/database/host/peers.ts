@@ -74,8 +74,8 @@ export class Peers {
   onFrame(frame: { sender: NodeId; storageId: StorageId; incarnation: Incarnation }): SenderState {
     const peer = this.#peers.get(frame.sender);
     if (peer?.storageId !== frame.storageId) return this.#reject(frame);
-    // The frame was queued before a restart, or comes from an old copy of the data directory. Its
-    // votes must not count.
+    // Reject a frame from an earlier process of the peer, so that its votes do not count. It was either
+    // queued before a restart, or comes from an old copy of the data directory.
     if (peer.latest !== null && frame.incarnation < peer.latest) {
       const detail = `${frame.sender} has incarnation ${frame.incarnation}, expected ${peer.latest}`;
       return { kind: 'rejected', detail };

@@ -58,8 +58,8 @@ export async function countStop(directory: string): Promise<void> {
 }
 
 /**
- * Writes identity.json, and then its copy outside the directory (see `startRecordOf`). The copy must never
- * be the newer one, or the directory would look like an old backup.
+ * Writes identity.json, and then its copy outside the directory (see `startRecordOf`). The order matters: if
+ * a crash left the copy newer, the directory would be mistaken for an old backup.
  */
 async function writeIdentity(directory: string, identity: IdentityFile): Promise<void> {
   const text = formatIdentityFile(identity);
@@ -96,10 +96,11 @@ function checkOwner(directory: string, expected: ExpectedIdentity, found: Identi
 }
 
 /**
- * The start record is a copy of identity.json outside the node's directory. If the directory is
- * replaced by an old copy, the record is newer. Its name does not contain the node's name, so that it
- * is not restored together with the directory. One case is not detected: the copy was made after the
- * last start, and the node has crashed since.
+ * The path of the start record, a copy of identity.json outside the node's directory. If someone restores the
+ * directory from a backup, the record is newer and reveals that. The file is not named after the node, so
+ * that it is not restored along with the directory.
+ *
+ * A restore goes undetected only if the backup was made after the last start, and the node then crashed.
  */
 function startRecordOf(directory: string, { storageId }: Pick<IdentityFile, 'storageId'>): string {
   return join(dirname(directory), 'starts', `${storageId}.json`);

@@ -97,9 +97,9 @@ export class Loop {
   }
 
   /**
-   * After a frame, a busy node flushes two turns of the event loop later, so that frames which have already
-   * arrived are included. Every flush costs a disk write and a frame for each peer, however little it
-   * contains. A node that serves a single request is not busy.
+   * Schedules a flush. After receiving a frame, a busy node waits two turns of the event loop, so that other
+   * frames that have arrived share the flush. That saves work, because every flush costs a disk write and a
+   * frame for each peer. In all other cases the node flushes at once.
    */
   #scheduleFlush(cause: 'frame' | 'step'): void {
     if (this.#flushScheduled || this.#host.stopped) return;
@@ -127,8 +127,8 @@ export class Loop {
 }
 
 /**
- * The periods at which idle nodes wake up together. Each node uses the longest one that meets its next
- * deadline.
+ * The intervals, in ticks, at which all idle nodes of a machine wake up together. A node picks the longest
+ * interval that does not make it miss its next deadline.
  */
 const sharedTicks = [limits.aliveTicksLarge, limits.aliveTicks];
 

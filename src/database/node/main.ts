@@ -72,8 +72,8 @@ async function run(): Promise<void> {
     }
   };
   const { loop, log, monitoring } = await openNode({ home, name, onFatal });
-  // Tune the garbage collector only after the recovery, because everything that the recovery loads stays in
-  // use.
+  // Limit the heap's growth only after the recovery. Everything that the recovery loads stays in use, so more
+  // frequent garbage collections during it would only cost time.
   limitGarbage();
   const onSignal = async (signal: string): Promise<void> => {
     if (stopping) return;
@@ -99,9 +99,9 @@ const largeHeapBytes = 150 << 20;
 const heapCheckMs = 5000;
 
 /**
- * Limits the heap's growth between collections, because several nodes share a machine; V8 would allow
- * fourfold. A large heap may grow by 30%. A small one may double, because frequent collections would slow
- * down writes (decision 006).
+ * Limits how much the heap may grow between garbage collections, because several nodes share a machine. By
+ * default V8 allows four times the size. Here a small heap may double, since more frequent collections would
+ * slow down writes, and a large heap may grow by 30% (decision 006).
  */
 function limitGarbage(): void {
   setFlagsFromString('--heap-growing-percent=100');

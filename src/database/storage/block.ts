@@ -108,8 +108,8 @@ export function recordsOf(body: Buffer): Buffer[] | null {
 }
 
 /**
- * Returns the position of the next intact block that `isMatch` accepts. The check is needed because a
- * stored value may itself contain blocks of another log.
+ * Returns the position of the next intact block that `isMatch` accepts, or null. `isMatch` lets the caller
+ * skip false hits, because a user's value may itself contain blocks of another log.
  */
 export function findBlock(
   file: Buffer,
@@ -182,7 +182,9 @@ function firstTable(): Table {
   });
 }
 
-/** The effect of a byte that is followed by one more zero byte than in `table`. */
+/**
+ * Derives the next CRC lookup table, for a byte that is one position further from the end than in `table`.
+ */
 function tableAfter(table: Table): Table {
   return table.map((crc) => of(t0, crc) ^ (crc >>> 8));
 }
@@ -222,7 +224,7 @@ export class GroupDigest {
     const [rows, key] = this.#placeOf(row);
     this.#subtract(rows, key);
     this.addWithoutKey(checksum);
-    // For a known key, the Map keeps its existing string.
+    // If the key is already in the Map, `set` keeps the old key string, so no second copy stays in memory.
     rows.set(key, checksum);
   }
 

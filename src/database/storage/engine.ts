@@ -86,7 +86,10 @@ const tuning = {
 /** How many rows are encoded before other events are handled. Takes less than 1 ms. */
 const rowsPerTurn = 100;
 const rowsPerRead = 1000;
-/** Reads only values. The library still returns an empty key with each, which is cheaper as a string. */
+/**
+ * Iterator options for reading only values. The LevelDB binding still creates an empty key for each row, and
+ * an empty string is cheaper than an empty buffer.
+ */
 const valuesOnly = { keyEncoding: 'utf8', highWaterMarkBytes: 1 << 20 } as const;
 
 export class StorageEngine {
@@ -108,7 +111,7 @@ export class StorageEngine {
     const tables = await Tables.check(options.location).catch((cause: unknown) => {
       throw engineError(options, cause);
     });
-    // The constructor already starts to open the files, so it must come after the check of the tables.
+    // Create `ClassicLevel` only after the tables are checked, because its constructor starts opening them.
     const level: Level = new ClassicLevel(options.location, { ...binary, ...tuning });
     try {
       await level.open();
@@ -183,8 +186,9 @@ export class StorageEngine {
   }
 
   /**
-   * Compares the first value of every group with the engine. It is the applied point, or the last drop, so it
-   * changes with every batch. The digest in it proves that the other rows are complete.
+   * Checks that what was read directly from the table files is current, by comparing each group's first value
+   * with the one in LevelDB. That value is the applied point or the last drop, so it changes with every
+   * batch. It also contains the digest that verifies the group's other rows.
    */
   async #isNewest(firsts: ReadonlyMap<number, Buffer>): Promise<boolean> {
     // Only one row is needed after each seek.
@@ -197,7 +201,8 @@ export class StorageEngine {
         if (key?.readUInt32BE(0) !== group || !value?.equals(expected)) return false;
         from = group + 1;
       }
-      // The log mark comes last, and exists as soon as there are rows.
+      // Check that no later group was missed. The log mark has the highest key, so if it was read, nothing
+      // follows. Without a log mark, the database must be empty.
       if (firsts.has(logMarkKey.readUInt32BE(0))) return true;
       return firsts.size === 0 && (await iterator.next()) === undefined;
     } finally {

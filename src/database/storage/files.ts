@@ -65,8 +65,8 @@ export const realFiles: Files = {
     await syncDirectory(dirname(to));
   },
   async remove(path) {
-    // On macOS, the state that makes this file obsolete may still be in the drive's cache after LevelDB's
-    // fsync. Any sync by Node.js (F_FULLFSYNC) flushes that whole cache.
+    // On macOS, LevelDB's fsync does not flush the drive's cache, so the state that replaces this file may
+    // not be durable yet. Sync first: Node.js uses F_FULLFSYNC, which flushes the whole cache.
     if (process.platform === 'darwin') await syncDirectory(dirname(path));
     await rm(path, { force: true });
     await syncDirectory(dirname(path));
@@ -241,11 +241,9 @@ interface Request {
 const zeroBytes = new Uint8Array(1 << 16);
 
 /**
- * Simulates a power failure of one node, for `dsys kill --lose-unsynced`. A killed process leaves everything
- * that it has written, because the operating system still has it. So the node records where its synced log
- * ends and kills itself, and its next start erases the rest.
- *
- * Ends this process if a command has requested it. `directory` is that of the node.
+ * Simulates a power failure, if `dsys kill --lose-unsynced` has requested one in the node's `directory`.
+ * Killing the process is not enough, because the operating system would keep its unsynced writes. So the node
+ * records where its synced log ends and kills itself, and its next start erases the rest.
  */
 export function failIfRequested(directory: string, logEnd: () => LogEnd | null): void {
   const path = requestPath(directory);
@@ -256,7 +254,10 @@ export function failIfRequested(directory: string, logEnd: () => LogEnd | null):
   process.kill(pid, 'SIGKILL');
 }
 
-/** Called before the storage is opened. */
+/**
+ * Completes a simulated power failure by erasing the unsynced end of the log. Called before the storage is
+ * opened.
+ */
 export function eraseUnsynced(directory: string): void {
   const path = requestPath(directory);
   if (!existsSync(path)) return;

@@ -100,8 +100,9 @@ class FileStorage implements Storage {
   }
 
   /**
-   * Writes missing drops to the log (after a crash) and to the engine (after it was deleted). Also
-   * updates the log mark, and syncs the engine.
+   * Makes the log and the engine agree on which groups were dropped. The log can lack a drop after a crash,
+   * and the engine can lack one if its directory was deleted. Also updates the log mark, and syncs the
+   * engine.
    */
   async #completeDrops(replay: LogReplay, { groups }: EngineRows): Promise<void> {
     const known = [...groups.values()].flatMap(({ drop }) => (drop === null ? [] : [drop]));
@@ -178,7 +179,7 @@ class FileStorage implements Storage {
     });
   }
 
-  /** Waits for earlier writes of the log first, to keep the order. */
+  /** Writes the batch's snapshots and drops to the engine, after all earlier log writes have finished. */
   async #install({ snapshots, drops }: PersistBatch): Promise<void> {
     if (snapshots.length === 0 && drops.length === 0) return;
     await this.#log.settled();

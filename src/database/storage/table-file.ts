@@ -169,7 +169,8 @@ export function forEachValue(
   const last = new Key();
   for (let first = cursors[0]; first !== undefined; first = cursors[0]) {
     const { key, value } = first;
-    // No key is empty, so the first one is different from `last`.
+    // Only the first entry of each key counts, because it is the newest. `last` starts out empty, which
+    // equals no real key.
     if (compareKeys(key, last) !== 0) {
       if (!first.isDeleted) onValue(value, key);
       last.extend(0, { memory: key.bytes, start: 0, end: key.length });
@@ -225,10 +226,9 @@ const tablePattern = /^\d+\.(ldb|sst)$/;
 const suffix = '.damaged';
 
 /**
- * All tables of an engine at startup. They are checked before the engine opens them, because a damaged
- * table can crash the process. Damaged tables are renamed, so that the engine does not find them. If it
- * needs one, it reports that the file is missing. If not, the table was left over from a crash, and is
- * removed.
+ * The table files of LevelDB at startup. They are checked before LevelDB opens them, because a damaged table
+ * can crash the process, and damaged ones are renamed. If LevelDB needs one of those, it reports a missing
+ * file. If it does not, the table was left over from a crash, and is deleted.
  */
 export class Tables {
   readonly #location: string;
@@ -254,10 +254,10 @@ export class Tables {
   }
 
   /**
-   * The tables that the open engine uses. If it replaces tables during this call, the new ones are read, too.
+   * Reads the tables that LevelDB is using, including any that it creates during this call.
    *
-   * The engine removes replaced tables one by one. In between, a deletion can be missing while the old value
-   * is still there, so the caller must check the result.
+   * The caller must verify the result. LevelDB deletes replaced tables one by one, so the table that records
+   * a key's deletion may be gone while one with the key's old value still exists.
    */
   async inUse(): Promise<readonly TableFile[]> {
     const tables = new Map<string, TableFile>();

@@ -170,8 +170,9 @@ export class Wal {
   }
 
   /**
-   * Starts a segment with room for at least `bytes`. The caller counts the checkpoint twice in `bytes`,
-   * because a large checkpoint could otherwise fill every segment.
+   * Starts a new segment with room for at least `bytes`. Every segment begins with a copy of the checkpoint,
+   * so the caller includes twice its size in `bytes`. Otherwise a large checkpoint could leave no room for
+   * other records.
    */
   async #rotate(bytes: number): Promise<Segment> {
     const { files, directory, segmentBytes, segments, onRotate } = this.#options;
@@ -194,8 +195,8 @@ export class Wal {
 }
 
 /**
- * The files of the write-ahead log. A segment can be deleted when none of its entries is needed: they
- * are in the synced state (released), were replaced by later ones, or belong to a dropped group.
+ * One file of the write-ahead log. It can be deleted once each of its entries is in the synced state, was
+ * replaced by a later entry, or belongs to a dropped group.
  */
 export class Segment {
   readonly number: number;
@@ -213,7 +214,9 @@ export class Segment {
     this.end = options.end;
   }
 
-  /** An empty segment has no checkpoint, so the previous segments are still needed. */
+  /**
+   * True if no block was written yet. Such a segment has no checkpoint, so it cannot replace earlier ones.
+   */
   get isEmpty(): boolean {
     return this.end === segmentHeaderBytes;
   }
@@ -318,8 +321,8 @@ export async function hasLog(files: Files, directory: string): Promise<boolean> 
 }
 
 /**
- * Creates the first segment, unless there is a log. Called before a node records its first start: if
- * the segment is missing at a later start, the disk was wiped.
+ * Creates the first segment, unless there is a log already. Called before a node records its first start, so
+ * that a missing log at any later start proves that the disk was wiped.
  */
 export async function createLog(files: Files, directory: string): Promise<void> {
   if (await hasLog(files, directory)) return;

@@ -74,8 +74,8 @@ export class Admission {
 }
 
 /**
- * Accepts only the newest process of each node. If all processes had the same routing id, they would
- * take the connection from each other again and again.
+ * Accepts frames only from the newest process of each node. Each process has its own routing id, because an
+ * old and a new process with the same id would keep taking the connection from each other.
  */
 export class NewestInstances {
   readonly #nodes = new Map<string, { current: string; readonly replaced: string[] }>();
@@ -113,11 +113,9 @@ let authenticator: { readonly socket: Reply; readonly end: Promise<void> } | nul
 let previousEnd: Promise<void> = Promise.resolve();
 
 /**
- * Authenticates connections by their public keys. ZeroMQ asks one socket of the process about every new
- * connection (ZeroMQ RFC 27, ZAP). Every server socket belongs to a domain, which has a set of allowed
- * keys.
- *
- * Must be called before the sockets of the domain are bound.
+ * Registers a domain, which is the set of public keys that may connect to a server socket. ZeroMQ checks
+ * every new connection by asking a single authentication socket per process (ZeroMQ RFC 27, ZAP), which this
+ * starts if necessary. Call it before the domain's sockets are bound.
  */
 export async function addDomain(domain: Domain): Promise<void> {
   domains.set(domain.name, domain);

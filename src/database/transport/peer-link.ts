@@ -8,8 +8,8 @@ import type { TransportEvents } from '../../foundation/ports.ts';
 import { type Dealer, newPeerSocket, socketEnd } from './zeromq.ts';
 
 /**
- * A peer may reject this node at first, when it does not know the new member yet. ZeroMQ does not try
- * again by itself.
+ * How long to wait before connecting again after a peer has rejected this node, which ZeroMQ does not retry
+ * by itself. A peer rejects a new member until it has learned of it.
  */
 const reconnectMs = 1000;
 
@@ -121,7 +121,9 @@ export class PeerLink {
     }, reconnectMs);
   }
 
-  /** An invalid address of a new member must not stop this node. */
+  /**
+   * Connects the socket. An error is only reported, so that a member's invalid address cannot stop this node.
+   */
   #connect(): void {
     try {
       this.#socket.connect(this.#address);

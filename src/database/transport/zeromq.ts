@@ -17,9 +17,11 @@ import { monotonicMs } from '../node/clock.ts';
 export type { Dealer, Reply };
 
 /**
- * SCHED_BATCH of Linux, see sched(7). With this policy, ZeroMQ's thread does not interrupt the thread that
- * sends a frame when all processors are busy. gVisor does not support it, and ZeroMQ would abort the
- * process; gVisor is detected by the missing /proc/self/sched.
+ * Linux's scheduling policy SCHED_BATCH (see sched(7)), for ZeroMQ's I/O thread. With it, that thread does
+ * not preempt the main thread at each sent frame when all processors are busy.
+ *
+ * It is not set under gVisor, which lacks it and would make ZeroMQ abort the process. gVisor is recognized by
+ * the missing /proc/self/sched.
  */
 const batchPolicy = 3;
 if (existsSync('/proc/self/sched') && hasUsualPolicy(readFileSync('/proc/self/stat', 'utf8')))
@@ -104,10 +106,9 @@ interface Receiving {
 }
 
 /**
- * Receives the messages of a ZeroMQ socket, and waits for its end. Many messages in a row could delay
- * timers by seconds, so other events are handled after every 2 ms of work.
- *
- * Receives until the socket is closed. An error in `onMessage` stops the process.
+ * Passes each message of the socket to `onMessage` until the socket is closed. It yields to the event loop
+ * after every 2 ms of work, because a long run of messages could delay timers by seconds. An error in
+ * `onMessage` stops the process.
  */
 export function receiveAll(socket: Receiving, onMessage: (parts: Buffer[]) => void): void {
   readUntilClosed(socket, onMessage).catch((error: unknown) => {

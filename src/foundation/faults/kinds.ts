@@ -341,9 +341,9 @@ function kindsWhere(accepts: (row: FaultRow) => boolean): readonly string[] {
 }
 
 /**
- * Lists the kinds of faults that can be injected in `place`. A seed picks faults by their position in this
- * list, so `order` preserves the positions of earlier releases. All other kinds follow in the order of the
- * table.
+ * Lists the kinds of faults that can be injected in `place`: first those in `order`, then the rest in the
+ * order of the table. Seeds pick faults by position, so callers pass the order of earlier releases to keep
+ * old seeds reproducible.
  */
 export function kindsIn<Place extends FaultPlace>(
   place: Place,

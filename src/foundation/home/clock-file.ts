@@ -56,8 +56,8 @@ export function followJumps(root: string, machineMs: () => number): () => number
   return () => {
     const nowMs = machineMs();
     if (Math.abs(nowMs - readAtMs) >= freshMs) [jump, readAtMs] = [readIfPossible(), nowMs];
-    // A jump is scheduled at most `noticeMs` ahead. One that seems further away has already happened, and
-    // the machine's clock was set back since.
+    // A jump is never scheduled more than `noticeMs` ahead. If it seems further away, the machine's clock was
+    // set back, and the jump has in fact already happened.
     const isComing = nowMs < jump.atMs && jump.atMs - nowMs <= noticeMs;
     aheadMs = Math.max(aheadMs, isComing ? jump.beforeMs : jump.aheadMs);
     return aheadMs;

@@ -103,8 +103,8 @@ export function clusterNames(home = homeDirectory()): string[] {
 }
 
 /**
- * The cluster that a command or program works on; throws if it does not exist. ./dsys.yaml is ignored
- * if `home` is given, because it belongs to the clusters in DSYS_HOME.
+ * Finds the cluster that a command or program works on, and throws if it does not exist. If `home` is given,
+ * ./dsys.yaml is ignored, because that file names a cluster in DSYS_HOME.
  */
 export async function resolveCluster(
   name: string | undefined,
@@ -172,7 +172,10 @@ export function useCluster(name: string): string | null {
   return before === name ? null : before;
 }
 
-/** The default cluster before `name` was created. A single cluster is the default without being selected. */
+/**
+ * The cluster that was the default before `name` was created. If none was selected and there is only one
+ * other cluster, it is that one.
+ */
 export function defaultBefore(name: string): string | null {
   const [only = null, ...more] = clusterNames().filter((other) => other !== name);
   return usedCluster() ?? (more.length === 0 ? only : null);

@@ -1,11 +1,14 @@
 // Parses JSON without rounding integers. Ids and timestamps often have 64 bits, and JSON.parse would
 // make different ones equal.
 
-/** Repeats `\d` 16 times, which lets V8 skip ahead in the text. With `\d{16}` it would try every position. */
+/**
+ * Matches 16 digits in a row. `\d` is written out 16 times because V8 can then skip ahead in the text,
+ * whereas with `\d{16}` it would try every position.
+ */
 const manyDigits = new RegExp('\\d'.repeat(16));
 const stringOrLongInteger =
   /"[^"\\]*(?:\\.[^"\\]*)*"|(?<![\w.+-])-?[1-9]\d{15,}(?:\.0+)?(?![\d.eE])/g;
-/** Some programs write every number with a decimal point. */
+/** Matches a trailing `.0`, which some programs add even to integers. */
 const zeroFraction = /\.0*$/;
 
 /** Like JSON.parse, but converts integers beyond 2^53 by passing their digits to `represent`. */

@@ -106,7 +106,8 @@ function* textPieces(path: string): Generator<string> {
 }
 
 /**
- * Counts the lines in the first `count` pieces by reading them again, so that valid files need no counting.
+ * Counts the lines in the first `count` pieces of the file, for the line number in an error. It reads the
+ * file again, so that reading a valid file need not count lines.
  */
 function linesInPieces(path: string, count: number): number {
   let lines = 0;

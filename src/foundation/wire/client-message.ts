@@ -102,7 +102,10 @@ const writesWith = (
   delete: [2, { key, ifVersion: nullable(index), context: nullable(context) }],
   increment: [3, { key, delta: integer }],
 });
-/** A write inside a log entry. Its value needs no copy of its own, because the whole entry is copied. */
+/**
+ * The schema of a write in a log entry. Decoding does not copy the value, because the whole entry is already
+ * copied.
+ */
 export const loggedWrite = union<WriteOperation>(writesWith(value, vector));
 
 export const operation = union<Operation>({

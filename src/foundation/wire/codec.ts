@@ -185,8 +185,8 @@ function* propertiesOf(object: string, fields: AnyFields): Iterable<[string, Any
 }
 
 /**
- * Returns the expression for an optional field. If it is absent, it is encoded as null, or left out if the
- * `later` properties, which are optional too, are all absent as well.
+ * Returns the code that encodes an optional field. An absent field is left out if all `later` fields are
+ * absent too. Otherwise it is encoded as null, so that the later fields keep their positions.
  */
 function optionalItem(item: string, property: string, later: readonly string[]): string {
   if (later.length === 0) return `...(${property} === undefined ? [] : [${item}])`;

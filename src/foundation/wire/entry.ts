@@ -51,7 +51,10 @@ import {
 
 // The commands in log entries. New versions must be able to read old logs.
 
-/** A part inside a log entry. Its values need no copies of their own, because the whole entry is copied. */
+/**
+ * The schema of one partition's share of a transaction, in a log entry. Decoding does not copy its values,
+ * because the whole entry is already copied.
+ */
 const loggedPart = part(value);
 
 export const command = union<Command>({
@@ -100,13 +103,16 @@ export const payload = union<Payload>({
 });
 const payloads = codecOf(payload);
 const entryIndex = whole<LogIndex>(1);
-/** The size is bounded because flow control adds up the sizes, so one wrong size could stall a group. */
+/**
+ * The size that an entry declares for itself. It has a limit because flow control adds these sizes up, so one
+ * huge wrong size could stall a group.
+ */
 const entrySize = whole(0, limits.frameBytesMax);
 const entryBytes = bytes(limits.frameBytesMax);
 
 /**
- * Remembers the bytes of recent entries, in two generations. A WeakMap with a whole log in it would
- * slow down every garbage collection.
+ * Caches the encoded bytes of recent entries. It has two maps, and drops the older one when the newer is
+ * full. A WeakMap would be simpler, but with a whole log in it, it would slow down every garbage collection.
  */
 export class EntryBytes {
   static readonly #entriesMax = 4096;

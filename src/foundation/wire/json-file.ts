@@ -125,7 +125,10 @@ export function formatJsonFile(value: unknown): string {
   return `${JSON.stringify(value, null, 2)}\n`;
 }
 
-/** Formats the file with a checksum as its first field. Whoever edits the file can delete that field. */
+/**
+ * Formats the file with a checksum as its first field. A user who edits the file by hand can delete that
+ * field, because a file without a checksum is accepted.
+ */
 export function formatCheckedFile(value: object): string {
   return formatJsonFile({ checksum: checksumOf(value), ...value });
 }
@@ -235,7 +238,10 @@ export function formatKeyFile({ publicKey, secretKey }: KeyFile): string {
 
 const isKey = (value: unknown): value is string => typeof value === 'string' && isZ85Key(value);
 
-/** Returns an empty object for invalid text, because the error of JSON.parse quotes the text. */
+/**
+ * Parses a key file, or returns an empty object if it is invalid. The error of JSON.parse is not passed on,
+ * because it could quote the secret key.
+ */
 function readKeyFields(text: string): Readonly<Record<string, unknown>> {
   try {
     const value: unknown = JSON.parse(text);

@@ -54,8 +54,9 @@ import {
 } from './statement.ts';
 
 /**
- * The upper 32 bits count a node's starts, and the lower 20 bits its refutations. The limit leaves room for
- * one more refutation.
+ * A member's incarnation number in the failure detector. The upper 32 bits count the node's starts, and the
+ * lower 20 bits how often it has refuted a suspicion. The limit ensures that adding 1 still gives a safe
+ * integer.
  */
 const memberIncarnation = whole<MemberIncarnation>(0, 2 ** 52 - 1);
 

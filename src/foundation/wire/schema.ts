@@ -273,8 +273,8 @@ export const featureLevelMax = 0xffff;
 /** A vector has two fields for each origin. This limit is far above the size of any stored vector. */
 const vectorFieldsMax = 2048;
 /**
- * The most origins that a client's vector may have: those of a stored vector, and as many again for
- * unmerged writes.
+ * The maximum number of origins (writers) in a version vector from a client. It is twice the limit of a
+ * stored vector, because a read can also include unmerged writes.
  */
 const contextOriginsMax = 2 * limits.vectorOriginsCut;
 
@@ -310,7 +310,7 @@ export const incarnation = whole<Incarnation>();
 export const storageId = matching<StorageId>(uuid, 'a UUID in lower case');
 export const clientId = text<ClientId>(128, 1);
 export const departureKind = word<DepartureKind>({ leaving: 1, lost: 2 });
-/** The first version did not send its feature level. */
+/** A node's feature level. It has a default because the first version of dsys did not send it. */
 export const featureLevel = withDefault(
   whole(features.baseline, featureLevelMax),
   features.baseline,
@@ -318,7 +318,10 @@ export const featureLevel = withDefault(
 
 export const key = text(limits.keyBytesMax, 1);
 export const value = bytes(limits.valueBytesMax);
-/** For values that are stored: a slice of a frame would keep the whole frame in memory. */
+/**
+ * Like `value`, but decoding copies the bytes. Use it for values that are stored, because a slice would keep
+ * the whole received frame in memory.
+ */
 export const copiedValue: Leaf<Uint8Array> = {
   ...value,
   read: (field, name) => compactCopy(value.read(field, name)),
@@ -328,7 +331,7 @@ export const timestamp = struct<Timestamp>({ wallMs: count, logical: count });
 
 export const session = struct<SessionRef>({
   clientId,
-  // One less than the maximum, because a session also stores the next number.
+  // One below the largest safe integer, because a session may have to store `seq + 1`.
   seq: whole(0, Number.MAX_SAFE_INTEGER - 1),
   firstUnanswered: count,
   issuedAt: timestamp,
@@ -411,7 +414,10 @@ const tentativeWriteWith = (value: Schema<Uint8Array>): Schema<TentativeWrite> =
     follows: optional(count),
   });
 export const tentativeWrite = tentativeWriteWith(copiedValue);
-/** A write inside a log entry. Its value needs no copy of its own, because the whole entry is copied. */
+/**
+ * The schema of a write with consistency `one` in a log entry. Decoding does not copy the value, because the
+ * whole entry is already copied.
+ */
 export const loggedTentativeWrite = tentativeWriteWith(value);
 
 // Schemas of transactions and locks, which messages, commands and rows contain.

@@ -159,7 +159,10 @@ function consumerCount(view: View, key: string): number {
   return groups.reduce((sum, { consumers }) => sum + consumers.size, 0);
 }
 
-/** Looks up the score of every argument, because any of the arguments may be a member of the set. */
+/**
+ * The scores of all the command's arguments as one string, for detecting a change. It looks up every
+ * argument, because it does not know which of them are members.
+ */
 function scores(view: View): string {
   const set = view.find('zset');
   return view.args.map((member) => set?.get(member)).join();

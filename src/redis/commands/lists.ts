@@ -79,8 +79,8 @@ function positionsOf(list: List, element: string, count: number, lengthMax = Inf
 }
 
 /**
- * Each removal moves all later elements. Above this number, it is cheaper to remove the tail and append
- * what is kept.
+ * The most elements that are removed one by one, which moves all later elements each time. For more, it is
+ * cheaper to cut off the end of the list and append the elements that stay.
  */
 const singleRemovalsMax = 64;
 

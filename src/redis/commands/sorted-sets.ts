@@ -291,7 +291,7 @@ function combine(space: Keyspace, args: Words, how: Combination, isStored: boole
   }
   const members = new Set(combinations[how](sets));
   const result = new SortedSet();
-  // Redis begins with the smallest set, and the order decides how sums are rounded.
+  // Start with the smallest set, as Redis does, because the order affects how floating-point sums round.
   for (const { set, weight } of operands.sort((a, b) => a.set.size - b.set.size))
     for (const [member, score] of set) {
       if (!members.has(member)) continue;

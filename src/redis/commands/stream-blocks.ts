@@ -45,7 +45,8 @@ function blockLength(entries: readonly StreamEntry[]): number {
       : [words.length / 2, ...words];
     const ms = Number((id >> 64n) - (first.id >> 64n));
     const sequence = Number(BigInt.asIntN(64, id - first.id));
-    // Flags, the id relative to the first one, the fields, and the number of these items.
+    // Redis stores for each entry: its flags, its id relative to the block's first, its fields, and a count
+    // of all these items.
     bytes += bytesOf([0, ms, sequence, ...stored, stored.length + 3]);
   }
   return entries.length;

@@ -72,13 +72,19 @@ function pendingCounts({ pending }: ConsumerGroup): Map<string, number> {
   return counts;
 }
 
-/** True if XDEL has deleted an entry at or after this id, so that positions cannot be computed. */
+/**
+ * True if XDEL has deleted an entry at or after this id. The number of entries from there on can then not be
+ * computed from the stream's counters.
+ */
 function hasGapFrom({ entries, counters: { deletedIdMax } }: Stream, id: EntryId): boolean {
   const first = entries.at(0);
   return first !== undefined && deletedIdMax >= first.id && deletedIdMax >= id;
 }
 
-/** How many entries were added up to this id. It is only known at the ends of the stream. */
+/**
+ * The number of entries that were ever added up to this id. It can be computed only for ids at either end of
+ * the stream, and is otherwise `unknown`.
+ */
 function positionOf(stream: Stream, id: EntryId): number {
   const {
     counters: { added, lastId },

@@ -210,8 +210,8 @@ export function stringOrNull(space: Keyspace, key: string): string | null {
 }
 
 /**
- * Converts a range to `slice` arguments. Unlike for lists, an end that lies before the string's start means
- * its first position.
+ * Converts an inclusive range of a string to `slice` arguments. If a negative `last` points before the start
+ * of the string, it means the first byte. In a list, such a range would be empty.
  */
 function rangeOf(first: number, last: number, length: number): [number, number] {
   if (first < 0 && first > last) return [0, 0];

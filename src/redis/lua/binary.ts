@@ -40,8 +40,8 @@ function reversed(bytes: string): string {
 const rounder = 2 ** 52 + 2 ** 51;
 
 /**
- * Converts an argument to 32 bits, by adding `rounder` and taking the low bits of the resulting double. For
- * numbers from 2^51 on, the result is not the number's own low bits.
+ * Converts an argument to 32 bits as the `bit` library does: it adds `rounder`, and takes the low bits of the
+ * resulting double. For numbers of 2^51 or more, these are not the low bits of the number itself.
  */
 function bitsAt(args: Arguments, at: number): number {
   scratch.writeDoubleBE(args.number(at) + rounder);

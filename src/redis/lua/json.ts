@@ -77,8 +77,8 @@ function arrayLengthOf(table: LuaTable): number {
   let length = 0;
   for (const key of table.keys()) {
     if (typeof key !== 'number' || Math.floor(key) !== key || key < 1) return 0;
-    // Redis keeps the length in an `int`, which overflows. So a table with millisecond timestamps as keys
-    // becomes an object.
+    // Imitate Redis, where the length is a C `int` that overflows for large keys. So a table with millisecond
+    // timestamps as keys is encoded as an object.
     if (key > length) length = key > intMax ? -1 : key;
   }
   return length > Math.max(10, 2 * table.size)

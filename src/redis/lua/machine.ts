@@ -134,8 +134,8 @@ export class Machine {
   #memory: Buffer;
 
   /**
-   * `program` gets `given`, and returns the function that `call` calls. The keys of `corrections` are names
-   * such as `string.sub`.
+   * Runs the Lua source `program` with the argument `given`. The program must return a function, which `call`
+   * then invokes. `corrections` adjust standard functions, by names such as `string.sub`.
    */
   constructor(program: string, given: LuaValue, corrections: Readonly<Record<string, Correction>>) {
     const env = this.#imports();
@@ -164,7 +164,10 @@ export class Machine {
     this.#callTop([given]);
   }
 
-  /** The timeout covers `convert`, too. After an exception, the machine must not be used again. */
+  /**
+   * Calls the program's function, and passes its results to `convert`. Both run under one timeout. If this
+   * throws, the machine must not be used again.
+   */
   call<Result>(args: readonly LuaValue[], convert: (results: LuaValue[]) => Result): Result {
     this.#context.work = () => {
       this.#c.lua_pushvalue(this.#state, 1);

@@ -30,7 +30,10 @@ function convert(stack: Stack, at: number, narrow: (number: number) => number): 
 
 const directive = /%(?:%|([-+ #0]{0,5})(\d{0,2})(?:\.(\d{0,2}))?([a-zA-Z]))/g;
 
-/** Formats the integers, and passes them on as `%s`. Lua does the rest, and reports the errors. */
+/**
+ * Corrects `string.format` for integers beyond 32 bits. It formats each integer here and replaces its
+ * directive with `%s`, then lets Lua's own function do the rest.
+ */
 const format: Correction = (stack) => {
   const template = hasWideNumber(stack) ? stack.text(0) : null;
   if (template === null) return null;
@@ -64,7 +67,7 @@ function hasWideNumber(stack: Stack): boolean {
 const tonumber: Correction = (stack) => {
   convert(stack, 1, castToInt);
   const base = Math.trunc(stack.number(1) ?? 10);
-  // The C library of WebAssembly reads `0x` as zero.
+  // Return nil for text such as `0x`, which the C library of WebAssembly wrongly reads as zero.
   if (base === 10)
     return stack.number(0) === 0 && readDouble(stack.text(0) ?? '') === null ? [null] : null;
   const text = base >= 2 && base <= 36 ? stack.text(0) : null;

@@ -55,8 +55,8 @@ export const storageLimits = {
 export type StorageLimits = Readonly<typeof storageLimits>;
 
 /**
- * A collection is stored whole again only once it is this many times smaller than the limits, so that a
- * queue near them does not keep changing form.
+ * A collection that is stored as a log goes back to a single value only when it is this many times smaller
+ * than the limits. Otherwise a queue near the limits would keep switching between the two forms.
  */
 const shrinkFactor = 4;
 /** Enough bytes for the head of a log. */

@@ -44,8 +44,8 @@ async function withLog(db: Pick<Db, 'get' | 'scan'>, entry: Entry): Promise<Expo
     if (version.index === entry.version.index) throw damaged(key);
     return withLog(db, { key, value, text, version, ...(expiresAt && { expiresAt }) });
   }
-  // Give the copy a new log name, because a gateway of the destination may have cached a later state of the
-  // original.
+  // Give the copied log a new name. A gateway of the destination cluster may have cached a later state under
+  // the old name, and would use that instead of the copy.
   const log = newName();
   return [
     ...chain.segments.map((each) => ({

@@ -1,8 +1,8 @@
-// Deletes logs to which no head refers any more: after a checkpoint, a failed attempt, or when a key was
-// deleted, overwritten or has expired.
+// Deletes the effect logs (effect-log.ts) that no key refers to any more. They are left over after a
+// checkpoint or a failed attempt, or when a key was deleted, overwritten or has expired.
 //
-// The transaction that creates a log checks its registration, and the transaction that deletes a log checks
-// the head and empties the registration. So only one of the two can commit, however late it arrives.
+// A log is never deleted while a slow transaction can still start using it. That transaction checks the log's
+// registration key, which the deletion empties first, so only one of the two can commit.
 
 import type { Db } from '../../database/client/api.ts';
 import { DsysError } from '../../foundation/errors.ts';
@@ -61,7 +61,7 @@ export async function collectAllLogs(db: Store): Promise<void> {
     logs.add(logOfKey(key));
   for (const log of logs) {
     await collectLog(db, log).catch((cause) => {
-      // A cluster without transactions has no gateway that could use the log.
+      // If the cluster has no transactions, no gateway can run on it, so the log is deleted without a check.
       if (cause instanceof DsysError && cause.code === 'unsupported') return deleteLog(db, log);
       throw cause;
     });

@@ -77,7 +77,8 @@ export class LogCache {
     const known = this.#logs.get(head.log);
     if (known !== undefined && known.bytes > sizeOfLog(head)) {
       if (known.version > version) throw new StaleRead();
-      // The log got shorter although the key is not older, so another program has restored an old head.
+      // The stored log is shorter than the cached one, although this read is not older. So another program
+      // has restored an earlier value of the key, and the cached collection is wrong.
       this.forget(head.log);
     }
     const cached = this.#logs.get(head.log) ?? { value: emptyValue(head.type), bytes: 0, version };
@@ -156,8 +157,8 @@ export class LogCache {
 }
 
 /**
- * Copies the end of a string. A slice would keep the whole string in memory, so each element would retain a
- * whole tail.
+ * Returns a real copy of a string from `start` on. V8 keeps the whole original in memory for a slice, so each
+ * cached element would otherwise retain all the bytes that it was read with.
  */
 function copyFrom(bytes: string, start: number): string {
   return Buffer.from(bytes.slice(start), 'latin1').toString('latin1');

@@ -60,8 +60,8 @@ export class Logs {
   }
 
   /**
-   * Called when a transaction has ended. `unused` are the logs that it replaced or may have created in
-   * vain.
+   * Called when a transaction has ended. Deletes the logs in `unused`, which it has replaced or may have
+   * created without committing, after checking that no key refers to them.
    */
   release(created: Iterable<string>, unused: Iterable<string>): void {
     for (const log of created) this.#unborn.delete(log);
@@ -69,7 +69,10 @@ export class Logs {
     void this.#collect();
   }
 
-  /** Finds the logs whose keys have expired, or were changed without being read. Never rejects. */
+  /**
+   * Checks all logs, and deletes those that no key refers to. This catches keys that have expired, or were
+   * overwritten without being read. Never rejects.
+   */
   async sweep(): Promise<void> {
     const cached = this.cache.logs;
     if (!this.#mayHaveLogs && cached.length === 0) return;
@@ -114,7 +117,10 @@ export class Logs {
   }
 }
 
-/** Reports an outage as `NotSent`: whether or not a segment was stored, the command has had no effect. */
+/**
+ * Rethrows an outage as `NotSent`. The command has had no effect even if a segment was stored, because no key
+ * refers to that segment yet.
+ */
 function notSent(cause: unknown): never {
   throw isOutage(cause) ? new NotSent() : cause;
 }

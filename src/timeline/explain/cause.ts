@@ -59,8 +59,8 @@ function causeOfFailedTest(
 }
 
 /**
- * Explains a failure of `simulate`. Shrinking has already removed all faults that the failure does not
- * need.
+ * Explains a failure of `simulate` by listing its faults. They need no further selection, because the
+ * simulator has already removed all faults that the failure does not need.
  */
 function causeInSteps(all: readonly Row[]): Cause {
   const rows = all.filter(({ event }) => event.kind === 'step' && event.isRelevant);
@@ -104,7 +104,8 @@ function causeInCluster({ witness, t }: VerdictEvent, run: RunDiagram): Cause {
     isReduced: opening?.source === 'simulated',
     droppers: new Set(spread?.findings.flatMap(({ row }) => row?.lostBy ?? [])),
   });
-  // A crash explains a failure only for a user's program. The store is expected to survive crashes.
+  // Report a node's crash as the cause only if the nodes are a user's program. A dsys cluster must survive
+  // crashes.
   const crash = witness.length === 0 && isForeign ? explainCrash(past) : null;
   const facts = [
     ...(crash?.findings ?? []),

@@ -20,8 +20,8 @@ export function explainCrash(
   const own = past
     .slice(0, at)
     .filter(({ from, to, isLost }) => from === node || (to === node && !isLost));
-  // Start from the node's last sent message: it no longer reads messages that arrive while it prints its
-  // error.
+  // Look at what happened after the node last sent a message. The first message that it received after that
+  // is the likely cause; later ones arrived while it was already printing its error.
   const sent = own.findLastIndex(({ from, to }) => from === node && to !== null);
   const since = own.slice(sent + 1);
   const received = since.find(({ to }) => to === node);

@@ -89,8 +89,8 @@ function explainVictory({ won, previous, before, events }: Change): Explanation 
 }
 
 /**
- * The time and votes of a victory, from the node's own record if possible, because the time of `won` may be
- * less exact.
+ * When a node won its election, and with whose votes. It prefers the node's own `victory` record, because the
+ * time of the role event `won` may be less exact.
  */
 function victoryOf(
   won: RoleEvent,
@@ -106,7 +106,8 @@ function victoryOf(
 }
 
 /**
- * The rounds since the previous leader, except those of nodes that gave up and followed that leader again.
+ * The election rounds since the `previous` leader was elected. Pre-vote rounds are left out if their
+ * candidate went back to following that leader.
  */
 function roundsAfter(
   previous: RoleEvent | undefined,

@@ -63,7 +63,8 @@ export function explainKey(facts: KeyFacts, events: readonly TimelineEvent[]): E
     ...stepsOfEntry(events, entry),
     ...stepsOfFailure(events, { group, from: began, until: operation?.t ?? entry.t }),
   ].filter(({ t }) => t <= until);
-  // The response may be to a second attempt, which began after the first had reached the log.
+  // A step can be earlier than `began`, if the response belongs to a retry and the first attempt had already
+  // reached the log.
   const first = Math.min(began, ...steps.map(({ t }) => t));
   return {
     sentences: [
@@ -126,8 +127,9 @@ function inOrder(steps: readonly DiagramStep[]): readonly DiagramStep[] {
 }
 
 /**
- * False if a leader of a later term replaced the entry. Nodes always record the first entry of a term, and
- * its index is at or before that of any entry that it replaced.
+ * False if the leader of a later term has overwritten the entry. That shows as a recorded entry with a higher
+ * term at the same or a lower index. It cannot be missed, because nodes always record the first entry of a
+ * term.
  */
 function isKept(events: readonly TimelineEvent[], { group, index, term }: EntryEvent): boolean {
   return !events.some(

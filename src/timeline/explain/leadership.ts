@@ -29,8 +29,8 @@ export function leaderFindings(
   );
   const before = elections.filter(({ row }) => row.t <= operation.t).slice(-electionsMax);
   const after = elections.filter(({ row }) => row.t > operation.t).slice(0, electionsMax);
-  // Also report if the operation's node stepped down, because it then discards the writes that the new
-  // leader lacks.
+  // Also report if the node that handled the operation stopped leading afterwards. That can explain a lost
+  // write, because a former leader discards the entries that the new leader lacks.
   const next = changes.find(({ row }) => row.from === operation.node && row.t > operation.t);
   const demotions = next?.role === '' && next.row.kind === 'state' ? [next.row] : [];
   return [

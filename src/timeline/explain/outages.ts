@@ -69,7 +69,8 @@ export function relevantOutages(
     past.filter(({ start, end }) => start.t <= span.end && (end === null || end.t >= span.start));
   const certain = past.filter(({ start }) => droppers.has(start.event));
   const active = [...certain, ...during(first), ...during(last)];
-  // A shrunk run has few faults, and each can matter long after it ended, so keep them all.
+  // If the simulator has reduced the run to the few faults that the failure needs, keep them all. Each can
+  // matter long after it has ended.
   if (isReduced && certain.length === 0 && past.length <= outagesMax) return past;
   const later = past.filter(({ start }) => start.t > first.end);
   const atNodes = later.filter(({ start }) => nodes.includes(start.from));

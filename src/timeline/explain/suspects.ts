@@ -34,8 +34,8 @@ const nameLengthMax = 40;
 export function suspectsAmong(all: readonly Outage[], operations: readonly Told[]): Suspects {
   const [right, wrong] = ['right', 'wrong'].map((role) => operations.find((e) => e.role === role));
   const writes = operations.filter(({ role }) => role === 'write');
-  // Narrow the operations down: a long cycle overlaps almost every fault, and faults after the first wrong
-  // read cannot be the cause.
+  // Use as few operations as possible, because a long list of them overlaps almost every fault. If a read was
+  // wrong, use only the writes and that read, since later faults cannot be the cause.
   const clues = operations.filter(({ role }) => role !== undefined);
   const involved = wrong ? [...writes, wrong] : clues.length > 0 ? clues : operations;
   const last = wrong ?? lastOf(involved);
@@ -49,8 +49,8 @@ export function suspectsAmong(all: readonly Outage[], operations: readonly Told[
   );
   const active = distinct([...between, ...during]);
   const sources = writes.length > 0 ? writes : involved.filter((each) => each !== last).slice(-2);
-  // Later faults matter only if no read saw the write. A write that was repeated is explained by the faults
-  // during it.
+  // Consider faults after the write only if no read has seen the write. Skip them too if there is a wrong
+  // read, and some fault was active during the operations.
   const needsLater = right === undefined && (wrong === undefined || active.length === 0);
   const later = needsLater ? sources.flatMap((each) => faultsAfter(past, each, operations)) : [];
   const found = distinct([...active, ...later]);
@@ -69,8 +69,8 @@ function activeIn(outages: readonly Outage[], from: number, until: number): read
 }
 
 /**
- * The first fault after the operation, and the first that stops one of the involved nodes, which may then
- * lose data.
+ * Returns up to two suspects after the operation: the first fault of any kind, and the first that stops an
+ * involved node, which may then lose data.
  */
 function faultsAfter(
   past: readonly Outage[],

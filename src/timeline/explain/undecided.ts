@@ -64,9 +64,9 @@ function hasSucceeded({ event }: Request): boolean {
 }
 
 /**
- * Up to three lists of the requests that failed at a node since its last success: one for all requests, one
- * for reads, and one for writes. Reads or writes get no list if they never succeeded there, because a
- * follower may always refuse them.
+ * Lists the requests that have failed at a node since its last success. It returns up to three lists: all
+ * requests, only reads, and only writes. Reads or writes get no list of their own if they never succeeded at
+ * this node, because a follower may always refuse them.
  */
 function finalFailures(own: readonly Request[]): readonly (readonly Request[])[] {
   const isRead = ({ event }: Request): boolean => event.what === 'read';
@@ -82,7 +82,8 @@ function beginOf({ t, event }: Row): number {
 
 /** The faults that were active during a request, or else the last one before it. */
 function faultsAround(all: readonly Outage[], row: Row): readonly Outage[] {
-  // A request without a response has no end, and a fault just after its call can have hit it.
+  // A request without a response has no end time, so also include faults that began shortly after it was
+  // sent.
   const isOpen = row.event.kind === 'operation' && row.event.outcome === 'unknown';
   const past = all.filter(({ start }) => start.t <= row.t + (isOpen ? openMs : toleranceMs));
   const active = past.filter(({ end }) => end === null || end.t >= beginOf(row));

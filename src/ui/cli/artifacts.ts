@@ -22,7 +22,8 @@ export interface ReportingOutput extends Output {
   /** Writes the artifacts of a failure now, if any are wanted. Never rejects. */
   keep(describe: Describe): Promise<void>;
   /**
-   * Like `keep`, for an error. `parts` supplies what will be gone by the time the error leaves the command.
+   * Like `keep`, for an error. `parts` supplies more data for the report, such as the cluster's logs, which
+   * may be deleted by the time the command exits.
    */
   keepError(cause: unknown, parts: () => Partial<FailureReport>): Promise<void>;
 }
@@ -77,7 +78,7 @@ class CommandReport {
   readonly #cases: TestCase[] = [];
   readonly #paths: string[] = [];
   readonly #configurations: unknown[];
-  /** True once the result has been printed, as it is before a command goes on to serve its page. */
+  /** True once the result has been printed. The command may keep running after that, to serve its page. */
   #isFinished = false;
 
   constructor(directory: string, options: ReportOptions) {
@@ -102,7 +103,10 @@ class CommandReport {
     }
   }
 
-  /** Turns an error into a result. A usage error has run nothing, so it gets only the JUnit report. */
+  /**
+   * Turns an error into a result. For a usage error, it writes only the JUnit report and throws the error
+   * again, because nothing has run that could leave other artifacts.
+   */
   resultOfError(cause: unknown): CommandResult {
     const failure = asDsysError(cause);
     if (this.#isFinished) throw cause;

@@ -43,8 +43,8 @@ export abstract class DsysCommand<Class extends typeof Command> extends Command 
   static group = 'more';
 
   /**
-   * What Tab completion offers for arguments and flags, if neither their `options` nor their name determine
-   * it.
+   * The values that Tab completion offers for this command's arguments and flags. Not needed for those that
+   * have `options`, or a common name such as `target`.
    */
   static completions: Completions | undefined;
 
@@ -52,8 +52,8 @@ export abstract class DsysCommand<Class extends typeof Command> extends Command 
   abstract execute(input: Input<Class>): Promise<CommandResult>;
 
   /**
-   * Runs the command without oclif's static `run`, which loads a configuration that takes longer than most
-   * commands.
+   * Runs the command. It avoids oclif's static `run`, because loading oclif's configuration there takes
+   * longer than most commands do.
    */
   start(): Promise<void> {
     return this.run().catch((cause) => this.catch(cause));
@@ -79,8 +79,9 @@ export abstract class DsysCommand<Class extends typeof Command> extends Command 
 }
 
 /**
- * Lets a flag's value look like a flag, as in `--prefix=--json`, which oclif rejects. Such a value is
- * prefixed with a null character, which no real argument contains, and the flag's parser removes it again.
+ * Allows flag values that look like flags, as in `--prefix=--json`, which oclif would reject. It hides such a
+ * value from oclif by putting a null character before it, and makes the flag's parser remove that again. No
+ * real argument can contain a null character.
  */
 function withLiteralValues(own: Interfaces.FlagInput, words: readonly string[]) {
   const flags = { ...own };

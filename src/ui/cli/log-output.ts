@@ -47,7 +47,8 @@ function* formatJson(found: FileLine, opening: string, closing: string): Iterabl
 }
 
 async function writePieces(pieces: Iterable<string>, to: Writable): Promise<void> {
-  // If the reader is gone, the listener for errors of the stream ends the command.
+  // A write error, such as a closed pipe, only stops the loop here. The stream's error listener ends the
+  // command.
   const write = (text: string) => new Promise((resolve) => to.write(text, resolve));
   let batch = '';
   for (const piece of pieces) {

@@ -1,5 +1,6 @@
-// The command line of Maelstrom, so that `maelstrom test …` works as `dsys test …`. Any flag that only
-// Maelstrom has also selects its defaults, those of its core.clj and client.clj, and of Jepsen's cli.clj.
+// Accepts the flags of Maelstrom, so that `maelstrom test …` also works as `dsys test …`. If any
+// Maelstrom-only flag is given, Maelstrom's defaults apply too. They are taken from its core.clj and
+// client.clj, and from Jepsen's cli.clj.
 
 import { existsSync } from 'node:fs';
 import { didYouMean } from '../../foundation/did-you-mean.ts';
@@ -132,9 +133,8 @@ function implies(level: Isolation, other: Isolation): boolean {
 }
 
 /**
- * Repairs flags that were copied from a web page, where `--` became a dash and spaces became no-break
- * spaces, as often happens with challenge 6c. Maelstrom would pass such a flag to the program and test
- * without it.
+ * Repairs flags that were copied from a web page, where `--` became a dash and spaces became no-break spaces.
+ * Maelstrom itself would pass such a flag on to the program, and silently test without it.
  */
 export function withPlainFlags(words: readonly string[], names: readonly string[]): string[] {
   const end = words.includes('--') ? words.indexOf('--') : words.length;

@@ -33,8 +33,8 @@ const changes = [
 export const streams = ['watch', 'logs', 'lock', 'elect'];
 
 /**
- * Arguments that the API does not offer. The token controls one cluster, but not files, programs, other
- * clusters or the terminal.
+ * Arguments that the HTTP API does not accept. A caller with the token may control one cluster, but must not
+ * reach files, programs, other clusters or the terminal.
  */
 const withheldArguments = ['file', 'command'];
 const withheldFlags = ['name', 'json', 'quiet', 'config', 'html', 'svg', 'foreground', 'watch'];

@@ -24,7 +24,9 @@ import {
 import { type CommandLine, commandLineOf, readEndpoints, unknown, usage } from './endpoints.ts';
 import { openApiOf, statuses } from './open-api.ts';
 
-/** The largest body. It fits the longest value, even if JSON needs six bytes for each of its bytes. */
+/**
+ * The maximum size of a request body. It fits the largest value even if JSON escapes every byte as `\u0000`.
+ */
 const bodyBytesMax = 8 << 20;
 const commandsMax = 64;
 

@@ -40,8 +40,8 @@ export function sequenceLines(
 }
 
 /**
- * Splits a text into two lines. The second is shorter by its two-column indent, and empty if one line is
- * enough.
+ * Splits a text into two lines of at most `max` characters. The second is two characters shorter, because it
+ * is printed with an indent, and is empty if the text is not split.
  */
 function inTwoLines(text: string, max: number): readonly [string, string] {
   const space = text.lastIndexOf(' ', max);
@@ -56,8 +56,8 @@ function sorted(lanes: readonly string[]): readonly string[] {
 }
 
 /**
- * Formats a step's time. Steps of a whole run begin at 0 and use seconds, as in all other output about
- * runs.
+ * Formats a step's time in milliseconds since `began`. If `began` is 0, the diagram shows a whole run, and
+ * uses seconds like all other output about runs.
  */
 function timeText(t: number, began: number): string {
   return began === 0 ? `${(t / 1000).toFixed(3)} s` : `${(t - began).toFixed(1)} ms`;

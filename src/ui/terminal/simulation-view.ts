@@ -70,7 +70,7 @@ export function failureLines(failure: FailureFacts, { bold, red }: Palette): str
       .slice(0, messageLinesMax)
       .map((line) => `    ${line}`),
     ...(shrunk === null ? [] : [`  reduced  ${shrunk}`]),
-    // A single line would only repeat the heading.
+    // Omit the events if there is only one, because it would just repeat the failure above.
     ...(story.length <= 1 ? [] : [`  events   ${heading}`, ...story.map(indented)]),
     ...commands.map(
       (command, at) => `  ${at === 0 ? 'replay ' : '       '}  ${formatAdvice(command)}`,

@@ -125,8 +125,8 @@ function quorumText(report: ClusterReport, { green, red, yellow }: Palette): str
 }
 
 /**
- * The suspicion level (phi) at which a peer counts as silent. Phi reaches this in about a second, whereas a
- * node takes several to stop reporting the peer as `up`.
+ * The suspicion level (phi) of the failure detector at which a peer counts as silent. It is reached after
+ * about a second of silence, several seconds before the node stops reporting the peer as `up`.
  */
 const silentPhi = 8;
 
@@ -140,8 +140,8 @@ function connectedVoters({ consensus, membership }: ClusterReport): number {
     .filter(({ name, role }) => role !== null && voters.includes(name))
     .map(({ name }) => name);
   if (leader !== null) return answering.filter((name) => !cutOff.includes(name)).length;
-  // A fault may drop all messages and leave the connection open, so the failure detector counts too. Members
-  // of etcd report nothing about their peers, and no node reports on itself.
+  // Check the failure detector as well as the connection, because a fault may drop all messages on an open
+  // connection. A missing report counts as healthy: etcd gives none, and no node reports on itself.
   const hears = (observer: string, peer: string): boolean =>
     cellOf(membership.links, observer, peer) !== 'silent' &&
     (cellOf(membership.beliefs, observer, peer) ?? 'up') === 'up' &&

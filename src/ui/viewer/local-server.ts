@@ -1,6 +1,6 @@
-// An HTTP server on 127.0.0.1 for the page and for `dsys serve`. Other web pages in the same browser can send
-// requests to local ports, too: they do not know the token, and the browser adds their name as Origin or
-// Host.
+// An HTTP server on 127.0.0.1, for the web UI and for `dsys serve`. Any website in the user's browser can
+// send requests to a local port. Two checks keep those out: a secret token, and the headers Host and Origin,
+// in which the browser names the website.
 
 import { randomBytes, timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
@@ -41,8 +41,8 @@ export async function listenLocally(
 }
 
 /**
- * Is the request from a local page? Any other name in Host means DNS rebinding. The port may differ,
- * because it can be forwarded.
+ * True if the request comes from this server's own page, or from a local program. A host name other than
+ * localhost indicates a DNS rebinding attack. Any port is accepted, because the user may forward it.
  */
 export function isLocal({ headers }: IncomingMessage): boolean {
   const host = headers.host?.toLowerCase() ?? '';

@@ -89,7 +89,7 @@ export interface Call extends Omit<CallOptions, 'group' | 'signal'>, Settle {
   pauses: number;
   /** Earliest time of the next attempt. */
   retryAt: number;
-  /** Since when every response has said that too few replicas are reachable. */
+  /** The time from which every response has reported too few reachable replicas, or null. */
   lackingReplicasSince: number | null;
   /** The time since which no suitable node has been reachable. */
   withoutNodeSince: number | null;

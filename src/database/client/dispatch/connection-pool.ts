@@ -15,8 +15,8 @@ const handshakeMsMax = 100;
 /** A node with pending requests that sends nothing for this long is considered paused or cut off. */
 const silenceMsMax = 500;
 /**
- * The assumed speed of a busy disk. A node that is writing large values may stay silent for that much
- * longer.
+ * The assumed write speed of a busy disk. A node may stay silent for an extra millisecond for each
+ * `bytesPerMs` bytes of its pending requests, because it may still be writing them.
  */
 const bytesPerMs = 10_000;
 
@@ -227,7 +227,10 @@ export class Discovery {
     if (!this.#options.routing.isLearned) this.#askForTopology(node);
   }
 
-  /** Probes a silent node. It gets no other requests, so only this response can show that it works again. */
+  /**
+   * Sends a topology query to a node that has gone silent. The client avoids such a node for other requests,
+   * so it needs this query to notice when the node responds again.
+   */
   onSlow(node: NodeId): void {
     this.#askForTopology(node);
   }
@@ -266,9 +269,9 @@ export class Discovery {
   }
 
   /**
-   * A node that was cut off while its replicas moved still counts the old replicas, and wrongly reports
-   * that there is no majority. Returns true if cluster.json shows that this is the case, and lists another
-   * node to ask.
+   * Checks whether a "no majority" refusal came from an outdated node. A node that was cut off while its
+   * replicas moved still counts members that have left. Returns true if cluster.json no longer lists one of
+   * `replicas`, and has another node to ask.
    */
   findNewerNodes(replicas: readonly NodeId[], outdated: readonly NodeId[]): boolean {
     const { pool, routing, readNodes } = this.#options;

@@ -50,12 +50,13 @@ const newLeaderMs = 50;
 /** While calls are open, deadlines, back-offs and silent nodes are checked this often. */
 const sweepMs = 10;
 /**
- * A node gets this much less time than the caller, so that its precise refusal arrives before the timeout.
+ * The timeout that is sent to a node is this much shorter than the caller's. The node's refusal, which says
+ * what went wrong, then arrives before the client gives up.
  */
 const responseMarginMs = 30;
 /**
- * The timeout for forwarded requests. A forwarding node may wait for an election, and then it is faster to
- * ask another node.
+ * The timeout of one attempt that a node forwards to the leader. It is short because that node may be waiting
+ * for an election, in which case asking another node is faster.
  */
 const forwardMsMax = 400;
 
@@ -181,8 +182,8 @@ export class Dispatcher implements Engine {
     const { operation, consistency, session } = call;
     const leftMs = Math.max(1, call.deadline - now);
     const responseMs = leftMs - Math.min(responseMarginMs, leftMs / 10);
-    // While no leader is known, let the node forward the request. A short-lived program then needs only one
-    // connection.
+    // If the client knows no leaders yet, let the first node forward the request instead of redirecting it. A
+    // short-lived program then needs only one connection.
     const isFirst = !this.#routing.isLearned && call.tries === 0 && consistency === 'quorum';
     const leader = this.#routing.leaderOf(call.group);
     const forward =
@@ -213,8 +214,9 @@ export class Dispatcher implements Engine {
   }
 
   /**
-   * Waits for a reachable node, and rejects the call if there is none within the time of a failover. If the
-   * call is tied to one node, that node may have been replaced, which the other nodes would know.
+   * Called while no suitable node is reachable. Keeps the call waiting for as long as a failover takes, and
+   * then rejects it. For a call with `via`, it first fetches the members, because that node may have been
+   * replaced by one with a new address.
    */
   #waitForNode(call: Call): void {
     const now = this.#platform.nowMs();
@@ -279,8 +281,8 @@ export class Dispatcher implements Engine {
   }
 
   /**
-   * True if the refusal names a leader that the client does not know. Fetches the members in that case, and
-   * also if the leader is unreachable, because it may have been replaced by a node with another address.
+   * True if the refusal names a leader whose address the client does not know. Whenever the named leader is
+   * unknown or unreachable, this also fetches the members, which may have a new address for it.
    */
   #namesUnknownLeader(refusal: Refusal, from: NodeId): boolean {
     const leader = leaderNamedBy(refusal, from);
@@ -313,7 +315,8 @@ export class Dispatcher implements Engine {
 
   #onDown(node: NodeId, unsent: readonly Attempt[], lost: readonly Attempt[]): void {
     this.#routing.forgetLeader(node);
-    // Count only current attempts. Those that the call abandoned earlier have already been counted.
+    // A lost attempt may have taken effect, so count it as unresolved. Skip attempts that the call had
+    // abandoned before, because they were counted then.
     for (const attempt of lost)
       if (attempt.call.attempt === attempt && isChange(attempt.call)) attempt.call.unresolved += 1;
     for (const { call } of [...lost, ...unsent]) {

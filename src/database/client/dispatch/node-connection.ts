@@ -242,7 +242,10 @@ export class NodeConnection {
     this.#events.onUp();
   }
 
-  /** Handles a lost connection. Of several faults in a row, it keeps the first, which caused the others. */
+  /**
+   * Handles a lost connection. If several faults occur in a row, `#fault` keeps the first, which caused the
+   * others, unless a later one is permanent.
+   */
   #onDown(fault: ConnectionFault): void {
     const wasDown = this.#fault !== null;
     if (!wasDown || isPermanent(fault)) this.#fault = fault;
@@ -384,9 +387,9 @@ export class Session {
   }
 
   /**
-   * Makes new writes carry a time after `timestamp`, because a partition has seen clients with later
-   * clocks. The correction is rounded up so that all clients agree on it, and their writes expire in order
-   * of age.
+   * Makes all new writes carry a time after `timestamp`. Called when a partition has refused a write as too
+   * old, because this client's clock is behind those of other clients. The offset is rounded up to whole
+   * minutes, so that clients with the same clock arrive at the same offset.
    */
   issueAfter(timestamp: Timestamp): void {
     this.#lastIssued = laterOf(this.#lastIssued, timestamp);

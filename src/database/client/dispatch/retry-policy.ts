@@ -25,8 +25,8 @@ const backoffMsMax = 1000;
 /** The longest backoff during an election. It is short because elections are quick and asking is cheap. */
 const electionBackoffMsMax = 40;
 /**
- * With more pending calls than this, the election backoff grows, because one response tells all of them the
- * leader.
+ * With more pending calls than this, each call waits longer between attempts during an election. That costs
+ * little, because the first response that names the new leader redirects all of them.
  */
 const fewCalls = 256;
 /** For larger values, the election backoff grows, because every attempt sends the value again. */
@@ -47,8 +47,8 @@ export interface RefusedAttempt {
 }
 
 /**
- * Decides what to do after a refusal. The attempt must already be counted as unresolved, or be known to
- * have had no effect.
+ * Decides whether a refused call fails or is tried again. If the refused attempt may have taken effect, the
+ * caller must already have counted it in `call.unresolved`.
  */
 export function decideRetry(attempt: RefusedAttempt): RetryDecision {
   const { call, refusal } = attempt;
@@ -95,8 +95,8 @@ function giveUp({ call, refusal }: RefusedAttempt): RetryDecision {
 }
 
 /**
- * True for operations that the client sends only after it has seen that the cluster supports them. Feature
- * levels are never lowered, so a node that refuses one is just behind the control group.
+ * True for operations that the client sends only after checking that the cluster supports them. A node that
+ * refuses one as unsupported has not learned the cluster's feature level yet, so a retry can succeed.
  */
 function isKnownToBeSupported({ operation, fence }: Call): boolean {
   return needsCoordination(fence ? { operation, fence } : { operation });

@@ -117,7 +117,8 @@ export class LeasedLocks {
         const { holder } = result;
         if (holder?.lease !== lease.id) return null;
         if (!lease.lost.aborted) return holder.token;
-        // End the lease, or this client would later wait for its own lock.
+        // The lock was granted, but this client already considers the lease lost. End the lease, or the next
+        // attempt would have to wait for a lock that this client itself holds.
         await lease.end().catch(ignoreExpected);
         return null;
       } catch (error) {

@@ -95,7 +95,8 @@ export class OptimisticTransactions {
       if (why?.reason === 'changed') throw conditionFailed(why);
       const isComplete = values.length === content.reads.filter(isOpenRead).length;
       if (why === null && isComplete) return { id: txn, values: valuesOf(operations, values) };
-      // For a repeated request, a node remembers that it committed, but not the values that were read.
+      // The batch committed but its values are missing: a node that gets a request again remembers only the
+      // outcome. A batch with writes must not run twice, so it fails; one that only reads is retried.
       if (why === null && content.writes.length > 0) throw valuesLost(txn);
       await retries.next(why ?? repeated, content.writes.length > 0);
     }
@@ -111,8 +112,8 @@ export class OptimisticTransactions {
   }
 
   /**
-   * Commits an attempt. Reads of several keys are validated even if the callback threw, because it may have
-   * seen inconsistent values. Returns why the callback must run again, or null if its result stands.
+   * Commits an attempt. Returns why the callback must run again, or null if its result stands. If the
+   * callback threw, its reads are still validated, because inconsistent values may have caused the error.
    */
   async #commit(
     attempt: Attempt,
@@ -372,7 +373,10 @@ class Attempt implements Transaction {
     this.#hasEnded = true;
   }
 
-  /** The TTL for a write that keeps the key's current TTL. null means the TTL of the stored value. */
+  /**
+   * The TTL for a write with `ttlMs: 'keep'`: that of this transaction's earlier write to the key. Without
+   * one it is null, which tells the node to keep the stored value's TTL.
+   */
   #ttlOf(key: string): number | null {
     return this.#writes.get(key)?.ttlMs ?? null;
   }

@@ -109,7 +109,8 @@ export class Watch implements Changes {
   }
 
   async #follow(group: GroupId, from: WatchPosition): Promise<void> {
-    // If only a part of a transaction was delivered, start before it, and skip that part below.
+    // The cursor may point into the middle of a transaction. Then request the whole transaction again, and
+    // skip the changes that were already delivered.
     let seen = logIndex(from.key === null ? from.index : from.index - 1);
     let isFirst = true;
     while (!this.#abort.signal.aborted) {

@@ -156,7 +156,7 @@ export class VotingEngine implements Engine {
     if (request === null || quorum.hasResponded(node)) return;
     const before = attempts.get(node);
     before?.connection.withdraw(before);
-    // Count the earlier attempt as unresolved: a refusal says nothing about other copies of the request.
+    // The earlier attempt may still be executed even if this one is refused, so count it as unresolved.
     if (before?.sent) call.unresolved += 1;
     const connection = this.#pool.connection(node);
     const startedAt = this.#options.platform.nowMs();
@@ -171,8 +171,8 @@ export class VotingEngine implements Engine {
     if (poll === undefined || poll.request !== request) return;
     const counted = poll.quorum.add(connection.node, result);
     if (counted === null) {
-      // A read that was executed twice may have two correct results, neither with a quorum, so it is
-      // started again. A write always has one result.
+      // If all nodes have responded to a read and too few agree, start it again. It may have been executed
+      // twice, with a different correct result each time. A write cannot have two results.
       const isUndecidable = poll.quorum.answered.length === this.nodes.length && !isWrite(call);
       if (isUndecidable && this.#release(call)) this.#begin(call);
       return;

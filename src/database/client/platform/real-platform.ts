@@ -18,8 +18,9 @@ import type { KeyPair } from '../api.ts';
 import type { ClientPlatform, ClientSocket, SocketEvents } from './platform.ts';
 
 /**
- * The random bytes in a client id. Their 88 bits keep 2^40 clients apart, and take 15 characters in base64.
- * Every write carries the id, and the codec is fastest for texts shorter than 16.
+ * The number of random bytes in a client id. 88 bits make collisions unlikely even among 2^40 clients. They
+ * take 15 characters in base64, which matters because every write carries the id, and the codec is fastest
+ * for strings shorter than 16.
  */
 const uniqueBytes = 11;
 /**
@@ -33,8 +34,8 @@ const framesMax = 8;
  */
 const failedHandshakesMax = 6;
 /**
- * A handshake that fails after this long indicates a paused node, on which ZeroMQ gives up after 30 s.
- * Another program would respond or close the connection sooner.
+ * If a handshake fails only after this long, the node is probably paused; ZeroMQ gives up on it after 30 s.
+ * If another program had the port, the handshake would fail sooner.
  */
 const pausedMs = 5000;
 

@@ -48,8 +48,8 @@ function callerError(cause: unknown, key: unknown, readFacts: ReadFacts): unknow
 }
 
 /**
- * Wraps the errors of an iterator. The library's iterables are their own iterators, so patching `next`
- * suffices.
+ * Makes an iterator reject with errors as `forCaller` builds them. Replacing `next` is enough, because each
+ * iterable of the library is its own iterator.
  */
 function iteratorOf(items: unknown, readFacts: ReadFacts): unknown {
   const iterator = items as AsyncIterator<unknown>;

@@ -210,8 +210,8 @@ interface HistogramMetric {
 }
 
 /**
- * Writes metrics in the text format of Prometheus. Nodes count everything themselves, so the objects of
- * prom-client live only as long as one answer.
+ * Formats metrics in the text format of Prometheus. The node keeps its own counters, so the prom-client
+ * objects are created anew for each request.
  */
 export async function formatMetrics(
   metrics: readonly (Metric | HistogramMetric)[],
@@ -225,7 +225,8 @@ export async function formatMetrics(
 }
 
 function add(registry: Registry, { name, help, type, samples }: Metric): void {
-  // Without a label, prom-client would write a sample even if there is none.
+  // If there are no samples, declare a dummy label. prom-client prints a value of 0 for a metric that has no
+  // labels.
   const labelNames = Object.keys(samples[0]?.labels ?? { none: '' });
   const options = { name, help, labelNames, registers: [registry] };
   const metric = type === 'counter' ? new Counter(options) : new Gauge(options);
@@ -233,8 +234,8 @@ function add(registry: Registry, { name, help, type, samples }: Metric): void {
 }
 
 /**
- * Builds a histogram from precomputed buckets. That of prom-client only accepts single values, but its
- * registry accepts any object with `get`.
+ * Builds a histogram from buckets that are already counted. prom-client's `Histogram` class only accepts
+ * single observations, so this returns a plain object with `get`, which is all that the registry needs.
  */
 function histogramOf({ name, help, type, count, sum, upTo }: HistogramMetric): Histogram {
   const buckets = [...upTo, ['+Inf', count] as const];

@@ -76,7 +76,8 @@ export class FaultyConnection {
   /** Takes bytes, an end or a reset from the sender of this direction. */
   push(direction: Direction, piece: Piece): void {
     const isLast = typeof piece === 'string';
-    // Across a real cut, a connection that is not open yet would never have been established.
+    // If the sender closes a connection that is half open or not open yet, reset it entirely. A connection
+    // that is still waiting behind a cut would never have reached the receiver on a real network.
     if (isLast && (!this.#isOpen || this.#halfOpen?.direction === direction)) this.reset();
     else if (this.#halfOpen?.direction === direction) {
       this.#halfOpen.hasSent = true;
@@ -104,8 +105,8 @@ export class FaultyConnection {
       onMatchedRequest: () => this.#streams[back].loseNext(),
       onLostResponse: () => {
         this.#senders[back].reset();
-        // End the stream instead of resetting it. The lost bytes may be the response to an earlier request,
-        // and a reset could then overtake the matched request.
+        // Close the request stream gracefully instead of resetting it. The lost bytes may have answered an
+        // earlier request, so the matched request may still be on its way, and a reset could overtake it.
         this.#streams[back].finish();
       },
     });
@@ -126,7 +127,8 @@ export class FaultyConnection {
   }
 
   /**
-   * As in TCP, the side that is still open notices the failure only when its bytes reach the other machine.
+   * Resets a half-open connection once the open side has sent something and the fault has ended. As in TCP,
+   * that side learns of the failure only when its bytes reach the other machine.
    */
   #resetIfNoticed({ hasSent, hasEnded }: HalfOpen): void {
     if (hasSent && hasEnded) this.reset();

@@ -91,7 +91,7 @@ const lossesMax = 4;
  * that fire late.
  */
 const burstMs = 20;
-/** Without a pause, the receiver would read several slices as one. */
+/** The pause between two slices of data. Without it, the receiver would get several slices in one read. */
 const slicePauseMs = 1;
 const noBytes = Buffer.alloc(0);
 
@@ -104,7 +104,10 @@ export class FaultyStream {
   #heldBytes = 0;
   #rules = new Map<StreamRule, Progress>();
   #timing = timingOf([]);
-  /** The rule that has discarded bytes. The stream cannot continue after that. */
+  /**
+   * The rule that has discarded bytes, if any. When that rule ends, the connection is reset, because a TCP
+   * stream cannot continue after a gap.
+   */
   #gap: StreamRule | null = null;
   #losesNext = false;
   #isClosed = false;
@@ -216,7 +219,8 @@ export class FaultyStream {
     for (const [{ search }, progress] of this.#rules) {
       if (search === undefined) continue;
       const window = Buffer.concat([progress.tail, bytes]);
-      // Keep one byte less than the text's length, so that no occurrence is found twice.
+      // Keep the end of the data, to find a text that spans two chunks. It is one byte shorter than the text,
+      // so that no occurrence is found twice.
       progress.tail = Buffer.from(
         window.subarray(Math.max(0, window.length - search.text.length + 1)),
       );

@@ -101,8 +101,8 @@ export function solvedPassage(lesson: string, isInBrowser = false): CheckedPassa
 }
 
 /**
- * Shows the intended solution, because the check only looks at the cluster's state, which a careless
- * solution may also reach.
+ * Shows the intended solution, so that the learner can compare it with their own. The task's check looks only
+ * at the cluster's final state, so it also passes careless solutions.
  */
 export function solutionPassages({ solution }: OpenTask): readonly Passage[] {
   return [

@@ -74,7 +74,8 @@ export function presentProgramReplay(
   const traceHash = hashOf(run);
   const directory = command.length === 0 && existsSync(before.directory) ? before.directory : '.';
   const comparison = compare(before, run, directory);
-  // If the run differs although no code has changed, a pass only shows that the failure was not reproduced.
+  // If the replay took different steps although the code is unchanged, a pass does not show that the bug is
+  // fixed. Report it as undecided.
   const isUnexplained = !comparison.isSameRun && comparison.changedCode?.length === 0;
   const outcome = isUnexplained && run.verdict === 'valid' ? 'unknown' : run.verdict;
   const failing = failsAsBefore(before, run) ? 'fails-as-before' : 'fails-otherwise';
@@ -140,8 +141,9 @@ function describe(comparison: Comparison, run: RecordedResult): readonly string[
 }
 
 /**
- * Is this the same failure as before? Messages are compared too: an assertion's symptom is its location,
- * which changes when the program is edited, and older files have only `invalid` or `error` as the symptom.
+ * True if the replay fails in the same way as the saved run, by symptom or by message. The symptom alone is
+ * not enough: for an assertion it is a source location, which changes when the program is edited. Older files
+ * have only `invalid` or `error` as the symptom, and are compared by message, ignoring numbers.
  */
 function failsAsBefore(before: ProgramReplay, run: RecordedResult): boolean {
   if (run.symptom === before.symptom || run.why === before.why) return true;

@@ -96,8 +96,8 @@ async function runAlone(
 }
 
 /**
- * How far each worker may run ahead. Runs differ in length by a factor of fifty, and a long one must not
- * idle the others.
+ * How many seeds per worker may be started beyond the oldest unfinished one. Some runs take fifty times as
+ * long as others, and the other workers should not have to wait for such a run.
  */
 const seedsAheadPerWorker = 64;
 

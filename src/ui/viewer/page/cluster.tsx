@@ -367,8 +367,8 @@ function linkKey(a: string, b: string): string {
 }
 
 /**
- * Returns the traffic at time `t`. A message is recorded on arrival, so the dots are messages that arrive
- * soon after.
+ * Returns the messages that are in flight at time `t`. Messages are recorded when they arrive, so it takes
+ * those that arrive shortly after `t`.
  */
 export function trafficAt(eventStore: EventStore, t: number, speed: number): Traffic {
   const window = flightMs * speed;
@@ -384,7 +384,7 @@ export function trafficAt(eventStore: EventStore, t: number, speed: number): Tra
   }
   const every = Math.ceil(found.length / dotsMax);
   const dots = found
-    // Sample by a hash of the message, so that a dot does not vanish on its way.
+    // Choose the dots by a hash of each message, so that the same ones are chosen in every frame.
     .filter((event) => hashOf(event) % every === 0)
     .slice(0, dotsMax)
     .map(({ from, node: to, t: arrival }) => ({ from, to, progress: 1 - (arrival - t) / window }));

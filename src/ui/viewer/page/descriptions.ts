@@ -163,8 +163,8 @@ function keyName(key: string): string {
 }
 
 /**
- * Should times be shown as the time of day? That is so for a cluster. A run starts at 0 and uses seconds,
- * as in the terminal.
+ * True if times are shown as the time of day, as they are for a live cluster. A test run starts at 0 instead,
+ * and its times are shown in seconds.
  */
 export function hasTimeOfDay(opening: TimelineHeader | null): boolean {
   return opening !== null && opening.epochMs !== null && opening.t !== 0;

@@ -56,7 +56,8 @@ export function layoutOf(
   const groups = sidesOf(nodes, cuts);
   const isWide = size.width >= size.height * 1.1;
   const length = isWide ? size.width : size.height;
-  // Add a constant to each weight, because a side with one node needs more than its proportional share.
+  // Each side of a split gets space in proportion to its nodes. The added constant leaves enough for a side
+  // with a single node.
   const weights = groups.map((group) => group.length + 1.5);
   const sum = weights.reduce((total, weight) => total + weight, 0);
   const places = new Map<string, Point>();
@@ -87,8 +88,9 @@ function scaled(shares: Layout['places'], { width, height }: Size): Layout['plac
 }
 
 /**
- * Where the sign of a cut link is, as a share of the way from `a` to `b`: at the border between two sides,
- * because no working link is there; otherwise in the middle.
+ * Where to draw the cross on a cut link, as a share of the way from its first node to its second. If the link
+ * joins two sides of a split, the cross is on their border, where it covers no working link. Otherwise it is
+ * in the middle.
  */
 export function signShare(link: Link, { places, sides }: Layout): number {
   const [a, b] = link.map((node) => places.get(node));
@@ -99,7 +101,7 @@ export function signShare(link: Link, { places, sides }: Layout): number {
   if (a === undefined || b === undefined || border === undefined || from === to) return 0.5;
   const axis = border.x > 0 ? 'x' : 'y';
   const share = (border[axis] - a[axis]) / (b[axis] - a[axis]);
-  // While the nodes move, both may still be on the same side.
+  // Use the middle if the link does not cross the border, which happens while the nodes are still moving.
   return share > 0 && share < 1 ? share : 0.5;
 }
 

@@ -75,8 +75,8 @@ function marksOf(passages: readonly Passage[], at: number): Marks {
 }
 
 /**
- * Scrolls to the newest passages. A learner reads on from the last click, so nothing since then may scroll
- * out of view.
+ * Scrolls to the newest text. In an interactive lesson, it scrolls only to the first passage after the
+ * learner's last click, so that nothing unread leaves the view.
  */
 function showLatest(story: HTMLElement | null, isLearning: boolean): void {
   const frame = story?.parentElement;

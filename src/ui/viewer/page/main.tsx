@@ -63,7 +63,8 @@ function onFrame(now: number): void {
 }
 
 function draw(now: number, elapsed: number): void {
-  // The slider cannot show a moment outside of its window.
+  // Refresh the slowly changing values at intervals. Do so at once if the playhead has passed the end of the
+  // window, because the slider could not show its position.
   if (now > slowAt + slowMs || state.playhead.t > slow.window.end) {
     slowAt = now;
     slow = { version: state.version, window: state.window };
@@ -87,7 +88,8 @@ function pictureFor(clusterState: ClusterState): Picture {
   const { sortedNodes, faults, topology, isForeign } = clusterState;
   const nodes = sortedNodes.map(({ name }) => name);
   const cuts = [...faults.values()].flatMap((fault) => fault.cuts);
-  // Use a fixed label width. If it followed the roles, the labels would keep changing sides.
+  // The label width does not depend on a node's role. If it did, labels would jump from one side of a node to
+  // another whenever roles change.
   const labelWidth = Math.max(isForeign ? 70 : 130, ...nodes.map(({ length }) => 9 * length));
   const scene = { nodes, cuts, size: { width: size.width, height: size.height }, labelWidth };
   const key = JSON.stringify([scene, topology?.shape]);

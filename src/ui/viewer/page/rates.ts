@@ -23,7 +23,7 @@ export interface Series {
 
 const intervalsMax = 2400;
 const firstMs = 200;
-/** The nominal length given to a single operation, which is counted at its end. */
+/** A single operation is counted as if it took this long, at the time when it ended. */
 const momentMs = 0.001;
 
 export class Rates {

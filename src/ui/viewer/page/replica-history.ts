@@ -60,8 +60,8 @@ export class ReplicaHistory {
   }
 
   /**
-   * Returns the key that was written last, or null if there is none. Among equally recent keys it picks the
-   * one that first appeared latest, so that the choice does not change with every sample of a busy cluster.
+   * Returns the key that was written last before `t`, or null if there is none. If several were written at
+   * about the same time, it picks the newest key, so that the choice does not flicker in a busy cluster.
    */
   latestKey(t: number): string | null {
     const last = lastUpTo(this.#writes, t);
@@ -72,7 +72,8 @@ export class ReplicaHistory {
   }
 
   /**
-   * Drops the older half of the samples, but keeps each replica's last one, which is valid until its next.
+   * Drops the older half of the samples. Each replica keeps the last sample of that half, because it
+   * describes the replica until the next one.
    */
   #dropOlderHalf(): void {
     const all = [...this.#keys.values()].flatMap(({ byNode }) => [...byNode.values()].flat());

@@ -33,7 +33,8 @@ export function Sequence({ state, clusterState }: SequenceProps) {
     event.preventDefault();
     state.chooseRow(current + step);
   };
-  // The list keeps the focus, because a row is removed when it scrolls out of view.
+  // Focus the list instead of the clicked row, because a row's element is removed when it scrolls out of
+  // view.
   const onClick = ({ currentTarget, clientY }: MouseEvent): void => {
     const list = currentTarget as HTMLElement;
     state.chooseRow(Math.floor((clientY - list.getBoundingClientRect().top) / rowHeight));

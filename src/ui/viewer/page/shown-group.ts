@@ -27,8 +27,8 @@ export function hasPartitions({ elected, isPbft }: ClusterState): boolean {
 }
 
 /**
- * True if some node lacks a partition. A side of a split can then lead partitions although it has no
- * majority in the control group.
+ * True if not every node holds every partition. One side of a network split can then lead some partitions
+ * without having a majority in the control group.
  */
 export function hasPartialCopies(clusterState: ClusterState): boolean {
   const groups = 1 + (clusterState.opening?.partitions ?? 0);

@@ -283,8 +283,8 @@ export class State {
   }
 
   /**
-   * Scales a node's rate in a PBFT cluster, where every running node responds to every operation and would
-   * count it again.
+   * In a PBFT cluster, divides a node's rate by the number of running nodes. Every node responds to every
+   * operation there, so their sum would count each operation several times.
    */
   #shared(rate: RateEvent): RateEvent {
     const { isPbft, nodes } = this.eventStore.latest;
