@@ -34,6 +34,9 @@ export const libraries = [
   'simulation/programs/simulate',
 ];
 
+/** `dsys/register`, which exports nothing and so has no types. */
+const register = 'simulation/runtime/typescript/register';
+
 /** The modules below src/ that dsys starts as processes or threads. Each of them becomes a bundle. */
 const programs = [
   'database/client/platform/socket-process',
@@ -43,6 +46,7 @@ const programs = [
   'harness/proxy/main',
   'harness/servers/adapters/worker',
   'redis/main',
+  'simulation/runtime/typescript/import-hooks',
 ];
 
 function bundledPath(_: string, name: string): string {
@@ -211,7 +215,7 @@ const chunks: BuildOptions = {
   banner: {
     js: 'import { createRequire as loader } from "node:module"; const require = loader(import.meta.url);',
   },
-  entryPoints: [...libraries, ...programs].map((out) => ({
+  entryPoints: [...libraries, register, ...programs].map((out) => ({
     in: join(dist, `src/${out}.js`),
     out,
   })),

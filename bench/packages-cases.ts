@@ -146,6 +146,7 @@ export const openBugs: readonly OpenBug[] = [
 export const correctPrograms: readonly string[] = [
   'express',
   'fastify',
+  'nest',
   'axios',
   'fetch',
   'ws',
@@ -162,8 +163,13 @@ export const correctPrograms: readonly string[] = [
 
 /** What a test gets unless it is about another version. */
 export const currentVersions: Readonly<Record<string, string>> = {
+  '@nestjs/common': '11.2.14',
+  '@nestjs/core': '11.2.14',
+  '@nestjs/platform-express': '11.2.14',
   axios: '1.23.0',
   bullmq: '6.9.0',
+  'class-transformer': '0.5.1',
+  'class-validator': '0.15.1',
   express: '5.3.0',
   fastify: '5.12.10',
   ioredis: '6.2.0',
@@ -171,8 +177,11 @@ export const currentVersions: Readonly<Record<string, string>> = {
   'p-queue': '9.3.5',
   redis: '6.4.0',
   redlock: '4.2.0',
+  'reflect-metadata': '0.2.2',
+  rxjs: '7.8.2',
   'socket.io': '4.8.4',
   'socket.io-client': '4.8.4',
+  typescript: '5.9.3',
   uuid: '14.0.3',
   'write-file-atomic': '7.0.1',
   ws: '8.23.4',

@@ -38,7 +38,8 @@ function entryPoints(): { name: string; path: string }[] {
   const { exports } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as {
     exports: Record<string, { default: string }>;
   };
-  const modules = Object.entries(exports).filter(([subpath]) => subpath !== './package.json');
+  // An entry that is only a path has no types, and so nothing to describe.
+  const modules = Object.entries(exports).filter(([, target]) => typeof target !== 'string');
   return modules.map(([subpath, target]) => ({
     name: `dsys${subpath.slice(1)}`,
     path: target.default.replace('./dist/lib/', 'src/').replace(/\.js$/, '.ts'),

@@ -12,14 +12,8 @@ import { wrongType, wrongValue } from '../files/node/arguments.ts';
 import { declineAddon } from './addons.ts';
 import { type Guest, outside } from './guest.ts';
 import { explainMissing, isMissingModule, usableSource } from './module-limits.ts';
-import {
-  locate,
-  locateFrom,
-  type NodeModule,
-  nodeModule,
-  searchPathsOf,
-  warningOf,
-} from './sources.ts';
+import { type NodeModule, nodeModule } from './node-module.ts';
+import { locate, locateFrom, searchPathsOf, warningOf } from './sources.ts';
 import { findWritten, moduleText } from './written-modules.ts';
 
 export interface CommonJsModule {

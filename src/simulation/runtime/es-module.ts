@@ -3,6 +3,7 @@
 
 import { defaultName, type ModuleHooks, type Reference } from './module-syntax.ts';
 import type { EsSource } from './sources.ts';
+import type { ImportStyle } from './typescript/projects.ts';
 
 export type ImportedModule = EsModule | ForeignModule;
 
@@ -150,6 +151,9 @@ export class EsModule {
 
   #resolve({ from, name }: Reference): Binding {
     const module = this.#load(from);
+    const compiled =
+      module instanceof ForeignModule && module.compiledBinding(name, this.#source.importStyle);
+    if (compiled) return compiled;
     const binding =
       name === null ? new Binding(() => module.namespace).update() : module.binding(name);
     if (binding !== undefined) return binding;
@@ -170,11 +174,14 @@ export class EsModule {
   }
 }
 
+const compiledDefault = Symbol('default');
+const compiledNamespace = Symbol('namespace');
+
 /** CommonJS, JSON or a module of Node.js, as an ES module sees it. Any property can be imported. */
 export class ForeignModule {
   readonly namespace = emptyNamespace();
   readonly #require: () => unknown;
-  readonly #bindings = new Map<string, Binding>();
+  readonly #bindings = new Map<string | symbol, Binding>();
   #loaded: { readonly exports: unknown } | null = null;
 
   constructor(require: () => unknown) {
@@ -206,8 +213,27 @@ export class ForeignModule {
   }
 
   binding(name: string): Binding {
-    const binding = this.#bindings.get(name) ?? new Binding(() => this.#read(name)).update();
-    this.#bindings.set(name, binding);
+    return this.#bind(name, () => this.#read(name));
+  }
+
+  /** Returns a binding if TypeScript's CommonJS output would import something else than Node.js does. */
+  compiledBinding(name: string | null, style: ImportStyle): Binding | undefined {
+    if (name === 'default' && style !== 'node')
+      return this.#bind(compiledDefault, () => {
+        const exports = this.#loaded?.exports;
+        const all = Object(exports);
+        return all.__esModule && 'default' in all ? all.default : exports;
+      });
+    if (name !== null || style !== 'legacy') return undefined;
+    return this.#bind(compiledNamespace, () => {
+      const exports = this.#loaded?.exports;
+      return typeof exports === 'function' ? exports : this.namespace;
+    });
+  }
+
+  #bind(key: string | symbol, read: () => unknown): Binding {
+    const binding = this.#bindings.get(key) ?? new Binding(read).update();
+    this.#bindings.set(key, binding);
     return binding;
   }
 

@@ -9,8 +9,8 @@ import { expectBoolean, integerOf } from '../files/node/arguments.ts';
 import { hasSockets, socketsOf } from '../network/process-sockets.ts';
 import { exposesGc, setFlagsFromString } from './engine.ts';
 import type { Guest } from './guest.ts';
+import { nodeModule } from './node-module.ts';
 import { type Call, replace } from './replacement.ts';
-import { nodeModule } from './sources.ts';
 
 const mebibyte = 2 ** 20;
 const [heapUsed, heapTotal, rss, free] = [16, 32, 64, 4096].map((count) => count * mebibyte);

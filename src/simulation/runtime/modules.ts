@@ -8,8 +8,9 @@ import { domainModuleOf } from './domains.ts';
 import { EsModule, ForeignModule, type ImportedModule } from './es-module.ts';
 import type { Guest } from './guest.ts';
 import { explainMissing, isMissingModule, usableSource } from './module-limits.ts';
+import { nodeModule } from './node-module.ts';
 import { preserve } from './shared-objects.ts';
-import { type EsSource, locate, nodeModule, resolveUrl, searchPathsOf } from './sources.ts';
+import { type EsSource, locate, resolveUrl, searchPathsOf } from './sources.ts';
 import { builtInModule } from './unsupported-apis.ts';
 import { findWritten } from './written-modules.ts';
 

@@ -4,6 +4,7 @@
 import { join, relative, sep } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { packageRoot } from '../../foundation/package.ts';
+import { originOf } from './typescript/positions.ts';
 
 const ownFolders = ['src', 'dist'].map((folder) => join(packageRoot(), folder, sep));
 const framesMax = 40;
@@ -109,14 +110,25 @@ export function withoutOwnFrames(stack: string): string {
   return stack
     .split('\n')
     .filter((line) => !isOwn(line))
+    .map(withOrigin)
     .join('\n');
+}
+
+/** Corrects the place in a line of a stack trace, if it is in compiled TypeScript. */
+function withOrigin(text: string): string {
+  const [frame] = allFramesIn(text);
+  if (frame === undefined) return text;
+  const { line, column } = originOf(frame.path, frame);
+  return text.replace(/:\d+:\d+(?=\)?$)/, `:${line}:${column}`);
 }
 
 /** The real `process.cwd`, because a guest may have changed its own current directory. */
 const realCwd = process.cwd.bind(process);
 
 /** Formats a frame's location. Paths inside the current directory are made relative. */
-function locationOf({ path, line, column }: Frame): string {
+function locationOf(frame: Frame): string {
+  const { path } = frame;
+  const { line, column } = originOf(path, frame);
   const short = relative(realCwd(), path);
   return `${short.startsWith('..') ? path : short}:${line}:${column}`;
 }

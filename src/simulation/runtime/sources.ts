@@ -1,15 +1,12 @@
-// Finds, reads and compiles the modules of a user's program, once for all its starts. TypeScript loses its
-// types and keeps its line numbers.
+// Finds, reads and compiles the modules of a user's program, once for all its starts. TypeScript becomes
+// JavaScript with the same line numbers.
 
-import { readFileSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
 import { isBuiltin } from 'node:module';
-import { dirname, extname, join, resolve } from 'node:path';
+import { extname } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { runInThisContext } from 'node:vm';
 import { resolve as importMetaResolve, moduleResolve } from 'import-meta-resolve';
-import { transform } from 'sucrase';
-import { readJsonObjectIfAny } from '../../foundation/atomic-files.ts';
-import { outside } from './guest.ts';
 import {
   importName,
   type ModuleHooks,
@@ -17,7 +14,23 @@ import {
   rewriteCommonJs,
   rewriteModule,
 } from './module-syntax.ts';
+import { isDeclaredModule, nodeModule, realProcess } from './node-module.ts';
+import { outcomeOf, remembered } from './remembered.ts';
 import type { AnyFunction } from './replacement.ts';
+import { CompilerProblem } from './typescript/compiler.ts';
+import {
+  type ImportStyle,
+  importStyleOf,
+  isTypeScript,
+  locateAlias,
+  locateTyped,
+} from './typescript/projects.ts';
+import {
+  decoratorLineAt,
+  loadCompiled,
+  tracedJavaScript,
+  withoutTypes,
+} from './typescript/typescript.ts';
 
 export type Source = EsSource | CommonJsSource;
 
@@ -26,12 +39,6 @@ interface CommonJsSource {
   readonly run: AnyFunction;
   /** The names of the namespaces of TypeScript that it declares. */
   readonly namespaces: readonly string[];
-}
-
-/** A module that cannot be compiled because it has a decorator on this line. */
-interface DecoratedSource {
-  readonly format: 'decorated';
-  readonly line: number;
 }
 
 export interface EsSource extends Omit<RewrittenModule, 'head' | 'body'> {
@@ -44,27 +51,12 @@ export interface EsSource extends Omit<RewrittenModule, 'head' | 'body'> {
    * CommonJS, so it may use `require` as well as `import`.
    */
   readonly seesCommonJs: boolean;
+  readonly importStyle: ImportStyle;
   /** Takes the values of `commonJsNames`, and returns the function of the module. */
   enclose(
     ...commonJs: unknown[]
   ): (hooks: ModuleHooks, context: object) => Generator | AsyncGenerator;
 }
-
-/** The members that `require` itself uses. */
-export interface NodeModule {
-  readonly globalPaths: readonly string[];
-  _pathCache: object;
-  _findPath(...given: unknown[]): unknown;
-  _nodeModulePaths(directory: string): string[];
-  _resolveFilename(name: string, parent: object, isMain: boolean, options?: object): string;
-  _resolveLookupPaths(name: string, parent: object): unknown;
-}
-
-const realProcess: NodeJS.Process = runInThisContext('process');
-/** The real `node:module`. Under Jest, a plain import would give a copy with Jest's own resolver. */
-export const nodeModule: typeof import('node:module') & NodeModule = Object(
-  realProcess.getBuiltinModule('node:module'),
-);
 
 const commonJsNames = 'exports, require, module, __filename, __dirname';
 const conditions = new Set(['node', 'import', 'module-sync', 'node-addons']);
@@ -72,13 +64,21 @@ const conditions = new Set(['node', 'import', 'module-sync', 'node-addons']);
 /** Returns a path, or a name that begins with `node:`. */
 export const locate = remembered((name: string, parent: string, how: 'import' | 'require') => {
   if (isBuiltin(name)) return name.replace(/^(node:)?/, 'node:');
-  const typed =
-    isTypeScript(parent) && name.startsWith('.') && typedFile(resolve(dirname(parent), name));
-  if (typed) return realpathSync(typed);
+  try {
+    return locateTyped(name, parent) ?? locateAsNode(name, parent, how);
+  } catch (error) {
+    // JavaScript files get the aliases too, but only for names that Node.js does not find.
+    const alias = locateAlias(name, parent);
+    if (alias === undefined) throw error;
+    return alias;
+  }
+});
+
+function locateAsNode(name: string, parent: string, how: 'import' | 'require'): string {
   if (how === 'require') return resolveWithWarnings(name, parent);
   const url = moduleResolve(name, pathToFileURL(parent), conditions);
   return url.protocol === 'node:' ? url.href : fileURLToPath(url);
-});
+}
 
 /** What Node.js has warned of while `locate` looked for a name, such as an invalid `main` field. */
 const warnings = new Map<string, Parameters<typeof process.emitWarning>>();
@@ -127,9 +127,9 @@ export const textOf = remembered((path: string) =>
 );
 
 /** Compiled modules, by path and then by text, because a `require` hook can change the text. */
-const compiled = new Map<string, Map<string, () => Source | DecoratedSource>>();
+const compiled = new Map<string, Map<string, () => Source>>();
 
-export function sourceOf(path: string, text = textOf(path)): Source | DecoratedSource {
+export function sourceOf(path: string, text = textOf(path)): Source {
   const versions = compiled.get(path) ?? new Map();
   compiled.set(path, versions);
   if (!versions.has(text)) versions.set(text, outcomeOf(compileFile, path, text));
@@ -140,28 +140,32 @@ export function sourceOf(path: string, text = textOf(path)): Source | DecoratedS
  * Compiles a module. As in Node.js, its format follows from the extension, then package.json, then the
  * syntax.
  */
-function compileFile(path: string, saved: string): Source | DecoratedSource {
+function compileFile(path: string, saved: string): Source {
   const extension = extname(path);
   const isTyped = isTypeScript(path);
-  const isModule =
-    extension.startsWith('.m') ||
-    (!extension.startsWith('.c') && packageType(dirname(path)) === 'module');
-  const declared = isTyped ? saved.matchAll(/^(?:export )?namespace (\w+)/gm) : [];
+  const output = isTyped && isOnDisk(path, saved) ? loadCompiled(saved, path) : null;
+  const isModule = output?.isModule !== false && isDeclaredModule(path);
+  const declared = isTyped && !output ? saved.matchAll(/^(?:export )?namespace (\w+)/gm) : [];
   const namespaces = [...declared].map(([, name = '']) => name);
   let text = saved;
   try {
-    text = javaScriptOf(saved, path);
+    text = output?.text ?? javaScriptOf(saved, path);
     const commonJs = isModule ? null : commonJsFunction(text, path, extension === '.cjs');
     if (commonJs !== null) return { format: 'commonjs', run: commonJs, namespaces };
     return { ...esSource(text, path, isTyped && !isModule), namespaces };
   } catch (error) {
-    const { line, column } = Object(Object(error).loc);
-    // Look for a decorator at the error. Allow for an offset of one, because parsers count columns
-    // differently.
-    const rest = text.split('\n')[line - 1]?.slice(Math.max(0, column - 1));
-    if (/^.?@[\w$(]/.test(rest ?? '')) return { format: 'decorated', line };
-    throw located(error, path);
+    const line = decoratorLineAt(error, text);
+    if (line === null) throw located(error, path);
+    throw new CompilerProblem(
+      `the decorator in line ${line} of ${path}`,
+      'compile the program, for example with tsc, and simulate the result',
+    );
   }
+}
+
+/** The compiler reads the real disk, so it cannot see a text that a program has written or changed. */
+function isOnDisk(path: string, text: string): boolean {
+  return existsSync(path) && textOf(path) === text;
 }
 
 /** Compiles the text as CommonJS. Returns null if that fails and it may be an ES module. */
@@ -180,7 +184,8 @@ function esSource(text: string, path: string, seesCommonJs: boolean): Omit<EsSou
   const url = pathToFileURL(path).href;
   const outer = `function (${seesCommonJs ? commonJsNames : ''}) { return ${head}`;
   const enclose = compile(outer, `${body}\n}`, path, url) as EsSource['enclose'];
-  return { ...syntax, format: 'module', path, url, seesCommonJs, enclose };
+  const importStyle = seesCommonJs ? importStyleOf(path) : 'node';
+  return { ...syntax, format: 'module', path, url, seesCommonJs, importStyle, enclose };
 }
 
 /** Jest runs dsys in a context of its own, whose globals only `eval` can reach. */
@@ -200,58 +205,12 @@ function located(error: unknown, path: string): unknown {
   return new SyntaxError(`${path}: ${error.message}`);
 }
 
-/** Memoizes `find`. Errors are cached too, because packages look for optional modules at every start. */
-export function remembered<Given extends string[], Result>(find: (...given: Given) => Result) {
-  const known = new Map<string, () => Result>();
-  return (...given: Given): Result => {
-    const key = given.join('\0');
-    const outcome = known.get(key) ?? outcomeOf(find, ...given);
-    known.set(key, outcome);
-    return outcome();
-  };
-}
-
-/** Calls `find` once, and returns a function that returns its result or throws its error. */
-function outcomeOf<Given extends string[], Result>(
-  find: (...given: Given) => Result,
-  ...given: Given
-): () => Result {
-  try {
-    const result = outside(() => find(...given));
-    return () => result;
-  } catch (error) {
-    return () => {
-      throw error;
-    };
-  }
-}
-
 export function javaScriptOf(source: string, path: string): string {
   return (isTypeScript(path) ? withoutTypes(source, path) : source).replace(/^#!/, '//');
 }
 
-function isTypeScript(path: string): boolean {
-  return /\.[cm]?ts$/.test(path);
-}
-
-export function isFile(path: string): boolean {
-  return statSync(path, { throwIfNoEntry: false })?.isFile() ?? false;
-}
-
-/** Finds the file for a TypeScript import, which may name the compiled file or omit the extension. */
-export function typedFile(path: string): string | undefined {
-  return [path, path.replace(/js$/, 'ts'), `${path}.ts`, `${path}.js`, join(path, 'index.ts')].find(
-    isFile,
-  );
-}
-
-function withoutTypes(text: string, filePath: string): string {
-  const options = { filePath, disableESTransforms: true, preserveDynamicImport: true };
-  return transform(text, { transforms: ['typescript'], ...options }).code;
-}
-
-function packageType(directory: string): unknown {
-  const found = readJsonObjectIfAny(join(directory, 'package.json'));
-  if (found !== null || directory === dirname(directory)) return found?.type;
-  return packageType(dirname(directory));
+/** Returns the JavaScript of a real file, with the lines that its stack traces have. */
+export function tracedTextOf(path: string): string {
+  const text = textOf(path);
+  return (isTypeScript(path) ? tracedJavaScript(text, path) : text).replace(/^#!/, '//');
 }

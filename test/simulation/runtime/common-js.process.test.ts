@@ -84,26 +84,39 @@ test.each(Object.entries(programs))('as in Node.js: %s', (_, files) => expectSam
 const tsconfig = `{ // Comments and final commas are allowed.
   "compilerOptions": { "paths": { "@/*": ["./src/*"], }, }, }`;
 const aliased = {
-  'tsconfig.json': '{ "extends": "./base" }',
+  'tsconfig.json': '\uFEFF{ "extends": ["@acme/tsconfig", "./base"] }',
+  'node_modules/@acme/tsconfig/tsconfig.json': '{ "compilerOptions": { "baseUrl": "../../.." } }',
   'base.json': tsconfig,
-  'src/lib.ts': '',
+  'src/lib.ts': 'console.log(1 as number);',
 };
 
 test.each<[RegExp, Files]>([
   [/^the decorator in line 2 of .*main\.ts/, { 'main.ts': 'export {};\n@sealed class A {}' }],
   [/^the decorator/, { 'main.ts': 'class A { constructor(@Inject() b: string) {} }' }],
   [/^the decorator/, { 'main.js': `import('./a.mts').catch(() => {});`, 'a.mts': '@a class A {}' }],
+  [/^the decorator/, { 'main.ts': '@a class A {}', 'tsconfig.json': '{}' }],
+  [
+    /^the import of @\/lib with a tsconfig that cannot/,
+    { 'main.ts': `import '@/lib';`, 'tsconfig.json': '{ "extends": "./absent" }' },
+  ],
   [/^the namespace A/, { 'main.ts': 'namespace A { export const b = 1; }\nconsole.log(A.b);' }],
-  [/^the import of @\/lib through the paths/, { 'main.ts': `import '@/lib';`, ...aliased }],
-  [/^the import of @\/lib through the paths/, { 'main.ts': `require('@/lib');`, ...aliased }],
   [/^module\.register /, { 'main.js': `require('node:module').register('./hooks.mjs');` }],
   [/^the import of a data: URL/, { 'main.mjs': `import 'data:text/javascript,1';` }],
-])('%s is refused, with the advice to compile', async (message, files) => {
+])('%s is refused, with a remedy', async (message, files) => {
   await expect(run(save(files))).rejects.toMatchObject({
     code: 'not-simulated',
     message: expect.stringMatching(message),
-    hint: expect.stringContaining('compile'),
+    hint: expect.stringMatching(/compile|^fix /),
   });
+});
+
+test.each<Files>([
+  { 'main.ts': `import '@/lib';` },
+  { 'main.ts': `require('@/lib.js');` },
+  { 'main.ts': `import 'src/lib';` },
+  { 'main.mjs': `import '@/lib';` },
+])('paths and baseUrl find the module in %j', async (main) => {
+  expect(await run(save({ ...main, ...aliased }))).toMatchObject({ status: 0, stdout: '1\n' });
 });
 
 test('a module that no alias finds is an error of the program', async () => {

@@ -5,11 +5,10 @@
 //   try { await charge() } catch { throw new Error('the bank is down') }
 //   await charge().catch(ignore); if (charges > 1) throw new Error('charged twice')
 
-import { readFileSync } from 'node:fs';
 import * as acorn from 'acorn';
 import { fullAncestor } from 'acorn-walk';
 import type { Frame } from '../../runtime/source-locations.ts';
-import { javaScriptOf } from '../../runtime/sources.ts';
+import { tracedTextOf } from '../../runtime/sources.ts';
 
 export interface CallSite {
   /** True if the call is in a `catch` clause or a rejection callback. */
@@ -59,7 +58,7 @@ function readCalls(path: string): readonly Call[] {
 
 function parse(path: string): acorn.Program | null {
   try {
-    return acorn.parse(javaScriptOf(readFileSync(path, 'utf8'), path), {
+    return acorn.parse(tracedTextOf(path), {
       ecmaVersion: 'latest',
       locations: true,
       allowImportExportEverywhere: true,
