@@ -22,6 +22,12 @@ export function usableSource(guest: Guest, path: string, text = moduleText(guest
       const isMissing = error instanceof ReferenceError || error instanceof SyntaxError;
       return isMissing && String(error).split(/\W/).includes(name);
     });
+  if (source.evaluatesImport)
+    guest.decline(
+      `import() inside eval or Function in ${path}`,
+      'import the module yourself; give TypeORM the classes of entities and migrations, not a glob',
+      (error) => String(Object(error).code).startsWith('ERR_VM_DYNAMIC_IMPORT_CALLBACK_MISSING'),
+    );
   return source;
 }
 

@@ -34,18 +34,23 @@ import {
 
 export type Source = EsSource | CommonJsSource;
 
-interface CommonJsSource {
-  readonly format: 'commonjs';
-  readonly run: AnyFunction;
-  /** The names of the namespaces of TypeScript that it declares. */
+/** What a module has that fails only if it is used. */
+interface Limits {
+  /** The names of the namespaces of TypeScript that it has lost together with its types. */
   readonly namespaces: readonly string[];
+  /** True if it seems to pass `import()` to `eval` or `Function`, as TypeORM does for ES modules. */
+  readonly evaluatesImport: boolean;
 }
 
-export interface EsSource extends Omit<RewrittenModule, 'head' | 'body'> {
+interface CommonJsSource extends Limits {
+  readonly format: 'commonjs';
+  readonly run: AnyFunction;
+}
+
+export interface EsSource extends Limits, Omit<RewrittenModule, 'head' | 'body'> {
   readonly format: 'module';
   readonly path: string;
   readonly url: string;
-  readonly namespaces: readonly string[];
   /**
    * True for a TypeScript file whose package is not `"type": "module"`. Compilers turn such a file into
    * CommonJS, so it may use `require` as well as `import`.
@@ -147,12 +152,14 @@ function compileFile(path: string, saved: string): Source {
   const isModule = output?.isModule !== false && isDeclaredModule(path);
   const declared = isTyped && !output ? saved.matchAll(/^(?:export )?namespace (\w+)/gm) : [];
   const namespaces = [...declared].map(([, name = '']) => name);
+  const evaluatesImport = /\b(?:Function|eval)\([^)]{0,200}\bimport\(/.test(saved);
+  const limits = { namespaces, evaluatesImport };
   let text = saved;
   try {
     text = output?.text ?? javaScriptOf(saved, path);
     const commonJs = isModule ? null : commonJsFunction(text, path, extension === '.cjs');
-    if (commonJs !== null) return { format: 'commonjs', run: commonJs, namespaces };
-    return { ...esSource(text, path, isTyped && !isModule), namespaces };
+    if (commonJs !== null) return { format: 'commonjs', run: commonJs, ...limits };
+    return { ...esSource(text, path, isTyped && !isModule), ...limits };
   } catch (error) {
     const line = decoratorLineAt(error, text);
     if (line === null) throw located(error, path);
@@ -179,7 +186,7 @@ function commonJsFunction(text: string, path: string, isCertain: boolean): AnyFu
   }
 }
 
-function esSource(text: string, path: string, seesCommonJs: boolean): Omit<EsSource, 'namespaces'> {
+function esSource(text: string, path: string, seesCommonJs: boolean): Omit<EsSource, keyof Limits> {
   const { head, body, ...syntax } = rewriteModule(text);
   const url = pathToFileURL(path).href;
   const outer = `function (${seesCommonJs ? commonJsNames : ''}) { return ${head}`;

@@ -99,6 +99,7 @@ test.each<[RegExp, Files]>([
     /^the import of @\/lib with a tsconfig that cannot/,
     { 'main.ts': `import '@/lib';`, 'tsconfig.json': '{ "extends": "./absent" }' },
   ],
+  [/^import\(\) inside eval/, { 'main.js': `Function('return import("node:os")')();` }],
   [/^the namespace A/, { 'main.ts': 'namespace A { export const b = 1; }\nconsole.log(A.b);' }],
   [/^module\.register /, { 'main.js': `require('node:module').register('./hooks.mjs');` }],
   [/^the import of a data: URL/, { 'main.mjs': `import 'data:text/javascript,1';` }],
@@ -106,7 +107,7 @@ test.each<[RegExp, Files]>([
   await expect(run(save(files))).rejects.toMatchObject({
     code: 'not-simulated',
     message: expect.stringMatching(message),
-    hint: expect.stringMatching(/compile|^fix /),
+    hint: expect.stringMatching(/compile|^fix |^import /),
   });
 });
 
