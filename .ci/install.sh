@@ -40,6 +40,7 @@ is_installed() {
 install_program() {
   case $1 in
     etcd) apt_install etcd-server || apt_install etcd ;;
+    cc) apt_install gcc libc6-dev ;;
     ip) apt_install iproute2 ;;
     postgres) apt_install postgresql && stop_service postgresql ;;
     promtool) apt_install prometheus && stop_service prometheus ;;

@@ -13,6 +13,7 @@ package      commit   the README's first commands, from a clone and a package
 redis        commit   the gateway's Lua, compared with a real Redis
 page         commit   the page in Chromium: failures, replicas, live clusters
 programs     commit   bugs in users' programs are found, and correct ones pass
+postgres     commit   PostgreSQL in the simulator, with its bugs and their fixes
 seeds        commit   the simulator, with seeds that are new for each commit
 mutants      commit   the simulator finds every mutant
 recipe       commit   one anomaly of a real server, and its control
@@ -117,11 +118,18 @@ stage_page() {
 
 stage_programs() {
   need python3 go rustc
-  bench classic-bugs --rounds 30
+  bench classic-bugs --rounds 30 --only sockets,files,redis
   bench samples --rounds 1 --seconds 6
   bench packages --rounds 5 --only correct/express
   same_traces first
   same_traces again
+}
+
+stage_postgres() {
+  need postgres cc
+  cc -O2 -Wall -Wextra -Werror -fPIC -c -o /dev/null src/simulation/postgres/lockstep.c
+  vitest test/peers/vitest.config.ts test/peers/postgres/
+  bench classic-bugs --rounds 20 --only postgres
 }
 
 stage_seeds() {
@@ -166,7 +174,8 @@ stage_more_pages() {
 stage_peers() {
   need_external_data
   need etcd redis-server postgres promtool lsof zsh fish curl python3 go rustc javac
-  vitest test/peers/vitest.config.ts --exclude test/peers/recipes.test.ts "${redis_tests[@]/#/--exclude=}"
+  vitest test/peers/vitest.config.ts --exclude test/peers/recipes.test.ts --exclude 'test/peers/postgres/**' \
+    "${redis_tests[@]/#/--exclude=}"
   npm run etcd:messages
   git diff --exit-code -- src/database/etcd
 }

@@ -1,5 +1,6 @@
-// `npm run bench -- classic-bugs`: ten classic bugs of programs with sockets, files and Redis, under the
-// default faults. Each must be found within 200 seeds, and no corrected twin may fail in `--rounds` seeds.
+// `npm run bench -- classic-bugs`: classic bugs of programs with sockets, files, Redis and PostgreSQL, under
+// the default faults. Each must be found within 100 seeds, and no corrected twin may fail
+// in `--rounds` seeds.
 
 import { mkdtempSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
@@ -17,13 +18,16 @@ import { type Outcome, runProgram } from './program.ts';
 
 type Twins = (isFixed: boolean) => [SimulateOptions, Program];
 
-const seedsMax = 200;
+const seedsMax = 100;
 
-const modules: Record<string, Twins>[] = await Promise.all(
-  ['sockets', 'files', 'redis'].map(
-    (name) => import(pathToFileURL(join(packageRoot(), `bench/classic-bugs/${name}.mjs`)).href),
-  ),
-);
+/** The bugs of one file, with names such as `redis/counterWithoutExpiry`. */
+async function bugsOf(area: string): Promise<readonly (readonly [string, Twins])[]> {
+  const file = pathToFileURL(join(packageRoot(), `bench/classic-bugs/${area}.mjs`));
+  const exported = Object.entries<Twins>(await import(file.href));
+  return exported.map(([name, twins]) => [`${area}/${name}`, twins]);
+}
+
+const allBugs = (await Promise.all(['sockets', 'files', 'redis', 'postgres'].map(bugsOf))).flat();
 
 /** null: it has passed. */
 async function failureOf([options, test]: ReturnType<Twins>, search: SimulateOptions) {
@@ -37,11 +41,12 @@ async function failureOf([options, test]: ReturnType<Twins>, search: SimulateOpt
 }
 
 await runProgram({
-  defaults: { seconds: 1, seed: '1', rounds: seedsMax, nodes: 3 },
+  defaults: { seconds: 1, seed: '1', rounds: 200, nodes: 3 },
   async run({ seed, rounds, only = '' }, { cleanup, say }): Promise<Outcome> {
     const out = mkdtempSync(join(tmpdir(), 'dsys-classic-bugs-'));
     cleanup(() => rm(out, { recursive: true }));
-    const bugs = modules.flatMap(Object.entries<Twins>).filter(([name]) => name.startsWith(only));
+    const beginnings = only.split(',');
+    const bugs = allBugs.filter(([name]) => beginnings.some((start) => name.startsWith(start)));
     if (bugs.length === 0) throw new Error(`no bug has a name that begins with ${only}`);
     const seedsNeeded: Record<string, number | null> = {};
     const broken: string[] = [];
@@ -56,7 +61,7 @@ await runProgram({
     }
     const lines = Object.entries(seedsNeeded).map(
       ([name, seeds]) =>
-        `${name.padEnd(22)}${seeds === null ? 'not found' : `found in ${seeds} seeds`}`,
+        `${name.padEnd(32)}${seeds === null ? 'not found' : `found in ${seeds} seeds`}`,
     );
     return { json: { seedsNeeded }, text: lines.join('\n'), broken, missed: [] };
   },

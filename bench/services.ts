@@ -3,27 +3,13 @@
 
 import assert from 'node:assert/strict';
 import http from 'node:http';
-import { getHeapStatistics, setFlagsFromString } from 'node:v8';
-import { runInNewContext } from 'node:vm';
 import { type Program, simulate } from '../src/simulation/programs/simulate.ts';
 import { type Outcome, runProgram } from './program.ts';
+import { heapMiB, placeOrders, post } from './simulated-services.ts';
 
 const orders = 5;
 const seedsPerSecondMin = 30;
 const growthMiBMax = 5;
-
-setFlagsFromString('--expose-gc');
-const collectGarbage: () => void = runInNewContext('gc');
-
-function heapMiB(): number {
-  collectGarbage();
-  return getHeapStatistics().used_heap_size / 2 ** 20;
-}
-
-async function post(url: string): Promise<boolean> {
-  const response = await fetch(url, { method: 'POST', body: '{}' }).catch(() => null);
-  return (await response?.text().catch(() => null)) === 'ok';
-}
 
 const charged = new Set<unknown>();
 
@@ -37,10 +23,8 @@ const shop: Program = () =>
     )
     .listen(80);
 
-const client: Program = async ({ sleep }) => {
-  for (let order = 0; order < orders; order++)
-    for (let waitMs = 100; !(await post(`http://shop/orders/${order}`)); waitMs *= 1.5)
-      await sleep(waitMs);
+const client: Program = async (world) => {
+  await placeOrders(orders, world);
   assert.equal(charged.size, orders);
 };
 

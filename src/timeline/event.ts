@@ -170,6 +170,7 @@ const kinds: Readonly<Record<TimelineEvent['kind'], true>> = {
   state: true,
   topology: true,
   step: true,
+  'sql-transaction': true,
   verdict: true,
   skipped: true,
 };

@@ -47,6 +47,8 @@ export interface StepEvent extends Moment {
   /** The receiver of a message: a program, or `clusterLane`. */
   readonly to: string | null;
   readonly isLost: boolean;
+  /** For a step of an SQL statement: the name of its connection, such as `api#2`. */
+  readonly connection?: string;
   /** How long its fault lasts; null: it starts none. */
   readonly ms: number | null;
   /** True for the few steps near the faults and the failure. */
@@ -54,10 +56,27 @@ export interface StepEvent extends Moment {
   readonly stack: Stack;
 }
 
+/** A transaction of PostgreSQL in `simulate`. `t` is its beginning. */
+export interface TransactionEvent extends Moment {
+  readonly kind: 'sql-transaction';
+  /** The name of its connection, such as `api#2`, and the program that has opened that connection. */
+  readonly connection: string;
+  readonly program: string;
+  /** How long it has lasted. One that is still `open` lasts until the end of the run. */
+  readonly ms: number;
+  readonly outcome: 'commit' | 'rollback' | 'open';
+}
+
 /** The single lane that represents all nodes of the simulated cluster. */
 export const clusterLane = 'the cluster';
 
-export type ProgramActivity = LogEvent | SourceEvent | StateEvent | TopologyEvent | StepEvent;
+export type ProgramActivity =
+  | LogEvent
+  | SourceEvent
+  | StateEvent
+  | TopologyEvent
+  | StepEvent
+  | TransactionEvent;
 
 export const statePrefix = 'dsys.state ';
 const lineLengthMax = 300;

@@ -317,6 +317,16 @@ export const faultTable = {
     target: 'network',
     places: ['simulate'],
   },
+  terminate: {
+    description: 'a backend of PostgreSQL is terminated',
+    target: 'process',
+    places: ['simulate'],
+  },
+  'slow-commit': {
+    description: 'a backend of PostgreSQL pauses before it commits',
+    target: 'process',
+    places: ['simulate'],
+  },
 } as const satisfies Record<string, FaultRow> & Record<FaultKind, FaultRow & { fields: Fields }>;
 
 type Table = typeof faultTable;

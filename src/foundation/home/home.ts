@@ -56,6 +56,11 @@ export function homeDirectory(): string {
   return resolve(process.env.DSYS_HOME || join(homedir(), '.dsys'));
 }
 
+/** Holds what dsys has compiled. No cluster can have this name, because it contains a dot. */
+export function cacheDirectory(): string {
+  return join(homeDirectory(), 'native.cache');
+}
+
 export function clusterPaths(name: string, home = homeDirectory()): ClusterPaths {
   const root = join(home, assertClusterName(name));
   return {

@@ -7,6 +7,7 @@ import { readGivenFile } from '../../foundation/atomic-files.ts';
 import { unknownChoice } from '../../foundation/did-you-mean.ts';
 import { parseWhole, ranges } from '../../foundation/home/settings.ts';
 import { isExtension, readYaml, type YamlValue } from '../../foundation/home/yaml.ts';
+import { extendedPath } from '../../foundation/search-path.ts';
 import type {
   AdapterFile,
   ServerFacts,
@@ -16,7 +17,7 @@ import type {
 import { isTargetWord } from '../cluster/faults/target.ts';
 import { effectOf, signalNames } from '../cluster/processes/node-process.ts';
 import { readArgument, readCommand, readSteps } from './command-line.ts';
-import { assertInstalled, extendedPath } from './installation.ts';
+import { assertInstalled } from './installation.ts';
 import { parseUpstream, serverNodes, startOrder } from './layout.ts';
 import { refuseComposeFile, refuseProcfile } from './other-formats.ts';
 import { fill, findTypo, placeholderNames, placeholdersIn } from './placeholders.ts';

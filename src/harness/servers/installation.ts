@@ -1,29 +1,10 @@
 // Whether the programs of a configuration can run on this machine.
 
-import { existsSync, readdirSync } from 'node:fs';
 import { delimiter, join, resolve } from 'node:path';
-import { byNumber } from '../../core/model/ids.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { YamlValue } from '../../foundation/home/yaml.ts';
+import { isProgram } from '../../foundation/search-path.ts';
 import type { CommandLine, ServerFacts } from '../../foundation/wire/server-facts.ts';
-import { isProgram } from '../cluster/processes/line-ends.ts';
-
-/** PATH, followed by the directories that match. For a `*`, the highest version comes first. */
-export function extendedPath(patterns: readonly string[], directory: string): string {
-  const found = patterns.flatMap((pattern) => matchingPaths(resolve(directory, pattern)));
-  return [process.env.PATH, ...found].filter(Boolean).join(delimiter);
-}
-
-function matchingPaths(pattern: string): readonly string[] {
-  const [, parent, start = '', end = '', rest = ''] =
-    /^([^*]*\/)([^/*]*)\*([^/]*)(.*)$/.exec(pattern) ?? [];
-  if (parent === undefined) return existsSync(pattern) ? [pattern] : [];
-  const names = existsSync(parent) ? readdirSync(parent) : [];
-  return names
-    .filter((name) => name.startsWith(start) && name.endsWith(end) && !name.includes('*'))
-    .sort((a, b) => byNumber(b, a))
-    .flatMap((name) => matchingPaths(`${parent}${name}${rest}`));
-}
 
 /**
  * Throws if a program cannot run here. `root` is the parsed file, which may say how to install it and

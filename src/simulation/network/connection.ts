@@ -22,6 +22,7 @@ export interface Party {
 }
 
 interface ConnectionOptions {
+  readonly name: string;
   readonly caller: Party;
   readonly callee: Party;
   readonly scheduler: Scheduler;
@@ -41,6 +42,8 @@ const opposite = { requests: 'responses', responses: 'requests' } as const;
 const noBytes = Buffer.alloc(0);
 
 export class Connection {
+  /** For example, `api#2` is the second connection that `api` has opened to the callee. */
+  readonly name: string;
   /** The host that connected, and the host that accepted. */
   readonly hosts: readonly [string, string];
   /** The two ends, by the direction in which each one sends. */
@@ -61,11 +64,15 @@ export class Connection {
   constructor(options: ConnectionOptions) {
     const { caller, callee, scheduler, random } = options;
     this.#options = options;
+    this.name = options.name;
     this.hosts = [caller.host, callee.host];
-    this.#conversation = new Conversation({
-      requests: `${callee.host}:${callee.address.port}`,
-      responses: caller.host,
-    });
+    this.#conversation = new Conversation(
+      {
+        requests: `${callee.host}:${callee.address.port}`,
+        responses: caller.host,
+      },
+      this.name,
+    );
     this.ends = { requests: this.#createEnd('requests'), responses: this.#createEnd('responses') };
     const { requests, responses } = this.ends;
     this.#silences = {
@@ -85,6 +92,11 @@ export class Connection {
   get unanswered(): readonly Message[] {
     if (this.ends.requests.isOver) return [];
     return this.#awaited;
+  }
+
+  /** The oldest request to which the callee has not responded, even if the caller has given up. */
+  get requestInProgress(): Message | undefined {
+    return this.#conversation.unanswered[0];
   }
 
   setLinkRules(rules: readonly StreamRule[]): void {
@@ -201,7 +213,7 @@ export class Connection {
     const sender = this.hosts[direction === 'requests' ? 0 : 1];
     const unreadAt = inFlight.findIndex(({ untilByte }) => untilByte > totalBytes);
     for (const { message, sentMs } of inFlight.splice(0, unreadAt < 0 ? inFlight.length : unreadAt))
-      reader.onReceive(message, this.#options.scheduler.nowMs - sentMs, sender);
+      reader.onReceive(message, this.#options.scheduler.nowMs - sentMs, sender, this);
     this.#streams.onDrain(direction);
   }
 

@@ -54,6 +54,8 @@ export class Network {
   readonly #faults = new Set<LinkFault>();
   /** The base latency. It is never zero, so that time passes even in an endless exchange of messages. */
   readonly #latency: StreamRule;
+  /** How many connections have been made, by their caller and callee. */
+  readonly #counts = new Map<string, number>();
   #dials = 0;
 
   constructor(scheduler: Scheduler, random: Random) {
@@ -91,6 +93,14 @@ export class Network {
   /** The connections that this host has opened or accepted. */
   connectionsOf(host: string): readonly Connection[] {
     return [...this.#connections].filter(({ hosts }) => hosts.includes(host));
+  }
+
+  /** The connection whose caller has this address. */
+  connectionFrom({ ip, port }: Address): Connection | undefined {
+    return [...this.#connections].find(({ ends }) => {
+      const { local } = ends.requests.link;
+      return local.ip === ip && local.port === port;
+    });
   }
 
   inject(hosts: readonly [string, string], rule: StreamRule, durationMs: number): void {
@@ -131,7 +141,11 @@ export class Network {
     const listener = callee.listenerAt(to);
     if (listener === undefined) return 'ECONNREFUSED';
     const from = caller.ephemeralAddress(to);
+    const pair = `${caller.ip} ${callee.ip}`;
+    const count = (this.#counts.get(pair) ?? 0) + 1;
+    this.#counts.set(pair, count);
     const connection: Connection = new Connection({
+      name: `${caller.name}#${count}`,
       caller: { host: caller.name, address: from, observer },
       callee: { host: callee.name, address: to, observer: listener.observer },
       scheduler: this.#scheduler,

@@ -18,7 +18,12 @@ export interface NetworkObserver {
   /** Called before the process sends data. May inject faults, like `beforeConnect`. */
   beforeSend(send: Send): void;
   /** The process has read a message, this long after it was sent. */
-  onReceive(message: Message, afterMs: number, sender: string): void;
+  onReceive(
+    message: Message,
+    afterMs: number,
+    sender: string,
+    connection: ObservedConnection,
+  ): void;
   /** The process closes or resets the connection. */
   onClose(connection: ObservedConnection): void;
   /** Called when the process sees that the connection has ended. `direction` is the one in which it sends. */

@@ -24,15 +24,16 @@ import type { RecordedResult } from '../search/replay-file.ts';
 import { baselineSeed } from '../search/search.ts';
 import type { FaultPlan, ServerRoles } from '../search/stored-plan.ts';
 import { formatCounterexample, formatTrace } from '../trace/counterexample.ts';
-import { eventsOfSteps } from '../trace/step-events.ts';
-import type { Step } from '../trace/steps.ts';
+import { eventsOfSteps, eventsOfTransactions } from '../trace/step-events.ts';
+import type { Step, Transaction } from '../trace/steps.ts';
 import { withErrorLogs } from './excuses/error-log.ts';
 import { type Delay, FaultHistory } from './excuses/fault-history.ts';
 import { FaultSource, type ProgramPlan } from './faults/fault-source.ts';
 import type { InjectionPoint, Observations } from './faults/injection-points.ts';
 import { describeEnd, type Excuse } from './outcome.ts';
 import { Servers } from './servers.ts';
-import { serviceNames, services } from './services/services.ts';
+import type { ServiceRun } from './services/service.ts';
+import { serviceNames } from './services/services.ts';
 import type { Settings } from './settings.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 import { type ProcessEnd, type RunContext, SimulatedProgram } from './simulated-program.ts';
@@ -90,6 +91,7 @@ export async function runProgramPlan(
   settings: Settings,
   options: RunOptions = {},
 ): Promise<ProgramRunResult> {
+  for (const service of settings.services.values()) await service.reset?.();
   const result = await withErrorLogs(() => new ProgramSimulation(plan, settings, options).run());
   return result ?? runProgramPlan({ ...plan, withoutCluster: false }, settings, options);
 }
@@ -106,7 +108,7 @@ function createOpeningEvent(seed: string): TimelineEvent {
   return { t: 0, kind: 'opening', source: 'simulated', cluster, epochMs: null, partitions: 0 };
 }
 
-class ProgramSimulation implements RunContext {
+class ProgramSimulation implements RunContext, ServiceRun {
   readonly seed: string;
   readonly settings: Settings;
   readonly scheduler = new Scheduler();
@@ -115,6 +117,7 @@ class ProgramSimulation implements RunContext {
   readonly servers: Servers;
   readonly isExplained: boolean;
   readonly uses: UseLog | null;
+  readonly transactions: Transaction[] = [];
   aheadMs = 0;
   isHealed = false;
   readonly #options: RunOptions;
@@ -135,6 +138,7 @@ class ProgramSimulation implements RunContext {
   #learnedRoles: ServerRoles = {};
   readonly #clusterFaults = new Map<object, Delay | undefined>();
   readonly #excuses: Excuse[] = [];
+  readonly #faultEnds: (() => void)[] = [];
   /** The programs that are waiting for servers to listen again. The empty name stands for the run itself. */
   readonly #healers = new Set<string>();
   /** Ends the run, and is null once it has ended. Passing null restarts the run with a cluster. */
@@ -159,8 +163,9 @@ class ProgramSimulation implements RunContext {
     });
     this.#setup = new SimulatedProgram('setup', settings.setup, this);
     this.#test = new SimulatedProgram('test', settings.test, this);
-    this.#services = settings.services.map(
-      (name) => new SimulatedProgram(name, services[name].program, this),
+    this.#services = Array.from(
+      settings.services,
+      ([name, service]) => new SimulatedProgram(name, service.createProgram(this), this),
     );
     const programs = Object.entries(settings.programs);
     this.#programs = new Map(
@@ -284,6 +289,10 @@ class ProgramSimulation implements RunContext {
     this.#end({ ...ending, verdict: 'invalid' });
   }
 
+  atHeal(end: () => void): void {
+    this.#faultEnds.push(end);
+  }
+
   onRefusal(error: DsysError): void {
     if (this.#resolve !== null) this.#end(Promise.reject(error));
   }
@@ -335,7 +344,10 @@ class ProgramSimulation implements RunContext {
   #timeline({ verdict, why }: Ending, evidence: Evidence): readonly TimelineEvent[] {
     const programs = [...new Set(['setup', 'test', ...this.#programs.keys(), ...serviceNames])];
     const cluster = this.#cluster?.timeline?.events ?? [createOpeningEvent(this.seed)];
-    const steps = eventsOfSteps(this.#steps, programs);
+    const steps = [
+      ...eventsOfSteps(this.#steps, programs),
+      ...eventsOfTransactions(this.transactions, this.#startMs, this.scheduler.nowMs),
+    ].sort((a, b) => a.t - b.t);
     const events = programTimeline({ cluster, startMs: this.#startMs, programs, steps });
     return withVerdict(events, { verdict, why, evidence: evidenceLines(evidence) });
   }
@@ -402,6 +414,7 @@ class ProgramSimulation implements RunContext {
     this.#cluster?.nemesis.disarm();
     this.record({ who: '', event: { kind: 'heal' } });
     this.network.heal();
+    for (const end of this.#faultEnds.splice(0)) end();
     for (const program of this.#all) program.heal();
     await this.#cluster?.nemesis.heal();
   }

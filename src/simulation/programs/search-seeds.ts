@@ -21,7 +21,7 @@ const progressMs = 5000;
 const progressSteps = 1000;
 
 export function baselinePlan(settings: Settings): ProgramPlan {
-  const needsCluster = settings.services.some((name) => services[name].needsCluster);
+  const needsCluster = [...settings.services.keys()].some((name) => services[name].needsCluster);
   return { seed: baselineSeed, faults: [], withoutCluster: !needsCluster };
 }
 

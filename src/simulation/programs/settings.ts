@@ -1,14 +1,12 @@
 // Checks the options of `simulate`, which may come from JavaScript without types.
 
-import { realpathSync, statSync } from 'node:fs';
-import { dirname, resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { namesIn } from '../../foundation/faults/kinds.ts';
 import { expectAmong, wrongArgument } from '../../foundation/input/arguments.ts';
 import { nodesRange } from '../cluster/plans/plan-file.ts';
-import { locationIn, stackHere } from '../runtime/source-locations.ts';
 import { consecutiveSeeds } from '../search/run-seeds.ts';
-import { type ServiceName, serviceNames } from './services/services.ts';
+import { resolveGivenFile } from './given-file.ts';
+import type { ServiceInstance } from './services/service.ts';
+import { type ServiceName, serviceNames, services } from './services/services.ts';
 import type { FaultName, Program, ProgramFile, SimulateOptions } from './types.ts';
 
 const faultNames: readonly FaultName[] = namesIn('simulate', [
@@ -31,7 +29,7 @@ export interface Settings
     Omit<SimulateOptions, 'seed' | 'seeds' | 'out' | 'artifacts' | 'programs' | ServiceName>
   > {
   /** The built-in services that the options enable. */
-  readonly services: readonly ServiceName[];
+  readonly services: ReadonlyMap<ServiceName, ServiceInstance>;
   readonly seeds: readonly string[];
   readonly test: Program;
   readonly programs: Readonly<Record<string, Program | FileProgram>>;
@@ -71,18 +69,16 @@ export function parseSettings(
     throw wrongArgument('the options', 'an object', options);
   for (const name of Object.keys(options)) expectAmong('option', name, optionNames);
   const { programs = {}, setup = () => undefined, faults = faultNames, strict = false } = options;
-  const services = serviceNames.filter((name) => {
-    const { [name]: isWanted = false } = options;
-    if (typeof isWanted !== 'boolean') throw wrongArgument(name, 'true or false', isWanted);
-    return isWanted;
-  });
+  const enabled = serviceNames.filter(
+    (name) => options[name] !== undefined && options[name] !== false,
+  );
   if (options.artifacts !== undefined && typeof options.artifacts !== 'string')
     throw wrongArgument('artifacts', 'the path of a directory', options.artifacts);
   const names = Object.keys(programs);
   const test = given ?? (names.length > 0 ? untilFinished : undefined);
   if (test === undefined) throw wrongArgument('the test', 'a function', test);
   const taken = names.find(
-    (name) => /^(test|setup|leader|node\d+)$/.test(name) || services.some((each) => each === name),
+    (name) => /^(test|setup|leader|node\d+)$/.test(name) || enabled.some((each) => each === name),
   );
   if (taken !== undefined) throw wrongArgument('the name of a program', 'free', taken);
   for (const [name, program] of Object.entries({ setup, test }))
@@ -94,7 +90,7 @@ export function parseSettings(
     faults,
     strict,
     test,
-    services,
+    services: new Map(enabled.map((name) => [name, services[name].create(options[name])])),
     programs: Object.fromEntries(
       Object.entries(programs).map(([name, program]) => [
         name,
@@ -124,23 +120,11 @@ function parseProgram(
     throw wrongArgument(`env of ${name}`, 'an object', env);
   const texts = Object.entries(env).map(([key, value]) => [key, String(value)]);
   return {
-    path: resolveProgramPath(name, file),
+    path: resolveGivenFile(`the file of ${name}`, file, 'a file that exists'),
     args: args.map(String),
     env: Object.fromEntries(texts),
     shared,
   };
-}
-
-function resolveProgramPath(name: string, file: unknown): string {
-  const text = typeof file === 'string' || file instanceof URL ? String(file) : '';
-  const caller = locationIn(stackHere()) ?? '.';
-  const candidates = text.startsWith('file:')
-    ? [fileURLToPath(text)]
-    : [resolve(text), resolve(dirname(caller), text)];
-  const path = candidates.find((each) => statSync(each, { throwIfNoEntry: false })?.isFile());
-  if (path === undefined)
-    throw wrongArgument(`the file of ${name}`, 'a file that exists', text || file);
-  return realpathSync(path);
 }
 
 const untilFinished: Program = ({ finished }) => finished();

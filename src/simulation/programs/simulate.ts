@@ -46,6 +46,7 @@ export type {
 } from '../../verification/checkers/evidence.ts';
 export type {
   FaultName,
+  PostgresOptions,
   Program,
   ProgramFile,
   SimulateOptions,
@@ -86,12 +87,16 @@ export async function simulate(
       'dsys/sim': { simulate, sometimes },
     });
     const { onFailure, ...caller } = noteCall();
-    const replayed = await replay(caller, settings);
-    if (replayed !== null) return replayed;
-    return await search(caller, settings, options).catch((error) => {
-      onFailure();
-      throw error;
-    });
+    try {
+      const replayed = await replay(caller, settings);
+      if (replayed !== null) return replayed;
+      return await search(caller, settings, options).catch((error) => {
+        onFailure();
+        throw error;
+      });
+    } finally {
+      for (const service of settings.services.values()) await service.close?.();
+    }
   } catch (error) {
     if (!(error instanceof DsysError) || error.hint === '') throw error;
     // Append the advice to the message, because test runners print nothing else.

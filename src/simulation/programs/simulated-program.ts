@@ -22,7 +22,8 @@ import { LoggedBugs } from './excuses/logged-bugs.ts';
 import { classOf, type InjectionPoint } from './faults/injection-points.ts';
 import { launch } from './launch.ts';
 import type { Servers } from './servers.ts';
-import { findService, type ServiceName, serviceNames, services } from './services/services.ts';
+import type { ServiceProgram } from './services/service.ts';
+import { type ServiceName, serviceNames, services } from './services/services.ts';
 import type { FileProgram, Settings } from './settings.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
 import { ClientSite, retiredClient } from './sites/client-site.ts';
@@ -111,11 +112,14 @@ export class SimulatedProgram {
   /** Resumes the paused program, or restarts the crashed one. Null while it is running. */
   #recover: (() => void) | null = null;
 
-  constructor(name: string, program: Program | FileProgram, context: RunContext) {
+  constructor(name: string, program: Program | FileProgram | ServiceProgram, context: RunContext) {
     this.name = name;
-    this.#program = program;
+    this.#program =
+      'serve' in program
+        ? (world) => program.serve(world, (this.#process as Process).site)
+        : program;
     this.#context = context;
-    this.#isService = findService(name)?.program === program;
+    this.#isService = 'serve' in program;
     this.#host = context.network.addHost(name);
     context.servers.add(this.#host);
     this.#disk = new Disk({ directory: `/dsys/${encodeURIComponent(name)}` });
@@ -229,12 +233,10 @@ export class SimulatedProgram {
     return launch(this.#program, {
       scheduler: context.scheduler,
       random: seededRandom(`${context.seed}/program/${this.name}/${this.#starts}`),
-      env: {
-        DSYS_DIR: this.#disk.directory,
-        ...Object.fromEntries(
-          context.settings.services.map((name) => [services[name].variable, services[name].url]),
-        ),
-      },
+      env: Object.assign(
+        { DSYS_DIR: this.#disk.directory },
+        ...Array.from(context.settings.services.keys(), (name) => services[name].variables),
+      ),
       ...(context.uses && usesHostModules && { uses: context.uses }),
       wallMs: () => context.wallMs() + this.#clockOffMs,
       log: (line) => {
@@ -368,7 +370,7 @@ export class SimulatedProgram {
       },
     };
     for (const name of serviceNames) {
-      if (context.settings.services.includes(name)) continue;
+      if (context.settings.services.has(name)) continue;
       const get = (): never => {
         throw guest.refuse(services[name].title, `pass the option ${name}: true`);
       };
@@ -390,13 +392,13 @@ export class SimulatedProgram {
     return process.clients[this.#isService ? 'connectUntraced' : 'connect'](name, aheadMs);
   }
 
-  #reach({ name, group = name, kinds, site }: InjectionPoint): readonly CallFault[] {
+  #reach({ name, group = name, kinds, ...others }: InjectionPoint): readonly CallFault[] {
     if (this.name === 'setup') return [];
     return this.#context.reach({
       name: `${this.name}: ${name}`,
       group: `${this.name}: ${group}`,
       kinds: [...kinds, ...this.#processFaults()],
-      site,
+      ...others,
     });
   }
 

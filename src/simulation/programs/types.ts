@@ -6,7 +6,8 @@ import type { Evidence } from '../../verification/checkers/evidence.ts';
 /**
  * A kind of fault. Programs: `pause`, `crash`, and clock `skew`. Messages: `lose`, `delay`, and `slice`
  * into pieces. Connections: `reset`, `half-open`, `refuse`. Links between programs or nodes: `split`,
- * `slow`. Nodes: `kill`. Disks: `power-cut`, `disk-full`, `disk-error`.
+ * `slow`. Nodes: `kill`. Disks: `power-cut`, `disk-full`, `disk-error`. Backends of PostgreSQL: `terminate`,
+ * `slow-commit`.
  */
 export type FaultName =
   | 'lose'
@@ -23,7 +24,9 @@ export type FaultName =
   | 'slice'
   | 'power-cut'
   | 'disk-full'
-  | 'disk-error';
+  | 'disk-error'
+  | 'terminate'
+  | 'slow-commit';
 
 /** What a simulated program can do besides ordinary JavaScript. */
 export interface World {
@@ -36,6 +39,8 @@ export interface World {
   readonly dir: string;
   /** The URL of the Redis gateway, which runs if the option `redis` is set. */
   readonly redisUrl: string;
+  /** The URL of PostgreSQL, which runs if the option `postgres` is set. */
+  readonly postgresUrl: string;
   /** A client of the simulated cluster. `connect` of `dsys` does the same while a simulation runs. */
   connect(): Promise<Db>;
   sleep(ms: number): Promise<void>;
@@ -69,8 +74,16 @@ export interface ProgramFile {
   /** A URL, or a path. A relative one is tried in the current directory, then beside the calling file. */
   readonly file: string | { readonly href: string };
   readonly args?: readonly string[];
-  /** Added to the environment of the test, and to DSYS_DIR and REDIS_URL. */
+  /** Added to the environment of the test, and to DSYS_DIR, REDIS_URL, DATABASE_URL and PGHOST etc. */
   readonly env?: Readonly<Record<string, string>>;
+}
+
+export interface PostgresOptions {
+  /**
+   * Prepares the database: an SQL file, or a function that gets a URL. It runs once, outside the simulation,
+   * and each run begins with a copy of the result.
+   */
+  readonly setup?: ProgramFile['file'] | ((url: string) => unknown);
 }
 
 export interface SimulateOptions {
@@ -87,6 +100,8 @@ export interface SimulateOptions {
   readonly programs?: Readonly<Record<string, Program | ProgramFile>>;
   /** If true, the Redis gateway runs on the host `redis`. */
   readonly redis?: boolean;
+  /** If set, the installed PostgreSQL runs on the host `postgres`. With true, its database is empty. */
+  readonly postgres?: boolean | PostgresOptions;
   /** Runs first in each run, without faults. */
   readonly setup?: Program;
   /** The kinds of faults to inject. Default: all. */

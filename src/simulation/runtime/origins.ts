@@ -2,6 +2,7 @@
 // That takes a stack trace for each of them, so it is done only for the one run that is shown to the user.
 
 import { createHook, executionAsyncResource } from 'node:async_hooks';
+import { Sources } from '../trace/sources.ts';
 import { currentGuest, type Guest } from './guest.ts';
 import { traceHere, usersLocationIn } from './source-locations.ts';
 
@@ -19,6 +20,8 @@ const origins = new WeakMap<object, Origin>();
 /** For each tracked guest, its promises that have not settled, by their async id. */
 const tracked = new WeakMap<Guest, Map<number, Origin>>();
 let trackers = 0;
+const sqlLengthMax = 60;
+const callLinesMax = 4;
 
 const hook = createHook({
   init(id, type, _, resource) {
@@ -45,21 +48,45 @@ export function trackOrigins(guest: Guest): void {
   tracked.set(guest, new Map());
 }
 
+/** What identifies the call that has made a client send a message: its method, or its SQL. */
+export type CallClue = { readonly method: string } | { readonly sql: string };
+
 /**
- * Returns the line of user code that caused the current operation, or null if the guest is not tracked. A
- * client library may queue a command and send it much later. In that case `method`, such as `RPUSH`, is used
- * to find the original call among the promises that are still pending.
+ * Returns the line of user code behind the current operation, or null if the guest is not tracked. A client
+ * may send a queued command long after the call, so `clue` is used to find that call among the pending
+ * promises.
  */
-export function originHere(method?: string): LazyLocation | null {
+export function originHere(clue?: CallClue): LazyLocation | null {
   const pending = pendingHere();
   if (pending === undefined) return null;
   const here = capture();
-  if (method === undefined) return () => locationOf(here);
+  if (clue === undefined) return () => locationOf(here);
   const calls = [...pending.values()];
+  const find = () =>
+    'sql' in clue ? callWithSql([here, ...calls], clue.sql) : callOf(calls, clue.method);
+  return () => ownLocationOf(here) ?? locationOf(find() ?? here);
+}
+
+function callOf(calls: readonly Origin[], method: string): Origin | undefined {
   const frames = [`.${method.toLowerCase()} (`, `[as ${method.toLowerCase()}]`];
-  const isCall = ({ trace }: Origin) =>
-    frames.some((frame) => trace.stack?.toLowerCase().includes(frame));
-  return () => ownLocationOf(here) ?? locationOf(calls.find(isCall) ?? here);
+  return calls.find(({ trace }) =>
+    frames.some((frame) => trace.stack?.toLowerCase().includes(frame)),
+  );
+}
+
+/** Finds a call whose source code has the beginning of the statement, up to its first parameter. */
+function callWithSql(calls: readonly Origin[], sql: string): Origin | undefined {
+  const sources = new Sources();
+  const squeezed = (text: string) => text.replaceAll(/\s+/g, '');
+  const [start = ''] = squeezed(sql.slice(0, sqlLengthMax)).split('$');
+  const hasSql = (location: string | null, lines: number) =>
+    location !== null && squeezed(sources.textFrom(location, lines)).includes(start);
+  // Try the call's own line first, because the following lines may belong to the next call.
+  for (const lines of start === '' ? [] : [1, callLinesMax]) {
+    const found = calls.find((call) => hasSql(locationOf(call), lines));
+    if (found !== undefined) return found;
+  }
+  return undefined;
 }
 
 /** The line at which a tracked guest has most recently begun to wait for something. */

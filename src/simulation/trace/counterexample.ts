@@ -3,9 +3,13 @@
 
 import { handshake, type Message } from '../network/protocols/message.ts';
 import { formatProgramEvent } from './format-step.ts';
-import { type ProgramEvent, roleOf, type Step } from './steps.ts';
+import { connectionOf, messageOf, type ProgramEvent, roleOf, type Step } from './steps.ts';
 
 const stepsMax = 18;
+/** A race between transactions takes more steps to show. */
+const stepsWithSqlMax = 26;
+/** The names of statements that rarely explain a failure. Drivers send most of them by themselves. */
+const routineSql = /^(BEGIN|SET|SHOW|Sync|prepare|SELECT|SELECT pg_(type|class|namespace))$/;
 const marks = { fault: '!', failure: '✖', write: ' ', read: ' ', log: ' ' };
 /**
  * A penalty for each kind of step. The higher it is, the closer a step must be to a fault or to the end of
@@ -16,14 +20,18 @@ const remoteness = { fault: 0, failure: 0, write: 1, log: 2, read: 3 };
 /** Formats the steps that matter most: those near faults and near the end. */
 export function formatCounterexample(steps: readonly Step[]): readonly string[] {
   const shown = mostRelevant(steps.filter((_, at) => !isImplied(steps, at)));
-  const width = Math.max(...shown.map(({ step }) => step.who.length));
+  const width = Math.max(...shown.map(({ step }) => subjectOf(step).length));
   return shown.flatMap(({ step, at }, position) => {
     const skipped = at - (shown[position - 1]?.at ?? -1) - 1;
-    const { t, event, who } = step;
+    const { t, event } = step;
     const seconds = (t / 1000).toFixed(3).padStart(7);
-    const line = `${seconds} s ${marks[roleOf(event)]} ${who.padEnd(width)}  ${textOf(step)}`;
+    const line = `${seconds} s ${marks[roleOf(event)]} ${subjectOf(step).padEnd(width)}  ${textOf(step)}`;
     return skipped === 0 ? [line] : [`${' '.repeat(12)}… ${skipped} more`, line];
   });
+}
+
+function subjectOf(step: Step): string {
+  return connectionOf(step) ?? step.who;
 }
 
 /** Formats all steps, without logs and locations, which differ between machines and Node.js versions. */
@@ -55,6 +63,11 @@ function isImplied(steps: readonly Step[], at: number): boolean {
   if (isRedundant(steps, at)) return true;
   if (event.kind !== 'message' || event.message.role !== 'request') return false;
   const { message } = event;
+  // Statements of several connections interleave, so look only for the next step on this connection.
+  if (message.connection !== undefined)
+    return steps
+      .slice(at + 1, at + 2 * stepsMax)
+      .some((next) => connectionOf(next) === message.connection);
   for (const next of steps.slice(at + 1, at + stepsMax)) {
     if (next.who !== who || next.event.kind !== 'message') return false;
     const { role, text } = next.event.message;
@@ -101,8 +114,17 @@ export function mostRelevant(
       steps.length - at,
       ...anchors.map(([anchor]) => Math.abs(anchor - at)),
     );
-    return { step, at, rank: distance * remoteness[roleOf(step.event)] };
+    return { step, at, rank: distance * remotenessOf(step) };
   });
-  const nearest = ranked.sort((a, b) => a.rank - b.rank || b.at - a.at).slice(0, stepsMax);
+  const count = steps.some(connectionOf) ? stepsWithSqlMax : stepsMax;
+  const nearest = ranked.sort((a, b) => a.rank - b.rank || b.at - a.at).slice(0, count);
   return nearest.sort((a, b) => a.at - b.at);
+}
+
+/** In SQL, what a transaction has read explains a race as much as what it has written. */
+function remotenessOf({ event }: Step): number {
+  const role = roleOf(event);
+  const { connection, name = '' } = messageOf(event) ?? {};
+  if (connection === undefined || role === 'fault') return remoteness[role];
+  return routineSql.test(name) ? remoteness.read : remoteness.write;
 }

@@ -2,7 +2,7 @@
 // ids and values, which packages often take from a counter or a pool that outlives a run.
 
 import { timeOf } from '../../foundation/faults/description.ts';
-import type { ConnectionEffect } from '../../verification/faults/planned-fault.ts';
+import type { CallFault, ConnectionEffect } from '../../verification/faults/planned-fault.ts';
 import { formatBytes } from '../files/operation.ts';
 import type { NetworkFailure } from '../network/observer.ts';
 import type { Message } from '../network/protocols/message.ts';
@@ -10,9 +10,28 @@ import type { NetworkSite, Purpose } from './steps.ts';
 
 export function formatMessage(message: Message, purpose: Purpose): string {
   const text = textOf(message, purpose);
-  if (message.role === 'response')
-    return `${text} → ${purpose === 'trace' ? 'response' : message.result}`;
-  return message.role === 'request' ? text : `sends ${text} to ${message.peer}`;
+  const result = purpose === 'trace' ? (message.error?.code ?? 'response') : message.result;
+  if (message.role === 'response') return `${text} → ${result}`;
+  return message.role === 'request' ? text : `sends ${text} to ${receiverOf(message)}`;
+}
+
+function receiverOf({ peer, connection }: Message): string {
+  return connection?.startsWith(`${peer}#`) ? connection : peer;
+}
+
+export function formatLockWait(message: Message, holder: string, purpose: Purpose): string {
+  return `${textOf(message, purpose)} waits for the lock of ${holder}`;
+}
+
+export function formatBackendFault(
+  how: 'terminate' | 'slow-commit',
+  { trigger, durationMs }: CallFault,
+  message: Message,
+  purpose: Purpose,
+): string {
+  const text = textOf(message, purpose);
+  if (how === 'slow-commit') return `${text} → paused for ${timeOf(durationMs)} before the commit`;
+  return `its backend is terminated ${trigger.when} \`${text}\``;
 }
 
 export function formatNetworkFailure(

@@ -18,7 +18,9 @@ import type { EndReason } from '../cluster/observers/observers.ts';
 import { textOf } from '../cluster/plans/generate-operations.ts';
 import { formatBytes, formatFileOperation, formatLoss } from '../files/operation.ts';
 import {
+  formatBackendFault,
   formatConnectionFault,
+  formatLockWait,
   formatMessage,
   formatNetworkFailure,
   formatNetworkSite,
@@ -67,6 +69,8 @@ export function formatProgramEvent(event: ProgramEvent, purpose: Purpose = 'read
       return `receives ${formatNetworkSite(event, purpose)} after ${timeOf(event.afterMs)}`;
     case 'network-failure':
       return formatNetworkFailure(event.failure, event.request, purpose);
+    case 'lock-wait':
+      return formatLockWait(event.message, event.holder, purpose);
     case 'file':
       return formatFileStep(event, event.errorCode, purpose);
     case 'data-loss':
@@ -154,6 +158,8 @@ function formatProgramFault(fault: CallFault, at: FaultSite, purpose: Purpose): 
   const { trigger, effect, durationMs } = fault;
   if (effect.kind === 'connection' && ('message' in at || 'peer' in at))
     return formatConnectionFault(effect, durationMs, at, purpose);
+  if (effect.kind === 'backend' && 'message' in at)
+    return formatBackendFault(effect.how, fault, at.message, purpose);
   const site = formatSite(at, purpose);
   const response = purpose === 'trace' ? 'the answer of' : 'the response to';
   const frame = `${trigger.when === 'after' ? response : 'the request'} ${site}`;

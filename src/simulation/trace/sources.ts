@@ -15,10 +15,18 @@ export class Sources {
     const places = [...new Set(stack)].filter((place) => !this.#known.has(place));
     return places.map((place) => {
       this.#known.add(place);
-      const [, path = '', line] = /^(.*):(\d+):\d+$/.exec(place) ?? [];
-      const code = this.#linesOf(path)[Number(line) - 1] ?? '';
+      const code = this.textFrom(place, 1);
       return { t, kind: 'source', place, code: shortened(code.trim(), codeLengthMax) };
     });
+  }
+
+  /** Returns `count` lines of code, from the line of a location such as `shop.js:12:5`. */
+  textFrom(place: string, count: number): string {
+    const [, path = '', line] = /^(.*):(\d+):\d+$/.exec(place) ?? [];
+    const start = Number(line) - 1;
+    return this.#linesOf(path)
+      .slice(start, start + count)
+      .join('\n');
   }
 
   #linesOf(path: string): readonly string[] {

@@ -1,12 +1,16 @@
 // The steps of a run of `simulate` as events of a timeline, for the sequence diagram of the page.
 
 import type { TimelineEvent } from '../../timeline/event.ts';
-import { clusterLane, type StepEvent } from '../../timeline/program-events.ts';
+import {
+  clusterLane,
+  type StepEvent,
+  type TransactionEvent,
+} from '../../timeline/program-events.ts';
 import type { CallFault } from '../../verification/faults/planned-fault.ts';
 import type { Message } from '../network/protocols/message.ts';
 import { isRedundant, mostRelevant, placeOf, sentenceOf } from './counterexample.ts';
 import { Sources } from './sources.ts';
-import { type FaultSite, roleOf, type Step } from './steps.ts';
+import { connectionOf, type FaultSite, roleOf, type Step, type Transaction } from './steps.ts';
 
 /** How many steps get a source location. Finding more would make a long run slow to open. */
 const locatedMax = 2000;
@@ -28,6 +32,7 @@ export function eventsOfSteps(
     const isLocated = isRelevant || role === 'fault' || at >= steps.length - locatedMax;
     const place = isLocated ? placeOf(step) : null;
     const stack = place === null ? [] : [place];
+    const connection = connectionOf(step);
     const shown: StepEvent = {
       t,
       kind: 'step',
@@ -35,11 +40,28 @@ export function eventsOfSteps(
       text: sentenceOf(step).replace(/^logs: /, ''),
       ...arrowOf(step, programs),
       ms: event.kind === 'program-fault' ? lengthOf(event.fault) : null,
+      ...(connection !== undefined && { connection }),
       isRelevant,
       stack,
     };
     return [...sources.eventsFor(t, stack), shown];
   });
+}
+
+/** `startMs` and `endMs` are the scheduler's times at which the programs began and ended. */
+export function eventsOfTransactions(
+  transactions: readonly Transaction[],
+  startMs: number,
+  endMs: number,
+): readonly TransactionEvent[] {
+  return transactions.map(({ connection, program, beganMs, end }) => ({
+    t: beganMs - startMs,
+    kind: 'sql-transaction',
+    connection,
+    program,
+    ms: (end?.atMs ?? endMs) - beganMs,
+    outcome: end?.outcome ?? 'open',
+  }));
 }
 
 /** Returns how long the fault lasts on the timeline: 0 for faults that hit a single message or call. */

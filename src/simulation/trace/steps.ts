@@ -45,6 +45,8 @@ export type ProgramEvent =
       readonly failure: NetworkFailure;
       readonly request: Message | null;
     }
+  /** An SQL statement has begun to wait for a lock. `holder` is the name of a connection. */
+  | { readonly kind: 'lock-wait'; readonly message: Message; readonly holder: string }
   | ({ readonly kind: 'file'; readonly errorCode: string | null } & FileAccess)
   | { readonly kind: 'data-loss'; readonly loss: Loss; readonly directory: string }
   | { readonly kind: 'exit'; readonly code: number }
@@ -55,6 +57,15 @@ export type ProgramEvent =
   | { readonly kind: 'failure'; readonly message: string }
   /** One of the operations that prove a violation. */
   | { readonly kind: 'witness'; readonly operation: Operation };
+
+/** A transaction of PostgreSQL, as its backend has seen it. The times are those of the scheduler. */
+export interface Transaction {
+  readonly connection: string;
+  readonly program: string;
+  readonly beganMs: number;
+  /** Null while it is open. */
+  end: { readonly outcome: 'commit' | 'rollback'; readonly atMs: number } | null;
+}
 
 export type FaultSite =
   | { readonly call: Call }
@@ -142,6 +153,19 @@ export type Purpose = 'reader' | 'trace';
 export type Role = 'fault' | 'failure' | 'write' | 'read' | 'log';
 
 const reads: readonly Call['method'][] = ['get', 'scan', 'watch', 'observe'];
+
+/** Returns the message that an event is about, if any. */
+export function messageOf(event: ProgramEvent): Message | undefined {
+  if (event.kind === 'network-failure') return event.request ?? undefined;
+  const about = 'site' in event ? event.site : event;
+  return 'message' in about && typeof about.message === 'object' ? about.message : undefined;
+}
+
+/** Returns the name of the SQL connection on which the step's program acts, such as `api#2`, if any. */
+export function connectionOf({ who, event }: Step): string | undefined {
+  const connection = messageOf(event)?.connection;
+  return connection?.startsWith(`${who}#`) ? connection : undefined;
+}
 
 export function roleOf(event: ProgramEvent): Role {
   switch (event.kind) {

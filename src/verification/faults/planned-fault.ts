@@ -80,6 +80,8 @@ export type ProgramEffect =
   | { readonly kind: 'power-cut'; readonly seed: number }
   /** One operation on a file fails. */
   | { readonly kind: 'file'; readonly how: 'disk-full' | 'disk-error' }
+  /** Hits the backend of PostgreSQL that runs a statement. */
+  | { readonly kind: 'backend'; readonly how: 'terminate' | 'slow-commit' }
   | ConnectionEffect;
 
 /** Hits one message; with `refuse`, `split` and `slow`, all connections between its two programs. */
@@ -105,6 +107,7 @@ const programKinds: readonly AnyEffect['kind'][] = [
   'skew-program',
   'power-cut',
   'file',
+  'backend',
   'connection',
 ];
 

@@ -1,9 +1,9 @@
 // Refuses scripts with Windows line ends before they are started. The system and the shell take the carriage
 // return for a part of the last word, and their errors do not show it.
 
-import { accessSync, constants, statSync } from 'node:fs';
 import { basename, delimiter, resolve } from 'node:path';
 import { DsysError } from '../../../foundation/errors.ts';
+import { isProgram } from '../../../foundation/search-path.ts';
 import type { LaunchOptions } from './child-process.ts';
 import { readBlock } from './tail.ts';
 
@@ -29,15 +29,6 @@ export function assertUnixLineEnds({ command, cwd, env }: LaunchOptions): void {
     const words = script.trim().replace(/^exec\s+/, '');
     assertUnixLineEnds({ command: words.split(/\s+/), cwd, env });
   } else if (hasCrlf(readHead(resolve(cwd, script)))) throw wrongLineEnds(resolve(cwd, script));
-}
-
-export function isProgram(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK);
-    return statSync(path).isFile();
-  } catch {
-    return false;
-  }
 }
 
 function isShell(program: string): boolean {

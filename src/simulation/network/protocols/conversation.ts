@@ -1,32 +1,40 @@
 // Follows what the two sides of a connection write, and turns it into messages for counterexamples and
-// injection points. It knows HTTP/1, WebSocket and Redis. It only observes, and never changes a byte.
+// injection points. It knows HTTP/1, WebSocket, Redis and PostgreSQL. It never changes a byte.
 
 import type { Direction } from '../../../foundation/faults/proxy/connection.ts';
 import { RequestReader, replyOf } from '../../../redis/resp.ts';
+import type { CallClue } from '../../runtime/origins.ts';
 import { httpRequestIn, httpStatusIn } from './http.ts';
 import { type Content, excerptOf, type Message } from './message.ts';
+import { PostgresDialog, type PostgresMessage } from './postgres.ts';
+import { openingIn } from './postgres-frames.ts';
 import { beginsRedisCommand, redisCommandOf, redisRepliesIn } from './redis.ts';
 import { beginsHello } from './tls.ts';
 import { webSocketFrameIn } from './websocket.ts';
+
+type Protocol = 'http' | 'websocket' | 'redis' | 'postgres' | 'other';
 
 interface Write {
   readonly direction: Direction;
   readonly bytes: Buffer;
   readonly atMs: number;
-  /** Finds the line of user code that sent a message. `method` names the client function that sends it. */
-  readonly originOf: (method?: string) => Message['origin'];
+  /** Finds the line of user code that sent a message. */
+  readonly originOf: (clue?: CallClue) => Message['origin'];
 }
 
 export class Conversation {
   readonly receivers: Readonly<Record<Direction, string>>;
   /** The requests to which the callee has not responded, the oldest first. */
   readonly unanswered: Message[] = [];
-  #protocol: 'http' | 'websocket' | 'redis' | 'other' | null = null;
+  readonly #connection: string;
+  #protocol: Protocol | null = null;
+  #postgres: PostgresDialog | null = null;
   readonly #commands = new RequestReader();
   readonly #lastWriteMs = { requests: -1, responses: -1 };
 
-  constructor(receivers: Readonly<Record<Direction, string>>) {
+  constructor(receivers: Readonly<Record<Direction, string>>, connection: string) {
     this.receivers = receivers;
+    this.#connection = connection;
   }
 
   /**
@@ -44,6 +52,8 @@ export class Conversation {
         return this.#httpMessagesIn(write) ?? (continues ? [] : [this.#data(write, raw(bytes))]);
       case 'redis':
         return direction === 'requests' ? this.#commandsIn(write) : this.#repliesIn(write);
+      case 'postgres':
+        return this.#postgresMessagesIn(write);
       case 'websocket':
         return [this.#data(write, webSocketFrameIn(bytes))];
       case 'other':
@@ -80,6 +90,34 @@ export class Conversation {
     }));
   }
 
+  #postgresMessagesIn(write: Write): readonly Message[] {
+    const found = this.#parsePostgres(write);
+    if (found === null) return [this.#data(write, raw(write.bytes))];
+    return found.map(({ end, ...fields }, at) => {
+      const bytes = end - (found[at - 1]?.end ?? 0);
+      const place = { bytes, connection: this.#connection };
+      if (fields.role === 'response')
+        return { ...this.#response(write, fields.result), ...fields, ...place };
+      const { content, ...others } = fields;
+      const message = { ...this.#data(write, content), ...others, ...place };
+      if (message.role === 'request') this.unanswered.push(message);
+      return message;
+    });
+  }
+
+  /** Returns null, and stops parsing this connection, if the write does not follow the protocol. */
+  #parsePostgres({ direction, bytes, atMs }: Write): readonly PostgresMessage[] | null {
+    this.#postgres ??= new PostgresDialog();
+    try {
+      if (direction === 'responses') return this.#postgres.responsesIn(bytes);
+      return this.#postgres.requestsIn(bytes, atMs);
+    } catch (error) {
+      if (Object(error).name !== 'RangeError') throw error;
+      this.#protocol = 'other';
+      return null;
+    }
+  }
+
   #request(write: Write, content: Content): Message {
     const request = { ...this.#data(write, content), role: 'request' } as const;
     this.unanswered.push(request);
@@ -93,13 +131,16 @@ export class Conversation {
   }
 
   #data({ direction, originOf }: Write, content: Content): Message {
-    const origin = originOf(this.#protocol === 'redis' ? content.name : undefined);
+    const { name, sql } = content;
+    const ofRedis = this.#protocol === 'redis' ? { method: name } : undefined;
+    const origin = originOf(sql === undefined ? ofRedis : { sql });
     return { ...content, role: 'data', peer: this.receivers[direction], origin };
   }
 }
 
-function protocolOf(bytes: Buffer): 'http' | 'redis' | 'other' {
+function protocolOf(bytes: Buffer): Protocol {
   if (httpRequestIn(bytes) !== null) return 'http';
+  if (openingIn(bytes) !== null) return 'postgres';
   return beginsRedisCommand(bytes) ? 'redis' : 'other';
 }
 

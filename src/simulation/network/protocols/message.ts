@@ -23,13 +23,31 @@ export interface Message {
   readonly bytes?: number;
   /** The TTL that the command sets, if any. */
   readonly ttlMs?: number;
+  /** The whole text of an SQL statement. */
+  readonly sql?: string;
+  /** The name of its connection, such as `api#2`. Only for SQL, whose transactions belong to a connection. */
+  readonly connection?: string;
+  readonly error?: SqlError;
+  /** True for the response to a `COMMIT`, or to a write outside a transaction. */
+  readonly confirmsCommit?: boolean;
+}
+
+/** An error that PostgreSQL has sent. */
+export interface SqlError {
+  /** Its SQLSTATE, such as `40P01`. */
+  readonly code: string;
+  readonly text: string;
+  /** True if the server closes the connection after it. */
+  readonly isFatal: boolean;
+  /** When the client began the statement or the transaction that has failed. */
+  readonly busySinceMs: number;
 }
 
 /** The name of all messages with which a client sets up its connection. */
 export const handshake = 'handshake';
 
 /** The fields of a message that can be derived from its bytes alone. */
-export type Content = Pick<Message, 'name' | 'text' | 'isRead' | 'ttlMs'>;
+export type Content = Pick<Message, 'name' | 'text' | 'isRead' | 'ttlMs' | 'sql'>;
 
 /** Shortens text from the network, and replaces binary data by its size. */
 export function excerptOf(latin1: string, lengthMax: number): string {

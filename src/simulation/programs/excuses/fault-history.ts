@@ -24,6 +24,7 @@ const destructive: readonly FaultName[] = [
   'power-cut',
   'disk-full',
   'disk-error',
+  'terminate',
 ];
 
 const outages: readonly FaultName[] = ['refuse', 'split', 'half-open', 'power-cut'];

@@ -23,7 +23,9 @@ const weights: Readonly<Record<FaultName, number>> = {
   reset: 4,
   pause: 4,
   'power-cut': 4,
+  'slow-commit': 4,
   crash: 3,
+  terminate: 3,
   refuse: 3,
   skew: 2,
   delay: 2,
@@ -37,7 +39,14 @@ const weights: Readonly<Record<FaultName, number>> = {
 };
 
 /** Faults after which a program usually retries the same operation. */
-const retried: readonly FaultName[] = ['lose', 'reset', 'refuse', 'disk-full', 'disk-error'];
+const retried: readonly FaultName[] = [
+  'lose',
+  'reset',
+  'refuse',
+  'disk-full',
+  'disk-error',
+  'terminate',
+];
 const noveltiesMax = 3;
 
 interface Outage {
@@ -92,7 +101,9 @@ export class FaultChooser {
     for (let left = this.#isSingle ? 1 : pick(random, [1, 1, 2, 2, 3, 5]); left > 0; left--) {
       const kind = this.#pickKind(possible);
       if (kind === null) break;
-      const candidates = points.filter(([, { kinds }]) => kinds.includes(kind));
+      const candidates = points
+        .filter(([, { kinds }]) => kinds.includes(kind))
+        .flatMap((entry) => Array<typeof entry>(entry[1].weight).fill(entry));
       const [group, { count }] = pick(random, candidates);
       this.#targets.push({ group, count: random.between(1, count), kind });
     }

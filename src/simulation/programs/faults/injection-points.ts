@@ -14,15 +14,19 @@ export interface InjectionPoint {
   /** The faults that can happen here. */
   readonly kinds: readonly FaultName[];
   readonly site: Site;
+  /** How many times as often as an ordinary point the search picks this one. Default: 1. */
+  readonly weight?: number;
 }
 
 /** The facts about one visit of an injection point that are needed to generate a fault for it. */
 export type Site =
   | { readonly kind: 'call'; readonly timeoutMs: number; readonly holdsLock: boolean }
   | { readonly kind: 'send'; readonly bytes: number }
-  | { readonly kind: 'timer' | 'listen' | 'connect' | 'file' };
+  | { readonly kind: 'timer' | 'listen' | 'connect' | 'file' | 'statement' | 'commit' };
 
 export interface ReachedPoint {
+  /** The highest weight of its visits. */
+  readonly weight: number;
   readonly count: number;
   /** The faults that were possible at some visit. */
   readonly kinds: readonly FaultName[];
@@ -57,10 +61,14 @@ export class Observer {
   }
 
   /** Records a visit of the point, and returns how often its group has been reached. */
-  reach({ name, group = name, kinds }: InjectionPoint): number {
-    const known = this.points[group] ?? { count: 0, kinds };
+  reach({ name, group = name, kinds, weight = 1 }: InjectionPoint): number {
+    const known = this.points[group] ?? { count: 0, kinds, weight };
     const added = kinds.filter((kind) => !known.kinds.includes(kind));
-    this.points[group] = { count: known.count + 1, kinds: [...known.kinds, ...added] };
+    this.points[group] = {
+      count: known.count + 1,
+      kinds: [...known.kinds, ...added],
+      weight: Math.max(known.weight, weight),
+    };
     return known.count + 1;
   }
 

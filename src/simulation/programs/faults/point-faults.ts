@@ -34,6 +34,7 @@ const slicesMax = 64;
 const fixedMoments: Partial<Record<Site['kind'], CallTrigger['when']>> = {
   timer: 'before',
   connect: 'before',
+  commit: 'before',
   listen: 'after',
 };
 
@@ -62,6 +63,10 @@ export function generateFault(
     case 'disk-full':
     case 'disk-error':
       return { when: 'before', effect: { kind: 'file', how: kind }, durationMs: 0 };
+    case 'terminate':
+      return { when, effect: { kind: 'backend', how: kind }, durationMs: 0 };
+    case 'slow-commit':
+      return { when, effect: { kind: 'backend', how: kind }, durationMs };
     default:
       if (site.kind === 'call') return atCall(random, kind, site.timeoutMs, situation);
       return { when: 'before', effect: onConnection(random, kind, site, durationMs), durationMs };

@@ -1,18 +1,58 @@
 // What the simulator must know about a server that it provides to the user's programs.
 
+import type { DsysError } from '../../../foundation/errors.ts';
+import type { Network } from '../../network/network.ts';
+import type { ObservedConnection } from '../../network/observer.ts';
 import type { Message } from '../../network/protocols/message.ts';
-import type { Program } from '../types.ts';
+import type { Scheduler } from '../../runtime/scheduler.ts';
+import type { Transaction } from '../../trace/steps.ts';
+import type { FaultHistory } from '../excuses/fault-history.ts';
+import type { SiteContext } from '../sites/site.ts';
+import type { FaultName, World } from '../types.ts';
 
 export interface Service {
   /** The name of the service in messages to the user. */
   readonly title: string;
   /** The URL of the service. Its host name is the service's key in services.ts. */
   readonly url: string;
-  /** Programs that are files find the URL in this environment variable. */
-  readonly variable: string;
-  readonly program: Program;
+  /** The environment variables in which programs that are files find the service. */
+  readonly variables: Readonly<Record<string, string>>;
   /** True if it keeps its data in the simulated cluster, which must then run from the start. */
   readonly needsCluster: boolean;
-  /** True if the response is an error that the service returns because the simulated cluster has failed. */
-  isClusterFailure(response: Message): boolean;
+  /** Checks the service's option, which is neither false nor undefined. Starts nothing yet. */
+  create(option: unknown): ServiceInstance;
+  /** Returns the fault that has made the service send this message as an error, or null if none has. */
+  explainError(
+    message: Message,
+    connection: ObservedConnection,
+    history: FaultHistory,
+  ): FaultName | null;
+}
+
+/** A service for one call of `simulate`. */
+export interface ServiceInstance {
+  /** Called before each run. */
+  reset?(): Promise<void>;
+  createProgram(run: ServiceRun): ServiceProgram;
+  /** Called after the last run. */
+  close?(): Promise<void>;
+}
+
+/** The parts of a run that a service can use. */
+export interface ServiceRun {
+  readonly seed: string;
+  readonly scheduler: Scheduler;
+  readonly network: Network;
+  readonly isHealed: boolean;
+  /** The transactions that the web UI shows. A service adds its own. */
+  readonly transactions: Transaction[];
+  wallMs(): number;
+  /** Calls `end` when all faults end. */
+  atHeal(end: () => void): void;
+  onRefusal(error: DsysError): void;
+}
+
+export interface ServiceProgram {
+  /** Called in the service's process, at the start of the run and after each crash. */
+  serve(world: World, site: SiteContext): unknown;
 }

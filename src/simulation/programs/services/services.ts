@@ -1,10 +1,11 @@
 // The table of built-in services. The name of a row is the option of `simulate` that starts the service, and
 // the name of its host. Programs get its URL as `world.NAMEUrl`.
 
+import { postgres } from './postgres.ts';
 import { redis } from './redis.ts';
 import type { Service } from './service.ts';
 
-export const services = { redis } as const satisfies Record<string, Service>;
+export const services = { redis, postgres } as const satisfies Record<string, Service>;
 
 export type ServiceName = keyof typeof services;
 

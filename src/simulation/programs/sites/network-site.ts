@@ -27,6 +27,12 @@ const messageKinds: readonly FaultName[] = ['lose', 'delay', 'reset', 'half-open
 /** An upper bound on the latency of the network. */
 const transitMs = 10;
 
+/**
+ * A transaction has many messages, and losing any other one only rolls it back. Losing the response to its
+ * commit leaves the client in doubt, so the search picks that one more often.
+ */
+const commitWeight = 5;
+
 const breakingKinds: readonly FaultName[] = ['lose', 'reset', 'half-open'];
 
 interface NetworkSiteOptions {
@@ -130,6 +136,7 @@ export class NetworkSite implements NetworkObserver {
         ...(bytes > 1 ? ['slice' as const] : []),
       ],
       site: { kind: 'send', bytes },
+      weight: message.confirmsCommit ? commitWeight : 1,
     });
     const hit = (fault: CallFault): void => {
       if (fault.effect.kind === 'connection') this.#hitConnection(fault, fault.effect, send);
@@ -146,11 +153,15 @@ export class NetworkSite implements NetworkObserver {
       }
   }
 
-  onReceive(message: Message, afterMs: number, sender: string): void {
+  onReceive(
+    message: Message,
+    afterMs: number,
+    sender: string,
+    connection: ObservedConnection,
+  ): void {
     const { history, excuses } = this.#context;
-    const fault = findService(sender)?.isClusterFailure(message)
-      ? history.latestFaultOfCall(sender)
-      : null;
+    const fault = findService(sender)?.explainError(message, connection, history) ?? null;
+    if (fault !== null && message.error?.isFatal) history.markBroken([connection], fault);
     excuses.events.onCommunication();
     if (fault === null) excuses.events.onResponse(sender);
     else excuses.events.onFailure({ fault, resource: sender, isOwnRequest: true });

@@ -1,0 +1,136 @@
+// One real backend of PostgreSQL, which runs only during the turns that it is given. This is the other side
+// of the turns in lockstep.c, and has the same structures.
+
+import { connect, type Socket } from 'node:net';
+import { endianness } from 'node:os';
+import { assert } from '../../core/model/assert.ts';
+import type { Refusal } from './refusals.ts';
+
+export interface Turn {
+  /** The time of day, in microseconds since the epoch. */
+  readonly nowUs: number;
+  /** What the client has sent since the previous turn. */
+  readonly input: Buffer;
+  readonly isClientGone: boolean;
+  readonly signals: Iterable<number>;
+}
+
+export interface TurnResult {
+  /** What the backend has sent to its client. */
+  readonly output: Buffer;
+  /** The signals that it has sent to other backends. */
+  readonly signals: readonly { readonly pid: number; readonly signal: number }[];
+  /** How the transactions that ended in this turn have ended. */
+  readonly outcomes: readonly ('commit' | 'rollback')[];
+  /** Null if the backend has exited. */
+  readonly wait: Wait | null;
+}
+
+export interface Wait {
+  /** The type and name of PostgreSQL's wait event, such as `Lock:tuple`, or `Commit:` before a commit. */
+  readonly reason: string;
+  /** The time at which a sleep or a timeout ends, or infinity. */
+  readonly dueUs: number;
+  readonly isInTransaction: boolean;
+  /** The process id of a backend that holds the awaited lock, or 0. */
+  readonly blocker: number;
+}
+
+/** Simulated process ids are above all real process ids of Linux. */
+export const firstPid = 5_000_000;
+/** How much real processor time a backend may use without waiting. */
+export const turnSecondsMax = 10;
+const outputMiBMax = 128;
+const turnBytes = 40;
+const headerBytes = 8;
+
+interface OpenTurn {
+  readonly output: Buffer[];
+  readonly signals: TurnResult['signals'][number][];
+  readonly outcomes: TurnResult['outcomes'][number][];
+  outputBytes: number;
+  readonly resolve: (result: TurnResult | Refusal | null) => void;
+}
+
+export class Backend {
+  readonly #socket: Socket;
+  readonly #pid: number;
+  readonly #seed: number;
+  #unparsed: Buffer = Buffer.alloc(0);
+  #turn: OpenTurn | null = null;
+
+  /** Connects to the server, which then starts the process. `seed` determines its random numbers. */
+  constructor(socketPath: string, pid: number, seed: number) {
+    assert(endianness() === 'LE', 'the frames of a backend are little-endian');
+    this.#pid = pid;
+    this.#seed = seed;
+    this.#socket = connect(socketPath)
+      .on('data', (bytes) => this.#onData(bytes))
+      // An error is followed by `close`.
+      .on('error', () => undefined)
+      .on('close', () => this.#turn?.resolve(null));
+  }
+
+  /** Lets the backend run until it waits or exits. Resolves to null if it has crashed. */
+  takeTurn({ nowUs, input, isClientGone, signals }: Turn): Promise<TurnResult | Refusal | null> {
+    if (this.#socket.destroyed) return Promise.resolve(null);
+    const mask = [...signals].reduce((bits, signal) => bits | (1 << signal), 0);
+    const header = Buffer.alloc(turnBytes);
+    header.writeDoubleLE(nowUs, 0);
+    // The process id is the lower half of the seed, so that each backend has its own random numbers.
+    const words = [this.#pid, this.#seed, this.#pid, mask, input.length, Number(isClientGone)];
+    for (const [at, word] of [...words, turnSecondsMax].entries())
+      header.writeUInt32LE(word, 8 + 4 * at);
+    this.#socket.write(Buffer.concat([header, input]));
+    return new Promise((resolve) => {
+      this.#turn = { output: [], signals: [], outcomes: [], outputBytes: 0, resolve };
+    });
+  }
+
+  close(): void {
+    this.#socket.destroy();
+  }
+
+  #onData(bytes: Buffer): void {
+    let rest = this.#unparsed.length === 0 ? bytes : Buffer.concat([this.#unparsed, bytes]);
+    while (this.#turn !== null && rest.length >= headerBytes) {
+      const end = headerBytes + rest.readInt32LE(4);
+      if (rest.length < end) break;
+      this.#onFrame(this.#turn, rest.toString('latin1', 0, 1), rest.subarray(headerBytes, end));
+      rest = rest.subarray(end);
+    }
+    this.#unparsed = rest;
+  }
+
+  #onFrame(turn: OpenTurn, type: string, body: Buffer): void {
+    const { output, signals, outcomes } = turn;
+    if (type === 'D') this.#onOutput(turn, body);
+    else if (type === 'S') signals.push({ pid: body.readInt32LE(0), signal: body.readInt32LE(4) });
+    else if (type === 'C' || type === 'A') outcomes.push(type === 'C' ? 'commit' : 'rollback');
+    else {
+      const wait = type === 'W' ? decodeWait(body) : null;
+      this.#turn = null;
+      turn.resolve({ output: Buffer.concat(output), signals, outcomes, wait });
+    }
+  }
+
+  #onOutput(turn: OpenTurn, bytes: Buffer): void {
+    turn.output.push(bytes);
+    turn.outputBytes += bytes.length;
+    if (turn.outputBytes <= outputMiBMax << 20) return;
+    const message = `returns more than ${outputMiBMax} MiB`;
+    const hint = 'test with less data, or read it with a cursor';
+    turn.resolve({ message, hint });
+    this.#turn = null;
+    this.close();
+  }
+}
+
+function decodeWait(body: Buffer): Wait {
+  return {
+    dueUs: body.readDoubleLE(0) || Number.POSITIVE_INFINITY,
+    isInTransaction: body.readInt32LE(8) !== 0,
+    blocker: body.readInt32LE(12),
+    reason: body.toString('latin1', 16, body.indexOf(0, 16)),
+  };
+}

@@ -1,0 +1,80 @@
+// A temporary directory for the data and the socket of a server. It is deleted when the test's process ends,
+// however it ends. PostgreSQL refuses to run as root, so under root its programs run as `nobody`.
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { lchownSync, mkdtempSync, statSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { dirname, join, resolve } from 'node:path';
+import { DsysError } from '../../foundation/errors.ts';
+
+const nobody = 65_534;
+/** The path of a Unix socket has at most 107 bytes, and the rest of it takes about 40. */
+const parentLengthMax = 60;
+
+export class PrivateDirectory {
+  readonly path: string;
+  readonly #user = process.getuid?.() === 0 ? { uid: nobody, gid: nobody } : null;
+  /**
+   * A shell that deletes the directory when its standard input ends. This process and all programs that it
+   * starts here hold the other end of that pipe, so the shell waits until none of them can write any more.
+   */
+  readonly #cleaner: ChildProcess;
+
+  constructor() {
+    this.path = this.#create();
+    this.#cleaner = spawn('/bin/sh', ['-c', 'read -r _; rm -rf "$1"', 'dsys', this.path], {
+      detached: true,
+      stdio: ['pipe', 'ignore', 'ignore'],
+      env: {},
+    });
+    this.handOver(this.path);
+  }
+
+  /** Makes the server's user the owner of a file that this process has created. */
+  handOver(path: string): void {
+    if (this.#user !== null) lchownSync(path, this.#user.uid, this.#user.gid);
+  }
+
+  /** Starts a program of the server, with pipes for its standard streams and only the variables in `env`. */
+  spawn(program: string, args: readonly string[], env: NodeJS.ProcessEnv = {}): ChildProcess {
+    return spawn(program, args, {
+      ...this.#user,
+      cwd: this.path,
+      env: { PATH: process.env.PATH, LD_LIBRARY_PATH: process.env.LD_LIBRARY_PATH, ...env },
+      // A separate session keeps Ctrl-C away, so that the program ends in order when its input is closed.
+      detached: true,
+      stdio: ['pipe', 'pipe', 'pipe', this.#cleaner.stdin],
+    });
+  }
+
+  async remove(): Promise<void> {
+    if (this.#cleaner.exitCode !== null || this.#cleaner.signalCode !== null) return;
+    this.#cleaner.stdin?.destroy();
+    await once(this.#cleaner, 'exit');
+  }
+
+  #create(): string {
+    const given = resolve(tmpdir());
+    // Other characters have a meaning in LD_PRELOAD, in URLs, or in PostgreSQL's list of socket directories.
+    const isPlain = /^[\w./-]+$/.test(given) && given.length <= parentLengthMax;
+    let parent = given;
+    try {
+      if (!isPlain || (this.#user !== null && !isOpenToOthers(given))) parent = '/tmp';
+      return mkdtempSync(join(parent, 'dsys-postgres-'));
+    } catch (cause) {
+      throw new DsysError({
+        code: 'start-failed',
+        message: `cannot create a directory for PostgreSQL in ${parent} (${Object(cause).code})`,
+        hint: 'set TMPDIR to a directory that you can write to',
+        cause,
+      });
+    }
+  }
+}
+
+/** Can every user enter this directory and all above it? */
+function isOpenToOthers(path: string): boolean {
+  const isOpen = (statSync(path).mode & 0o001) !== 0;
+  return isOpen && (path === dirname(path) || isOpenToOthers(dirname(path)));
+}

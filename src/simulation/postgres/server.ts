@@ -1,0 +1,204 @@
+// The installed, unchanged PostgreSQL behind the option `postgres`. It is prepared once for a search. Each
+// run then gets the whole server as the setup has left it, down to its roles and transaction ids.
+//
+//   first run:   initdb ─► start ─► setup ─► shut down ─► snapshot
+//   every run:   kill ─► restore the snapshot ─► start ─► backends take turns (backend.ts, lockstep.c)
+
+import { once } from 'node:events';
+import { rmSync } from 'node:fs';
+import { join } from 'node:path';
+import { DsysError } from '../../foundation/errors.ts';
+import { buildLibrary } from '../../foundation/native-code.ts';
+import { clearInterval, setInterval } from '../../foundation/real-time.ts';
+import { Backend, type Turn, type TurnResult, turnSecondsMax } from './backend.ts';
+import { findInstallation } from './installation.ts';
+import { PrivateDirectory } from './private-directory.ts';
+import type { Refusal } from './refusals.ts';
+import { account, port, runSetup, type Setup } from './setup.ts';
+import { Snapshot } from './snapshot.ts';
+import { Supervisor } from './supervisor.ts';
+
+export const librarySource = 'src/simulation/postgres/lockstep.c';
+
+const settings = {
+  listen_addresses: '',
+  port,
+  timezone: 'UTC',
+  // No process may work on the data without a turn.
+  autovacuum: 'off',
+  bgwriter_lru_maxpages: 0,
+  max_wal_size: '10GB',
+  max_worker_processes: 0,
+  max_logical_replication_workers: 0,
+  max_parallel_workers: 0,
+  restart_after_crash: 'off',
+  // The data never outlives a run, so durability would only cost time.
+  fsync: 'off',
+  full_page_writes: 'off',
+  wal_init_zero: 'off',
+  jit: 'off',
+  // Small buffers and few slots for processes make the server start sooner.
+  shared_buffers: '16MB',
+  wal_buffers: '64kB',
+  max_wal_senders: 0,
+  // With mmap, a killed server leaves nothing in /dev/shm.
+  dynamic_shared_memory_type: 'mmap',
+  // The supervisor reads the log, which must therefore be in English and on stderr.
+  lc_messages: 'C',
+  log_destination: 'stderr',
+  logging_collector: 'off',
+  log_line_prefix: '',
+  log_min_messages: 'log',
+  log_statement: 'none',
+};
+
+/** The clock of the setup begins this long before that of a run, so that its rows are from the past. */
+const setupAheadMs = 60_000;
+/** How long a turn may take in real time. A backend that computes is stopped much sooner. */
+const stuckSeconds = 120;
+
+interface Prepared {
+  readonly supervisor: Supervisor;
+  readonly snapshot: Snapshot;
+  readonly socketPath: string;
+}
+
+export class PostgresServer {
+  readonly #setup: Setup | null;
+  readonly #startMs: number;
+  #directory: PrivateDirectory | null = null;
+  #supervisor: Supervisor | null = null;
+  #prepared: Prepared | null = null;
+  /** Resolves when the server of the current run accepts connections. */
+  #started: Promise<void> = Promise.resolve();
+  readonly #backends = new Map<number, Backend>();
+
+  /** `startMs` is the time of day at which each run begins. */
+  constructor(setup: Setup | null, startMs: number) {
+    this.#setup = setup;
+    this.#startMs = startMs;
+  }
+
+  /** Gives the next run a fresh server. It starts in the background, while the run's programs are loading. */
+  async reset(): Promise<void> {
+    this.#prepared ??= await this.#prepare();
+    const { supervisor, snapshot } = this.#prepared;
+    await this.#started;
+    await supervisor.stop('kill');
+    this.#closeBackends();
+    snapshot.restore();
+    // The server deletes its caches of the catalog when it starts. They are still valid, and the first
+    // backend would take as long to rebuild them as for all its other work.
+    this.#started = supervisor
+      .start('run')
+      .then(() => snapshot.restoreFilesNamed('pg_internal.init'));
+    // The first turn or the next reset reports a failure.
+    this.#started.catch(() => undefined);
+  }
+
+  /**
+   * Lets a backend run until it waits or exits. The first turn with a `pid` starts its backend, whose random
+   * numbers follow from `seed`. Returns a refusal if the backend crashes or does not stop.
+   */
+  async takeTurn(pid: number, seed: number, turn: Turn): Promise<TurnResult | Refusal> {
+    const { supervisor, socketPath } = this.#prepared as Prepared;
+    await this.#started;
+    const backend = this.#backends.get(pid) ?? new Backend(socketPath, pid, seed);
+    this.#backends.set(pid, backend);
+    let seconds = 0;
+    // Count ticks instead of reading the clock, so that a stop in a debugger counts as one second.
+    const timer = setInterval(() => ++seconds === stuckSeconds && backend.close(), 1000);
+    const result = await backend.takeTurn(turn).finally(() => clearInterval(timer));
+    if (result === null)
+      return refusalOfCrash(
+        seconds < stuckSeconds ? await supervisor.explainCrash() : 'does not respond',
+      );
+    if ('wait' in result && result.wait === null) {
+      backend.close();
+      this.#backends.delete(pid);
+    }
+    return result;
+  }
+
+  /** Resolves when no process or file is left. */
+  async close(): Promise<void> {
+    await this.#started.catch(() => undefined);
+    this.#supervisor?.close();
+    this.#closeBackends();
+    await this.#directory?.remove();
+  }
+
+  #closeBackends(): void {
+    for (const backend of this.#backends.values()) backend.close();
+    this.#backends.clear();
+  }
+
+  async #prepare(): Promise<Prepared> {
+    const { version, postgres, initdb, psql } = await findInstallation();
+    const directory = new PrivateDirectory();
+    this.#directory = directory;
+    const library = join(directory.path, 'lockstep.so');
+    const data = join(directory.path, 'data');
+    await buildLibrary(librarySource, library);
+    directory.handOver(library);
+    await createDataDirectory(directory, initdb, data);
+    // Version 18 would otherwise read through worker processes.
+    const all = { ...settings, ...(Number.parseInt(version, 10) >= 18 && { io_method: 'sync' }) };
+    const flags = Object.entries(all).flatMap(([name, value]) => ['-c', `${name}=${value}`]);
+    const child = directory.spawn(postgres, ['-D', data, '-k', directory.path, ...flags], {
+      LD_PRELOAD: library,
+      DSYS_LOCKSTEP_START_US: String((this.#startMs - setupAheadMs) * 1000),
+    });
+    const supervisor = new Supervisor(child);
+    this.#supervisor = supervisor;
+    await supervisor.start('setup');
+    await runSetup(this.#setup, { psql, directory: directory.path });
+    await supervisor.stop('shutDown');
+    // Each run begins without statistics, so the server does not have to load them.
+    rmSync(join(data, 'pg_stat/pgstat.stat'), { force: true });
+    const copy = join(directory.path, 'snapshot');
+    const snapshot = new Snapshot(data, copy, (path) => directory.handOver(path));
+    return { supervisor, snapshot, socketPath: join(directory.path, `.s.PGSQL.${port}`) };
+  }
+}
+
+async function createDataDirectory(
+  directory: PrivateDirectory,
+  initdb: string,
+  data: string,
+): Promise<void> {
+  // A run restores the segment of the log that it has written to, so small segments are faster.
+  const flags = ['--auth=trust', '--no-sync', '--wal-segsize=1', '--encoding=UTF8'];
+  const args = ['-D', data, '-U', account, '--locale=C.UTF-8', ...flags];
+  // With a given time zone, initdb does not search for the one of the machine.
+  const child = directory.spawn(initdb, args, { TZ: 'UTC' });
+  let errors = '';
+  child.stdout?.resume();
+  child.stderr?.on('data', (text) => (errors += text));
+  const [code] = await once(child, 'close').catch((error) => {
+    errors = error.message;
+    return [];
+  });
+  if (code === 0) return;
+  throw new DsysError({
+    code: 'start-failed',
+    message: `initdb has failed: ${errors.trim().split('\n').slice(0, 3).join('\n  ')}`,
+    hint: /EACCES|Permission denied/.test(errors)
+      ? 'as root, dsys runs PostgreSQL as the user nobody; install it where every user can read it'
+      : 'check that TMPDIR has free space',
+  });
+}
+
+function refusalOfCrash(reason: string): Refusal {
+  // Signal 27 is SIGPROF, which lockstep.c uses to limit the processor time.
+  if (reason.startsWith('was terminated by signal 27'))
+    return {
+      message: `has used ${turnSecondsMax} s of processor time without waiting`,
+      hint: 'correct the query, or use less data; computing takes no simulated time, so no timeout ends it',
+    };
+  return {
+    code: 'program-failed',
+    message: `was running when the real backend ${reason}`,
+    hint: 'check the free memory, and try the statement on a PostgreSQL of your own',
+  };
+}

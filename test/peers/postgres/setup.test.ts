@@ -1,0 +1,115 @@
+// The `setup` of the option `postgres`, and statements that cannot be simulated.
+
+import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
+import { dirname } from 'node:path';
+import pg from 'pg';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { findInstallation } from '../../../src/simulation/postgres/installation.ts';
+import { outside } from '../../../src/simulation/runtime/guest.ts';
+import { failure } from '../../simulation/programs/outcomes.ts';
+import { ask, connect, fileWith, once, withSchema } from './simulated.ts';
+
+const nothing = () => undefined;
+const sql = `CREATE TABLE names (name text);\r\nCOPY names FROM stdin;\r\nZoë\r\n\\.\r\n`;
+const expectName = async () =>
+  expect(await ask(await connect(), 'SELECT upper(name) FROM names')).toBe('ZOË');
+
+test.each(['utf8', 'utf16le'] as const)('a file in %s may have a BOM, CRLF and COPY', (encoding) =>
+  once({ postgres: { setup: fileWith(Buffer.from(`\uFEFF${sql}`, encoding)) } }, expectName),
+);
+
+test('a function runs once, may block, and no variable leads it to another server', async () => {
+  const { psql } = await findInstallation();
+  const real = 'postgres://real.invalid/production';
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv('DATABASE_URL', real).stubEnv('PGHOSTADDR', 'invalid').stubEnv('READER', real);
+  const directory = process.cwd();
+  process.chdir(dirname(fileWith(`# local\r\nexport DIRECT_URL="${real}"\r\n`, '.env')));
+  onTestFinished(() => process.chdir(directory));
+  const setup = vi.fn((url: string) => {
+    expect(process.env).toMatchObject({ DATABASE_URL: url, READER: url, DIRECT_URL: url });
+    execFileSync(psql, [url, '--quiet', '--file=-'], { input: sql });
+  });
+  await once({ postgres: { setup }, seeds: 2 }, expectName);
+  expect(setup).toHaveBeenCalledOnce();
+  expect([process.env.DATABASE_URL, process.env.DIRECT_URL]).toEqual([real, undefined]);
+});
+
+test('a program that is a file gets the simulated server, whatever the environment says', async () => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv('DATABASE_URL', 'postgres://real.invalid/production').stubEnv(
+    'PGHOST',
+    'real.invalid',
+  );
+  const script = `const pg = require(${JSON.stringify(`${process.cwd()}/node_modules/pg`)});
+    const pools = [new pg.Pool(), new pg.Pool({ connectionString: process.env.DATABASE_URL })];
+    pools.forEach((pool, at) => pool.query('CREATE TABLE made' + at + ' ()').then(() => pool.end()));`;
+  await once({ programs: { app: { file: fileWith(script, 'app.cjs') } } }, async ({ finished }) => {
+    await finished();
+    expect(await ask(await connect(), 'SELECT count(*) FROM made0, made1')).toBe('0');
+  });
+});
+
+const leaveOpen = (url: string) => new pg.Client(url).on('error', nothing).connect();
+
+test.each([
+  [
+    'a mistake',
+    fileWith('SELECT 1;\n\nSELECT nope;'),
+    /schema.sql:3: ERROR: +column "nope" does not/,
+  ],
+  [
+    'a missing extension',
+    fileWith('CREATE EXTENSION nope;'),
+    /:1: .*\n(.*\n)*install the extension/,
+  ],
+  ['an exception', () => JSON.parse('{'), /failed: test\/peers\/postgres\/setup.test.ts:\d+:\d+: /],
+  ['no connection', nothing, /it has not connected to the database/],
+  ['an open connection', leaveOpen, /it has left a connection open/],
+])('a setup with %s is an error', async (_, setup, message) => {
+  const error = await failure({ postgres: { setup } }, nothing);
+  expect(error).toMatchObject({ code: 'program-failed', message: expect.stringMatching(message) });
+});
+
+test.each([
+  ['CREATE EXTENSION nope', 'needs the extension nope'],
+  ['CHECKPOINT', 'waits for a background process'],
+  [`COPY (SELECT 1) TO PROGRAM 'true'`, 'starts a program'],
+  [`SELECT dblink_connect('host=/nonexistent')`, 'connects to another server'],
+  [`SELECT repeat('x', 1 << 20) FROM generate_series(1, 200)`, 'returns more than 128 MiB'],
+  ['DO $$ BEGIN LOOP END LOOP; END $$', 'has used 10 s of processor time'],
+])('%s is refused, even if the program catches errors', async (statement, reason) => {
+  const options = withSchema('CREATE EXTENSION dblink');
+  const error = await failure(options, async () => ask(await connect(), statement));
+  expect(error.code).toBe('not-simulated');
+  expect(error.message).toContain(`in PostgreSQL, \`${statement}\` of test#1 ${reason}`);
+});
+
+test('a real backend that crashes is an error', async () => {
+  const error = await failure({ postgres: true }, async () => {
+    const client = await connect();
+    const pid = Number.parseInt(await ask(client, `SELECT pg_read_file('/proc/self/stat')`), 10);
+    outside(() => {
+      expect(readFileSync(`/proc/${pid}/comm`, 'utf8')).toBe('postgres\n');
+      process.kill(pid, 'SIGKILL');
+    });
+    await ask(client, 'SELECT 1');
+  });
+  expect(error.code).toBe('program-failed');
+  expect(error.message).toContain('the real backend was terminated by signal 9');
+});
+
+test.each([
+  [
+    'CC',
+    'no-such-compiler',
+    /cannot compile lockstep.c: no-such-compiler is not installed\ninstall a C/,
+  ],
+  ['CC', 'cc -Dint=', /cannot compile lockstep.c: .*error/],
+  ['TMPDIR', '/nonexistent', /cannot create a directory for PostgreSQL in \/nonexistent/],
+])('%s=%s is an error with a remedy', async (name, value, message) => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv(name, value);
+  expect((await failure({ postgres: true }, nothing)).message).toMatch(message);
+});
