@@ -181,7 +181,7 @@ stage_peers() {
 }
 
 stage_npm_packages() {
-  bench packages --rounds 5 --only bugs,correct/socket-io,correct/uuid,correct/write
+  bench packages --rounds 5 --only bugs,correct/socket-io,correct/uuid,correct/write,correct/pino,correct/password,correct/sharp,correct/better
 }
 
 # Checks that a few seeds give exactly the same traces as in the first run, also on other versions of Node.js.

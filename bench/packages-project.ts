@@ -39,6 +39,17 @@ export function withVersion(project: string, name: string, version: string): str
   return directory;
 }
 
+/** Compiles the addon of a package that comes without a binary. That is much faster without optimization. */
+export function compileAddon(project: string, name: string): void {
+  const env = {
+    ...process.env,
+    CFLAGS: '-O0',
+    CXXFLAGS: '-O0',
+    npm_config_build_from_source: 'true',
+  };
+  execFileSync('npm', ['rebuild', '--prefix', project, name], { env, stdio: 'pipe' });
+}
+
 function install(directory: string, packages: readonly string[]): void {
   // redis-semaphore 5.3 asks for an older ioredis, but only uses the client that it is given.
   const flags = '--ignore-scripts --legacy-peer-deps --no-audit --no-fund --prefer-offline'.split(

@@ -18,7 +18,7 @@ import {
   type PublishedBug,
   publishedBugs,
 } from './packages-cases.ts';
-import { installPackages, withPackagesOf, withVersion } from './packages-project.ts';
+import { compileAddon, installPackages, withPackagesOf, withVersion } from './packages-project.ts';
 import type { Search } from './packages-search.ts';
 import { type Cleanup, type Flags, type Outcome, runProgram } from './program.ts';
 
@@ -125,6 +125,7 @@ async function findBug(test: string, symptom: RegExp, context: Context): Promise
 
 /** `simulate` itself fails if no fault takes effect. */
 async function ofCorrectProgram(name: string, context: Context): Promise<Row> {
+  if (name === 'better-sqlite3') compileAddon(context.project, name);
   const test = join(context.project, `correct/${name}.mjs`);
   const seeds = Math.min(context.rounds, correctSeedsMax);
   const repeatedSeeds = Math.min(seeds, repeatedSeedsMax);

@@ -3,7 +3,12 @@
 
 import type { Guest } from '../runtime/guest.ts';
 import { Errno, systemError, withCode } from './errors.ts';
-import { type FileObserver, type InjectedErrorCode, injectableErrors } from './operation.ts';
+import {
+  type FileObserver,
+  type FileOperation,
+  type InjectedErrorCode,
+  injectableErrors,
+} from './operation.ts';
 import type { Steps, SystemCall } from './steps.ts';
 import type { SystemCalls } from './system-calls.ts';
 
@@ -47,6 +52,23 @@ export class Mount {
       step = resume(steps, outcome);
     }
     return step.value;
+  }
+
+  /** Runs synchronous work that uses the disk without system calls, and reports it as one operation. */
+  observe<Result>(operation: FileOperation, work: () => Result): Result {
+    let code: string | null = null;
+    this.#expectAlive();
+    this.#observer?.before(operation);
+    this.#expectAlive();
+    try {
+      return work();
+    } catch (error) {
+      code = String(Object(error).errstr ?? Object(error).code ?? 'failed');
+      throw error;
+    } finally {
+      if (this.guest.isAlive) this.#observer?.after(operation, code);
+      this.#expectAlive();
+    }
   }
 
   /** Throws at once if the arguments are invalid. The promise never settles if the guest dies. */

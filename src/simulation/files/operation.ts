@@ -29,6 +29,8 @@ const methods = {
   chmod: updates,
   chown: updates,
   utimes: updates,
+  /** A statement of SQLite. Its own system calls are not simulated, so they cannot be made to fail. */
+  sql: { changesDisk: true, errors: [] },
 } as const;
 
 /** An `open` that makes a new file is a `create`, and one that empties a file is a `truncate`. */
@@ -46,6 +48,8 @@ export interface FileOperation {
   readonly bytes?: number;
   /** Set afterwards for a short write: the number of bytes that were written without an error. */
   readonly written?: number;
+  /** The text of the statement, for `sql`. */
+  readonly sql?: string;
 }
 
 /** Both methods are called in the async context of the program's call, and may kill or pause the guest. */
@@ -76,6 +80,7 @@ export function injectableErrors(method: FileMethod): readonly InjectedErrorCode
 export function formatFileOperation(operation: FileOperation, directory: string): string {
   const { method, to, bytes = 0 } = operation;
   const path = shortPath(operation.path, directory);
+  if (operation.sql !== undefined) return `${shortSql(operation.sql)} in ${path}`;
   if (method === 'write') return `write ${formatBytes(bytes)} to ${path}`;
   if (method === 'truncate' && bytes > 0) return `truncate ${path} to ${formatBytes(bytes)}`;
   return `${method} ${path}${to === undefined ? '' : ` to ${shortPath(to, directory)}`}`;
@@ -88,6 +93,18 @@ export function formatLoss(loss: Loss, directory: string): string {
   const bytes = formatBytes(loss.bytes);
   if (loss.kind === 'zeroed') return `${path} has zeros in place of ${bytes}`;
   return `${path} loses ${bytes}${loss.kind === 'torn' ? ' in a torn write' : ''}`;
+}
+
+const sqlLengthMax = 80;
+
+function shortSql(sql: string): string {
+  const line = sql.replaceAll(/\s+/g, ' ').replace(/[ ;]+$/, '');
+  return line.length > sqlLengthMax ? `${line.slice(0, sqlLengthMax - 1)}…` : line;
+}
+
+/** Names an operation as an injection point: by its method, or by the first words of its statement. */
+export function pointNameOf({ method, sql }: FileOperation): string {
+  return sql?.match(/^[a-z_]+(\s+["`]?[a-z_]+){0,2}/i)?.[0].replaceAll(/\W+/g, ' ') ?? method;
 }
 
 function shortPath(path: string, directory: string): string {

@@ -53,6 +53,7 @@ const optionNames: readonly (keyof SimulateOptions)[] = [
   'setup',
   'faults',
   'strict',
+  'addons',
   'timeMs',
   'out',
   'artifacts',
@@ -89,6 +90,7 @@ export function parseSettings(
     setup,
     faults,
     strict,
+    addons: parseAddons(options),
     test,
     services: new Map(enabled.map((name) => [name, services[name].create(options[name])])),
     programs: Object.fromEntries(
@@ -128,6 +130,11 @@ function parseProgram(
 }
 
 const untilFinished: Program = ({ finished }) => finished();
+
+function parseAddons({ addons = [] }: SimulateOptions): readonly string[] {
+  if (Array.isArray(addons) && addons.every((name) => typeof name === 'string')) return addons;
+  throw wrongArgument('addons', 'a list of package names', addons);
+}
 
 function parseSeeds({
   seed,

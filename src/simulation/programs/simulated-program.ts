@@ -238,6 +238,7 @@ export class SimulatedProgram {
         ...Array.from(context.settings.services.keys(), (name) => services[name].variables),
       ),
       ...(context.uses && usesHostModules && { uses: context.uses }),
+      addons: context.settings.addons,
       wallMs: () => context.wallMs() + this.#clockOffMs,
       log: (line) => {
         this.#record({ kind: 'log', line }, originHere());

@@ -102,6 +102,8 @@ export interface SimulateOptions {
   readonly redis?: boolean;
   /** If set, the installed PostgreSQL runs on the host `postgres`. With true, its database is empty. */
   readonly postgres?: boolean | PostgresOptions;
+  /** Packages whose native addons may run because they only compute, besides those that dsys knows. */
+  readonly addons?: readonly string[];
   /** Runs first in each run, without faults. */
   readonly setup?: Program;
   /** The kinds of faults to inject. Default: all. */

@@ -21,7 +21,6 @@ export interface Members {
 export const hints = {
   addons: 'use a package in pure JavaScript',
   dns: 'use dns.lookup with the name of a program',
-  events: 'read the events from the body of a fetch, or use the package eventsource',
   exit: 'return from the program, or call crash()',
   files: 'read or list the files with other functions of node:fs',
   host: 'leave this call out when the program is tested, because it would affect the test runner',
@@ -31,16 +30,15 @@ export const hints = {
   signals: 'signal only the program itself, and detect a stale pid file by its age',
   channels: 'pass messages with an EventEmitter',
   processes: 'run the other program as a simulated one, or leave it out',
-  sqlite:
-    'use :memory:, or a package that keeps its database with node:fs, such as node-sqlite3-wasm',
+  sqlite: 'open each file as a database of its own, and copy it with node:fs while it is closed',
   storage: 'keep the data in a file, or in a Map',
   terminal: 'use process.stdin and process.stdout',
   tests: 'call simulate inside the test, and not the other way around',
   timers: 'wait with a timer',
+  transports: 'make the program a file, in which the transports of pino work',
   udp: 'use TCP',
   unknown: 'this version of dsys does not know it; update dsys, or do without it',
   wasi: 'use a build of the module that calls node:fs',
-  webSocket: 'use a package such as ws',
 } as const;
 
 /** The modules whose members all belong to the same category. */
@@ -218,16 +216,14 @@ export const globals: Members = {
     WritableStream WritableStreamDefaultController WritableStreamDefaultWriter atob btoa decodeURI
     decodeURIComponent encodeURI encodeURIComponent escape eval isFinite isNaN parseFloat parseInt
     structuredClone undefined unescape Atomics navigator`,
-  simulated: `AbortSignal CompressionStream Crypto CustomEvent Date DecompressionStream Event File
-    FinalizationRegistry Intl Math PerformanceMark PerformanceObserver SubtleCrypto Temporal WeakRef
-    WebAssembly clearImmediate clearInterval clearTimeout console crypto fetch global globalThis performance
-    process queueMicrotask setImmediate setInterval setTimeout`,
+  simulated: `AbortSignal CompressionStream Crypto CustomEvent Date DecompressionStream Event EventSource
+    File FinalizationRegistry Intl Math PerformanceMark PerformanceObserver SubtleCrypto Temporal WeakRef
+    WebAssembly WebSocket clearImmediate clearInterval clearTimeout console crypto fetch global globalThis
+    performance process queueMicrotask setImmediate setInterval setTimeout`,
   refused: {
-    events: 'EventSource',
     channels: 'BroadcastChannel MessageChannel',
     processes: 'Worker',
     storage: 'localStorage sessionStorage',
-    webSocket: 'WebSocket',
   },
 };
 

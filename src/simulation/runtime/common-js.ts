@@ -9,7 +9,6 @@ import { basename, delimiter, dirname, isAbsolute, join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import { types } from 'node:util';
 import { wrongType, wrongValue } from '../files/node/arguments.ts';
-import { declineAddon } from './addons.ts';
 import { type Guest, outside } from './guest.ts';
 import { explainMissing, isMissingModule, usableSource } from './module-limits.ts';
 import { type NodeModule, nodeModule } from './node-module.ts';
@@ -110,9 +109,7 @@ export class CommonJs {
       '.json': (module, filename) => {
         module.exports = parseJson(moduleText(guest, filename), filename);
       },
-      '.node': (_, filename) => {
-        throw declineAddon(guest, filename);
-      },
+      '.node': (module, filename) => this.#host.process.dlopen(module, filename),
     };
     return {
       _cache: Object.create(null),

@@ -38,6 +38,8 @@ export interface GuestOptions {
   readonly onRefusal: (error: DsysError) => void;
   /** The guest's own global variables. By default, it uses the host's. */
   readonly globals?: GlobalVariables;
+  /** The packages whose native addons the guest may use, besides those that dsys knows. */
+  readonly addons?: readonly string[];
   /** Called in an event of the guest when nothing keeps it alive any more, so a real process would exit. */
   readonly onIdle?: () => void;
   /** Logs what the guest uses in this run, to explain why two runs differ. */
@@ -100,6 +102,10 @@ export class Guest {
 
   get isAlive(): boolean {
     return this.#isAlive;
+  }
+
+  get addons(): readonly string[] {
+    return this.#options.addons ?? [];
   }
 
   get isHeld(): boolean {

@@ -11,6 +11,7 @@ import { explainMissing, isMissingModule, usableSource } from './module-limits.t
 import { nodeModule } from './node-module.ts';
 import { preserve } from './shared-objects.ts';
 import { type EsSource, locate, resolveUrl, searchPathsOf } from './sources.ts';
+import { threadStreamOf } from './thread-stream.ts';
 import { builtInModule } from './unsupported-apis.ts';
 import { findWritten } from './written-modules.ts';
 
@@ -28,12 +29,23 @@ export class Modules implements CommonJsHost {
     this.process = process;
     this.#main = process.argv[1] ?? '';
     this.#provided = new Map(Object.entries({ ...provided, 'node:process': process }));
+    this.#provided.set('thread-stream', threadStreamOf(this));
   }
 
   /** Runs the main module. With a top-level await, the promise may never resolve. */
   async runMain(): Promise<void> {
     if (usableSource(this.guest, this.#main).format === 'module') await this.#import(this.#main);
     else this.#commonJs.Module._load(this.#main, null, true);
+  }
+
+  /** Creates the modules of a transport that would run in a worker thread; see thread-stream.ts. */
+  createThread(provided: Readonly<Record<string, unknown>>): Modules {
+    const all = { ...Object.fromEntries(this.#provided), ...provided };
+    return new Modules(this.guest, this.process, all);
+  }
+
+  require(path: string): unknown {
+    return this.#commonJs.Module._load(path);
   }
 
   /** Implements `process.getBuiltinModule`. */

@@ -8,6 +8,7 @@ import { createHook } from 'node:async_hooks';
 import { runInThisContext } from 'node:vm';
 import { DsysError } from '../../foundation/errors.ts';
 import { setImmediate } from '../../foundation/real-time.ts';
+import { isAddonWork } from './addon-calls.ts';
 import {
   globals,
   hints,
@@ -22,13 +23,15 @@ import { replaceInspector, replaceInspectorPromises } from './engine.ts';
 import { currentGuest, outside } from './guest.ts';
 import { replaceNodeTest } from './node-test.ts';
 import { type Call, replace } from './replacement.ts';
-import { stackHere } from './source-locations.ts';
-import { replaceSqlite } from './sqlite.ts';
+import { packageIn, stackHere } from './source-locations.ts';
+import { replaceSqlite } from './sqlite/node-sqlite.ts';
 
 const pollingHint =
   "vi.waitFor and expect.poll use real time; wait in a loop with the program's sleep";
 const earlyHint =
   'import dsys/sim before the program, and all modules before the simulation begins';
+const addonHint =
+  'import dsys/sim before its package, and if it only computes, name the package in the option addons';
 
 /** Jest gives tests a copy of `process`. */
 const realProcess: NodeJS.Process = runInThisContext('process');
@@ -145,7 +148,9 @@ function refuseCall(prefix: string, owner: object, name: string, hint: string): 
   const isGlobal = /^(Worker|\w+Channel)$/.test(name) && prefix === 'worker_threads.';
   replace(owner, {
     [name]: ({ guest, isNew }: Call) => {
-      throw guest.refuse(`${isNew ? 'new ' : ''}${isGlobal ? '' : prefix}${name}`, hint);
+      const isTransport = name === 'Worker' && packageIn(stackHere()) === 'thread-stream';
+      const what = `${isNew ? 'new ' : ''}${isGlobal ? '' : prefix}${name}`;
+      throw guest.refuse(what, isTransport ? hints.transports : hint);
     },
   });
 }
@@ -185,12 +190,14 @@ const realWork: readonly (readonly [RegExp, string])[] = [
  * installed.
  */
 export const realIoDetector = createHook({
-  init(_, type) {
+  init(_, type, __, resource) {
     if (type === 'PROMISE') return;
     const guest = currentGuest();
     // Allow immediates that Node.js itself uses, as in the stream of a Blob. Simulated time waits for them.
     if (guest && type === 'Immediate' && /\(node:timers:.*\n.*\(node:/.test(stackHere()))
       return void guest.waitFor(() => new Promise((resolve) => setImmediate(resolve)));
+    if (guest && isAddonWork(type, resource))
+      return void guest.refuse(`the asynchronous work ${type} of a native addon`, addonHint);
     const what = guest && realWork.find(([types]) => types.test(type))?.[1];
     if (what === undefined) return;
     const isVitest = what === 'a real timer' && /node_modules.@?vitest\b/.test(stackHere());

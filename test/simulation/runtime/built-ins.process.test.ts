@@ -89,15 +89,6 @@ test.each(uses.filter(([, , isAvailable = true]) => isAvailable))(
   },
 );
 
-test('the hint for EventSource names a way to read events', async () => {
-  // Node.js has this global only with a flag.
-  Reflect.set(globalThis, 'EventSource', class {});
-  onTestFinished(() => void Reflect.deleteProperty(globalThis, 'EventSource'));
-  await expect(run(save({ 'main.js': `new EventSource('http://shop');` }))).rejects.toMatchObject({
-    hint: expect.stringContaining('eventsource'),
-  });
-});
-
 test.each(['bun', 'deno'])('%s is refused as the host', async (name) => {
   Reflect.set(process.versions, name, '1.0.0');
   onTestFinished(() => void Reflect.deleteProperty(process.versions, name));

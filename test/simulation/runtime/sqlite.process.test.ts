@@ -14,6 +14,8 @@ function open(path: string) {
   return new (Object(process.getBuiltinModule('node:sqlite')).DatabaseSync)(path);
 }
 
+const hasTagStore = isBuiltin('node:sqlite') && 'createTagStore' in open(':memory:');
+
 describe.runIf(isBuiltin('node:sqlite'))('node:sqlite', () => {
   test('a database in memory works as in Node.js', () =>
     expectSameAsNode({
@@ -39,10 +41,15 @@ describe.runIf(isBuiltin('node:sqlite'))('node:sqlite', () => {
   });
 
   test.each([
-    'new sqlite.DatabaseSync(file)',
+    `new sqlite.DatabaseSync('file:' + file)`,
+    'new sqlite.DatabaseSync(file, { open: false }).open()',
+    `new sqlite.DatabaseSync(file); require('fs').writeFileSync(file, 'a')`,
+    `new sqlite.DatabaseSync(file); require('fs').appendFileSync(file, 'a')`,
+    `new sqlite.DatabaseSync(file).exec('pragma journal_mode = wal; create table t(a)');
+      require('fs').copyFileSync(file, file + '.old')`,
     `db.exec("select 1; /* a */ ATTACH '" + file + "' as b")`,
     `db.prepare('vacuum main into ?').run(file)`,
-    'db.createTagStore().run`vacuum into $' + '{file}`',
+    ...(hasTagStore ? ['db.createTagStore().run`vacuum into $' + '{file}`'] : []),
     'sqlite.backup(db, file)',
     'db.loadExtension(file)',
     `print("select load_extension('a')")`,

@@ -1,10 +1,10 @@
-// `fetch` for guests is Node's own, down to the socket. Each process has its own global dispatcher
-// (runtime/dispatchers.ts), and with it its own connections.
+// `fetch`, `WebSocket` and `EventSource` for guests are Node's own, down to the socket. Each process has its
+// own global dispatcher (runtime/dispatchers.ts), and with it its own connections.
 
 import { performance } from 'node:perf_hooks';
 import { hasDispatcher, setDispatcherFactory } from '../../runtime/dispatchers.ts';
 import type { Guest } from '../../runtime/guest.ts';
-import { type Call, replace } from '../../runtime/replacement.ts';
+import { type Call, type Replacement, replace } from '../../runtime/replacement.ts';
 import { socketsOf } from '../process-sockets.ts';
 import { installDispatcher, loadUndici } from './undici.ts';
 
@@ -19,15 +19,30 @@ const keptResponses = new WeakMap<Guest, unknown[]>();
 export function replaceFetch(): void {
   loadUndici();
   setDispatcherFactory(installDispatcher);
-  replace(globalThis, { fetch });
+  replace(globalThis, {
+    fetch,
+    WebSocket: connect('WebSocket'),
+    EventSource: connect('EventSource'),
+  });
 }
 
-function fetch({ guest, real }: Call, ...given: unknown[]): unknown {
-  socketsOf(guest, 'fetch');
+function connect(name: string): Replacement {
+  return ({ guest, real }, ...given) => {
+    prepareRequest(guest, `new ${name}`);
+    return real(...given);
+  };
+}
+
+function prepareRequest(guest: Guest, what: string): void {
+  socketsOf(guest, what);
   // Keep Node's buffer of request timings from filling up, because Node.js would then start a real timer.
   performance.setResourceTimingBufferSize(timingsMax);
   performance.clearResourceTimings();
   if (!hasDispatcher()) installDispatcher();
+}
+
+function fetch({ guest, real }: Call, ...given: unknown[]): unknown {
+  prepareRequest(guest, 'fetch');
   const kept = keptResponses.get(guest) ?? [];
   keptResponses.set(guest, kept);
   return (real(...given) as Promise<unknown>).then((response) => {

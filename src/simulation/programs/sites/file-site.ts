@@ -7,6 +7,7 @@ import {
   type FileOperation,
   type InjectedErrorCode,
   injectableErrors,
+  pointNameOf,
 } from '../../files/operation.ts';
 import { originHere } from '../../runtime/origins.ts';
 import type { SiteContext } from './site.ts';
@@ -34,8 +35,8 @@ export class FileSite implements FileObserver {
     const kinds = injectableErrors(method).map((code) => kindOf[code]);
     context.guest.noteUse('call');
     if (changesDisk(method)) this.#onChange();
-    if (kinds.length === 0) return null;
-    const faults = context.reach({ name: method, kinds, site: { kind: 'file' } });
+    if (kinds.length === 0 && !changesDisk(method)) return null;
+    const faults = context.reach({ name: pointNameOf(operation), kinds, site: { kind: 'file' } });
     const site = { operation, directory: this.#directory };
     this.#faults.set(operation, faults);
     for (const fault of faults.filter(({ trigger }) => trigger.when === 'before')) {

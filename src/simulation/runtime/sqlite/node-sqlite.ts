@@ -1,0 +1,117 @@
+// `node:sqlite` for guests. connection.ts has what it shares with better-sqlite3.
+
+import { pathOf } from '../../files/node/arguments.ts';
+import { outside } from '../guest.ts';
+import { type Call, type Replacement, replace } from '../replacement.ts';
+import {
+  connectionOf,
+  databaseMethods,
+  forQueries,
+  isConnected,
+  openDatabase,
+  statementMethods,
+  trackStatements,
+} from './connection.ts';
+import type { Driver } from './driver.ts';
+
+/** The types of Node.js 20 do not have this module. */
+interface Database {
+  readonly isOpen?: boolean;
+  readonly isTransaction?: boolean;
+  close(): void;
+  function(name: string, options: object, body: (...given: unknown[]) => unknown): void;
+  location?(): string | null;
+  prepare(sql: string): { get(...values: unknown[]): object; setReadBigInts(isOn: boolean): void };
+}
+
+interface Sqlite {
+  readonly DatabaseSync: { new (path: string): Database; readonly prototype: Database };
+  readonly StatementSync: { readonly prototype: object };
+}
+
+export function replaceSqlite(exports: object): void {
+  const { DatabaseSync, StatementSync } = exports as Sqlite;
+  const { prototype } = DatabaseSync;
+  const driver = createDriver(DatabaseSync);
+  const create: Replacement = (call, ...given) => construct(driver, call, given);
+  trackStatements(prototype);
+  replace(exports, { Database: create, DatabaseSync: create });
+  replace(prototype, {
+    ...databaseMethods(driver),
+    open: (call) => open(driver, call),
+    createTagStore: (call, ...given) => createTagStore(driver, call, given),
+    applyChangeset: ({ guest, self, real }, ...given) =>
+      connectionOf(guest, driver, self).run(guest, 'applyChangeset', () => real(...given)),
+    location({ guest, self, real }, ...given) {
+      const location = real(...given);
+      return location && (connectionOf(guest, driver, self).file?.path ?? location);
+    },
+  });
+  // The native `Symbol.dispose` of some versions closes the database without calling `close`.
+  const dispose = Reflect.get(prototype, Symbol.dispose);
+  if (dispose !== undefined)
+    Reflect.set(prototype, Symbol.dispose, function (this: Database) {
+      return isConnected(this) && this.isOpen ? this.close() : dispose.call(this);
+    });
+  replace(StatementSync.prototype, statementMethods(driver, 'sourceSQL'));
+}
+
+function createDriver(DatabaseSync: Sqlite['DatabaseSync']): Driver {
+  return {
+    open: (path) => new DatabaseSync(path),
+    close: (database: Database) => void (database.isOpen !== false && database.close()),
+    value(database: Database, sql, values = []) {
+      const statement = database.prepare(sql);
+      statement.setReadBigInts(true);
+      return Object.values(statement.get(...values))[0];
+    },
+    define(database: Database, { name, arity, isDeterministic }, body) {
+      const options = { deterministic: isDeterministic, varargs: arity === 'any' };
+      database.function(name, { ...options, useBigIntArguments: true }, body);
+    },
+    isOpenInMemory: (database: Database) =>
+      database.isOpen === true && outside(() => database.location?.()) === null,
+    isInTransaction: (database: Database) => database.isTransaction === true,
+  };
+}
+
+/** The databases in memory that guests have created, and which they may therefore open later. */
+const inMemory = new WeakSet<object>();
+
+const openHint = 'create a new DatabaseSync each time, without the option open: false';
+
+function construct(driver: Driver, { guest, real }: Call, [given, ...rest]: unknown[]): object {
+  const { readOnly, open: opensNow = true } = Object(rest[0]);
+  const path = pathOf(given);
+  const openAt = (realPath: string) => real(realPath, ...rest) as object;
+  const database = opensNow
+    ? openDatabase(guest, driver, { path, mode: readOnly ? 'read' : 'create', openAt })
+    : openAt(path);
+  if (/^(file:)?:memory:$/.test(path)) inMemory.add(database);
+  return database;
+}
+
+/** The path of a database is fixed when it is created, but a file has its private copy only while open. */
+function open(driver: Driver, { guest, self, real }: Call): void {
+  const database = self as Database;
+  if (database.isOpen) return void real();
+  if (!inMemory.has(database)) throw guest.refuse('open() of a SQLite file', openHint);
+  const openAt = (): object => {
+    real();
+    return database;
+  };
+  openDatabase(guest, driver, { path: ':memory:', mode: 'create', openAt });
+}
+
+/** Watches the queries of a tag store, which prepares its statements without calling `prepare`. */
+function createTagStore(driver: Driver, { guest, self, real }: Call, given: unknown[]): object {
+  connectionOf(guest, driver, self).expectUsable(guest);
+  const store = real(...given) as object;
+  const query: Replacement = (call, parts: unknown, ...values: unknown[]) => {
+    const sql = Array.isArray(parts) ? parts.join('?') : '';
+    const connection = connectionOf(call.guest, driver, self);
+    return connection.run(call.guest, sql, () => call.real(parts, ...values));
+  };
+  replace(store, forQueries(query));
+  return store;
+}
