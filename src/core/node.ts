@@ -93,8 +93,8 @@ export class Node {
   #ticksSinceHeartbeat = 0;
   #heartbeats = 0;
   /**
-   * The longest time that the node could sleep, as of the last tick. It is stored because it depends on the
-   * number of members, which may change before the next tick.
+   * How long an idle node may wait between two ticks, as computed at the previous tick. The limit depends on
+   * the number of members. If it has shrunk since, a wait that the old limit allowed is still no stall.
    */
   #sleepTicks: number = limits.aliveTicks;
 

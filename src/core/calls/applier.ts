@@ -32,7 +32,7 @@ export interface ApplierOptions {
   readonly turns: Turns;
   /** Called when reads were confirmed or lost. */
   readonly onReads: (replica: Replica, output: RaftOutput) => void;
-  /** Called when the control group's row may have changed. */
+  /** Called when the cluster's metadata, such as its members and settings, may have changed. */
   readonly onRow: (row: ControlRow, index: LogIndex) => void;
 }
 

@@ -60,7 +60,7 @@ interface News {
   readonly change: undefined;
   /** A client has released a lock, or taken it. */
   readonly holder: undefined;
-  /** The node to which the request was forwarded responds. */
+  /** A response to a forwarded request has arrived. */
   readonly answer: undefined;
 }
 

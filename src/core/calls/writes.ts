@@ -215,8 +215,8 @@ class WriteQueue {
   #proposedBytes = 0;
   #waitingBytes = 0;
   /**
-   * True while `end` is running, to prevent recursion. `end` begins waiting writes, and if this node no
-   * longer leads, each of them fails at once and calls `end` again.
+   * True while `end` is running, to prevent recursion. `end` starts the queued writes. If this node is no
+   * longer the leader, each of those fails at once and calls `end` again.
    */
   #isEnding = false;
 

@@ -178,8 +178,8 @@ export function useCluster(name: string): string | null {
 }
 
 /**
- * The cluster that was the default before `name` was created. If none was selected and there is only one
- * other cluster, it is that one.
+ * Returns the cluster that commands used before `name` was created: the one that the user has selected, or
+ * else the only other cluster. Returns null if there is neither.
  */
 export function defaultBefore(name: string): string | null {
   const [only = null, ...more] = clusterNames().filter((other) => other !== name);

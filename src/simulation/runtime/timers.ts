@@ -1,5 +1,5 @@
-// The timers of guests. Invalid arguments go to the real functions, which reject them before they start a
-// timer, so the errors are those of Node.js.
+// Replaces the timer functions, so that simulated programs get simulated time. A call with invalid arguments
+// is passed to the original function, which then throws the usual error of Node.js.
 
 import { AsyncResource } from 'node:async_hooks';
 import { addAbortListener } from 'node:events';

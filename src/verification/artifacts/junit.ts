@@ -13,7 +13,7 @@ export interface TestCase {
 }
 
 export interface TestSuite {
-  /** GitLab ignores a test case if another report has one with the same names, so this must be unique. */
+  /** Must be unique. GitLab drops a test case if another report has the same suite name and case name. */
   readonly name: string;
   /** Milliseconds since the epoch. */
   readonly startedAt: number;

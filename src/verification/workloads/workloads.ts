@@ -119,7 +119,7 @@ export interface Workload<Client = WorkloadClient> {
 
 /** A workload whose data can be compared between nodes. */
 export interface ReadableWorkload extends Workload {
-  /** Reads everything that this many steps can have written. Stops at the first error. */
+  /** Reads all that the workload can have written in `steps` steps. Stops at the first error. */
   readonly readAll: (client: WorkloadClient, steps: number) => Promise<unknown>;
   /** What `readAll` returns right after `setUp`. */
   readonly initial?: Json;

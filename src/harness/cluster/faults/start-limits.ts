@@ -1,5 +1,6 @@
-// Limits how long a command that starts nodes waits while faults are active. Faults outlast the processes,
-// so waiting for something that they prevent would lock the user out of the cluster.
+// Limits how long a command that starts nodes waits while faults are active. A fault stays active when its
+// nodes restart, and may keep the cluster from becoming ready. The command must then return anyway, so that
+// the user can heal the fault.
 
 import { isSevere, mayPreventReadiness } from '../../../foundation/faults/impact.ts';
 import type { LiveEffect } from '../../../foundation/faults/kinds.ts';

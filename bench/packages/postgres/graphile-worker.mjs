@@ -1,0 +1,31 @@
+// Every job that graphile-worker has accepted runs, on one of two workers.
+
+import { Logger, quickAddJob, run, runMigrations } from 'graphile-worker';
+import { ignore, retry } from '../waiting.mjs';
+import { createTables, insertOrder, orders, untilAllDone } from './jobs.mjs';
+
+const logger = new Logger(() => ignore);
+
+async function setup(connectionString) {
+  await runMigrations({ connectionString, logger });
+  await createTables(connectionString);
+}
+
+function worker({ postgresUrl: connectionString }) {
+  const taskList = { order: ({ id }, { query }) => query(insertOrder, [id]) };
+  return run({ connectionString, logger, taskList, noHandleSignals: true, parsedCronItems: [] });
+}
+
+export const options = { postgres: { setup }, programs: { left: worker, right: worker } };
+
+/** The job of a crashed worker stays locked for four hours, unless an operator unlocks it like this. */
+const unlock = `SELECT graphile_worker.force_unlock_workers(array_agg(locked_by))
+  FROM graphile_worker.jobs WHERE locked_at < now() - interval '5 seconds'`;
+
+export async function test(world) {
+  const connectionString = world.postgresUrl;
+  for (const id of orders) await retry(() => quickAddJob({ connectionString, logger }, 'order', { id }));
+  await world.sleep(3000);
+  await world.heal();
+  await untilAllDone(world, (pool) => pool.query(unlock));
+}
