@@ -181,6 +181,8 @@ stage_peers() {
 }
 
 stage_npm_packages() {
+  need postgres cc
+  bench packages --rounds 10 --only postgres
   bench packages --rounds 5 --only bugs,correct/socket-io,correct/uuid,correct/write,correct/pino,correct/password,correct/sharp,correct/better
 }
 

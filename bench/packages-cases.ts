@@ -167,6 +167,21 @@ export const correctPrograms: readonly string[] = [
   ...(Number.parseInt(process.versions.node, 10) >= 22 ? ['node-sqlite', 'global-websocket'] : []),
 ];
 
+/** The tests in bench/packages/postgres, each with the packages that it needs besides pg. */
+export const postgresClients: Readonly<Record<string, readonly string[]>> = {
+  pg: [],
+  'postgres-js': ['postgres@4.3.0'],
+  knex: ['knex@3.3.0'],
+  drizzle: ['drizzle-orm@0.45.4'],
+  kysely: ['kysely@0.28.21'],
+  typeorm: ['typeorm@1.1.4'],
+  sequelize: ['sequelize@6.37.8'],
+  prisma: ['prisma@7.10.1', '@prisma/client@7.10.1', '@prisma/adapter-pg@7.10.1'],
+  'pg-boss': ['pg-boss@10.4.2'],
+  'graphile-worker': ['graphile-worker@0.16.6'],
+};
+export const pgPackage = 'pg@8.23.1';
+
 /** What a test gets unless it is about another version. */
 export const currentVersions: Readonly<Record<string, string>> = {
   '@nestjs/common': '11.2.14',

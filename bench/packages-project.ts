@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, symlinkSync } from 'node:fs';
 import { join } from 'node:path';
 import { packageRoot } from '../src/foundation/package.ts';
-import { currentVersions, type OpenBug, publishedBugs } from './packages-cases.ts';
+import { currentVersions, publishedBugs } from './packages-cases.ts';
 
 const tests = join(packageRoot(), 'bench/packages');
 
@@ -20,12 +20,12 @@ export function installPackages(directory: string): void {
 }
 
 /**
- * Returns a directory inside the project with the tests and the packages of one bug. They are installed
+ * Returns a directory inside the project with the tests and the packages of one case. They are installed
  * only now, so that a run of other cases does not wait for them.
  */
-export function withPackagesOf(project: string, bug: OpenBug): string {
-  const directory = join(project, `open-${bug.name}`);
-  install(directory, bug.packages);
+export function withPackages(project: string, name: string, packages: readonly string[]): string {
+  const directory = join(project, `with-${name}`);
+  install(directory, packages);
   return directory;
 }
 

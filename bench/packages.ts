@@ -16,9 +16,11 @@ import {
   type OpenBug,
   openBugs,
   type PublishedBug,
+  pgPackage,
+  postgresClients,
   publishedBugs,
 } from './packages-cases.ts';
-import { compileAddon, installPackages, withPackagesOf, withVersion } from './packages-project.ts';
+import { compileAddon, installPackages, withPackages, withVersion } from './packages-project.ts';
 import type { Search } from './packages-search.ts';
 import { type Cleanup, type Flags, type Outcome, runProgram } from './program.ts';
 
@@ -74,6 +76,11 @@ function casesNamed(only: string | undefined) {
     cases.set(`bugs/open/${bug.name}`, (context) => ofOpenBug(bug, context));
   for (const name of correctPrograms)
     cases.set(`correct/${name}`, (context) => ofCorrectProgram(name, context));
+  for (const [name, packages] of Object.entries(postgresClients))
+    cases.set(`postgres/${name}`, (context) => {
+      const directory = withPackages(context.project, name, [pgPackage, ...packages]);
+      return ofPassingTest(join(directory, `postgres/${name}.mjs`), context);
+    });
   const beginnings = only?.split(',') ?? [''];
   const names = [...cases.keys()];
   const unknown = beginnings.find((each) => !names.some((name) => name.startsWith(each)));
@@ -96,7 +103,10 @@ async function ofBug(bug: PublishedBug, context: Context): Promise<Row> {
 }
 
 async function ofOpenBug(bug: OpenBug, context: Context): Promise<Row> {
-  const test = join(withPackagesOf(context.project, bug), `bugs/open/${bug.name}.mjs`);
+  const test = join(
+    withPackages(context.project, bug.name, bug.packages),
+    `bugs/open/${bug.name}.mjs`,
+  );
   const found = await findBug(test, bug.symptom, context);
   return { ...found, line: `${bug.packages[0]} ${found.line}` };
 }
@@ -123,10 +133,13 @@ async function findBug(test: string, symptom: RegExp, context: Context): Promise
   };
 }
 
-/** `simulate` itself fails if no fault takes effect. */
-async function ofCorrectProgram(name: string, context: Context): Promise<Row> {
+function ofCorrectProgram(name: string, context: Context): Promise<Row> {
   if (name === 'better-sqlite3') compileAddon(context.project, name);
-  const test = join(context.project, `correct/${name}.mjs`);
+  return ofPassingTest(join(context.project, `correct/${name}.mjs`), context);
+}
+
+/** `simulate` itself fails if no fault takes effect. */
+async function ofPassingTest(test: string, context: Context): Promise<Row> {
   const seeds = Math.min(context.rounds, correctSeedsMax);
   const repeatedSeeds = Math.min(seeds, repeatedSeedsMax);
   const all = await search(test, seeds, context);

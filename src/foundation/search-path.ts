@@ -12,7 +12,9 @@ export function extendedPath(patterns: readonly string[], directory: string): st
 
 /** Returns the first program with this name in `path`, which is a list like PATH, or null. */
 export function findProgram(name: string, path = process.env.PATH ?? ''): string | null {
-  const files = path.split(delimiter).map((directory) => resolve(directory, name));
+  // As in a shell, a name with a slash is a path.
+  const directories = name.includes('/') ? ['.'] : path.split(delimiter);
+  const files = directories.map((directory) => resolve(directory, name));
   return files.find(isProgram) ?? null;
 }
 

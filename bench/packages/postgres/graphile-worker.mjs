@@ -24,7 +24,8 @@ const unlock = `SELECT graphile_worker.force_unlock_workers(array_agg(locked_by)
 
 export async function test(world) {
   const connectionString = world.postgresUrl;
-  for (const id of orders) await retry(() => quickAddJob({ connectionString, logger }, 'order', { id }));
+  for (const id of orders)
+    await retry(() => quickAddJob({ connectionString, logger }, 'order', { id }));
   await world.sleep(3000);
   await world.heal();
   await untilAllDone(world, (pool) => pool.query(unlock));

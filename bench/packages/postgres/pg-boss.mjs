@@ -7,7 +7,10 @@ import { createTables, insertOrder, orders, untilAllDone } from './jobs.mjs';
 // A job of a crashed worker returns soon, however often that happens.
 const recovery = { expireInSeconds: 5, retryLimit: 100 };
 const open = (connectionString) =>
-  new PgBoss({ connectionString, maintenanceIntervalSeconds: 5, schedule: false }).on('error', ignore);
+  new PgBoss({ connectionString, maintenanceIntervalSeconds: 5, schedule: false }).on(
+    'error',
+    ignore,
+  );
 
 async function setup(url) {
   const boss = await open(url).start();

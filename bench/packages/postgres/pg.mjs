@@ -13,7 +13,9 @@ export const options = optionsFor((connectionString) => {
     const client = await pool.connect();
     try {
       await client.query('BEGIN');
-      const added = await client.query('INSERT INTO orders VALUES ($1) ON CONFLICT DO NOTHING', [id]);
+      const added = await client.query('INSERT INTO orders VALUES ($1) ON CONFLICT DO NOTHING', [
+        id,
+      ]);
       await client.query('UPDATE stock SET n = n - $1', [added.rowCount]);
       await client.query('COMMIT');
       client.release();

@@ -16,7 +16,7 @@ export interface Installation {
 }
 
 /** Packages keep the server's programs off PATH. The recipe `postgres` looks in the same places. */
-export const packageDirectories = ['/usr/lib/postgresql/*/bin', '/usr/pgsql-*/bin'];
+const packageDirectories = ['/usr/lib/postgresql/*/bin', '/usr/pgsql-*/bin'];
 const versions = { min: 15, max: 18 };
 const installHint =
   `install PostgreSQL ${versions.min} to ${versions.max} (sudo apt install postgresql), ` +

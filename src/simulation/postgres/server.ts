@@ -18,7 +18,7 @@ import { account, port, runSetup, type Setup } from './setup.ts';
 import { Snapshot } from './snapshot.ts';
 import { Supervisor } from './supervisor.ts';
 
-export const librarySource = 'src/simulation/postgres/lockstep.c';
+const librarySource = 'src/simulation/postgres/lockstep.c';
 
 const settings = {
   listen_addresses: '',

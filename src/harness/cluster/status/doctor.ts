@@ -15,8 +15,11 @@ import type { OpenTransaction } from '../../../core/model/status.ts';
 import type { LockInfo } from '../../../database/client/api.ts';
 import { type Advice, advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { clusterPaths, homeDirectory } from '../../../foundation/home/home.ts';
+import { compilerCommand, compilerHint } from '../../../foundation/native-code.ts';
 import { packageRoot } from '../../../foundation/package.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
+import { findProgram } from '../../../foundation/search-path.ts';
+import { findInstallation } from '../../../simulation/postgres/installation.ts';
 import { damagedClusters, readCluster } from '../cluster.ts';
 import { blockPorts, busyPorts, defaultBasePort } from '../ports/port-blocks.ts';
 import { occupantText, portOccupant } from '../ports/port-occupant.ts';
@@ -54,6 +57,7 @@ export async function runDoctor(): Promise<CheckResult[]> {
     'loopback ports': loopbackPorts,
     'zeromq loads': () => packageLoads('zeromq loads', 'zeromq'),
     'storage engine loads': () => packageLoads('storage engine loads', 'classic-level'),
+    'simulated PostgreSQL': simulatedPostgres,
     clusters,
     'locks and transactions': coordination,
     'leftover processes': leftoverProcesses,
@@ -74,6 +78,21 @@ function nodeVersion(): CheckResult {
   const { node } = process.versions;
   const fits = isNodeVersionSupported(node);
   return result({ name: 'node version', fits, found: `v${node}`, fix: nodeVersionFix });
+}
+
+/** Only the option `postgres` of `simulate` needs these programs, so their absence is a warning. */
+async function simulatedPostgres(): Promise<CheckResult> {
+  const name = 'simulated PostgreSQL';
+  try {
+    const { version, postgres } = await findInstallation();
+    const [compiler] = compilerCommand();
+    if (findProgram(compiler) === null)
+      return { name, verdict: 'warn', found: `${compiler} is not installed`, fix: compilerHint };
+    return { name, verdict: 'ok', found: `${version}, ${postgres}`, fix: '' };
+  } catch (error) {
+    if (!(error instanceof DsysError)) throw error;
+    return { name, verdict: 'warn', found: error.message, fix: error.advice };
+  }
 }
 
 function homeWritable(): CheckResult {

@@ -19,7 +19,7 @@ const synonyms: Readonly<Record<string, string>> = {
   END: 'COMMIT',
   WITH: 'SELECT',
 };
-const readVerbs = ['SELECT', 'SHOW', 'SET', 'RESET', 'FETCH', 'DEALLOCATE', 'EXPLAIN'];
+const readVerbs = ['SELECT', 'TABLE', 'SHOW', 'SET', 'RESET', 'FETCH', 'DEALLOCATE', 'EXPLAIN'];
 
 /** Only this much of a statement is examined, which bounds the time for a large `INSERT`. */
 const examinedLengthMax = 4000;
