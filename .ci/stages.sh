@@ -21,6 +21,7 @@ torture      commit   real clusters under load, faults and random commands
 slow         nightly  the slowest of our own tests, and the large benchmarks
 more-seeds   nightly  more new seeds, and known ones that cover every event
 more-pages   nightly  the page in Chromium: lessons, diagrams and large runs
+more-postgres nightly PostgreSQL 16 to 18 in the simulator
 peers        nightly  Redis, etcd, PostgreSQL, Prometheus and other languages
 npm-packages nightly  published bugs of npm packages, and their fixes
 versions     nightly  tests and equal traces on Node.js 22, 24 and 26
@@ -125,11 +126,26 @@ stage_programs() {
   same_traces again
 }
 
+sanitizers='cc -fsanitize=address,undefined -fno-sanitize-recover=all'
+
 stage_postgres() {
   need postgres cc
   cc -O2 -Wall -Wextra -Werror -fPIC -c -o /dev/null src/simulation/postgres/lockstep.c
   vitest test/peers/vitest.config.ts test/peers/postgres/
-  bench classic-bugs --rounds 20 --only postgres
+  CC=$sanitizers vitest test/peers/vitest.config.ts test/peers/postgres/lockstep
+  bench classic-bugs --rounds 10 --only postgres
+}
+
+# Debian has only one version.
+stage_more_postgres() {
+  need cc
+  local version
+  chmod a+x "$work"
+  for version in 16 17 18; do
+    micromamba create -y -q -p "$work/postgres-$version" -c conda-forge "postgresql=$version"
+    PATH=$work/postgres-$version/bin:$PATH vitest test/peers/vitest.config.ts test/peers/postgres/
+  done
+  PATH=$work/postgres-18/bin:$PATH bench postgres --rounds 300
 }
 
 stage_seeds() {

@@ -140,6 +140,11 @@ export const openBugs: readonly OpenBug[] = [
     packages: ['conf@16.0.0'],
     symptom: /the saved file is cut off/,
   },
+  {
+    name: 'graphile-worker-start',
+    packages: ['graphile-worker@0.17.3'],
+    symptom: /takes no job/,
+  },
 ];
 
 /** Of the tests in bench/packages/correct. */
@@ -178,7 +183,7 @@ export const postgresClients: Readonly<Record<string, readonly string[]>> = {
   sequelize: ['sequelize@6.37.8'],
   prisma: ['prisma@7.10.1', '@prisma/client@7.10.1', '@prisma/adapter-pg@7.10.1'],
   'pg-boss': ['pg-boss@10.4.2'],
-  'graphile-worker': ['graphile-worker@0.16.6'],
+  'graphile-worker': ['graphile-worker@0.17.3'],
 };
 export const pgPackage = 'pg@8.23.1';
 

@@ -1,6 +1,7 @@
 // Every job that graphile-worker has accepted runs, on one of two workers.
 
-import { Logger, quickAddJob, run, runMigrations } from 'graphile-worker';
+import { EventEmitter, once } from 'node:events';
+import { addJobAdhoc, Logger, run, runMigrations } from 'graphile-worker';
 import { ignore, retry } from '../waiting.mjs';
 import { createTables, insertOrder, orders, untilAllDone } from './jobs.mjs';
 
@@ -11,9 +12,27 @@ async function setup(connectionString) {
   await createTables(connectionString);
 }
 
-function worker({ postgresUrl: connectionString }) {
-  const taskList = { order: ({ id }, { query }) => query(insertOrder, [id]) };
-  return run({ connectionString, logger, taskList, noHandleSignals: true, parsedCronItems: [] });
+const taskList = { order: ({ id }, { query }) => query(insertOrder, [id]) };
+
+/**
+ * Starts a new runner whenever the previous one has shut down. A runner is also replaced if it cannot fetch
+ * a job, because it may never recover from that (bugs/open/graphile-worker-start.mjs).
+ */
+async function worker({ postgresUrl: connectionString }) {
+  const runUntilError = async () => {
+    const events = new EventEmitter();
+    const failed = once(events, 'worker:getJob:error');
+    const runner = await run({
+      connectionString,
+      logger,
+      taskList,
+      events,
+      noHandleSignals: true,
+      crontab: '',
+    });
+    await Promise.race([runner.promise, failed.then(() => runner.stop())]);
+  };
+  for (;;) await retry(runUntilError);
 }
 
 export const options = { postgres: { setup }, programs: { left: worker, right: worker } };
@@ -25,7 +44,7 @@ const unlock = `SELECT graphile_worker.force_unlock_workers(array_agg(locked_by)
 export async function test(world) {
   const connectionString = world.postgresUrl;
   for (const id of orders)
-    await retry(() => quickAddJob({ connectionString, logger }, 'order', { id }));
+    await retry(() => addJobAdhoc({ connectionString, logger }, 'order', { id }));
   await world.sleep(3000);
   await world.heal();
   await untilAllDone(world, (pool) => pool.query(unlock));

@@ -262,8 +262,8 @@ export class RemovalCheck {
     if (replica.raft.isLeader || this.#doubts.get(replica)?.question !== question) return false;
     const { configurationIndex, configuration } = replica.raft.view();
     const { self } = this.#options;
-    // Ignore the response if a newer configuration entry has added this node again. After a snapshot, the
-    // configuration can look newer than it is, so also check that it really lists this node.
+    // The response still holds unless a newer configuration has added this node again. After a snapshot,
+    // `configurationIndex` can be too high, so a configuration counts only if it really lists this node.
     return configurationIndex < index || !membersOf(configuration).includes(self);
   }
 

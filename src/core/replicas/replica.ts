@@ -39,8 +39,8 @@ export class Replica {
   /** Applied index of the last state batch known to be synced to disk. */
   syncedIndex: LogIndex;
   /**
-   * The leader that said that this node is no longer a member of the group; null while it is one. A
-   * retired replica accepts no writes, and offers those in its journal to that leader.
+   * Null while this node is a member of the group. After its removal: the leader that reported the removal.
+   * A retired replica accepts no writes, and offers the writes in its journal to that leader.
    */
   retiredTo: NodeId | null = null;
   /**

@@ -169,7 +169,7 @@ export interface ClientFault extends Lasting, AtNode, OnStreams {
   readonly delayMs: number;
   /** How many of the next frames that the node receives are affected; null: all. */
   readonly first: number | null;
-  /** Only for `reset` at the Redis gateway: it executes the command first. */
+  /** If set, the Redis gateway executes a command before it resets the connection. Only for `reset`. */
   readonly after?: true;
 }
 

@@ -25,7 +25,7 @@ export interface Totals {
   /** Virtual time. */
   readonly ticks: number;
   readonly simulatedMs: number;
-  /** The hash of a single run, or one over the hashes of all runs in the order of their seeds. */
+  /** The trace hash of a single run. For several runs: a hash of their hashes, in the order of their seeds. */
   readonly traceHash: string;
   /** Sums by name. Expected events that never happened are 0. */
   readonly coverage: Coverage;

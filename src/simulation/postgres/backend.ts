@@ -38,10 +38,8 @@ export interface Wait {
 
 /** Simulated process ids are above all real process ids of Linux. */
 export const firstPid = 5_000_000;
-/** How much real processor time a backend may use without waiting. */
-export const turnSecondsMax = 10;
 const outputMiBMax = 128;
-const turnBytes = 40;
+const turnBytes = 32;
 const headerBytes = 8;
 
 interface OpenTurn {
@@ -79,8 +77,7 @@ export class Backend {
     header.writeDoubleLE(nowUs, 0);
     // The process id is the lower half of the seed, so that each backend has its own random numbers.
     const words = [this.#pid, this.#seed, this.#pid, mask, input.length, Number(isClientGone)];
-    for (const [at, word] of [...words, turnSecondsMax].entries())
-      header.writeUInt32LE(word, 8 + 4 * at);
+    for (const [at, word] of words.entries()) header.writeUInt32LE(word, 8 + 4 * at);
     this.#socket.write(Buffer.concat([header, input]));
     return new Promise((resolve) => {
       this.#turn = { output: [], signals: [], outcomes: [], outputBytes: 0, resolve };

@@ -6,10 +6,10 @@
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
+#include <inttypes.h>
 #include <poll.h>
 #include <signal.h>
 #include <stdbool.h>
-#include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -64,13 +64,14 @@ static enum { OTHER, SETUP, RUN } mode = OTHER;
 static struct {
   double now_us;
   uint64_t seed;
-  int32_t pid, signals, length, is_closed, processor_seconds, unused;
+  int32_t pid, signals, length, is_closed;
 } turn;
 
 // The socket to the simulator, or -1 if this process does not take turns.
 static int client = -1;
 static int accepted = -1;
 static bool is_setup_backend;
+static int processor_seconds;
 static int64_t now_us, alarm_us;
 static uint64_t random_state;
 static char *input;
@@ -103,6 +104,11 @@ static void report(char type, const void *bytes, size_t count) {
   output_length += sizeof header + count;
 }
 
+// Makes SIGPROF end the backend if it computes for too long before its next wait.
+static void limit_processor_time(void) {
+  REAL(setitimer)(ITIMER_PROF, &(struct itimerval){{0, 0}, {processor_seconds, 0}}, NULL);
+}
+
 static void await_turn(void) {
   flush();
   transfer(&turn, sizeof turn, POLLIN);
@@ -112,8 +118,7 @@ static void await_turn(void) {
   transfer(input + input_to, turn.length, POLLIN);
   input_to += turn.length;
   now_us = turn.now_us;
-  // If the turn takes more processor time than this, SIGPROF ends the backend.
-  REAL(setitimer)(ITIMER_PROF, &(struct itimerval){{0, 0}, {turn.processor_seconds, 0}}, NULL);
+  limit_processor_time();
   for (int number = 1; number < 31; number++)
     if (turn.signals >> number & 1) raise(number);
 }
@@ -156,16 +161,20 @@ static void on_backend_exit(void) {
 
 // A backend does all its waiting here: for its client, for a lock, or for the end of a sleep.
 int epoll_wait(int set, struct epoll_event *events, int count, int ms) {
-  if (client < 0 || ms == 0) {
-    // In a run, background processes must not wake up by themselves, because their timing would be real.
-    int ready = REAL(epoll_wait)(set, events, count, mode == RUN && ms > 0 ? -1 : ms);
-    if (ready == 0 && is_setup_backend) now_us += ms * 1000LL;
-    return ready;
-  }
+  // In a run, background processes must not wake up by themselves, because their timing would be real.
+  if (ms == 0 || (client < 0 && !is_setup_backend))
+    return REAL(epoll_wait)(set, events, count, mode == RUN && ms > 0 ? -1 : ms);
   int64_t due_us = ms > 0 ? now_us + ms * 1000LL : 0;
   if (alarm_us != 0 && (due_us == 0 || alarm_us < due_us)) due_us = alarm_us;
   uint32_t event = **pg.my_wait_event_info;
-  if (event == 0) wait_for("Unknown", "", due_us);
+  if (is_setup_backend) {
+    // The setup waits in real time. Its clock moves on only if the wait lasts until the deadline.
+    limit_processor_time();
+    int real_ms = due_us == 0 ? -1 : due_us > now_us ? (due_us - now_us) / 1000 : 0;
+    int ready = REAL(epoll_wait)(set, events, count, real_ms);
+    if (ready != 0) return ready;
+    if (due_us > now_us) now_us = due_us;
+  } else if (event == 0) wait_for("Unknown", "", due_us);
   else wait_for(pg.pgstat_get_wait_event_type(event), pg.pgstat_get_wait_event(event), due_us);
   // PostgreSQL's handler of SIGALRM runs the timeouts that are due, sets the alarm again, and makes the
   // backend check all that it waits for.
@@ -217,7 +226,7 @@ FILE *popen(const char *command, const char *type) {
 // ---- Time and randomness ----
 
 int setitimer(__itimer_which_t which, const struct itimerval *timer, struct itimerval *old) {
-  if (client < 0) return REAL(setitimer)(which, timer, old);
+  if (client < 0 && !is_setup_backend) return REAL(setitimer)(which, timer, old);
   int64_t us = timer->it_value.tv_sec * 1000000LL + timer->it_value.tv_usec;
   alarm_us = us == 0 ? 0 : now_us + us;
   return 0;
@@ -295,6 +304,7 @@ pid_t fork(void) {
   if (child != 0) return child;
   if (connection >= 0 && mode == SETUP) {
     is_setup_backend = true;
+    limit_processor_time();
     random_state = now_us;
   } else if (connection >= 0) {
     client = connection;
@@ -329,9 +339,9 @@ static void stop(pid_t server, int signal) {
 // commands of one byte. To start a server, it forks, and the child returns from here into the main function.
 // So the program is loaded and linked only once, however many runs there are.
 __attribute__((constructor)) static void supervise(void) {
-  const char *start_us = getenv("DSYS_LOCKSTEP_START_US");
-  if (start_us == NULL || dlsym(RTLD_DEFAULT, "PostmasterMain") == NULL) return;
-  now_us = atoll(start_us);
+  const char *settings = getenv("DSYS_LOCKSTEP");
+  if (settings == NULL || dlsym(RTLD_DEFAULT, "PostmasterMain") == NULL) return;
+  sscanf(settings, "%" SCNd64 " %d", &now_us, &processor_seconds);
   unsetenv("LD_PRELOAD");
   LOAD(RegisterXactCallback), LOAD(GetTopTransactionIdIfAny), LOAD(IsTransactionState);
   LOAD(ProcessInterrupts), LOAD(BackendPidGetProc), LOAD(DirectFunctionCall1Coll), LOAD(pg_blocking_pids);
@@ -340,9 +350,11 @@ __attribute__((constructor)) static void supervise(void) {
   // Adopt the processes of a killed server, so that `stop` can wait for them.
   prctl(PR_SET_CHILD_SUBREAPER, 1);
   pid_t server = 0;
-  for (char command; write(STDOUT_FILENO, ".", 1) == 1 && read(STDIN_FILENO, &command, 1) == 1;) {
+  for (char command; read(STDIN_FILENO, &command, 1) == 1;) {
     stop(server, command == 'f' ? SIGINT : SIGKILL);
     server = 0;
+    // A zero byte in the log confirms the command, and separates the lines of two servers.
+    if (write(STDERR_FILENO, "", 1) != 1) break;
     if (command != 's' && command != 'r') continue;
     mode = command == 's' ? SETUP : RUN;
     if ((server = fork_server()) == 0) return;

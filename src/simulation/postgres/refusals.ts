@@ -8,6 +8,9 @@ export interface Refusal {
   readonly hint: string;
 }
 
+/** How much real processor time a backend may use without waiting. */
+export const processorSecondsMax = 10;
+
 export const extensionHint =
   'install the extension for this PostgreSQL, for example with sudo apt install postgresql-17-pgvector';
 

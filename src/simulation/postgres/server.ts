@@ -10,10 +10,10 @@ import { join } from 'node:path';
 import { DsysError } from '../../foundation/errors.ts';
 import { buildLibrary } from '../../foundation/native-code.ts';
 import { clearInterval, setInterval } from '../../foundation/real-time.ts';
-import { Backend, type Turn, type TurnResult, turnSecondsMax } from './backend.ts';
+import { Backend, type Turn, type TurnResult } from './backend.ts';
 import { findInstallation } from './installation.ts';
 import { PrivateDirectory } from './private-directory.ts';
-import type { Refusal } from './refusals.ts';
+import { processorSecondsMax, type Refusal } from './refusals.ts';
 import { account, port, runSetup, type Setup } from './setup.ts';
 import { Snapshot } from './snapshot.ts';
 import { Supervisor } from './supervisor.ts';
@@ -147,7 +147,9 @@ export class PostgresServer {
     const flags = Object.entries(all).flatMap(([name, value]) => ['-c', `${name}=${value}`]);
     const child = directory.spawn(postgres, ['-D', data, '-k', directory.path, ...flags], {
       LD_PRELOAD: library,
-      DSYS_LOCKSTEP_START_US: String((this.#startMs - setupAheadMs) * 1000),
+      // For a library that CC has compiled with AddressSanitizer.
+      ASAN_OPTIONS: 'verify_asan_link_order=0:detect_leaks=0',
+      DSYS_LOCKSTEP: `${(this.#startMs - setupAheadMs) * 1000} ${processorSecondsMax}`,
     });
     const supervisor = new Supervisor(child);
     this.#supervisor = supervisor;
@@ -193,7 +195,7 @@ function refusalOfCrash(reason: string): Refusal {
   // Signal 27 is SIGPROF, which lockstep.c uses to limit the processor time.
   if (reason.startsWith('was terminated by signal 27'))
     return {
-      message: `has used ${turnSecondsMax} s of processor time without waiting`,
+      message: `has used ${processorSecondsMax} s of processor time without waiting`,
       hint: 'correct the query, or use less data; computing takes no simulated time, so no timeout ends it',
     };
   return {

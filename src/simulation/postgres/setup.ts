@@ -9,7 +9,7 @@ import { readGivenFile } from '../../foundation/atomic-files.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { setTimeout } from '../../foundation/real-time.ts';
 import { usersLocationIn } from '../runtime/source-locations.ts';
-import { extensionHint, missingExtension } from './refusals.ts';
+import { extensionHint, missingExtension, processorSecondsMax } from './refusals.ts';
 
 /** The absolute path of an SQL file, or a function. */
 export type Setup = string | ((url: string) => unknown);
@@ -50,7 +50,8 @@ async function runFile(path: string, target: Target): Promise<void> {
   const { errors } = await psql(target, readGivenFile(path, 'an SQL file'), dirname(path));
   if (errors === null) return;
   const lines = errors.replaceAll('psql:<stdin>:', `${relative('.', path)}:`).split('\n');
-  const from = lines.findLastIndex((line) => /(ERROR|FATAL|error): /.test(line));
+  // Notices of earlier statements come before the error.
+  const from = lines.findIndex((line) => /(ERROR|FATAL|error): |server closed/.test(line));
   throw setupFailed(lines.slice(Math.max(0, from)).join('\n'), 'correct the SQL file');
 }
 
@@ -158,6 +159,8 @@ function setupFailed(why: string, hint: string, cause?: unknown): DsysError {
 
 function hintFor(why: string): string | null {
   if (missingExtension.test(why)) return extensionHint;
+  if (/server closed the connection|Connection terminated unexpectedly/.test(why))
+    return `a backend has crashed, or has computed for ${processorSecondsMax} s; check that statement`;
   if (!why.includes(unusedHost)) return null;
   return `this driver ignores ?host= in a URL; give it postgres:///${account}, so that it uses PGHOST`;
 }

@@ -10,6 +10,7 @@ const commands = { setup: 's', run: 'r', shutDown: 'f', kill: 'k' } as const;
 
 const logLengthMax = 4000;
 const logLinesShown = 5;
+const crashLogSeconds = 10;
 /** How long the server may do nothing before it counts as stuck. This is far above any normal wait. */
 const stuckSeconds = 120;
 
@@ -17,8 +18,8 @@ export class Supervisor {
   readonly #child: ChildProcess;
   /** What the current server has logged, or its end. */
   #log = '';
-  /** The number of commands that are not done. The supervisor also confirms its own start. */
-  #unconfirmed = 1;
+  /** True from a command until the supervisor has stopped the previous server. */
+  #isBusy = false;
   #hasEnded = false;
   readonly #waiters = new Set<() => void>();
 
@@ -31,10 +32,6 @@ export class Supervisor {
     child.on('close', end).on('error', (error) => this.#onLog(`FATAL:  ${error.message}`));
     child.stdin?.on('error', end);
     child.stderr?.setEncoding('utf8').on('data', (text) => this.#onLog(text));
-    child.stdout?.on('data', (dots: Buffer) => {
-      this.#unconfirmed -= dots.length;
-      this.#wake();
-    });
   }
 
   /** Starts a server. Resolves when it accepts connections. */
@@ -46,15 +43,14 @@ export class Supervisor {
   }
 
   /** Resolves when all processes of the server have ended. `shutDown` lets it save its data first. */
-  async stop(how: 'shutDown' | 'kill'): Promise<void> {
-    await this.#send(commands[how]);
-    await this.#until(() => this.#unconfirmed === 0);
+  stop(how: 'shutDown' | 'kill'): Promise<void> {
+    return this.#send(commands[how]);
   }
 
   /** Waits until the server has logged why one of its processes has ended, and returns that reason. */
   async explainCrash(): Promise<string> {
     const find = () => /\(PID \d+\) ((?:was terminated|exited) .*)\n/.exec(this.#log)?.[1];
-    await this.#until(() => find() !== undefined, 2).catch(() => undefined);
+    await this.#until(() => find() !== undefined, crashLogSeconds).catch(() => undefined);
     return find() ?? 'has ended unexpectedly';
   }
 
@@ -68,15 +64,17 @@ export class Supervisor {
     return this.#log.includes('cannot be preloaded');
   }
 
-  async #send(command: string): Promise<void> {
-    await this.#until(() => this.#unconfirmed === 0);
-    this.#log = '';
-    this.#unconfirmed += 1;
+  #send(command: string): Promise<void> {
+    this.#isBusy = true;
     this.#child.stdin?.write(command);
+    return this.#until(() => !this.#isBusy);
   }
 
   #onLog(text: string): void {
-    this.#log = (this.#log + text).slice(-logLengthMax);
+    const confirmedAt = text.indexOf('\0');
+    if (confirmedAt >= 0) this.#isBusy = false;
+    const log = confirmedAt >= 0 ? text.slice(confirmedAt + 1) : this.#log + text;
+    this.#log = log.slice(-logLengthMax);
     this.#wake();
   }
 

@@ -1,7 +1,7 @@
 // The `setup` of the option `postgres`, and statements that cannot be simulated.
 
 import { execFileSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { chmodSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import pg from 'pg';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -65,6 +65,12 @@ test.each([
     /:1: .*\n(.*\n)*install the extension/,
   ],
   ['an exception', () => JSON.parse('{'), /failed: test\/peers\/postgres\/setup.test.ts:\d+:\d+: /],
+  [
+    'an endless query',
+    fileWith('DO $$ BEGIN LOOP END LOOP; END $$;'),
+    /:1: .*\n(.*\n)*.*computed for 10 s/,
+  ],
+  ['a timeout', fileWith('SET statement_timeout = 5; SELECT pg_sleep(999);'), /statement timeout/],
   ['no connection', nothing, /it has not connected to the database/],
   ['an open connection', leaveOpen, /it has left a connection open/],
 ])('a setup with %s is an error', async (_, setup, message) => {
@@ -113,3 +119,30 @@ test.each([
   vi.stubEnv(name, value);
   expect((await failure({ postgres: true }, nothing)).message).toMatch(message);
 });
+
+function stubServer(version: string): string {
+  const path = fileWith(`#!/bin/sh\necho 'postgres (PostgreSQL) ${version}'\n`, 'postgres');
+  chmodSync(path, 0o755);
+  return dirname(path);
+}
+
+test.each(['14.9', '19beta1'])('version %s is refused', async (version) => {
+  onTestFinished(() => void vi.unstubAllEnvs());
+  vi.stubEnv('PATH', `${stubServer(version)}:${process.env.PATH}`);
+  const { code, message } = await failure({ postgres: true }, nothing);
+  expect(code).toBe('not-simulated');
+  expect(message).toMatch(
+    `has version ${version}, which is not supported\ninstall PostgreSQL 15 to 18`,
+  );
+});
+
+test('another system than Linux is refused', async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  vi.spyOn(process, 'platform', 'get').mockReturnValue('darwin');
+  expect((await failure({ postgres: true }, nothing)).message).toMatch('postgres needs Linux');
+});
+
+test.each([['yes'], [{ setpu: 'a.sql' }], [{ setup: 'missing.sql' }], [{ setup: 7 }], [null]])(
+  'postgres: %j is an invalid argument',
+  async (postgres) => expect((await failure({ postgres }, nothing)).code).toBe('invalid-argument'),
+);

@@ -3,11 +3,12 @@
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
 import { Conversation } from '../../../src/simulation/network/protocols/conversation.ts';
+import { describeSql } from '../../../src/simulation/network/protocols/sql.ts';
 import { formatMessage } from '../../../src/simulation/trace/format-network.ts';
 
 /** A write that begins with `>` is from the caller, and one with `<` from the callee. */
 function messagesOf(...writes: readonly string[]) {
-  const conversation = new Conversation({ requests: 'server:80', responses: 'client' });
+  const conversation = new Conversation({ requests: 'server:80', responses: 'client' }, 'client#1');
   return writes.flatMap((write) =>
     conversation.messagesIn({
       direction: write[0] === '>' ? 'requests' : 'responses',
@@ -91,4 +92,86 @@ test('no bytes make it throw', () => {
   for (const opening of ['>GET / HTTP/1.1\r\n', `>${command('PING')}`, '>'])
     for (let round = 0; round < 300; round++)
       expect(() => linesOf(opening, `<${noise()}`, `>${noise()}`, `<${noise()}`)).not.toThrow();
+});
+
+const int = (value: number, bytes = 4) =>
+  Buffer.from((value >>> 0).toString(16).padStart(8, '0'), 'hex').toString('latin1', 4 - bytes);
+const frame = (type: string, body = '') => `${type}${int(body.length + 4)}${body}`;
+const valuesOf = (values: readonly (string | null)[]) =>
+  int(values.length, 2) +
+  values.map((each) => (each === null ? int(-1) : int(each.length) + each)).join('');
+const parse = (name: string, sql: string) => frame('P', `${name}\0${sql}\0${int(0, 2)}`);
+const execute = (name: string, ...values: (string | null)[]) =>
+  frame('B', `\0${name}\0${int(0, 2)}${valuesOf(values)}${int(0, 2)}`) + frame('E', `\0${int(0)}`);
+const error = (severity: string, code: string) => frame('E', `V${severity}\0C${code}\0Mwhy\0\0`);
+const done = (tag: string) => frame('C', `${tag}\0`);
+const ready = frame('Z', 'I');
+const startup = [`>${int(9)}${int(3 << 16)}\0`, `<${frame('R', int(0))}${ready}`];
+const sqlLinesOf = (...writes: readonly string[]) => linesOf(...startup, ...writes).slice(2);
+
+test('PostgreSQL: a prepared statement keeps its text, and each execution has its parameters', () => {
+  const requests = `>${execute('s', '7', null)}${frame('S')}${execute('s', 'x y', '\0\x01')}${frame('S')}`;
+  const row = frame('D', valuesOf(['1', 'a']));
+  const lines = sqlLinesOf(
+    `>${parse('s', 'SELECT * FROM t WHERE a = $1')}${frame('D', 'Ss\0')}${frame('H')}`,
+    `<${frame('1')}${frame('t')}${frame('T')}`,
+    requests,
+    `<${frame('2')}${row}${done('SELECT 1')}${ready}${frame('2')}${row}${row}${done('SELECT 2')}${ready}`,
+  );
+  expect(lines.filter((line) => line.includes('→'))).toEqual([
+    'prepare SELECT * FROM t WHERE a = $1 → OK',
+    `SELECT * FROM t WHERE a = $1 [7, NULL] → (1, 'a')`,
+    `SELECT * FROM t WHERE a = $1 ['x y', <2 bytes>] → 2 rows`,
+  ]);
+});
+
+test('PostgreSQL: after an error, requests are skipped up to the next Sync', () => {
+  const flushed = `>${parse('', 'DELETE FROM t')}${execute('')}${frame('H')}`;
+  const writes = [flushed, flushed, `>${frame('S')}`, `<${error('ERROR', '42P01')}${ready}`];
+  expect(sqlLinesOf(...writes).slice(3)).toEqual([
+    'DELETE FROM t → ERROR 42P01: why',
+    'DELETE FROM t → skipped',
+    'Sync → OK',
+  ]);
+});
+
+test('PostgreSQL: frames may span writes, and the server can speak first', () => {
+  const commit = [...frame('Q', 'COMMIT\0')].map((byte) => `>${byte}`);
+  const pushed = `<${frame('A', `${int(1)}jobs\0new\0`)}${error('FATAL', '57P01')}`;
+  expect(sqlLinesOf(...commit, `<${done('ROLLBACK')}`, `<${ready}`, pushed)).toEqual([
+    'COMMIT',
+    'COMMIT → ROLLBACK',
+    `sends NOTIFY jobs, 'new' to client#1`,
+    'sends FATAL 57P01: why to client#1',
+  ]);
+});
+
+test.each([
+  ['/* a */ select "u"."id" from "public"."users" "u" -- update x', 'SELECT users', true],
+  [`SELECT 'delete from a' FROM jobs FOR UPDATE SKIP LOCKED`, 'SELECT jobs', false],
+  ['WITH j AS (SELECT id FROM jobs FOR UPDATE) UPDATE jobs SET n = 7', 'UPDATE jobs', false],
+  ['insert into café values (7) on conflict (id) do update set n = 1', 'INSERT café', false],
+  ['SELECT pg_advisory_lock(7)', 'SELECT pg_advisory_lock', false],
+  ['START TRANSACTION', 'BEGIN', false],
+  ['SAVEPOINT s_7f3a', 'SAVEPOINT', false],
+  ['', 'empty statement', false],
+])('PostgreSQL: the name of %j has no values', (sql, name, isRead) => {
+  expect(describeSql(sql)).toMatchObject({ name, isRead });
+});
+
+test('PostgreSQL: a long statement keeps its table and its conditions', () => {
+  const sql = `SELECT ${'"users"."column", '.repeat(30)}1\n  FROM users WHERE id = $1 FOR UPDATE;`;
+  expect(describeSql(sql).text).toBe('SELECT … FROM users WHERE id = $1 FOR UPDATE');
+});
+
+test('PostgreSQL: damaged frames are shown as data', () => {
+  const random = seededRandom('postgres');
+  const intact = `${parse('s', 'SELECT $1')}${execute('s', '7')}${frame('S')}${error('ERROR', '1')}`;
+  for (let round = 0; round < 500; round++) {
+    const at = random.below(intact.length);
+    const damaged =
+      intact.slice(0, at) + String.fromCharCode(random.below(256)) + intact.slice(at + 1);
+    expect(() => sqlLinesOf(`>${damaged}`, `<${damaged}`)).not.toThrow();
+  }
+  expect(sqlLinesOf(`>Q${int(1)}`)).toEqual(['sends <5 bytes> to server:80']);
 });

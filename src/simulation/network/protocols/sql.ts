@@ -61,5 +61,7 @@ function abbreviate(text: string, isCutOff: boolean): string {
     .replace(/ (RETURNING) .{20,}$/i, ' $1 …');
   if (isCutOff) return `${shorter.slice(0, lengthMax)}…`;
   if (shorter.length <= lengthMax) return shorter;
-  return `${shorter.slice(0, headLength)} … ${shorter.slice(-tailLength)}`;
+  const head = shorter.slice(0, headLength + 1).replace(/ \S*$/, '');
+  const tail = shorter.slice(-tailLength - 1).replace(/^\S* /, '');
+  return `${head} … ${tail}`;
 }

@@ -1,4 +1,5 @@
-// The moment that the page shows: it plays, stands still, or follows a live cluster.
+// The page's position on the timeline. The position advances during playback, stays fixed during a pause, or
+// follows a live cluster.
 
 export interface Range {
   readonly start: number;

@@ -115,8 +115,8 @@ function lastUpTo(events: readonly ReplicaEvent[], t: number): number {
 }
 
 /**
- * The log indexes to draw, ascending, so that equal indexes of all replicas are in one column. They include
- * the last entry of each replica, even of one that is far behind, and as many before it as fit.
+ * Returns the log indexes to draw as columns, in ascending order. Each replica gets columns for its latest
+ * entries, even if it is far behind, and gets as many of them as `columnsMax` allows.
  */
 export function logColumns(states: readonly ReplicaState[], columnsMax: number): readonly number[] {
   const ends = (length: number): number[] => [
