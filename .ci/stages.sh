@@ -236,6 +236,7 @@ stage_versions() {
 }
 
 stage_examples() {
+  need postgres cc
   local tarball
   tarball=$work/$(npm pack --silent --pack-destination "$work" | tail -n 1)
   cd "$work"

@@ -61,7 +61,7 @@ jobs:
           path: shared/data
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v2
-        if: matrix.stage == 'recipes'
+        if: matrix.stage == 'recipes' || matrix.stage == 'more-postgres'
       - name: Run the stage
         working-directory: dsys
         run: |

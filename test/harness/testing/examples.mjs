@@ -62,6 +62,23 @@ function compileEverywhere() {
     }
 }
 
+const env = {
+  ...process.env,
+  DSYS_HOME: join(project, 'home'),
+  NODE_OPTIONS: '--experimental-vm-modules',
+};
+const expectFailure = (line, pattern) => {
+  const { status, output } = spawnSync(line, { cwd: project, env, shell: true });
+  const found = pattern.exec(output.join(''));
+  if (status !== 1 || found === null) throw new Error(`${line}: ${output.join('')}`);
+  return found;
+};
+const runners = {
+  'node:test': 'node --test',
+  vitest: 'npx vitest run',
+  '@jest/globals': 'npx jest',
+};
+
 /** The examples of docs/guide/simulating-your-code.md must fail in each runner, and be repeated there. */
 function simulateEverywhere() {
   const text = readFileSync(
@@ -70,22 +87,6 @@ function simulateEverywhere() {
   );
   const [pay, service, checkout] = [...text.matchAll(/```js\n(.*?)```/gs)].map(([, code]) => code);
   write('src/payments.mjs', service);
-  const env = {
-    ...process.env,
-    DSYS_HOME: join(project, 'home'),
-    NODE_OPTIONS: '--experimental-vm-modules',
-  };
-  const expectFailure = (line, pattern) => {
-    const { status, output } = spawnSync(line, { cwd: project, env, shell: true });
-    const found = pattern.exec(output.join(''));
-    if (status !== 1 || found === null) throw new Error(`${line}: ${output.join('')}`);
-    return found;
-  };
-  const runners = {
-    'node:test': 'node --test',
-    vitest: 'npx vitest run',
-    '@jest/globals': 'npx jest',
-  };
   const tests = {
     'src/pay.test.mjs': [pay, / ! test [^\n]*\(src.pay.test.mjs:9:.*?replay (\S+json)/s],
     'src/checkout.test.mjs': [
@@ -102,6 +103,34 @@ function simulateEverywhere() {
     }
   run('npx', ['dsys', 'test', '--new', 'ts']);
   run('npx', 'dsys test echo --simulate --seeds 3 -- node node.mts'.split(' '), env);
+}
+
+/** The example of docs/guide/your-database.md must fail as printed and in each runner, and its fix must pass. */
+function followDatabaseGuide() {
+  const text = readFileSync(
+    new URL('../../../docs/guide/your-database.md', import.meta.url),
+    'utf8',
+  );
+  const [service, test] = [...text.matchAll(/```js\n(.*?)```/gs)].map(([, code]) => code);
+  const commands = (name) => text.match(new RegExp(`^ {4}${name} .*`, 'gm')).join(';');
+  write('payments.mjs', service);
+  write('pay.test.mjs', test);
+  run('sh', ['-c', commands('echo')]);
+  const [printed] = expectFailure('node pay.test.mjs', /seed \d+: charged twice.*?(?=repeat it)/s);
+  if (!text.includes(printed.trim().replaceAll('\n', '\n    ')))
+    throw new Error(`the guide has another counterexample than ${printed}`);
+  for (const [name, command] of Object.entries(runners)) {
+    const wrapped = test
+      .replace('await simulate(', `test('pay', () => simulate(`)
+      .replace(/;\n$/, ');');
+    write('database.test.mjs', `import { test } from '${name}';\n${wrapped}`);
+    const timeout = name === 'node:test' ? '' : '--testTimeout=600000';
+    const line = `${command} database.test.mjs ${timeout}`;
+    const [, file] = expectFailure(line, /charged twice.*?replay (\S+json)/s);
+    expectFailure(`npx dsys replay ${file}`, /^trace \w+, as before/m);
+  }
+  run('sh', ['-c', commands('sed')]);
+  run(process.execPath, ['pay.test.mjs'], env);
 }
 
 /** An error ends the installation in other projects, too. */
@@ -126,6 +155,7 @@ try {
     '@jest/globals@30',
     'express@5',
     'ioredis@6',
+    'pg@8',
   ];
   const compilers = ['5.4', '5.9', 'latest'].map(
     (version) => `typescript-${version}@npm:typescript@${version}`,
@@ -143,6 +173,7 @@ try {
   run(process.execPath, ['--test', 'out/split.test.js']);
   run('npx', ['jest', 'src/counter.test.mjs'], { NODE_OPTIONS: '--experimental-vm-modules' });
   simulateEverywhere();
+  followDatabaseGuide();
   compileEverywhere();
   installWithPnpm();
 } finally {
