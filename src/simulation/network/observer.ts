@@ -8,7 +8,7 @@ import type { Message } from './protocols/message.ts';
 export interface NetworkObserver {
   onListen(port: number | string): void;
   /** The program calls `connect`, which may look up the address first. */
-  onOpen(isByFetch: boolean): void;
+  onOpen(target: string, isByFetch: boolean): void;
   /** May inject faults, which includes killing the process. `peer` is the host and the port. */
   beforeConnect(peer: string, callee: string): void;
   /** Called when a fault has dropped the connection attempt. The next attempt follows after `ms`. */

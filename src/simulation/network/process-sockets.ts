@@ -42,8 +42,8 @@ export class ProcessSockets {
   }
 
   /** The program has called `connect`. */
-  onOpen(isByFetch: boolean): void {
-    this.#observer.onOpen(isByFetch);
+  onOpen(target: string, isByFetch: boolean): void {
+    this.#observer.onOpen(target, isByFetch);
   }
 
   /**

@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { lchownSync, mkdtempSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
+import { spawnCleaner } from '../../foundation/cleaner.ts';
 import { DsysError } from '../../foundation/errors.ts';
 
 const nobody = 65_534;
@@ -15,19 +16,12 @@ const parentLengthMax = 60;
 export class PrivateDirectory {
   readonly path: string;
   readonly #user = process.getuid?.() === 0 ? { uid: nobody, gid: nobody } : null;
-  /**
-   * A shell that deletes the directory when its standard input ends. This process and all programs that it
-   * starts here hold the other end of that pipe, so the shell waits until none of them can write any more.
-   */
+  /** Each program that is started here inherits its input, so it waits until none of them can write any more. */
   readonly #cleaner: ChildProcess;
 
   constructor() {
     this.path = this.#create();
-    this.#cleaner = spawn('/bin/sh', ['-c', 'read -r _; rm -rf "$1"', 'dsys', this.path], {
-      detached: true,
-      stdio: ['pipe', 'ignore', 'ignore'],
-      env: {},
-    });
+    this.#cleaner = spawnCleaner(this.path);
     this.handOver(this.path);
   }
 

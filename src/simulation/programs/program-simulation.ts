@@ -32,7 +32,7 @@ import { FaultSource, type ProgramPlan } from './faults/fault-source.ts';
 import type { InjectionPoint, Observations } from './faults/injection-points.ts';
 import { describeEnd, type Excuse } from './outcome.ts';
 import { Servers } from './servers.ts';
-import type { ServiceRun } from './services/service.ts';
+import type { ServiceRun, UsageObserver, UsageProblem } from './services/service.ts';
 import { serviceNames } from './services/services.ts';
 import type { Settings } from './settings.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
@@ -50,6 +50,8 @@ export interface ProgramRunResult extends RecordedResult, Observations {
   readonly uses: UseLog;
   /** The crashes of programs that faults have excused, and the end of the test if the run is undecided. */
   readonly excuses: readonly Excuse[];
+  /** Empty except in the run without faults. */
+  readonly usageProblems: readonly UsageProblem[];
   /** What the user may have to know about the failure. */
   readonly note?: string;
   /** What the program has thrown. */
@@ -117,6 +119,7 @@ class ProgramSimulation implements RunContext, ServiceRun {
   readonly servers: Servers;
   readonly isExplained: boolean;
   readonly uses: UseLog | null;
+  readonly usages: readonly UsageObserver[];
   readonly transactions: Transaction[] = [];
   aheadMs = 0;
   isHealed = false;
@@ -163,10 +166,13 @@ class ProgramSimulation implements RunContext, ServiceRun {
     });
     this.#setup = new SimulatedProgram('setup', settings.setup, this);
     this.#test = new SimulatedProgram('test', settings.test, this);
-    this.#services = Array.from(
-      settings.services,
-      ([name, service]) => new SimulatedProgram(name, service.createProgram(this), this),
-    );
+    const services = Array.from(settings.services, ([name, service]) => ({
+      name,
+      program: service.createProgram(this),
+    }));
+    this.#services = services.map(({ name, program }) => new SimulatedProgram(name, program, this));
+    this.usages =
+      plan.seed === baselineSeed ? services.flatMap(({ program }) => program.usage ?? []) : [];
     const programs = Object.entries(settings.programs);
     this.#programs = new Map(
       programs.map(([name, program]) => [name, new SimulatedProgram(name, program, this)]),
@@ -191,6 +197,7 @@ class ProgramSimulation implements RunContext, ServiceRun {
       isEndless: ending.symptom === hang,
       plan: { ...this.#faults.plan, ...this.#learnedRoles },
       excuses: this.#excuses,
+      usageProblems: this.usages.flatMap((usage) => usage.findProblem() ?? []),
       uses: this.uses ?? new UseLog(),
       situations: this.#tally.situations,
       story: this.isExplained ? formatCounterexample(steps) : [],
@@ -218,7 +225,9 @@ class ProgramSimulation implements RunContext, ServiceRun {
 
   record(step: Omit<Step, 't'>): void {
     if (this.#resolve === null) return;
-    this.#steps.push({ t: this.scheduler.nowMs - this.#startMs, ...step });
+    const timed = { t: this.scheduler.nowMs - this.#startMs, ...step };
+    this.#steps.push(timed);
+    for (const usage of this.usages) usage.onStep(timed);
     this.#watchdog.onStep(this.#steps);
     this.#options.onStep?.(this.#steps);
   }

@@ -18,11 +18,7 @@ import {
   type FailureReport,
   reportOfError,
 } from '../../verification/artifacts/artifacts.ts';
-import {
-  type Evidence,
-  missedAllFaults,
-  noEvidence,
-} from '../../verification/checkers/evidence.ts';
+import { missedAllFaults, noEvidence } from '../../verification/checkers/evidence.ts';
 import { awaitDebugger } from '../runtime/debugger.ts';
 import { withOrigins } from '../runtime/origins.ts';
 import { inRuntime, installRuntime } from '../runtime/runtime.ts';
@@ -127,7 +123,7 @@ async function search(
       parts = { ...recorded, trace: run.trace, replay: { format: 'json', text } };
       throw createFailureError(found, saveReplay(text, 'json', out));
     }
-    expectEvidence(evidence, seeds);
+    expectEvidence(found);
     if (seeds > 1) expectSituations(found);
     const { excusedCrashes, mostCommonCause } = found.excuses;
     const result = { seeds, undecided, excusedCrashes, mostCommonCause, traceHash, evidence };
@@ -197,7 +193,7 @@ async function replay(
     // Do the fault-free run first, as the search did, so that packages have filled their caches and pools.
     await inRuntime(() => runProgramPlan(baselinePlan(settings), settings));
     if (request.port !== null) awaitDebugger(request.port);
-    const { cause, uses, excuses, ...run } = await record(plan, settings);
+    const { cause, uses, excuses, usageProblems, ...run } = await record(plan, settings);
     request.respond({
       run: { ...run, unreachedFaults: plan.faults.length - run.plan.faults.length },
     });
@@ -210,7 +206,7 @@ async function replay(
   }
 }
 
-function expectEvidence(evidence: Evidence, seeds: number): void {
+function expectEvidence({ evidence, seeds, baseline }: Finding): void {
   const unknown = (message: string, hint: string): DsysError =>
     new DsysError({
       code: 'not-as-expected',
@@ -218,6 +214,8 @@ function expectEvidence(evidence: Evidence, seeds: number): void {
       hint,
       details: { seeds, verdict: 'unknown', evidence },
     });
+  const [problem] = baseline.usageProblems;
+  if (problem !== undefined) throw unknown(problem.message, problem.hint);
   if (evidence.checked === 0)
     throw unknown(
       'nothing was tested: the code has used no cluster, connection or file, and no timer has fired',

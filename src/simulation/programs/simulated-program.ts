@@ -22,7 +22,7 @@ import { LoggedBugs } from './excuses/logged-bugs.ts';
 import { classOf, type InjectionPoint } from './faults/injection-points.ts';
 import { launch } from './launch.ts';
 import type { Servers } from './servers.ts';
-import type { ServiceProgram } from './services/service.ts';
+import type { ServiceProgram, UsageObserver } from './services/service.ts';
 import { type ServiceName, serviceNames, services } from './services/services.ts';
 import type { FileProgram, Settings } from './settings.ts';
 import type { SimulatedCluster } from './simulated-cluster.ts';
@@ -46,6 +46,7 @@ export interface RunContext extends Pick<SiteContext, 'onOperation' | 'noteDurat
   readonly isExplained: boolean;
   readonly isHealed: boolean;
   readonly uses: UseLog | null;
+  readonly usages: readonly UsageObserver[];
   /**
    * Returns the cluster. If the run has none, returns null and ends the run so that it can restart with
    * one.
@@ -157,6 +158,9 @@ export class SimulatedProgram {
       host: this.name,
       servers: context.servers,
       onListen: (port) => this.#onListen(site, port),
+      onOpen: (target) => {
+        for (const usage of context.usages) usage.onConnect(this.name, target);
+      },
       onServerError: (status) => loggedBugs.onServerError(status),
       shutdownOf: (name) =>
         context.history.isHealed ? null : (context.programNamed(name)?.shutdownFault ?? null),

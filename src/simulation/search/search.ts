@@ -82,6 +82,8 @@ export interface SearchResult<Plan, Run> extends Attempt<Plan, Run> {
   /** A hash over the traces of all runs. */
   readonly traceHash: string;
   readonly evidence: Evidence;
+  /** The run without faults. */
+  readonly baseline: Run;
 }
 
 /** The seed of the run without faults. */
@@ -131,6 +133,7 @@ export async function search<Plan extends SearchPlan, Run extends RunResult>(
     if (run.verdict === 'invalid') break;
   }
   const totals = {
+    baseline: baseline.run,
     seeds: completed,
     undecided,
     traceHash: hash.digest('hex').slice(0, 16),

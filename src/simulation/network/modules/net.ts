@@ -40,7 +40,7 @@ export function replaceNet(): void {
 function connect({ guest, self, real }: Call, first: unknown, ...rest: unknown[]): unknown {
   const socket = self as NodeSocket;
   const sockets = socketsOf(guest, 'net.connect');
-  sockets.onOpen(Array.isArray(first) && isFetchOptions(first[0]));
+  sockets.onOpen(targetOf(first, rest[0]), Array.isArray(first) && isFetchOptions(first[0]));
   if (socket.destroyed || !(socket._handle instanceof SocketHandle)) {
     const reinitialize = memberOf<AnyFunction>(net.Socket.prototype, 'kReinitializeHandle');
     reinitialize.call(socket, new SocketHandle(sockets));
@@ -48,6 +48,16 @@ function connect({ guest, self, real }: Call, first: unknown, ...rest: unknown[]
   }
   if (!Array.isArray(first)) return real(withOneAddress(first), ...rest);
   return real(Object.assign(first, [withOneAddress(first[0])]));
+}
+
+/** Returns the `host:port` or the path that the arguments of `connect` name. */
+function targetOf(first: unknown, second: unknown): string {
+  const options = Array.isArray(first) ? first[0] : first;
+  const { host, port, path } =
+    typeof options === 'object'
+      ? Object(options)
+      : { host: second, port: options, path: undefined };
+  return path ? String(path) : `${typeof host === 'string' ? host : 'localhost'}:${String(port)}`;
 }
 
 /**

@@ -13,6 +13,7 @@ import { resolveGivenFile } from '../given-file.ts';
 import { BackendSite } from '../sites/backend-site.ts';
 import { listenAsPostgres } from './postgres-listener.ts';
 import { Sessions } from './postgres-sessions.ts';
+import { PostgresUsage } from './postgres-usage.ts';
 import type { Service } from './service.ts';
 
 const host = 'postgres';
@@ -35,6 +36,7 @@ export const postgres: Service = {
       createProgram(run) {
         const sessions = new Sessions(server, run);
         return {
+          usage: new PostgresUsage(host),
           serve(_, site) {
             sessions.observer = new BackendSite(site, sessions, run);
             site.guest.atEnd(() => sessions.terminateAll());

@@ -5,7 +5,7 @@ import type { Network } from '../../network/network.ts';
 import type { ObservedConnection } from '../../network/observer.ts';
 import type { Message } from '../../network/protocols/message.ts';
 import type { Scheduler } from '../../runtime/scheduler.ts';
-import type { Transaction } from '../../trace/steps.ts';
+import type { Step, Transaction } from '../../trace/steps.ts';
 import type { FaultHistory } from '../excuses/fault-history.ts';
 import type { SiteContext } from '../sites/site.ts';
 import type { FaultName, World } from '../types.ts';
@@ -55,4 +55,19 @@ export interface ServiceRun {
 export interface ServiceProgram {
   /** Called in the service's process, at the start of the run and after each crash. */
   serve(world: World, site: SiteContext): unknown;
+  readonly usage?: UsageObserver;
+}
+
+/** Watches the run without faults, to find out whether the programs can use the service at all. */
+export interface UsageObserver {
+  /** `target` is the host and port as the program has named them, or the path of a Unix socket. */
+  onConnect(program: string, target: string): void;
+  onStep(step: Step): void;
+  findProblem(): UsageProblem | null;
+}
+
+/** The reason why a search that has passed proves nothing. */
+export interface UsageProblem {
+  readonly message: string;
+  readonly hint: string;
 }

@@ -40,6 +40,7 @@ interface NetworkSiteOptions {
   readonly host: string;
   readonly servers: Servers;
   readonly onListen: NetworkObserver['onListen'];
+  readonly onOpen: (target: string) => void;
   /** Called when the process responds to an HTTP request with a status of 500 or above. */
   readonly onServerError: (status: number) => void;
   /** Why another program has stopped listening, if it has done so because of a fault. */
@@ -61,7 +62,8 @@ export class NetworkSite implements NetworkObserver {
     this.#host = options.host;
   }
 
-  onOpen(isByFetch: boolean): void {
+  onOpen(target: string, isByFetch: boolean): void {
+    this.#options.onOpen(target);
     this.#context.excuses.onOpenConnection(isByFetch);
   }
 
