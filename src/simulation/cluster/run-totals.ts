@@ -25,7 +25,7 @@ export interface Totals {
   /** Virtual time. */
   readonly ticks: number;
   readonly simulatedMs: number;
-  /** The trace hash of a single run. For several runs: a hash of their hashes, in the order of their seeds. */
+  /** The trace hash of a single run. For several runs: a hash of their hashes, ordered by seed. */
   readonly traceHash: string;
   /** Sums by name. Expected events that never happened are 0. */
   readonly coverage: Coverage;

@@ -16,7 +16,7 @@ const parentLengthMax = 60;
 export class PrivateDirectory {
   readonly path: string;
   readonly #user = process.getuid?.() === 0 ? { uid: nobody, gid: nobody } : null;
-  /** Each program that is started here inherits its input, so it waits until none of them can write any more. */
+  /** The server's programs inherit its input, so it waits until none of them can write any more. */
   readonly #cleaner: ChildProcess;
 
   constructor() {

@@ -2,7 +2,7 @@
 // and `main().catch(() => process.exit(1))` never throws it at all.
 //
 // Node.js has no hook for the creation of an error. So this watches the three ways in which errors travel:
-// `emit('error')`, the reason of an abort, and promises. Only failed assertions can be seen at their creation.
+// `emit('error')`, the reason of an abort, and promises. Only failed assertions are seen at their creation.
 
 import { AssertionError } from 'node:assert';
 import { EventEmitter } from 'node:events';
