@@ -20,6 +20,11 @@ const origins = new WeakMap<object, Origin>();
 /** For each tracked guest, its promises that have not settled, by their async id. */
 const tracked = new WeakMap<Guest, Map<number, Origin>>();
 let trackers = 0;
+/**
+ * `fetch` writes to its socket some fifty calls below the user's line. A trace that ends before that line
+ * would attribute the request to the previous `await`.
+ */
+const framesMax = 150;
 const sqlLengthMax = 60;
 const callLinesMax = 4;
 
@@ -104,7 +109,7 @@ function pendingHere(): Map<number, Origin> | undefined {
 }
 
 function capture(): Origin {
-  return { trace: traceHere(), parent: origins.get(executionAsyncResource()) };
+  return { trace: traceHere(framesMax), parent: origins.get(executionAsyncResource()) };
 }
 
 function ownLocationOf({ trace }: Origin): string | null {

@@ -14,9 +14,9 @@ export function isOwnFile(path: string): boolean {
 }
 
 /** Captures a stack trace cheaply: V8 formats `stack` only when it is first read. */
-export function traceHere(): Error {
+export function traceHere(frames = framesMax): Error {
   const { stackTraceLimit } = Error;
-  Error.stackTraceLimit = framesMax;
+  Error.stackTraceLimit = frames;
   const trace = new Error();
   Error.stackTraceLimit = stackTraceLimit;
   return trace;

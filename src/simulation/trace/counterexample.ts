@@ -1,6 +1,7 @@
 // Two views of the steps of a run: the counterexample, which fits on a screen, and the trace, whose hash
 // shows whether two runs were the same.
 
+import { stripVTControlCharacters } from 'node:util';
 import { handshake, type Message } from '../network/protocols/message.ts';
 import { formatProgramEvent } from './format-step.ts';
 import { connectionOf, messageOf, type ProgramEvent, roleOf, type Step } from './steps.ts';
@@ -93,7 +94,7 @@ function textOf(step: Step): string {
 }
 
 export function sentenceOf({ event }: Step): string {
-  const line = formatProgramEvent(event)
+  const line = stripVTControlCharacters(formatProgramEvent(event))
     .replaceAll(/[\s\p{Cc}]+/gu, ' ')
     .trim();
   return line.length > textLengthMax ? `${line.slice(0, textLengthMax)}…` : line;

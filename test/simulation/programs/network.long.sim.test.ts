@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import dns from 'node:dns';
 import { once } from 'node:events';
+import { readFileSync } from 'node:fs';
 import http from 'node:http';
 import http2 from 'node:http2';
 import https from 'node:https';
@@ -320,4 +321,19 @@ test('a connection of an earlier run is refused', async () => {
   expect(message).toMatch(
     /^a connection of another program, run or start is not simulated, at test\//,
   );
+});
+
+test('each fetch is shown with its own line, on a new connection and on a reused one', async () => {
+  const api = () => http.createServer((_, response) => response.end()).listen(80);
+  const { details } = await failure({ seed: 0, programs: { api } }, async ({ sleep }) => {
+    await sleep(10);
+    await fetch('http://api/new', { method: 'POST', body: 'x' });
+    await sleep(10);
+    await fetch('http://api/reused');
+    assert.fail('show the run');
+  });
+  const source = readFileSync(import.meta.filename, 'utf8').split('\n');
+  const shown = [...details.story.join('\n').matchAll(/(\/\w+) → 200 \(.*:(\d+):\d+\)/g)];
+  expect(shown.map(([, path]) => path)).toEqual(['/new', '/reused']);
+  for (const [, path, line] of shown) expect(source[line - 1]).toContain(`http://api${path}`);
 });

@@ -39,3 +39,10 @@ test('the trace keeps the wording whose hash is in replay files, and has no logs
   ]);
   expect(formatTrace(steps)).toBe('5 ms a the answer of `incr paid by 30` is lost');
 });
+
+test('the colors of a logger are removed', () => {
+  const line = '\x1b[32m[Nest] 7\x1b[39m \x1b[38;5;3m[Router]\x1b[39m ready';
+  expect(formatCounterexample([{ t: 0, who: 'a', event: { kind: 'log', line } }])).toEqual([
+    '  0.000 s   a  logs: [Nest] 7 [Router] ready',
+  ]);
+});
