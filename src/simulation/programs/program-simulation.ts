@@ -137,6 +137,8 @@ class ProgramSimulation implements RunContext, ServiceRun {
   readonly #awaitedPrograms = new Set<Omit<Step, 't'>>();
   #startMs = 0;
   #isSetUp = false;
+  /** The note for a failure that has none of its own. */
+  #note = '';
   /** The server roles that the fault-free run has learned. The other runs get them from their plan. */
   #learnedRoles: ServerRoles = {};
   readonly #clusterFaults = new Map<object, Delay | undefined>();
@@ -191,6 +193,7 @@ class ProgramSimulation implements RunContext, ServiceRun {
     const requested = this.seed === baselineSeed ? [] : this.#faults.requested;
     const evidence = this.#tally.evidence(requested, this.#cluster?.nemesis.counts.effective ?? {});
     return {
+      note: this.#note,
       ...ending,
       ...this.#faults.observations,
       elapsedMs: this.scheduler.nowMs - this.#startMs,
@@ -304,6 +307,14 @@ class ProgramSimulation implements RunContext, ServiceRun {
 
   onRefusal(error: DsysError): void {
     if (this.#resolve !== null) this.#end(Promise.reject(error));
+  }
+
+  /**
+   * A framework may log that it cannot load a module, and then exit or never listen. A package may also log
+   * that and fall back to JavaScript. dsys cannot tell these apart, so it only adds a note to a failure.
+   */
+  onLoggedRefusal({ name }: SimulatedProgram, { message, hint }: DsysError): void {
+    this.#note ||= `The reason may be this error, which ${name} has logged: ${message}; ${hint}.`;
   }
 
   async crash(target: string): Promise<void> {

@@ -65,6 +65,7 @@ export interface RunContext extends Pick<SiteContext, 'onOperation' | 'noteDurat
   onBug(program: SimulatedProgram, error: Error): void;
   programNamed(name: string): SimulatedProgram | undefined;
   onRefusal(error: DsysError): void;
+  onLoggedRefusal(program: SimulatedProgram, error: DsysError): void;
   crash(target: string): Promise<void>;
   heal(caller: SimulatedProgram): Promise<void>;
   finished(names: readonly string[], caller: SimulatedProgram): Promise<void>;
@@ -246,6 +247,8 @@ export class SimulatedProgram {
       wallMs: () => context.wallMs() + this.#clockOffMs,
       log: (line) => {
         this.#record({ kind: 'log', line }, originHere());
+        const refusal = this.#process?.guest.findRefusalIn(line);
+        if (refusal !== undefined) context.onLoggedRefusal(this, refusal);
         const bug = bugInLog(line);
         if (bug === null) return;
         const isAfterFault = excuses.events.current !== null;

@@ -264,6 +264,11 @@ export class Guest {
     return refusal;
   }
 
+  /** Returns the error of `decline` that a line of the log mentions, if any. */
+  findRefusalIn(line: string): DsysError | undefined {
+    return this.#declined.find(({ refusal }) => line.includes(refusal.message))?.refusal;
+  }
+
   pause(): void {
     this.#held ??= [];
   }

@@ -335,5 +335,6 @@ test('each fetch is shown with its own line, on a new connection and on a reused
   const source = readFileSync(import.meta.filename, 'utf8').split('\n');
   const shown = [...details.story.join('\n').matchAll(/(\/\w+) → 200 \(.*:(\d+):\d+\)/g)];
   expect(shown.map(([, path]) => path)).toEqual(['/new', '/reused']);
-  for (const [, path, line] of shown) expect(source[line - 1]).toContain(`http://api${path}`);
+  for (const [, path, line] of shown)
+    expect(source[Number(line) - 1]).toContain(`http://api${path}`);
 });

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
@@ -67,6 +67,18 @@ describe.runIf(canCompile && process.platform === 'linux')('an addon', () => {
     const error = await failure({ programs: { app: { file: saveWithAddon() } } });
     expect(error).toMatchObject({ code: 'not-simulated' });
     expect(error.hint).toContain("addons: ['echo']");
+  });
+
+  test.each([
+    ['console.error(error); process.exit(1)', true],
+    ['console.log(error.message); setInterval(() => {}, 1000)', true],
+    ['process.exit(1)', false],
+  ])('is named below a failure if the program has logged its refusal: %s', async (code, is) => {
+    const main = saveWithAddon();
+    const file = join(dirname(main), 'framework.js');
+    writeFileSync(file, `try { require('./main.js') } catch (error) { ${code} }`);
+    const { message } = await failure({ programs: { app: { file } } });
+    expect(/which app has logged: the native addon .*addons: \['echo'\]/.test(message)).toBe(is);
   });
 
   test('keeps a file alive until its results arrive, and is fresh at each start', async () => {
