@@ -87,6 +87,10 @@ export class ConnectionEnd implements Endpoint {
     return this.#hasEof || this.#error !== null;
   }
 
+  get hasTimedOut(): boolean {
+    return this.#error === 'ETIMEDOUT';
+  }
+
   get isClosed(): boolean {
     return this.#isClosed;
   }

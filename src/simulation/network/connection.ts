@@ -224,7 +224,7 @@ export class Connection {
   #onEndSeen(direction: Direction, code: EndCode, observer: NetworkObserver): void {
     const request = direction === 'requests' ? (this.#awaited[0] ?? null) : null;
     const peer = this.#conversation.receivers[direction];
-    observer.onEnd(this, direction, code);
+    observer.onEnd(this, direction);
     if (code !== 'EOF' || request !== null)
       observer.onFailure({ during: 'connection', peer, code }, request);
   }

@@ -27,18 +27,22 @@ export interface NetworkObserver {
   /** The process closes or resets the connection. */
   onClose(connection: ObservedConnection): void;
   /** Called when the process sees that the connection has ended. `direction` is the one in which it sends. */
-  onEnd(connection: ObservedConnection, direction: Direction, code: string): void;
+  onEnd(connection: ObservedConnection, direction: Direction): void;
   /** Called when a connection fails. `request` is the oldest request that is still waiting for a response. */
   onFailure(failure: NetworkFailure, request: Message | null): void;
+}
+
+interface ObservedEnd {
+  readonly isOver: boolean;
+  readonly isClosed: boolean;
+  readonly hasTimedOut: boolean;
 }
 
 export interface ObservedConnection {
   /** The host that connected, and the host that accepted. */
   readonly hosts: readonly [string, string];
   /** The two ends, by the direction in which each one sends. */
-  readonly ends: Readonly<
-    Record<Direction, { readonly isOver: boolean; readonly isClosed: boolean }>
-  >;
+  readonly ends: Readonly<Record<Direction, ObservedEnd>>;
   /** True if a `refuse` fault has reset the connection, possibly right after its handshake. */
   readonly wasRefused: boolean;
   /** The requests whose response the caller is still waiting for. */

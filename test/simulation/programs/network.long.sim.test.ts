@@ -269,6 +269,22 @@ test('an uncaught error of a connection restarts a program, unless the test is s
   );
 });
 
+test('a split explains the reset from a peer whose keep-alive has given up during it', async () => {
+  const accept = (socket: net.Socket) =>
+    socket
+      .setKeepAlive(true, 1000)
+      .on('error', ignore)
+      .once('data', () => socket.end());
+  const server: Program = () => net.createServer(accept).listen(80);
+  const client: Program = ({ sleep }) => {
+    const socket = net.connect(80, 'server').resume();
+    socket.write('ping');
+    return Promise.race([once(socket, 'close'), sleep(60_000)]);
+  };
+  const result = await simulate({ seeds: 20, faults: ['split'], programs: { server, client } });
+  expect(result.mostCommonCause).toMatch(/^"read ECONNRESET" in client, .* after split$/);
+});
+
 test('a port in use and an unknown host are failures, also after a fault', async () => {
   const twice: Program = (world) => [web(world), web(world)];
   expect((await failure({ programs: { twice } }, ({ sleep }) => sleep(9))).message).toMatch(

@@ -116,7 +116,10 @@ export class FaultHistory {
 
   /** Returns the fault that broke the connection, or null if none did. */
   faultThatBroke(connection: ObservedConnection): FaultName | null {
-    return this.#broken.get(connection) ?? (connection.wasRefused ? 'refuse' : null);
+    const known = this.#broken.get(connection) ?? (connection.wasRefused ? 'refuse' : null);
+    // An end times out only while the network is cut. That also explains the reset which its peer gets later.
+    const hasTimedOut = Object.values(connection.ends).some((end) => end.hasTimedOut);
+    return known ?? (hasTimedOut ? this.latestOutage : null);
   }
 
   /** The fault that explains why something that began at `sinceMs` has not ended yet. */

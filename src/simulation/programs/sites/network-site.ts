@@ -110,11 +110,9 @@ export class NetworkSite implements NetworkObserver {
     if (cause !== null) history.markBroken([connection], cause.fault);
   }
 
-  onEnd(connection: ObservedConnection, direction: Direction, code: string): void {
+  onEnd(connection: ObservedConnection, direction: Direction): void {
     const { history, excuses } = this.#context;
-    // A keep-alive timeout only happens when the network is cut, so blame the latest outage.
-    const fault =
-      history.faultThatBroke(connection) ?? (code === 'ETIMEDOUT' ? history.latestOutage : null);
+    const fault = history.faultThatBroke(connection);
     const isOwnRequest = direction === 'requests';
     const resource = connection.hosts[isOwnRequest ? 1 : 0];
     excuses.onConnectionFailure(fault && { fault, resource, isOwnRequest });
