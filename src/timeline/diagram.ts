@@ -22,6 +22,8 @@ export type RowKind = 'message' | 'client' | 'fault' | 'recovery' | 'state' | 'l
 export interface Row extends DiagramStep {
   readonly kind: RowKind;
   readonly event: TimelineEvent;
+  /** For an SQL statement: the name of its connection, such as `api#2`. */
+  readonly connection?: string;
   /** The starts of the faults that can have dropped this message. */
   readonly lostBy?: readonly TimelineEvent[];
 }
@@ -209,7 +211,8 @@ function programRunContent(event: TimelineEvent): Content | null {
   return inLane(clusterLane, 'state', `${event.node} leads in term ${event.term}`);
 }
 
-function stepContent({ role, from, to, text, isLost }: StepEvent): Content {
+function stepContent({ role, from, to, text, isLost, connection }: StepEvent): Content {
   const kind = role !== 'action' ? role : to === null ? 'state' : 'message';
-  return { kind, from: from ?? allLanes, to, text, ...(isLost && { isLost }) };
+  const optional = { ...(isLost && { isLost }), ...(connection !== undefined && { connection }) };
+  return { kind, from: from ?? allLanes, to, text, ...optional };
 }

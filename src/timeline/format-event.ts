@@ -18,6 +18,7 @@ import type {
   NodeCondition,
   TimelineEvent,
 } from './event.ts';
+import type { StepEvent } from './program-events.ts';
 import { fieldOf, type StateEvent } from './program-events.ts';
 
 /** Events with the same topic become one sentence: `node1 and node3 believe that node2 is dead`. */
@@ -123,14 +124,19 @@ function toStatement(event: TimelineEvent, before: ClusterState): Statement | nu
     case 'state':
       return describeState(event, before);
     case 'step':
-      return event.role === 'fault' || event.role === 'failure'
-        ? single(event.from === null ? event.text : `${event.from}: ${event.text}`)
-        : null;
+      return event.role === 'fault' || event.role === 'failure' ? single(stepText(event)) : null;
     case 'verdict':
       return event.verdict === 'invalid' ? single(event.why) : null;
     default:
       return null;
   }
+}
+
+/** For example `api#2: COMMIT → response lost`. */
+export function stepText({ from, connection, text }: StepEvent): string {
+  if (from === null) return text;
+  // The sender of a response is the database, but its connection says more.
+  return `${connection ?? from}: ${text}`;
 }
 
 /** Describes the gateway's condition in one sentence, both as an event and as a state. */

@@ -54,8 +54,15 @@ function nearViolation(events: readonly TimelineEvent[], ms: number): readonly T
   const times = isViolation
     ? [verdict.t, ...verdict.witness.flatMap((each) => [startOf(each), each.t])]
     : [events.at(-1)?.t ?? 0];
-  const kept = events.filter(
-    (event) => !isFrequent(event) || times.some((t) => Math.abs(event.t - t) <= ms),
+  // The relevant steps are always kept, so they need the transactions around them.
+  const relevant = events.flatMap((each) =>
+    each.kind === 'step' && each.isRelevant ? [each.t] : [],
+  );
+  const anchors = [...times, ...relevant];
+  const kept = events.filter((event) =>
+    event.kind === 'sql-transaction'
+      ? anchors.some((t) => event.t - ms <= t && t <= event.t + event.ms + ms)
+      : !isFrequent(event) || times.some((t) => Math.abs(event.t - t) <= ms),
   );
   const left = (events.length - kept.length).toLocaleString('en');
   const where = isViolation ? 'far from the violation' : 'before the end';

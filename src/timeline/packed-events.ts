@@ -37,7 +37,7 @@ export function packEvents(events: readonly TimelineEvent[]): string {
   const order: number[] = [];
   let before = 0;
   for (const event of events) {
-    const { program, ...own } = event as unknown as Fields & { readonly program?: Fields };
+    const { program, own } = splitFields(event);
     const fields = definedIn(own);
     const inner = definedIn(program ?? {});
     const name = `${event.kind} ${fields} ${inner}`;
@@ -83,6 +83,13 @@ export function unpackEvents(text: string): readonly TimelineEvent[] {
     }
     return event as unknown as TimelineEvent;
   });
+}
+
+/** Only the `program` of a message is an object with columns of its own. That of a transaction is a name. */
+function splitFields(event: TimelineEvent): { own: Fields; program: Fields | undefined } {
+  if (event.kind !== 'message') return { own: event as unknown as Fields, program: undefined };
+  const { program, ...own } = event;
+  return { own, program: program as Fields | undefined };
 }
 
 function definedIn(fields: Fields): readonly string[] {

@@ -49,6 +49,8 @@ export interface StepEvent extends Moment {
   readonly isLost: boolean;
   /** For a step of an SQL statement: the name of its connection, such as `api#2`. */
   readonly connection?: string;
+  /** Set if the statement begins to wait for a lock: the connection that holds it. */
+  readonly waitsFor?: string;
   /** How long its fault lasts; null: it starts none. */
   readonly ms: number | null;
   /** True for the few steps near the faults and the failure. */
@@ -65,6 +67,11 @@ export interface TransactionEvent extends Moment {
   /** How long it has lasted. One that is still `open` lasts until the end of the run. */
   readonly ms: number;
   readonly outcome: 'commit' | 'rollback' | 'open';
+}
+
+/** The name of a step's sender or receiver for a reader: `api#2` instead of `api` for an SQL statement. */
+export function withConnection(lane: string, connection: string | undefined): string {
+  return connection?.startsWith(`${lane}#`) ? connection : lane;
 }
 
 /** The single lane that represents all nodes of the simulated cluster. */

@@ -41,6 +41,7 @@ export function eventsOfSteps(
       ...arrowOf(step, programs),
       ms: event.kind === 'program-fault' ? lengthOf(event.fault) : null,
       ...(connection !== undefined && { connection }),
+      ...(event.kind === 'lock-wait' && { waitsFor: event.holder }),
       isRelevant,
       stack,
     };

@@ -8,6 +8,7 @@
 
 import type { Row } from '../diagram.ts';
 import type { VerdictEvent, WitnessOperation } from '../event.ts';
+import { withConnection } from '../program-events.ts';
 import { lastOf, missedWriteOf, startOf } from '../verdict.ts';
 import { explainCrash } from './crash.ts';
 import { type Cause, findingAt, inOrder, noFault, summaryAt } from './findings.ts';
@@ -58,17 +59,23 @@ function causeOfFailedTest(
   return { findings, rows, failing: new Set(), outages: [] };
 }
 
+const lockWaitsMax = 4;
+
 /**
- * Explains a failure of `simulate` by listing its faults. They need no further selection, because the
- * simulator has already removed all faults that the failure does not need.
+ * Explains a failure of `simulate` by listing its faults, and the last waits for SQL locks. The faults need
+ * no further selection, because the simulator has already removed all that the failure does not need.
  */
 function causeInSteps(all: readonly Row[]): Cause {
   const rows = all.filter(({ event }) => event.kind === 'step' && event.isRelevant);
+  const waits = rows.filter(({ event }) => 'waitsFor' in event).slice(-lockWaitsMax);
   const findings = rows.flatMap((row) => {
-    const { kind, from, to, text } = row;
-    if (kind !== 'fault' && kind !== 'failure') return [];
-    const who = from === allLanes ? '' : to === null ? `${from}: ` : `${from} → ${to}: `;
-    return [findingAt(row, `${who}${text}`, kind)];
+    const { kind, from, to, text, connection } = row;
+    const tone = kind === 'fault' || kind === 'failure' ? kind : 'plain';
+    if (tone === 'plain' && !waits.includes(row)) return [];
+    const ends = (to === null ? [from] : [from, to]).map((lane) =>
+      withConnection(lane, connection),
+    );
+    return [findingAt(row, from === allLanes ? text : `${ends.join(' → ')}: ${text}`, tone)];
   });
   const hasFaults = all.some(({ kind }) => kind === 'fault');
   return {

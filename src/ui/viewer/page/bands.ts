@@ -1,7 +1,7 @@
 // Faults and failed nodes as intervals of time, in rows that do not overlap.
 
 import type { NodeCondition, TimelineEvent } from '../../../timeline/event.ts';
-import { faultText, isImpliedByCondition } from '../../../timeline/format-event.ts';
+import { faultText, isImpliedByCondition, stepText } from '../../../timeline/format-event.ts';
 
 export interface Band {
   readonly label: string;
@@ -30,7 +30,7 @@ export class Bands {
     if (event.kind === 'step' && event.ms !== null) {
       const key = `step ${++this.#steps}`;
       const end = event.t + event.ms;
-      this.#start(key, event.t, event.from === null ? event.text : `${event.from}: ${event.text}`);
+      this.#start(key, event.t, stepText(event));
       this.#timed.set(key, end);
     }
     if (event.kind === 'condition') {

@@ -9,6 +9,7 @@ import { fieldOf } from '../../../timeline/program-events.ts';
 import { timeText, visible } from './descriptions.ts';
 import { placeText } from './sequence.tsx';
 import type { State } from './shown-state.ts';
+import { OpenTransactions } from './tracks.tsx';
 
 export function DetailsPanel(props: {
   readonly state: State;
@@ -36,6 +37,7 @@ export function DetailsPanel(props: {
       )}
       <PublishedStates clusterState={clusterState} />
       {row !== undefined && <Source state={state} stack={stackOf(row.event)} />}
+      {row !== undefined && <OpenTransactions state={state} t={row.t} />}
     </div>
   );
 }

@@ -5,7 +5,7 @@ import { lossText, type Row, type RowKind } from '../../../timeline/diagram.ts';
 import { allLanes } from '../../../timeline/explain/steps.ts';
 
 export interface Filter {
-  /** The search text. Every word must occur in a row's text or lanes. */
+  /** The search text. Every word must occur in a row's text, lanes or connection. */
   readonly query: string;
   /** The kinds of rows to hide. Faults and failures cannot be hidden. */
   readonly hidden: readonly RowKind[];
@@ -64,7 +64,7 @@ function predicateOf({ query, hidden, lane }: Filter): (row: Row) => boolean {
   const matches = (row: Row): boolean => {
     const loss = row.isLost ? `lost ${lossText(row)}` : '';
     const full = row.event.kind === 'operation' ? (row.event.fullText ?? '') : '';
-    const text = `${row.from} ${row.to ?? ''} ${row.text} ${full} ${loss}`.toLowerCase();
+    const text = [row.from, row.to, row.connection, row.text, full, loss].join(' ').toLowerCase();
     return words.every((word) => text.includes(word));
   };
   return (row) =>

@@ -4,11 +4,14 @@
 import type { ClusterState } from '../../../timeline/cluster-state.ts';
 import { labelOf, type Row, type RowKind } from '../../../timeline/diagram.ts';
 import { allLanes } from '../../../timeline/explain/steps.ts';
+import { withConnection } from '../../../timeline/program-events.ts';
 import { laneName, standingOf, timeText, visible } from './descriptions.ts';
-import { useLayoutEffect, useRef, useState } from './preact.ts';
+import { useLayoutEffect, useMemo, useRef, useState } from './preact.ts';
 import type { State } from './shown-state.ts';
+import { layOutTracks, type TrackLayout } from './track-layout.ts';
+import { TrackHeadings, TrackLegend, Tracks, trackStyle } from './tracks.tsx';
 
-/** The height of a row in pixels. It must match sequence.css. */
+/** The height of a row in pixels. It must match sequence.css and tracks.css. */
 const rowHeight = 26;
 /** Extra rows that are drawn above and below the view, so that fast scrolling shows no gap. */
 const spareRows = 12;
@@ -24,11 +27,11 @@ export function Sequence({ state, clusterState }: SequenceProps) {
   const [top, setTop] = useState(0);
   const inView = Math.ceil((frame.current?.clientHeight ?? innerHeight) / rowHeight);
   const first = Math.max(0, Math.min(top, rows.length - inView) - spareRows);
+  const last = first + inView + 2 * spareRows;
+  const layout = useMemo(() => layOutTracks(rows, state.transactions), [rows, state.version]);
   useLayoutEffect(() => reveal(frame.current, current), [rows, rows[current]]);
   const onKeyDown = (event: KeyboardEvent): void => {
-    const page = Math.max(1, inView - 3);
-    const steps = { ArrowDown: 1, ArrowUp: -1, PageDown: page, PageUp: -page };
-    const step = { ...steps, Home: -rows.length, End: rows.length }[event.key];
+    const step = stepOfKey(event.key, Math.max(1, inView - 3), rows.length);
     if (step === undefined) return;
     event.preventDefault();
     state.chooseRow(current + step);
@@ -43,13 +46,14 @@ export function Sequence({ state, clusterState }: SequenceProps) {
   return (
     <section class="sequence" aria-label="Sequence diagram">
       <Filters state={state} shown={rows.length} />
+      {layout.count > 0 && <TrackLegend />}
       <div
-        class="frame"
+        class={layout.count > 0 ? 'frame with-tracks' : 'frame'}
         ref={frame}
-        style={{ '--lanes': Math.max(1, lanes.length) }}
+        style={{ '--lanes': Math.max(1, lanes.length), ...trackStyle(layout) }}
         onScroll={({ currentTarget }) => setTop(Math.floor(currentTarget.scrollTop / rowHeight))}
       >
-        <Lanes state={state} clusterState={clusterState} />
+        <Lanes {...{ state, clusterState, layout, top }} />
         <div
           class="rows"
           role="listbox"
@@ -60,7 +64,7 @@ export function Sequence({ state, clusterState }: SequenceProps) {
           onKeyDown={onKeyDown}
           onClick={onClick}
         >
-          {rows.slice(first, first + inView + 2 * spareRows).map((row, at) => (
+          {rows.slice(first, last).map((row, at) => (
             <RowMark
               key={first + at}
               {...{ state, row, lanes }}
@@ -68,11 +72,17 @@ export function Sequence({ state, clusterState }: SequenceProps) {
               current={current}
             />
           ))}
+          {layout.count > 0 && <Tracks {...{ state, layout, first, last }} />}
         </div>
         {rows.length === 0 && <p class="empty">Nothing matches.</p>}
       </div>
     </section>
   );
+}
+
+/** By how many rows a key moves the selection. */
+function stepOfKey(key: string, page: number, all: number): number | undefined {
+  return { ArrowDown: 1, ArrowUp: -1, PageDown: page, PageUp: -page, Home: -all, End: all }[key];
 }
 
 /** Scrolls only if the row is out of view. */
@@ -141,9 +151,11 @@ function Filters({ state, shown }: { readonly state: State; readonly shown: numb
 }
 
 /** The lane headings. Each shows its node's current role, and a click on it shows only that lane's rows. */
-function Lanes({ state, clusterState }: SequenceProps) {
+function Lanes(props: SequenceProps & { readonly layout: TrackLayout; readonly top: number }) {
+  const { state, clusterState, layout, top } = props;
   return (
     <ul class="lanes" aria-label="Lanes">
+      {layout.count > 0 && <TrackHeadings layout={layout} top={top} />}
       {state.lanes.map((lane) => {
         const node = clusterState.nodes.get(lane);
         const {
@@ -212,7 +224,8 @@ function RowMark(props: {
 }
 
 /** For example `n1 → n2: `. */
-export function placeText({ from, to }: Row): string {
+export function placeText({ from, to, connection }: Row): string {
   if (from === allLanes) return '';
-  return `${laneName(from)}${to === null ? '' : ` → ${laneName(to)}`}: `;
+  const nameOf = (lane: string): string => laneName(withConnection(lane, connection));
+  return `${nameOf(from)}${to === null ? '' : ` → ${nameOf(to)}`}: `;
 }

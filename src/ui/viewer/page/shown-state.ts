@@ -16,6 +16,7 @@ import { Playhead, type Range } from './playhead.ts';
 import { Rates } from './rates.ts';
 import { ReplicaHistory } from './replica-history.ts';
 import { RowList } from './row-list.ts';
+import { Transactions } from './transactions.ts';
 
 type Connection = 'connecting' | 'open' | 'lost' | 'refused' | 'complete';
 export type Tab = 'story' | 'details' | 'events' | 'nodes' | 'keys' | 'faults';
@@ -44,6 +45,7 @@ export class State {
   lines: EventLine[] = [];
   passages: PassageEvent[] = [];
   diagram = new Diagram();
+  transactions = new Transactions();
   /** Excerpts of the user's code, by source location. */
   readonly sources = new Map<string, string>();
   verdict: VerdictEvent | null = null;
@@ -78,6 +80,7 @@ export class State {
     this.lines = [];
     this.passages = [];
     this.diagram = new Diagram();
+    this.transactions = new Transactions();
     this.verdict = null;
     this.#formatter = new EventFormatter();
     this.version += 1;
@@ -304,6 +307,7 @@ export class State {
     this.bands.add(event);
     this.#addRow(event);
     this.replicas.add(event);
+    this.transactions.add(event);
     this.eventStore.add(event);
     if (event.kind === 'source') this.sources.set(event.place, event.code);
     if (event.kind === 'passage') this.passages.push(event);
