@@ -18,8 +18,16 @@ const opening = `const fs = require('node:fs'), file = __dirname + '/data/shop.d
   const print = (db, sql) => console.log(Object.values(db.prepare(sql).get()));
   const attempt = (work) => { try { work(); } catch ({ message }) { console.log(message); } };`;
 
-function open(path: string) {
-  return new (Object(process.getBuiltinModule('node:sqlite')).DatabaseSync)(path);
+function open(path: string, options = {}) {
+  return new (Object(process.getBuiltinModule('node:sqlite')).DatabaseSync)(path, options);
+}
+
+function createRealFile(): string {
+  const path = join(dirname(save({ a: '' })), 'shop.db');
+  const db = open(path);
+  db.exec('create table t(a); insert into t values (7)');
+  db.close();
+  return path;
 }
 
 /** A program that checks the sum of two accounts at each start, and then runs `transfer`. */
@@ -72,6 +80,25 @@ describe.runIf(isBuiltin('node:sqlite'))('a database file', () => {
       writer.close();
       reader.close();
       print(open(path), 'select a from t');`,
+    ],
+    [
+      'is opened later and again with open()',
+      `const path = __dirname + '/a.db';
+      const [writer, reader] = [false, true].map((readOnly) => open(path, { open: false, readOnly }));
+      attempt(() => writer.exec('select 1'));
+      attempt(() => reader.open());
+      attempt(() => open(file, { open: false }).open());
+      console.log(fs.existsSync(path));
+      for (const sql of ['pragma journal_mode = wal; create table t(a)', 'insert into t values (1)']) {
+        writer.open();
+        reader.open();
+        attempt(() => writer.open());
+        writer.exec(sql);
+        print(reader, 'select count(*) from t');
+        console.log(reader.prepare('pragma database_list').get().file === path);
+        reader.close();
+        writer.close();
+      }`,
     ],
   ])('%s as in Node.js', (_, code) => expectSameAsNode({ 'main.js': opening + code }));
 
@@ -132,6 +159,39 @@ describe.runIf(isBuiltin('node:sqlite'))('a database file', () => {
     const programs = { bank: bank(['begin', take, give, 'commit']) };
     const { evidence } = await simulate({ out, seeds: 50, programs });
     expect(evidence.faults?.effective.crash).toBeGreaterThan(0);
+  });
+
+  test.each([true, false])(
+    'that is real has a reader that outlives its run (open: %s)',
+    async (isOpen) => {
+      const path = createRealFile();
+      const prepare = () => {
+        const db = open(path, { readOnly: true, open: isOpen });
+        if (!isOpen) db.open();
+        return db.prepare('select a, unixepoch() - ? as age from t');
+      };
+      let kept: ReturnType<typeof prepare>;
+      const seen: string[] = [];
+      await simulate({ seeds: 3, faults: [] }, async ({ sleep }) => {
+        kept ??= prepare();
+        await sleep(5000);
+        seen.push(Object.values(kept.get(Math.floor(Date.now() / 1000))).join());
+      });
+      expect(seen.length).toBeGreaterThan(2);
+      expect(new Set(seen)).toEqual(new Set(['7,0']));
+    },
+  );
+
+  test('that a run has changed cannot be read through a connection of an earlier run', async () => {
+    const path = createRealFile();
+    let reader: ReturnType<typeof open>;
+    const error = await failure({}, () => {
+      if (reader !== undefined) open(path).exec('delete from t');
+      reader ??= open(path, { readOnly: true });
+      reader.prepare('select * from t').all();
+    });
+    expect(error.code).toBe('not-simulated');
+    expect(error.message).toMatch(/another run or start/);
   });
 
   test('cannot be used through a connection of an earlier run', async () => {

@@ -42,7 +42,6 @@ describe.runIf(isBuiltin('node:sqlite'))('node:sqlite', () => {
 
   test.each([
     `new sqlite.DatabaseSync('file:' + file)`,
-    'new sqlite.DatabaseSync(file, { open: false }).open()',
     `new sqlite.DatabaseSync(file); require('fs').writeFileSync(file, 'a')`,
     `new sqlite.DatabaseSync(file); require('fs').appendFileSync(file, 'a')`,
     `new sqlite.DatabaseSync(file).exec('pragma journal_mode = wal; create table t(a)');

@@ -23,9 +23,14 @@ const databaseOf = new WeakMap<object, object>();
 
 const insideHint = 'open the database inside the program, and use it only there';
 
+/** True for a database in memory or a temporary one. No other connection can reach it. */
+export function isPrivatePath(path: string): boolean {
+  return /^((file:)?:memory:)?$/.test(path);
+}
+
 export function openDatabase(guest: Guest, driver: Driver, options: OpenOptions): object {
   const { path, mode, openAt } = options;
-  const isPrivate = /^((file:)?:memory:)?$/.test(path);
+  const isPrivate = isPrivatePath(path);
   const file = isPrivate ? null : acquireFile(guest, driver, options);
   let database: object;
   try {
@@ -35,8 +40,14 @@ export function openDatabase(guest: Guest, driver: Driver, options: OpenOptions)
     file?.release();
     throw error;
   }
-  const connection = new Connection(driver, database, file, mode);
-  if (file !== null) guest.atEnd(() => connection.abort());
+  const connection = new Connection(driver, database, file, mode).onOpen();
+  if (file !== null) guest.atEnd(() => connection.onProcessEnd());
+  return database;
+}
+
+/** Lets guests use a database that is not open yet, so that they get the binding's own errors. */
+export function acceptUnopened(driver: Driver, database: object): object {
+  new Connection(driver, database, null, 'read');
   return database;
 }
 
@@ -69,7 +80,7 @@ export function connectionOf(guest: Guest, driver: Driver, database: unknown): C
   if (known !== undefined) return known;
   if (database === undefined || !driver.isOpenInMemory(database as object))
     throw guest.refuse('a SQLite database from before the simulation', insideHint);
-  return new Connection(driver, database as object, null, 'write');
+  return new Connection(driver, database as object, null, 'write').onOpen();
 }
 
 export function isConnected(database: unknown): boolean {
@@ -142,8 +153,10 @@ export class Connection {
    */
   #busyTimeoutMs = 0;
   #runningCalls = 0;
-  #isOpen = true;
+  #isOpen = false;
   #isAborted = false;
+  /** True for a reader that has outlived its process. It has given its file back. */
+  #isKept = false;
 
   constructor(driver: Driver, database: object, file: DatabaseFile | null, mode: OpenMode) {
     this.file = file;
@@ -151,8 +164,13 @@ export class Connection {
     this.#database = database;
     this.#mode = mode;
     connections.set(database, this);
-    defineFunctions(driver, database);
+  }
+
+  onOpen(): this {
+    this.#isOpen = true;
+    defineFunctions(this.#driver, this.#database);
     this.#takeBusyTimeout();
+    return this;
   }
 
   /** Runs a statement. If it can change what a crash leaves behind, it is a step and an injection point. */
@@ -178,19 +196,38 @@ export class Connection {
       return /database_list/i.test(sql) ? this.#withSimulatedPath(work()) : work();
     } finally {
       this.#runningCalls -= 1;
-      if (this.#isAborted) this.abort();
+      if (this.#isAborted) this.#abort();
       else if (isAboutTimeout) this.#takeBusyTimeout();
     }
   }
 
   expectUsable(guest: Guest): void {
-    if (!this.#isAborted) return;
+    if (!this.#isAborted && !this.#isOutdated(guest)) return;
     if (!guest.isAlive) throw new Error('the process has ended');
     throw guest.refuse('a SQLite connection of another run or start', insideHint);
   }
 
-  /** Ends the connection because its process has died. */
-  abort(): void {
+  /**
+   * Ends the connection, unless it only reads an unchanged real file. That file is the same in every run, so
+   * a program that is a function may keep the connection. SQLite goes on reading the removed copy.
+   */
+  onProcessEnd(): void {
+    const isKept = this.#mode === 'read' && this.file?.isPlainRealFile === true;
+    if (!isKept) {
+      this.#abort();
+      return;
+    }
+    if (this.#isOpen) this.file?.release();
+    this.#isKept = true;
+  }
+
+  /** A kept reader could not see what a later run or start has written to its file. */
+  #isOutdated(guest: Guest): boolean {
+    if (!this.#isKept || this.file === null) return false;
+    return mountOf(guest)?.calls.hasWritten(this.file.path) === true;
+  }
+
+  #abort(): void {
     this.#isAborted = true;
     // A function of the program that SQLite has called may be running. Then `use` closes the connection.
     if (!this.#isOpen || this.#runningCalls > 0) return;
@@ -199,7 +236,7 @@ export class Connection {
   }
 
   onClose(): void {
-    if (this.#isOpen) this.file?.release();
+    if (this.#isOpen && !this.#isKept) this.file?.release();
     this.#isOpen = false;
   }
 

@@ -20,6 +20,10 @@ export type OpenMode = 'read' | 'write' | 'create';
 /** The files beside a database that can hold a part of its state. */
 const logSuffixes = ['-wal', '-journal'];
 
+/** The byte of a database's header that shows WAL mode, and its value in that mode. */
+const writeVersionOffset = 18;
+const walVersion = 2;
+
 const lent = new WeakMap<File, DatabaseFile>();
 
 export class DatabaseFile {
@@ -65,6 +69,17 @@ export class DatabaseFile {
 
   get copyPath(): string {
     return this.#copyPath;
+  }
+
+  /**
+   * True if the copy is still the same as the real file, and a reader needs nothing but its open descriptor.
+   * A database in WAL mode also needs the files beside it.
+   */
+  get isPlainRealFile(): boolean {
+    if (this.#file.isSimulated) return false;
+    const version = new Uint8Array(1);
+    this.#original.read(version, writeVersionOffset);
+    return version[0] !== walVersion;
   }
 
   /**

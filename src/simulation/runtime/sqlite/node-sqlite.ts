@@ -1,13 +1,18 @@
 // `node:sqlite` for guests. connection.ts has what it shares with better-sqlite3.
 
+import fs from 'node:fs';
 import { pathOf } from '../../files/node/arguments.ts';
-import { outside } from '../guest.ts';
+import { createScratchPath } from '../../files/scratch-files.ts';
+import { type Guest, outside } from '../guest.ts';
 import { type Call, type Replacement, replace } from '../replacement.ts';
 import {
+  acceptUnopened,
   connectionOf,
   databaseMethods,
   forQueries,
   isConnected,
+  isPrivatePath,
+  type OpenOptions,
   openDatabase,
   statementMethods,
   trackStatements,
@@ -75,32 +80,62 @@ function createDriver(DatabaseSync: Sqlite['DatabaseSync']): Driver {
   };
 }
 
-/** The databases in memory that guests have created, and which they may therefore open later. */
-const inMemory = new WeakSet<object>();
+/** What a guest has asked for when it created a database, which it may open again and again. */
+interface Target extends Pick<OpenOptions, 'path' | 'mode'> {
+  /**
+   * The path of a native database is fixed, but a file has a new private copy each time it is opened. So the
+   * native path is a symbolic link, which SQLite resolves. Null if the database has no file.
+   */
+  readonly linkPath: string | null;
+}
 
-const openHint = 'create a new DatabaseSync each time, without the option open: false';
+const targets = new WeakMap<object, Target>();
 
 function construct(driver: Driver, { guest, real }: Call, [given, ...rest]: unknown[]): object {
   const { readOnly, open: opensNow = true } = Object(rest[0]);
   const path = pathOf(given);
-  const openAt = (realPath: string) => real(realPath, ...rest) as object;
+  const linkPath = isPrivatePath(path) ? null : createScratchPath();
+  const target: Target = { path, mode: readOnly ? 'read' : 'create', linkPath };
+  const create = () => real(linkPath ?? path, ...rest) as object;
   const database = opensNow
-    ? openDatabase(guest, driver, { path, mode: readOnly ? 'read' : 'create', openAt })
-    : openAt(path);
-  if (/^(file:)?:memory:$/.test(path)) inMemory.add(database);
+    ? openTarget(guest, driver, target, create)
+    : acceptUnopened(driver, create());
+  targets.set(database, target);
   return database;
 }
 
-/** The path of a database is fixed when it is created, but a file has its private copy only while open. */
 function open(driver: Driver, { guest, self, real }: Call): void {
   const database = self as Database;
   if (database.isOpen) return void real();
-  if (!inMemory.has(database)) throw guest.refuse('open() of a SQLite file', openHint);
-  const openAt = (): object => {
+  const target = targets.get(database);
+  if (target === undefined)
+    throw guest.refuse(
+      'open() of a SQLite database from before the simulation',
+      'create it inside the program',
+    );
+  openTarget(guest, driver, target, () => {
     real();
     return database;
+  });
+}
+
+function openTarget(
+  guest: Guest,
+  driver: Driver,
+  target: Target,
+  openNative: () => object,
+): object {
+  const { path, mode, linkPath } = target;
+  const openAt = (realPath: string): object => {
+    if (linkPath === null) return openNative();
+    outside(() => fs.symlinkSync(realPath, linkPath));
+    try {
+      return openNative();
+    } finally {
+      outside(() => fs.unlinkSync(linkPath));
+    }
   };
-  openDatabase(guest, driver, { path: ':memory:', mode: 'create', openAt });
+  return openDatabase(guest, driver, { path, mode, openAt });
 }
 
 /** Watches the queries of a tag store, which prepares its statements without calling `prepare`. */
