@@ -1,5 +1,5 @@
-// SQL transactions as bars beside the sequence diagram. The timelines are written by hand, so these tests need
-// no PostgreSQL.
+// SQL transactions as bars beside the sequence diagram. The timelines are written by hand, so these tests
+// need no PostgreSQL.
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -86,7 +86,7 @@ describe.runIf(isBuiltin('node:sqlite'))('a database file', () => {
       `const path = __dirname + '/a.db';
       const [writer, reader] = [false, true].map((readOnly) => open(path, { open: false, readOnly }));
       attempt(() => writer.exec('select 1'));
-      attempt(() => reader.open());
+      attempt(() => open(path, { open: false, readOnly: true }).open());
       attempt(() => open(file, { open: false }).open());
       console.log(fs.existsSync(path));
       for (const sql of ['pragma journal_mode = wal; create table t(a)', 'insert into t values (1)']) {
