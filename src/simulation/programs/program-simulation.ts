@@ -23,9 +23,10 @@ import { Scheduler } from '../runtime/scheduler.ts';
 import type { RecordedResult } from '../search/replay-file.ts';
 import { baselineSeed } from '../search/search.ts';
 import type { FaultPlan, ServerRoles } from '../search/stored-plan.ts';
-import { formatCounterexample, formatTrace } from '../trace/counterexample.ts';
+import { formatCounterexample, formatFullTrace, formatTrace } from '../trace/counterexample.ts';
 import { eventsOfSteps, eventsOfTransactions } from '../trace/step-events.ts';
-import type { Step, Transaction } from '../trace/steps.ts';
+import type { Location, Step, Transaction } from '../trace/steps.ts';
+import { Conditions } from './eventually.ts';
 import { withErrorLogs } from './excuses/error-log.ts';
 import { type Delay, FaultHistory } from './excuses/fault-history.ts';
 import { FaultSource, type ProgramPlan } from './faults/fault-source.ts';
@@ -117,6 +118,7 @@ class ProgramSimulation implements RunContext, ServiceRun {
   readonly network: Network;
   readonly history = new FaultHistory(this.scheduler);
   readonly servers: Servers;
+  readonly conditions = new Conditions();
   readonly isExplained: boolean;
   readonly uses: UseLog | null;
   readonly usages: readonly UsageObserver[];
@@ -197,7 +199,7 @@ class ProgramSimulation implements RunContext, ServiceRun {
       ...ending,
       ...this.#faults.observations,
       elapsedMs: this.scheduler.nowMs - this.#startMs,
-      isEndless: ending.symptom === hang,
+      isEndless: ending.symptom.startsWith(hang),
       plan: { ...this.#faults.plan, ...this.#learnedRoles },
       excuses: this.#excuses,
       usageProblems: this.usages.flatMap((usage) => usage.findProblem() ?? []),
@@ -205,6 +207,7 @@ class ProgramSimulation implements RunContext, ServiceRun {
       situations: this.#tally.situations,
       story: this.isExplained ? formatCounterexample(steps) : [],
       trace: formatTrace(steps),
+      ...(this.#options.detail === 'recorded' && { fullTrace: formatFullTrace(steps) }),
       evidence,
       events: this.#options.detail === 'recorded' ? this.#timeline(ending, evidence) : [],
     };
@@ -404,6 +407,8 @@ class ProgramSimulation implements RunContext, ServiceRun {
     this.#isSetUp = true;
     for (const program of [...this.#programs.values(), this.#test]) program.start();
     await this.#test.returned;
+    // A condition counts even if nothing awaits it. Otherwise a missing `await` would make the test pass.
+    if (this.conditions.firstOpen !== undefined) await this.conditions.untilAllClosed();
     // Yield once, so that an unhandled rejection of the test is reported first.
     await this.scheduler.sleep(0);
     this.record({ who: 'test', event: { kind: 'return' } });
@@ -444,12 +449,18 @@ class ProgramSimulation implements RunContext, ServiceRun {
     for (const step of this.#awaitedPrograms) this.record(step);
     const [healer] = this.#healers;
     const missing = healer === undefined ? null : this.servers.describeMissing(healer);
-    if (missing === null) this.#fail('', `the test ${what}`, hang);
-    else this.#fail(missing.program, `${missing.program} ${missing.what}`, 'does not recover');
+    const open = this.conditions.firstOpen;
+    if (missing !== null)
+      this.#fail(missing.program, `${missing.program} ${missing.what}`, 'does not recover');
+    else if (open === undefined) this.#fail('', `the test ${what}`, hang);
+    else {
+      const why = `"${open.label}" never becomes true; its check ${open.latestCheck}`;
+      this.#fail(open.program, why, `${hang}: ${open.label}`, open.location);
+    }
   }
 
-  #fail(who: string, why: string, symptom: string): void {
-    this.record({ who, event: { kind: 'failure', message: why } });
+  #fail(who: string, why: string, symptom: string, location: Location = null): void {
+    this.record({ who, event: { kind: 'failure', message: why }, location });
     this.#end({ verdict: 'invalid', why, symptom });
   }
 

@@ -1,24 +1,52 @@
 // Connects `simulate` to the seed search: defines its plans and runs, and collects totals over all seeds.
 
 import { monotonicMs } from '../../foundation/real-time.ts';
-import { outside } from '../runtime/guest.ts';
 import { withOrigins } from '../runtime/origins.ts';
-import { baselineSeed, type SearchResult, search } from '../search/search.ts';
-import type { Step } from '../trace/steps.ts';
+import { consecutiveSeeds } from '../search/run-seeds.ts';
+import {
+  type Attempt,
+  baselineSeed,
+  type SearchResult,
+  type SearchTarget,
+  search,
+} from '../search/search.ts';
+import { CoverageCounts } from './coverage.ts';
 import type { ProgramPlan } from './faults/fault-source.ts';
 import { simplerPlans } from './faults/shrink-faults.ts';
 import { ExcuseCounts } from './outcome.ts';
 import { type ProgramRunResult, runProgramPlan } from './program-simulation.ts';
+import { Progress } from './progress.ts';
 import { services } from './services/services.ts';
 import type { Settings } from './settings.ts';
-import type { SimulateResult } from './types.ts';
-import { loopIn } from './watchdog.ts';
 
-export type Finding = SearchResult<ProgramPlan, ProgramRunResult> &
-  Pick<SimulateResult, 'sometimes'> & { readonly excuses: ExcuseCounts };
+export type ProgramAttempt = Attempt<ProgramPlan, ProgramRunResult>;
 
-const progressMs = 5000;
-const progressSteps = 1000;
+export type Finding = SearchResult<ProgramPlan, ProgramRunResult> & { readonly totals: Totals };
+
+/** What all runs of a search have done together. */
+export class Totals {
+  /** All executions, including those that repeat a run or shrink a failure. */
+  runs = 0;
+  seeds = 0;
+  failed = 0;
+  readonly excuses = new ExcuseCounts();
+  readonly coverage = new CoverageCounts();
+  /** For each label of `sometimes`, the number of runs in which its condition was true. */
+  readonly situations = new Map<string, number>();
+
+  addSeed(run: ProgramRunResult): void {
+    this.seeds += 1;
+    this.failed += Number(run.verdict === 'invalid');
+    this.excuses.add(run.excuses);
+    this.coverage.add(run);
+    // A run without a verdict has ended before its assertions, so it has not tested a situation even if it
+    // has reached it.
+    for (const [label, isReached] of Object.entries(run.situations)) {
+      const counts = isReached && run.verdict !== 'unknown';
+      this.situations.set(label, (this.situations.get(label) ?? 0) + Number(counts));
+    }
+  }
+}
 
 export function baselinePlan(settings: Settings): ProgramPlan {
   const needsCluster = [...settings.services.keys()].some((name) => services[name].needsCluster);
@@ -26,48 +54,46 @@ export function baselinePlan(settings: Settings): ProgramPlan {
 }
 
 export async function searchSeeds(settings: Settings): Promise<Finding> {
-  const reached = new Map<string, number>();
-  const excuses = new ExcuseCounts();
-  const found = await search<ProgramPlan, ProgramRunResult>(
-    {
-      concurrency: 1,
-      generate: (seed, baseline) =>
-        baseline === null ? baselinePlan(settings) : { ...baseline.plan, seed, baseline },
-      run: (plan, isExamined) =>
-        runProgramPlan(plan, settings, { isExamined, onStep: createProgressReporter(plan.seed) }),
-      suspects: (one, other) => one.uses.suspects(other.uses),
-      planOf: (run) => run.plan,
-      variants: ({ plan }, { points }) => simplerPlans(plan, points),
+  const totals = new Totals();
+  const progress = new Progress(settings);
+  const target: SearchTarget<ProgramPlan, ProgramRunResult> = {
+    concurrency: 1,
+    generate: (seed, baseline) =>
+      baseline === null ? baselinePlan(settings) : { ...baseline.plan, seed, baseline },
+    run(plan, isExamined) {
+      progress.update(totals);
+      totals.runs += 1;
+      return runProgramPlan(plan, settings, { isExamined, onStep: progress.watchRun(plan.seed) });
     },
-    settings.seeds,
-    (run) => {
-      excuses.add(run.excuses);
-      // Count a label of `sometimes` only for runs with a verdict. A run without one ended before its
-      // assertions, so it has not tested the situation even if it reached it.
-      for (const [label, isReached] of Object.entries(run.situations))
-        reached.set(
-          label,
-          (reached.get(label) ?? 0) + Number(isReached && run.verdict !== 'unknown'),
-        );
-    },
+    suspects: (one, other) => one.uses.suspects(other.uses),
+    planOf: (run) => run.plan,
+    variants: ({ plan }, { points }) => simplerPlans(plan, points),
+  };
+  const options = { keepGoing: settings.keepGoing, onSeed: totals.addSeed.bind(totals) };
+  const found = await search(target, seedsOf(settings, monotonicMs()), options).finally(() =>
+    progress.erase(),
   );
-  const sometimes = Object.fromEntries(reached);
-  if (found.run.verdict === 'valid') return { ...found, sometimes, excuses };
-  const { story } = await withOrigins(() =>
-    runProgramPlan(found.plan, settings, { detail: 'explained' }),
-  );
-  return { ...found, run: { ...found.run, story }, sometimes, excuses };
+  return { ...found, totals };
 }
 
-/** Returns a function that reports the progress of a slow run on stderr. */
-function createProgressReporter(seed: string): (steps: readonly Step[]) => void {
-  let dueMs = monotonicMs() + progressMs;
-  const report = (steps: readonly Step[]): void => {
-    if (monotonicMs() < dueMs) return;
-    dueMs = monotonicMs() + progressMs;
-    process.stderr.write(`seed ${seed} is at step ${steps.length}${loopIn(steps)}\n`);
-  };
-  return (steps) => {
-    if (steps.length % progressSteps === 0) outside(() => report(steps));
-  };
+/** Yields at least one seed, however small the budget is. */
+function* seedsOf(
+  { firstSeed, seedCount, budgetMs }: Settings,
+  startMs: number,
+): Generator<string> {
+  for (const seed of consecutiveSeeds(firstSeed, seedCount)) {
+    yield seed;
+    if (budgetMs !== null && monotonicMs() - startMs >= budgetMs) return;
+  }
+}
+
+/** Runs the plan again to add its counterexample, whose source lines are too slow to collect in every run. */
+export async function explain(
+  { plan, run }: ProgramAttempt,
+  settings: Settings,
+): Promise<ProgramAttempt> {
+  const { story } = await withOrigins(() =>
+    runProgramPlan(plan, settings, { detail: 'explained' }),
+  );
+  return { plan, run: { ...run, story } };
 }

@@ -3,7 +3,6 @@
 import { namesIn } from '../../foundation/faults/kinds.ts';
 import { expectAmong, wrongArgument } from '../../foundation/input/arguments.ts';
 import { nodesRange } from '../cluster/plans/plan-file.ts';
-import { consecutiveSeeds } from '../search/run-seeds.ts';
 import { resolveGivenFile } from './given-file.ts';
 import type { ServiceInstance } from './services/service.ts';
 import { type ServiceName, serviceNames, services } from './services/services.ts';
@@ -26,11 +25,24 @@ const faultNames: readonly FaultName[] = namesIn('simulate', [
 
 export interface Settings
   extends Required<
-    Omit<SimulateOptions, 'seed' | 'seeds' | 'out' | 'artifacts' | 'programs' | ServiceName>
+    Omit<
+      SimulateOptions,
+      | 'seed'
+      | 'seeds'
+      | 'budgetMs'
+      | 'exceptFaults'
+      | 'out'
+      | 'artifacts'
+      | 'programs'
+      | ServiceName
+    >
   > {
   /** The built-in services that the options enable. */
   readonly services: ReadonlyMap<ServiceName, ServiceInstance>;
-  readonly seeds: readonly string[];
+  readonly firstSeed: number;
+  /** Infinite if only the budget ends the search. */
+  readonly seedCount: number;
+  readonly budgetMs: number | null;
   readonly test: Program;
   readonly programs: Readonly<Record<string, Program | FileProgram>>;
   /** False if `faults` is the default. */
@@ -47,11 +59,14 @@ export interface FileProgram extends Required<Omit<ProgramFile, 'file'>> {
 const optionNames: readonly (keyof SimulateOptions)[] = [
   'seeds',
   'seed',
+  'budgetMs',
+  'keepGoing',
   'nodes',
   'programs',
   ...serviceNames,
   'setup',
   'faults',
+  'exceptFaults',
   'strict',
   'addons',
   'timeMs',
@@ -60,6 +75,7 @@ const optionNames: readonly (keyof SimulateOptions)[] = [
 ];
 const seedsMax = 1_000_000;
 const timeMsMax = 86_400_000;
+const budgetMsMax = 30 * 86_400_000;
 
 export function parseSettings(
   options: SimulateOptions,
@@ -69,7 +85,7 @@ export function parseSettings(
   if (typeof options !== 'object' || options === null)
     throw wrongArgument('the options', 'an object', options);
   for (const name of Object.keys(options)) expectAmong('option', name, optionNames);
-  const { programs = {}, setup = () => undefined, faults = faultNames, strict = false } = options;
+  const { programs = {}, setup = () => undefined, strict = false, keepGoing = false } = options;
   const enabled = serviceNames.filter(
     (name) => options[name] !== undefined && options[name] !== false,
   );
@@ -84,12 +100,12 @@ export function parseSettings(
   if (taken !== undefined) throw wrongArgument('the name of a program', 'free', taken);
   for (const [name, program] of Object.entries({ setup, test }))
     if (typeof program !== 'function') throw wrongArgument(name, 'a function', program);
-  if (!Array.isArray(faults)) throw wrongArgument('faults', 'a list', faults);
-  for (const fault of faults) expectAmong('fault', fault, faultNames);
+  if (typeof keepGoing !== 'boolean') throw wrongArgument('keepGoing', 'true or false', keepGoing);
   return {
     setup,
-    faults,
+    faults: parseFaults(options),
     strict,
+    keepGoing,
     addons: parseAddons(options),
     test,
     services: new Map(enabled.map((name) => [name, services[name].create(options[name])])),
@@ -100,7 +116,7 @@ export function parseSettings(
       ]),
     ),
     hasChosenFaults: options.faults !== undefined,
-    seeds: parseSeeds(options),
+    ...parseSeeds(options),
     nodes: whole('nodes', options.nodes ?? 3, nodesRange.min, nodesRange.max),
     timeMs: whole('timeMs', options.timeMs ?? 300_000, 1, timeMsMax),
   };
@@ -136,13 +152,28 @@ function parseAddons({ addons = [] }: SimulateOptions): readonly string[] {
   throw wrongArgument('addons', 'a list of package names', addons);
 }
 
-function parseSeeds({
-  seed,
-  seeds = seed === undefined ? 100 : 1,
-}: SimulateOptions): readonly string[] {
+function parseFaults({
+  faults = faultNames,
+  exceptFaults = [],
+}: SimulateOptions): readonly FaultName[] {
+  for (const [option, names] of Object.entries({ faults, exceptFaults })) {
+    if (!Array.isArray(names)) throw wrongArgument(option, 'a list', names);
+    for (const name of names) expectAmong('fault', name, faultNames);
+  }
+  return faults.filter((name) => !exceptFaults.includes(name));
+}
+
+function parseSeeds({ seed, seeds, budgetMs }: SimulateOptions) {
   const given = seed ?? (process.env.DSYS_SEED || 1);
-  const first = whole('seed', /^\d+$/.test(String(given)) ? Number(given) : given, 0, 10 ** 15);
-  return [...consecutiveSeeds(first, whole('seeds', seeds, 1, seedsMax))];
+  const usual = seed === undefined ? 100 : 1;
+  const isOpenEnded = seeds === undefined && budgetMs !== undefined;
+  return {
+    firstSeed: whole('seed', /^\d+$/.test(String(given)) ? Number(given) : given, 0, 10 ** 15),
+    seedCount: isOpenEnded
+      ? Number.POSITIVE_INFINITY
+      : whole('seeds', seeds === undefined ? usual : seeds, 1, seedsMax),
+    budgetMs: budgetMs === undefined ? null : whole('budgetMs', budgetMs, 1, budgetMsMax),
+  };
 }
 
 function whole(name: string, value: unknown, min: number, max: number): number {

@@ -7,7 +7,7 @@
 
 import * as library from '../../database/client/connect.ts';
 import { connectOverride } from '../../database/client/platform/platform.ts';
-import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { DsysError } from '../../foundation/errors.ts';
 import { wrongArgument } from '../../foundation/input/arguments.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import { setImmediate } from '../../foundation/real-time.ts';
@@ -18,17 +18,24 @@ import {
   type FailureReport,
   reportOfError,
 } from '../../verification/artifacts/artifacts.ts';
-import { missedAllFaults, noEvidence } from '../../verification/checkers/evidence.ts';
+import { noEvidence } from '../../verification/checkers/evidence.ts';
 import { awaitDebugger } from '../runtime/debugger.ts';
 import { withOrigins } from '../runtime/origins.ts';
 import { inRuntime, installRuntime } from '../runtime/runtime.ts';
 import { formatProgramReplay, saveReplay, type TestCall } from '../search/replay-file.ts';
 import { hashOf } from '../search/search.ts';
 import { decodePlan } from '../search/stored-plan.ts';
+import { createFailureError, expectEvidence, expectSituations } from './failure-error.ts';
 import type { ProgramPlan } from './faults/fault-source.ts';
 import { formatPass } from './outcome.ts';
 import { type ProgramRunResult, runProgramPlan } from './program-simulation.ts';
-import { baselinePlan, type Finding, searchSeeds } from './search-seeds.ts';
+import {
+  baselinePlan,
+  explain,
+  type Finding,
+  type ProgramAttempt,
+  searchSeeds,
+} from './search-seeds.ts';
 import { parseSettings, type Settings } from './settings.ts';
 import { type NotedCall, noteCall, replayRequest, roleInReplay } from './test-runner.ts';
 import type { Program, SimulateOptions, SimulateResult } from './types.ts';
@@ -41,10 +48,13 @@ export type {
   Recovery,
 } from '../../verification/checkers/evidence.ts';
 export type {
+  Coverage,
+  CoveredPoint,
   FaultName,
   PostgresOptions,
   Program,
   ProgramFile,
+  SimulateFailure,
   SimulateOptions,
   SimulateResult,
   World,
@@ -115,20 +125,20 @@ async function search(
   let parts: Partial<FailureReport> = {};
   try {
     const found = await inRuntime(() => searchSeeds(settings));
-    const { seeds, undecided, traceHash, evidence, run } = found;
-    if (run.verdict !== 'valid') {
-      const test = { ...caller, args: args() };
-      const text = formatProgramReplay(found, test);
-      const recorded = directory === null ? {} : await recordedParts(found.plan, settings, test);
-      parts = { ...recorded, trace: run.trace, replay: { format: 'json', text } };
-      throw createFailureError(found, saveReplay(text, 'json', out));
-    }
-    expectEvidence(found);
-    if (seeds > 1) expectSituations(found);
-    const { excusedCrashes, mostCommonCause } = found.excuses;
-    const result = { seeds, undecided, excusedCrashes, mostCommonCause, traceHash, evidence };
-    if (mostCommonCause !== null) process.stderr.write(`${formatPass(result)}\n`);
-    return { ...result, sometimes: found.sometimes };
+    if (found.run.verdict === 'valid') return pass(found);
+    const test = { ...caller, args: args() };
+    const save = async (attempt: ProgramAttempt, count: number) => {
+      const explained = await inRuntime(() => explain(attempt, settings));
+      const text = formatProgramReplay(explained, test);
+      return { ...explained, count, text, replay: saveReplay(text, 'json', out) };
+    };
+    const [{ count } = { count: 0 }, ...others] = found.failures;
+    const first = await save(found, count);
+    const saved = [];
+    for (const other of others) saved.push(await save(other, other.count));
+    const recorded = directory === null ? {} : await recordedParts(found.plan, settings, test);
+    parts = { trace: found.run.trace, ...recorded, replay: { format: 'json', text: first.text } };
+    throw createFailureError(found, [first, ...saved], settings.keepGoing);
   } catch (error) {
     if (directory === null || !(error instanceof DsysError)) throw error;
     const configuration = Object.values(settings.programs).map((program) =>
@@ -137,6 +147,25 @@ async function search(
     const report = reportOfError(`simulate ${caller.test}`.trim(), error);
     throw await errorWithArtifacts(error, directory, { ...report, ...parts, configuration });
   }
+}
+
+/** Returns the result of a search without a failure, or throws if it has proved nothing. */
+function pass(found: Finding): SimulateResult {
+  const { seeds, undecided, traceHash, evidence, totals } = found;
+  expectEvidence(found);
+  if (seeds > 1) expectSituations(found);
+  const { excusedCrashes, mostCommonCause } = totals.excuses;
+  const { coverage, warning } = totals.coverage;
+  const counts = { seeds, runs: totals.runs, undecided, excusedCrashes, mostCommonCause };
+  if (mostCommonCause !== null) process.stderr.write(`${formatPass(counts)}\n`);
+  if (warning !== null) process.stderr.write(`${warning}\n`);
+  return {
+    ...counts,
+    traceHash,
+    evidence,
+    coverage,
+    sometimes: Object.fromEntries(totals.situations),
+  };
 }
 
 /**
@@ -148,13 +177,22 @@ async function recordedParts(
   settings: Settings,
   test: TestCall,
 ): Promise<Partial<FailureReport>> {
-  const events = record(plan, settings).then((run) => withTestName(run.events, test));
+  const recorded = record(plan, settings);
+  const events = recorded.then((run) => withTestName(run.events, test));
   const logs = new Map<string, { text: string }>();
   for (const event of await events.catch(() => [])) {
     if (event.kind !== 'step' || event.role !== 'log' || event.from === null) continue;
     logs.set(event.from, { text: `${logs.get(event.from)?.text ?? ''}${event.text}\n` });
   }
-  return { events: () => events, logs: Object.fromEntries(logs) };
+  const trace = await recorded.then(
+    ({ fullTrace }) => fullTrace,
+    () => undefined,
+  );
+  return {
+    events: () => events,
+    logs: Object.fromEntries(logs),
+    ...(trace !== undefined && { trace }),
+  };
 }
 
 function record(plan: ProgramPlan, settings: Settings): Promise<ProgramRunResult> {
@@ -163,11 +201,13 @@ function record(plan: ProgramPlan, settings: Settings): Promise<ProgramRunResult
 
 const skipped: SimulateResult = {
   seeds: 0,
+  runs: 0,
   undecided: 0,
   excusedCrashes: 0,
   mostCommonCause: null,
   traceHash: '',
   evidence: noEvidence,
+  coverage: { points: {}, isStillGrowing: false },
   sometimes: {},
 };
 
@@ -198,71 +238,17 @@ async function replay(
       run: { ...run, unreachedFaults: plan.faults.length - run.plan.faults.length },
     });
     const undecided = Number(run.verdict === 'unknown');
-    return { ...skipped, seeds: 1, undecided, traceHash: hashOf(run), evidence: run.evidence };
+    return {
+      ...skipped,
+      seeds: 1,
+      runs: 2,
+      undecided,
+      traceHash: hashOf(run),
+      evidence: run.evidence,
+    };
   } catch (error) {
     if (error instanceof DsysError)
       request.respond({ error: { ...error, message: error.message } });
     throw error;
   }
-}
-
-function expectEvidence({ evidence, seeds, baseline }: Finding): void {
-  const unknown = (message: string, hint: string): DsysError =>
-    new DsysError({
-      code: 'not-as-expected',
-      message,
-      hint,
-      details: { seeds, verdict: 'unknown', evidence },
-    });
-  const [problem] = baseline.usageProblems;
-  if (problem !== undefined) throw unknown(problem.message, problem.hint);
-  if (evidence.checked === 0)
-    throw unknown(
-      'nothing was tested: the code has used no cluster, connection or file, and no timer has fired',
-      'await the work in the function that you pass to simulate',
-    );
-  const requested = evidence.faults?.requested.join(', ');
-  if (missedAllFaults(evidence.faults))
-    throw unknown(
-      `none of the requested faults took effect in a run with a verdict (${requested})`,
-      'crash and power-cut hit only programs, not the test; most others need calls to the cluster, ' +
-        'connections between programs, or files; to test without faults, pass faults: []',
-    );
-}
-
-function expectSituations({ seeds, undecided, evidence, sometimes }: Finding): void {
-  const unreached = Object.keys(sometimes).filter((label) => sometimes[label] === 0);
-  if (unreached.length === 0) return;
-  const uncounted = undecided > 0 ? ` (${undecided} undecided runs do not count)` : '';
-  const labels = unreached.map((label) => `"${label}"`).join(', ');
-  throw new DsysError({
-    code: 'not-as-expected',
-    message: `none of ${seeds} seeds has reached: ${labels}${uncounted}`,
-    hint: 'run more seeds, allow more faults, or change the test so that this can happen',
-    details: { seeds, verdict: 'unknown', evidence, unreached },
-  });
-}
-
-function createFailureError(
-  { plan, run, seeds, undecided, evidence }: Finding,
-  replay: string,
-): DsysError {
-  const { note = '' } = run;
-  const { verdict, why, story, cause } = run;
-  const details = { seed: Number(plan.seed), seeds, verdict, replay, traceHash: hashOf(run) };
-  const opening =
-    verdict === 'invalid'
-      ? `seed ${plan.seed}: ${why.split('\n')[0]?.replaceAll(/\p{Cc}/gu, ' ')}`
-      : `${undecided} of ${seeds} runs prove nothing: catch errors such as this one of seed ${plan.seed}`;
-  return new DsysError({
-    code: 'not-as-expected',
-    message: [opening, ...story, ...(note === '' ? [] : [note])].join('\n'),
-    hint: advice`repeat it: ${dsys`replay ${replay}`}\nadd --ui to watch it, or --inspect to debug it`,
-    // Make these non-enumerable, or test runners would print the trace twice.
-    details: Object.defineProperties(details, {
-      story: { value: story },
-      evidence: { value: evidence },
-    }),
-    cause,
-  });
 }

@@ -15,6 +15,7 @@ import type { UseLog } from '../runtime/leftover-state.ts';
 import { originHere, trackOrigins, waitingAt } from '../runtime/origins.ts';
 import type { Scheduler } from '../runtime/scheduler.ts';
 import type { FaultSite, Location, ProgramEvent, Step } from '../trace/steps.ts';
+import type { Conditions } from './eventually.ts';
 import { bugInLog } from './excuses/bugs.ts';
 import { type Decision, Excuses } from './excuses/excuses.ts';
 import type { FaultHistory } from './excuses/fault-history.ts';
@@ -41,6 +42,7 @@ export interface RunContext extends Pick<SiteContext, 'onOperation' | 'noteDurat
   readonly network: Network;
   readonly history: FaultHistory;
   readonly servers: Servers;
+  readonly conditions: Conditions;
   readonly aheadMs: number;
   /** True if the steps of the run are recorded with their source locations. */
   readonly isExplained: boolean;
@@ -372,6 +374,8 @@ export class SimulatedProgram {
       advance: (time) => ask(() => context.advance(time)),
       heal: () => ask(() => context.heal(this)),
       finished: (...names) => ask(() => context.finished(names, this)),
+      eventually: (label, condition) =>
+        context.conditions.waitFor(guest, this.name, label, condition),
       sometimes(label, condition) {
         if (typeof label !== 'string') throw wrongArgument('the label', 'a string', label);
         if (guest.isAlive) context.sometimes(label, Boolean(condition));

@@ -63,6 +63,11 @@ export interface World {
    * programs.
    */
   finished(...programs: readonly string[]): Promise<void>;
+  /**
+   * Checks the condition again and again, and resolves when it returns a true value. An error counts as false.
+   * The run fails if that has not happened `timeMs` after the last fault.
+   */
+  eventually(label: string, condition: () => unknown): Promise<void>;
   /** States that the condition must be true in some run. Otherwise `simulate` rejects. */
   sometimes(label: string, condition: unknown): void;
 }
@@ -91,6 +96,10 @@ export interface SimulateOptions {
   readonly seeds?: number;
   /** The first seed. Default: the environment variable DSYS_SEED, or 1. */
   readonly seed?: number | string;
+  /** Starts no further seed after this much real time. Without `seeds`, it alone ends the search. */
+  readonly budgetMs?: number;
+  /** If true, the search goes on after a failure, and reports one shrunk example of each kind. */
+  readonly keepGoing?: boolean;
   /** The number of nodes in the cluster. Default: 3. */
   readonly nodes?: number;
   /**
@@ -108,6 +117,8 @@ export interface SimulateOptions {
   readonly setup?: Program;
   /** The kinds of faults to inject. Default: all. */
   readonly faults?: readonly FaultName[];
+  /** The kinds of faults to leave out. */
+  readonly exceptFaults?: readonly FaultName[];
   /** If true, an uncaught error fails the test even if a fault caused it. */
   readonly strict?: boolean;
   /**
@@ -121,8 +132,40 @@ export interface SimulateOptions {
   readonly artifacts?: string;
 }
 
+/** A kind of failure. The error of `simulate` lists them in `details.failures`. */
+export interface SimulateFailure {
+  /** The first seed that has failed in this way, and how many have. */
+  readonly seed: number;
+  readonly count: number;
+  readonly message: string;
+  /** The kinds of faults in the shrunk example. */
+  readonly faults: readonly FaultName[];
+  /** The lines of its counterexample. */
+  readonly story: readonly string[];
+  /** The path of its replay file. */
+  readonly replay: string;
+}
+
+export interface Coverage {
+  /** The injection points that the seeds have reached, by names such as `api: COMMIT to postgres:5432`. */
+  readonly points: Readonly<Record<string, CoveredPoint>>;
+  /** True if the last tenth of the seeds has still reached a new point. */
+  readonly isStillGrowing: boolean;
+}
+
+export interface CoveredPoint {
+  /** The number of seeds that have reached it. */
+  readonly runs: number;
+  /** The kinds of faults that can happen there, whether or not the options allow them. */
+  readonly possibleFaults: readonly FaultName[];
+  /** How often each kind has been injected there. */
+  readonly faults: Readonly<Partial<Record<FaultName, number>>>;
+}
+
 export interface SimulateResult {
   readonly seeds: number;
+  /** How often the test was executed. That includes the run without faults, and runs that were repeated. */
+  readonly runs: number;
   /** Runs that prove nothing, because the test has ended with an error that a fault has caused. */
   readonly undecided: number;
   /** How often a program has crashed with an error, or has exited, because of a fault. */
@@ -136,6 +179,7 @@ export interface SimulateResult {
    * operations.
    */
   readonly evidence: Evidence;
+  readonly coverage: Coverage;
   /** For each label of `sometimes`, the number of decided runs in which its condition was true. */
   readonly sometimes: Readonly<Record<string, number>>;
 }

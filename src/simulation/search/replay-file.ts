@@ -65,6 +65,8 @@ export interface RecordedResult extends RunResult {
   readonly events: readonly TimelineEvent[];
   /** For `simulate`: the faults of the plan whose injection points the run has not reached. */
   readonly unreachedFaults?: number;
+  /** For `simulate`: all steps, with as much detail as those of the counterexample. */
+  readonly fullTrace?: string;
 }
 
 type StoredProgramReplay = Omit<ProgramReplay, 'kind' | 'plan'> & {

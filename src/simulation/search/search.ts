@@ -75,7 +75,7 @@ export interface Attempt<Plan, Run> {
  * overall verdict.
  */
 export interface SearchResult<Plan, Run> extends Attempt<Plan, Run> {
-  /** The number of seeds that were run, up to the first failure. */
+  /** The number of seeds that were run, up to the failure that has ended the search. */
   readonly seeds: number;
   /** Runs with the verdict `unknown`. */
   readonly undecided: number;
@@ -84,6 +84,19 @@ export interface SearchResult<Plan, Run> extends Attempt<Plan, Run> {
   readonly evidence: Evidence;
   /** The run without faults. */
   readonly baseline: Run;
+  /** One shrunk example of each kind of failure, in the order in which they were found. */
+  readonly failures: readonly FailureKind<Plan, Run>[];
+}
+
+export interface FailureKind<Plan, Run> extends Attempt<Plan, Run> {
+  /** How many seeds have failed in this way. */
+  count: number;
+}
+
+export interface SearchOptions<Run> {
+  readonly onSeed?: (run: Run) => void;
+  /** If true, a failure does not end the search. */
+  readonly keepGoing?: boolean;
 }
 
 /** The seed of the run without faults. */
@@ -91,6 +104,8 @@ export const baselineSeed = '0';
 /** Every this many seeds, a passing run is repeated to check that it is deterministic. */
 const repeatEvery = 25;
 const shrinkRunsMax = 100;
+/** A search that keeps going ends when it has found this many kinds of failures. */
+const failureKindsMax = 20;
 /** The share of runs that must reach a verdict for the search to have one. */
 const decidedShareMin = 0.1;
 
@@ -100,11 +115,12 @@ const decidedShareMin = 0.1;
  */
 export async function search<Plan extends SearchPlan, Run extends RunResult>(
   target: SearchTarget<Plan, Run>,
-  seeds: readonly string[],
-  onSeed: (run: Run) => void = () => undefined,
+  seeds: Iterable<string>,
+  { onSeed, keepGoing = false }: SearchOptions<Run> = {},
 ): Promise<SearchResult<Plan, Run>> {
   const baseline = await attempt(target, target.generate(baselineSeed, null), true);
   const latest = { valid: baseline, invalid: baseline, unknown: baseline };
+  const failures: FailureKind<Plan, Run>[] = [];
   const hash = createHash('sha256');
   let completed = 0;
   let undecided = 0;
@@ -115,7 +131,6 @@ export async function search<Plan extends SearchPlan, Run extends RunResult>(
       target,
       target.generate(seed, seed === baselineSeed ? null : baseline.run),
       at % repeatEvery === 0,
-      baseline,
     );
   for await (const each of runSeeds(
     baseline.run.isEndless ? [] : seeds,
@@ -129,19 +144,28 @@ export async function search<Plan extends SearchPlan, Run extends RunResult>(
     hash.update(run.trace);
     completed += 1;
     undecided += Number(run.verdict === 'unknown');
-    onSeed(run);
-    if (run.verdict === 'invalid') break;
+    onSeed?.(run);
+    if (run.verdict !== 'invalid') continue;
+    await addFailure(target, failures, each, baseline);
+    if (!keepGoing || failures.length === failureKindsMax) break;
   }
   const totals = {
     baseline: baseline.run,
+    failures,
     seeds: completed,
     undecided,
     traceHash: hash.digest('hex').slice(0, 16),
     evidence: withContext(evidence, { faults: evidence.faults }),
   };
-  if (baseline.run.isEndless) return { ...totals, ...baseline };
-  if (latest.invalid.run.verdict === 'invalid')
-    return { ...totals, ...(await shrinkFailure(target, latest.invalid, baseline.run)) };
+  // The run without faults can fail although no seed does. If it was endless, no seed has been tried.
+  if (baseline.run.verdict === 'invalid' && failures.length === 0) {
+    const example = baseline.run.isEndless
+      ? baseline
+      : await shrinkFailure(target, baseline, baseline.run);
+    failures.push({ ...example, count: 0 });
+  }
+  const [{ plan, run } = baseline] = failures;
+  if (failures.length > 0 || run.isEndless) return { ...totals, plan, run };
   const isDecided = completed - undecided >= completed * decidedShareMin;
   return { ...totals, ...(unresponsive ?? latest[isDecided ? 'valid' : 'unknown']) };
 }
@@ -164,16 +188,47 @@ async function attempt<Plan extends SearchPlan, Run extends RunResult>(
   target: SearchTarget<Plan, Run>,
   given: Plan,
   repeats: boolean,
-  baseline?: Attempt<Plan, Run>,
 ): Promise<Attempt<Plan, Run>> {
   const run = await target.run(given, given.seed === baselineSeed);
   const result = { plan: target.planOf?.(run) ?? given, run };
-  const hasFailed = run.verdict === 'invalid';
-  // Repeat the fault-free run too, because a crash can leave a module in a state that fails every later
-  // run.
-  if (hasFailed && baseline && target.suspects) await expectRepeatable(target, baseline);
-  if (hasFailed || repeats) await expectRepeatable(target, result);
+  // The failure of a seed is repeated by `addFailure`.
+  if (repeats && (run.verdict !== 'invalid' || given.seed === baselineSeed))
+    await expectRepeatable(target, result);
   return result;
+}
+
+/** The kinds of faults that have taken effect in a run. */
+export function faultKindsOf({ evidence }: RunResult): readonly string[] {
+  const counts = Object.entries(evidence.faults?.effective ?? {});
+  return counts.filter(([, count]) => count > 0).map(([kind]) => kind);
+}
+
+/**
+ * Counts a failure, and shrinks it if it is of a new kind. One assertion can fail for several reasons, so a
+ * failure is of a known kind only if it also has all the kinds of faults that the shrunk example needs.
+ */
+async function addFailure<Plan extends SearchPlan, Run extends RunResult>(
+  target: SearchTarget<Plan, Run>,
+  known: FailureKind<Plan, Run>[],
+  failure: Attempt<Plan, Run>,
+  baseline: Attempt<Plan, Run>,
+): Promise<void> {
+  const countIfKnown = ({ run }: Attempt<Plan, Run>): boolean => {
+    const faults = faultKindsOf(run);
+    const kind = known.find(
+      (each) =>
+        each.run.symptom === run.symptom &&
+        faultKindsOf(each.run).every((name) => faults.includes(name)),
+    );
+    if (kind !== undefined) kind.count += 1;
+    return kind !== undefined;
+  };
+  if (countIfKnown(failure)) return;
+  // Repeat the fault-free run too, because a crash can leave a module in a state that fails every later run.
+  if (target.suspects) await expectRepeatable(target, baseline);
+  await expectRepeatable(target, failure);
+  const shrunk = await shrinkFailure(target, failure, baseline.run);
+  if (!countIfKnown(shrunk)) known.push({ ...shrunk, count: 1 });
 }
 
 async function expectRepeatable<Plan extends SearchPlan, Run extends RunResult>(

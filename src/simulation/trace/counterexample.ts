@@ -1,38 +1,53 @@
-// Two views of the steps of a run: the counterexample, which fits on a screen, and the trace, whose hash
-// shows whether two runs were the same.
+// Three views of the steps of a run: the counterexample, which fits on a screen; the full trace; and the
+// trace whose hash shows whether two runs were the same.
 
 import { stripVTControlCharacters } from 'node:util';
 import { handshake, type Message } from '../network/protocols/message.ts';
+import { shownConnection } from './format-network.ts';
 import { formatProgramEvent } from './format-step.ts';
+import { mostRelevant } from './relevant-steps.ts';
 import { connectionOf, messageOf, type ProgramEvent, roleOf, type Step } from './steps.ts';
 
-const stepsMax = 18;
-/** A race between transactions takes more steps to show. */
-const stepsWithSqlMax = 26;
-/** The names of statements that rarely explain a failure. Drivers send most of them by themselves. */
-const routineSql = /^(BEGIN|SET|SHOW|Sync|prepare|SELECT|SELECT pg_(type|class|namespace))$/;
+/** How many steps after a request are searched for its response. */
+const lookAhead = 18;
 const marks = { fault: '!', failure: '✖', write: ' ', read: ' ', log: ' ' };
-/**
- * A penalty for each kind of step. The higher it is, the closer a step must be to a fault or to the end of
- * the run to appear in the counterexample.
- */
-const remoteness = { fault: 0, failure: 0, write: 1, log: 2, read: 3 };
 
 /** Formats the steps that matter most: those near faults and near the end. */
-export function formatCounterexample(steps: readonly Step[]): readonly string[] {
-  const shown = mostRelevant(steps.filter((_, at) => !isImplied(steps, at)));
-  const width = Math.max(...shown.map(({ step }) => subjectOf(step).length));
-  return shown.flatMap(({ step, at }, position) => {
-    const skipped = at - (shown[position - 1]?.at ?? -1) - 1;
-    const { t, event } = step;
-    const seconds = (t / 1000).toFixed(3).padStart(7);
-    const line = `${seconds} s ${marks[roleOf(event)]} ${subjectOf(step).padEnd(width)}  ${textOf(step)}`;
-    return skipped === 0 ? [line] : [`${' '.repeat(12)}… ${skipped} more`, line];
+export function formatCounterexample(all: readonly Step[]): readonly string[] {
+  const steps = all.filter((_, at) => !isImplied(all, at));
+  const shown = mostRelevant(steps);
+  const lines = formatLines(
+    shown.map(({ step }) => step),
+    textOf,
+  );
+  return shown.flatMap(({ skipped, areRepeats }, at) => {
+    const gap = `${' '.repeat(12)}… ${skipped} more${areRepeats ? ' like those above' : ''}`;
+    return [...(skipped === 0 ? [] : [gap]), lines[at] as string];
   });
 }
 
-function subjectOf(step: Step): string {
-  return connectionOf(step) ?? step.who;
+/** Formats all steps for a reader, without shortening them to a screen line. */
+export function formatFullTrace(steps: readonly Step[]): string {
+  const withPlace = (step: Step): string => {
+    const place = placeOf(step);
+    return place ? `${wholeSentenceOf(step)} (${place})` : wholeSentenceOf(step);
+  };
+  return formatLines(steps, withPlace).join('\n');
+}
+
+function formatLines(steps: readonly Step[], format: (step: Step) => string): readonly string[] {
+  const width = steps.reduce((widest, step) => Math.max(widest, subjectOf(step).length), 0);
+  return steps.map((step) => {
+    const seconds = (step.t / 1000).toFixed(3).padStart(7);
+    return `${seconds} s ${marks[roleOf(step.event)]} ${subjectOf(step).padEnd(width)}  ${format(step)}`;
+  });
+}
+
+/** Names the connection too, if the program that has opened it acts on it. */
+function subjectOf({ who, event }: Step): string {
+  const message = messageOf(event);
+  const connection = message && shownConnection(message);
+  return connection?.startsWith(`${who}#`) ? connection : who;
 }
 
 /** Formats all steps, without logs and locations, which differ between machines and Node.js versions. */
@@ -67,9 +82,9 @@ function isImplied(steps: readonly Step[], at: number): boolean {
   // Statements of several connections interleave, so look only for the next step on this connection.
   if (message.connection !== undefined)
     return steps
-      .slice(at + 1, at + 2 * stepsMax)
+      .slice(at + 1, at + 2 * lookAhead)
       .some((next) => connectionOf(next) === message.connection);
-  for (const next of steps.slice(at + 1, at + stepsMax)) {
+  for (const next of steps.slice(at + 1, at + lookAhead)) {
     if (next.who !== who || next.event.kind !== 'message') return false;
     const { role, text } = next.event.message;
     if (role === 'response' && text === message.text) return true;
@@ -93,39 +108,17 @@ function textOf(step: Step): string {
   return place ? `${sentenceOf(step)} (${place})` : sentenceOf(step);
 }
 
-export function sentenceOf({ event }: Step): string {
-  const line = stripVTControlCharacters(formatProgramEvent(event))
+export function sentenceOf(step: Step): string {
+  const line = wholeSentenceOf(step);
+  return line.length > textLengthMax ? `${line.slice(0, textLengthMax)}…` : line;
+}
+
+function wholeSentenceOf({ event }: Step): string {
+  return stripVTControlCharacters(formatProgramEvent(event))
     .replaceAll(/[\s\p{Cc}]+/gu, ' ')
     .trim();
-  return line.length > textLengthMax ? `${line.slice(0, textLengthMax)}…` : line;
 }
 
 export function placeOf({ location = null }: Step): string | null {
   return typeof location === 'function' ? location() : location;
-}
-
-export function mostRelevant(
-  steps: readonly Step[],
-): readonly { readonly step: Step; readonly at: number }[] {
-  const anchors = [...steps.entries()]
-    .filter(([, { event }]) => remoteness[roleOf(event)] === 0)
-    .slice(-stepsMax);
-  const ranked = steps.map((step, at) => {
-    const distance = Math.min(
-      steps.length - at,
-      ...anchors.map(([anchor]) => Math.abs(anchor - at)),
-    );
-    return { step, at, rank: distance * remotenessOf(step) };
-  });
-  const count = steps.some(connectionOf) ? stepsWithSqlMax : stepsMax;
-  const nearest = ranked.sort((a, b) => a.rank - b.rank || b.at - a.at).slice(0, count);
-  return nearest.sort((a, b) => a.at - b.at);
-}
-
-/** In SQL, what a transaction has read explains a race as much as what it has written. */
-function remotenessOf({ event }: Step): number {
-  const role = roleOf(event);
-  const { connection, name = '' } = messageOf(event) ?? {};
-  if (connection === undefined || role === 'fault') return remoteness[role];
-  return routineSql.test(name) ? remoteness.read : remoteness.write;
 }

@@ -12,11 +12,17 @@ export function formatMessage(message: Message, purpose: Purpose): string {
   const text = textOf(message, purpose);
   const result = purpose === 'trace' ? (message.error?.code ?? 'response') : message.result;
   if (message.role === 'response') return `${text} → ${result}`;
-  return message.role === 'request' ? text : `sends ${text} to ${receiverOf(message)}`;
+  return message.role === 'request' ? text : `sends ${text} to ${receiverOf(message, purpose)}`;
 }
 
-function receiverOf({ peer, connection }: Message): string {
-  return connection?.startsWith(`${peer}#`) ? connection : peer;
+function receiverOf(message: Message, purpose: Purpose): string {
+  const connection = purpose === 'trace' ? message.connection : shownConnection(message);
+  return connection?.startsWith(`${message.peer}#`) ? connection : message.peer;
+}
+
+/** Returns the name of the message's connection, if a reader needs it to tell connections apart. */
+export function shownConnection({ connection, laterConnection }: Message): string | undefined {
+  return connection ?? laterConnection;
 }
 
 export function formatLockWait(message: Message, holder: string, purpose: Purpose): string {

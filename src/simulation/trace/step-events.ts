@@ -8,7 +8,8 @@ import {
 } from '../../timeline/program-events.ts';
 import type { CallFault } from '../../verification/faults/planned-fault.ts';
 import type { Message } from '../network/protocols/message.ts';
-import { isRedundant, mostRelevant, placeOf, sentenceOf } from './counterexample.ts';
+import { isRedundant, placeOf, sentenceOf } from './counterexample.ts';
+import { mostRelevant } from './relevant-steps.ts';
 import { Sources } from './sources.ts';
 import { connectionOf, type FaultSite, roleOf, type Step, type Transaction } from './steps.ts';
 

@@ -66,10 +66,10 @@ test.each([
   expect(messagesOf(`>${command(...words)}`)[0]?.ttlMs).toBe(ttlMs);
 });
 
-test('other protocols show text or sizes', () => {
+test('other protocols show text or hex', () => {
   expect(linesOf('>hello\n', '<\x00\x01\x02')).toEqual([
     'sends "hello" to server:80',
-    'sends <3 bytes> to client',
+    'sends <3 bytes: 00 01 02> to client',
   ]);
 });
 
@@ -173,5 +173,5 @@ test('PostgreSQL: damaged frames are shown as data', () => {
       intact.slice(0, at) + String.fromCharCode(random.below(256)) + intact.slice(at + 1);
     expect(() => sqlLinesOf(`>${damaged}`, `<${damaged}`)).not.toThrow();
   }
-  expect(sqlLinesOf(`>Q${int(1)}`)).toEqual(['sends <5 bytes> to server:80']);
+  expect(sqlLinesOf(`>Q${int(1)}`)).toEqual(['sends <5 bytes: 51 00 00 00 01> to server:80']);
 });

@@ -19,7 +19,9 @@ test('a long run keeps its fault, what follows it, and its end', () => {
     Array.from({ length: 1000 }, (_, t) => ({ t, who: 'a', event: special[t] ?? del(`#${t}`) })),
   );
   expect(lines.length).toBeLessThanOrEqual(20);
-  expect(lines.join('\n')).toMatch(/more\n.*! a {2}crashes\n.*#301 → ok\n.*more\n.*✖ a {2}wrong$/s);
+  expect(lines.join('\n')).toMatch(
+    /more like those above\n.*! a {2}crashes\n.*#301 → ok\n.*more like those above\n.*✖ a {2}wrong$/s,
+  );
 });
 
 test('the trace keeps the wording whose hash is in replay files, and has no logs or locations', () => {

@@ -41,7 +41,7 @@ export async function searchTestRuns(
       run,
       simpler: shorter,
     };
-    return await search(target, seeds, onSeed);
+    return await search(target, seeds, { onSeed });
   } finally {
     await threads.close();
   }

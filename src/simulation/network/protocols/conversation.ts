@@ -3,6 +3,7 @@
 
 import type { Direction } from '../../../foundation/faults/proxy/connection.ts';
 import { RequestReader, replyOf } from '../../../redis/resp.ts';
+import { formatBytes } from '../../files/operation.ts';
 import type { CallClue } from '../../runtime/origins.ts';
 import { httpRequestIn, httpStatusIn } from './http.ts';
 import { type Content, excerptOf, type Message } from './message.ts';
@@ -11,6 +12,8 @@ import { openingIn } from './postgres-frames.ts';
 import { beginsRedisCommand, redisCommandOf, redisRepliesIn } from './redis.ts';
 import { beginsHello } from './tls.ts';
 import { webSocketFrameIn } from './websocket.ts';
+
+const hexBytesMax = 16;
 
 type Protocol = 'http' | 'websocket' | 'redis' | 'postgres' | 'other';
 
@@ -134,7 +137,10 @@ export class Conversation {
     const { name, sql } = content;
     const ofRedis = this.#protocol === 'redis' ? { method: name } : undefined;
     const origin = originOf(sql === undefined ? ofRedis : { sql });
-    return { ...content, role: 'data', peer: this.receivers[direction], origin };
+    const message = { ...content, role: 'data', peer: this.receivers[direction], origin } as const;
+    // HTTP clients take any connection from a pool, so its name would tell the reader nothing.
+    const isNamed = this.#protocol !== 'http' && !this.#connection.endsWith('#1');
+    return isNamed ? { ...message, laterConnection: this.#connection } : message;
   }
 }
 
@@ -146,5 +152,11 @@ function protocolOf(bytes: Buffer): Protocol {
 
 function raw(bytes: Buffer): Content {
   const text = excerptOf(bytes.toString('latin1'), 40);
-  return { name: 'data', text: text.startsWith('<') ? text : `"${text}"`, isRead: false };
+  const isBinary = /^<\d+ bytes>$/.test(text) || text === '';
+  return { name: 'data', text: isBinary ? formatHex(bytes) : `"${text}"`, isRead: false };
+}
+
+function formatHex(bytes: Buffer): string {
+  const pairs = bytes.toString('hex', 0, hexBytesMax).replaceAll(/..(?!$)/g, '$& ');
+  return `<${formatBytes(bytes.length)}: ${pairs}${bytes.length > hexBytesMax ? ' …' : ''}>`;
 }

@@ -27,6 +27,8 @@ export interface Message {
   readonly sql?: string;
   /** The name of its connection, such as `api#2`. Only for SQL, whose transactions belong to a connection. */
   readonly connection?: string;
+  /** The same for other protocols with long-lived connections, from a program's second connection on. */
+  readonly laterConnection?: string;
   readonly error?: SqlError;
   /** True for the response to a `COMMIT`, or to a write outside a transaction. */
   readonly confirmsCommit?: boolean;

@@ -7,6 +7,7 @@ import type { Settings } from '../settings.ts';
 import type { FaultName } from '../types.ts';
 import { FaultChooser } from './fault-chooser.ts';
 import { type InjectionPoint, type Observations, Observer } from './injection-points.ts';
+import { nameOfFault } from './point-faults.ts';
 
 export interface ProgramPlan extends FaultPlan {
   /** The observations of the fault-free run. If they are given, this run chooses its own faults. */
@@ -62,6 +63,7 @@ export class FaultSource {
       this.#chooser?.faultsAt({ point, occurrence, count, durationsMs }) ??
       this.#given.faults.filter((fault) => isAt(fault, point.name, occurrence));
     this.#reached.push(...faults);
+    this.#observer.points[point.group ?? point.name]?.injected.push(...faults.map(nameOfFault));
     return faults;
   }
 }

@@ -30,6 +30,8 @@ export interface ReachedPoint {
   readonly count: number;
   /** The faults that were possible at some visit. */
   readonly kinds: readonly FaultName[];
+  /** The faults that the run has injected there. */
+  readonly injected: FaultName[];
 }
 
 /** The points that a run has reached, by group. */
@@ -62,9 +64,10 @@ export class Observer {
 
   /** Records a visit of the point, and returns how often its group has been reached. */
   reach({ name, group = name, kinds, weight = 1 }: InjectionPoint): number {
-    const known = this.points[group] ?? { count: 0, kinds, weight };
+    const known = this.points[group] ?? { count: 0, kinds, weight, injected: [] };
     const added = kinds.filter((kind) => !known.kinds.includes(kind));
     this.points[group] = {
+      ...known,
       count: known.count + 1,
       kinds: [...known.kinds, ...added],
       weight: Math.max(known.weight, weight),

@@ -5,6 +5,7 @@ import { tick } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
 import { pick, type Random } from '../../../core/model/random.ts';
 import { effectOf } from '../../../foundation/faults/fault.ts';
+import { faultName } from '../../../foundation/faults/kinds.ts';
 import { generateFault as generateClusterFault } from '../../../verification/faults/fault-details.ts';
 import type {
   CallFault,
@@ -71,6 +72,13 @@ export function generateFault(
       if (site.kind === 'call') return atCall(random, kind, site.timeoutMs, situation);
       return { when: 'before', effect: onConnection(random, kind, site, durationMs), durationMs };
   }
+}
+
+/** Returns the kind from which `generateFault` has made this fault. */
+export function nameOfFault({ effect }: CallFault): FaultName {
+  if (effect.kind === 'connection' || effect.kind === 'file' || effect.kind === 'backend')
+    return effect.how;
+  return faultName(effect.kind.replace(/-program$/, '')) as FaultName;
 }
 
 function generateDuration(random: Random, { durationsMs, elapsedMs }: Situation): number {

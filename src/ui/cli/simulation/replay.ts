@@ -37,8 +37,9 @@ export async function replay(
   const saved = await readReplayFile(file);
   if (saved.kind === 'program') {
     const run = await replayProgram(saved, command, port);
-    if (flags.trace !== undefined) writeGivenFile(flags.trace, `${run.trace}\n`);
-    const { verdict, why, story, trace } = run;
+    const { verdict, why, story } = run;
+    const trace = run.fullTrace ?? run.trace;
+    if (flags.trace !== undefined) writeGivenFile(flags.trace, `${trace}\n`);
     const events = withTestName(run.events, saved.caller);
     if (verdict !== 'valid')
       await output.keep((title) => ({

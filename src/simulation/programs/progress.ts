@@ -1,0 +1,64 @@
+// Tells the user on stderr that a search is still working: in one line that changes on a terminal, and
+// everywhere if a single run takes long.
+
+import { monotonicMs } from '../../foundation/real-time.ts';
+import { outside } from '../runtime/guest.ts';
+import type { Step } from '../trace/steps.ts';
+import type { Settings } from './settings.ts';
+import { loopIn } from './watchdog.ts';
+
+const firstLineMs = 1000;
+const lineMs = 200;
+const slowRunMs = 5000;
+const slowRunSteps = 1000;
+const eraseLine = '\r\x1b[K';
+
+export class Progress {
+  readonly #settings: Settings;
+  readonly #startMs = monotonicMs();
+  #dueMs = this.#startMs + firstLineMs;
+  #isShown = false;
+
+  constructor(settings: Settings) {
+    this.#settings = settings;
+  }
+
+  update(counts: { readonly seeds: number; readonly runs: number; readonly failed: number }): void {
+    const nowMs = monotonicMs();
+    const { isTTY, columns } = process.stderr;
+    if (!isTTY || process.env.TERM === 'dumb' || nowMs < this.#dueMs) return;
+    const { seeds, runs, failed } = counts;
+    const { budgetMs, seedCount } = this.#settings;
+    const seconds = (nowMs - this.#startMs) / 1000;
+    const parts = [
+      budgetMs === null ? `${seeds} of ${seedCount} seeds` : `${seeds} seeds`,
+      budgetMs === null ? '' : `${Math.floor(seconds)} of ${Math.ceil(budgetMs / 1000)} s`,
+      `${(runs / seconds).toFixed(1)} runs per second`,
+      failed === 0 ? '' : `${failed} failed`,
+    ];
+    // A line that wraps could not be erased.
+    const line = `simulate: ${parts.filter(Boolean).join(', ')}`.slice(0, (columns || 80) - 1);
+    process.stderr.write(eraseLine + line);
+    this.#isShown = true;
+    this.#dueMs = nowMs + lineMs;
+  }
+
+  erase(): void {
+    if (this.#isShown) process.stderr.write(eraseLine);
+    this.#isShown = false;
+  }
+
+  /** Returns a function to call after each step of a run. */
+  watchRun(seed: string): (steps: readonly Step[]) => void {
+    let dueMs = monotonicMs() + slowRunMs;
+    const report = (steps: readonly Step[]): void => {
+      if (monotonicMs() < dueMs) return;
+      dueMs = monotonicMs() + slowRunMs;
+      this.erase();
+      process.stderr.write(`seed ${seed} is at step ${steps.length}${loopIn(steps)}\n`);
+    };
+    return (steps) => {
+      if (steps.length % slowRunSteps === 0) outside(() => report(steps));
+    };
+  }
+}
