@@ -1,5 +1,5 @@
-// `eventually` of `World`: waits until a condition is true. It has no deadline of its own. The watchdog ends a
-// run that takes too long after its last fault, and the run then reports the condition that is still false.
+// `eventually` of `World`: waits until a condition is true. It has no deadline of its own. The watchdog ends
+// a run that takes too long after its last fault, and the run then reports the condition that is still false.
 
 import { inspect } from 'node:util';
 import { wrongArgument } from '../../foundation/input/arguments.ts';

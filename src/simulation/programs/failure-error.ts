@@ -24,7 +24,9 @@ export function createFailureError(
   const { verdict, story, cause } = run;
   const details = { seed: Number(plan.seed), seeds, verdict, replay, traceHash: hashOf(run) };
   const isList = keepGoing && verdict === 'invalid';
-  const unproven = `${undecided} of ${seeds} runs prove nothing: catch errors such as this one of seed ${plan.seed}`;
+  const unproven =
+    `${undecided} of ${seeds} runs prove nothing: ` +
+    `catch errors such as this one of seed ${plan.seed}`;
   const lines = isList
     ? formatList(failures, `${totals.failed} of ${seeds} seeds fail`)
     : formatFailure(failures[0], verdict === 'invalid' ? headingOf(failures[0]) : unproven);

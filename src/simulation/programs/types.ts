@@ -64,8 +64,8 @@ export interface World {
    */
   finished(...programs: readonly string[]): Promise<void>;
   /**
-   * Checks the condition again and again, and resolves when it returns a true value. An error counts as false.
-   * The run fails if that has not happened `timeMs` after the last fault.
+   * Checks the condition again and again, and resolves when it returns a true value. An error counts as
+   * false. The run fails if that has not happened `timeMs` after the last fault.
    */
   eventually(label: string, condition: () => unknown): Promise<void>;
   /** States that the condition must be true in some run. Otherwise `simulate` rejects. */

@@ -21,7 +21,7 @@ async function insertAndCount(world: World): Promise<string> {
   const client = await connect().catch(() => null);
   const result = client && (await ask(client, `INSERT INTO items VALUES (2, 0) RETURNING 'ok'`));
   await world.sleep(50);
-  const next = result === 'ok' ? await ask(client, `SELECT 'open'`) : '';
+  const next = client && result === 'ok' ? await ask(client, `SELECT 'open'`) : '';
   const state = result === 'ok' ? `ok, ${next === 'open' ? 'open' : 'closed'}` : 'failed';
   return `${result === '57P01' ? result : state}: ${await countAfterFaults(world)}`;
 }

@@ -1,6 +1,7 @@
 // The real PostgreSQL inside `simulate`: its locks and timeouts work, and a seed repeats every byte.
 
-import pg from 'pg';
+import net from 'node:net';
+import type pg from 'pg';
 import { expect, test } from 'vitest';
 import type { World } from '../../../src/simulation/programs/simulate.ts';
 import { outcomes } from '../../simulation/programs/outcomes.ts';
@@ -64,23 +65,24 @@ test('timeouts, sleeps and cancellations take simulated time', () =>
     await ask(a, `SET lock_timeout = '2s'`);
     const reads = [a, c].map((client) => timed(ask(client, 'SELECT min(id) FROM accounts')));
     expect(await Promise.all(reads)).toEqual(['55P03 after 2 s', '1 after 10 s']);
-    const canceled = c.query(new pg.Query('SELECT pg_sleep(60)'));
-    const ended = new Promise((resolve) => canceled.on('error', ({ code }) => resolve(code)));
+    const pid = Number(await ask(c, 'SELECT pg_backend_pid()'));
+    const canceled = ask(c, 'SELECT pg_sleep(60)');
     await sleep(20);
-    new c.constructor(c.connectionParameters).cancel(c, canceled);
-    expect(await ended).toBe('57014');
+    const cancelRequest = Buffer.from(Int32Array.of(16, 80_877_102, pid, 0).buffer).swap32();
+    net.connect(5432, 'postgres').end(cancelRequest);
+    expect(await canceled).toBe('57014');
     const victim = ask(c, 'SELECT pg_sleep(60)');
-    expect(await ask(a, `SELECT pg_terminate_backend(${c.processID}, 1000)`)).toBe('true');
+    expect(await ask(a, `SELECT pg_terminate_backend(${pid}, 1000)`)).toBe('true');
     expect(await victim).toBe('57P01');
   }));
 
 test('a deadlock aborts one transaction, and the seed decides which', async () => {
   const victims = await outcomes({ ...schema, faults: [], seeds: 12 }, async () => {
-    const clients = await connectMany(2);
-    const update = (at: number, id: number) =>
-      ask(clients[at], `BEGIN; UPDATE accounts SET n = 1 WHERE id = ${id} RETURNING 'ok'`);
-    await Promise.all([update(0, 1), update(1, 2)]);
-    return Promise.all([update(0, 2), update(1, 1)]);
+    const [a, b] = await connectMany(2);
+    const update = (client: pg.Client, id: number) =>
+      ask(client, `BEGIN; UPDATE accounts SET n = 1 WHERE id = ${id} RETURNING 'ok'`);
+    await Promise.all([update(a, 1), update(b, 2)]);
+    return Promise.all([update(a, 2), update(b, 1)]);
   });
   expect(victims).toEqual(['40P01,ok', 'ok,40P01']);
 });

@@ -82,6 +82,6 @@ test.each([
   process.kill(-Number(child.pid), signal);
   await vi.waitFor(() => expect(leftovers()).toEqual([]), patiently);
   const segments = readFileSync('/proc/sysvipc/shm', 'utf8').trim().split('\n');
-  const creators = segments.map((line) => line.trim().split(/ +/)[4]);
+  const creators = segments.map((line) => line.trim().split(/ +/)[4] ?? '');
   expect(creators.filter((pid) => pids.includes(pid))).toEqual([]);
 });

@@ -15,8 +15,14 @@ const sql = `CREATE TABLE names (name text);\r\nCOPY names FROM stdin;\r\nZoë\r
 const expectName = async () =>
   expect(await ask(await connect(), 'SELECT upper(name) FROM names')).toBe('ZOË');
 
-test.each(['utf8', 'utf16le'] as const)('a file in %s may have a BOM, CRLF and COPY', (encoding) =>
-  once({ postgres: { setup: fileWith(Buffer.from(`\uFEFF${sql}`, encoding)) } }, expectName),
+test.each(['utf8', 'utf16le'] as const)(
+  'a file in %s may have a BOM, CRLF and COPY',
+  async (encoding) => {
+    await once(
+      { postgres: { setup: fileWith(Buffer.from(`\uFEFF${sql}`, encoding)) } },
+      expectName,
+    );
+  },
 );
 
 test('a function runs once, may block, and no variable leads it to another server', async () => {
@@ -144,7 +150,8 @@ test('another system than Linux is refused', async () => {
 
 test.each([['yes'], [{ setpu: 'a.sql' }], [{ setup: 'missing.sql' }], [{ setup: 7 }], [null]])(
   'postgres: %j is an invalid argument',
-  async (postgres) => expect((await failure({ postgres }, nothing)).code).toBe('invalid-argument'),
+  async (postgres) =>
+    expect((await failure({ postgres: postgres as never }, nothing)).code).toBe('invalid-argument'),
 );
 
 test.each([

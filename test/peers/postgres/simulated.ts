@@ -15,8 +15,11 @@ export async function connect(config: pg.ClientConfig = {}): Promise<pg.Client> 
   return client;
 }
 
+type Clients = [pg.Client, pg.Client, pg.Client, ...pg.Client[]];
+
+/** The type lets a test name up to three clients without checking for undefined. */
 export const connectMany = (count: number) =>
-  Promise.all(Array.from({ length: count }, () => connect()));
+  Promise.all(Array.from({ length: count }, () => connect())) as Promise<Clients>;
 
 /** The first row of the last statement, or the SQLSTATE or message of the error. */
 export function ask(client: pg.Client, text: string, values?: unknown[]): Promise<string> {

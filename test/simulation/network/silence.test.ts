@@ -17,6 +17,7 @@ async function firstRead(script: Script): Promise<unknown> {
   const scheduler = new Scheduler();
   const partyOf = (host: string) => ({ host, address: { ip: host, port: 1 }, observer });
   const connection = new Connection({
+    name: 'client#1',
     caller: partyOf('a'),
     callee: partyOf('b'),
     scheduler,

@@ -5,7 +5,12 @@ import fs from 'node:fs';
 import net from 'node:net';
 import { afterEach, expect, test, vi } from 'vitest';
 import { CoverageCounts } from '../../../src/simulation/programs/coverage.ts';
-import { type Program, simulate, type World } from '../../../src/simulation/programs/simulate.ts';
+import {
+  type Program,
+  type SimulateFailure,
+  simulate,
+  type World,
+} from '../../../src/simulation/programs/simulate.ts';
 import { failure, out } from './outcomes.ts';
 
 afterEach(() => void vi.restoreAllMocks());
@@ -33,17 +38,16 @@ const carelessOptions = {
 
 test('keepGoing reports one shrunk example of each kind of failure, with its count', async () => {
   const { message, details } = await failure({ ...carelessOptions, keepGoing: true });
-  const kinds = details.failures.map(
-    ({ message, faults }) => `${message.split('\n')[0]}: ${faults}`,
-  );
+  const failures: SimulateFailure[] = details.failures;
+  const kinds = failures.map(({ message, faults }) => `${message.split('\n')[0]}: ${faults}`);
   expect(kinds.sort()).toEqual([
     'not saved: disk-error',
     'not saved: disk-full',
     'started twice: crash',
   ]);
-  const failed = details.failures.reduce((sum, { count }) => sum + count, 0);
+  const failed = failures.reduce((sum, { count }) => sum + count, 0);
   expect(message).toMatch(new RegExp(`^${failed} of 40 seeds fail, in 3 ways\n`));
-  for (const { seed, story, replay } of details.failures) {
+  for (const { seed, story, replay } of failures) {
     expect(message).toContain([...story, `saved as ${replay}`].join('\n'));
     expect(JSON.parse(fs.readFileSync(replay, 'utf8')).plan).toMatchObject({
       seed: `${seed}`,
@@ -130,7 +134,7 @@ test.each([
   [{ exceptFaults: 'crash' }],
   [{ exceptFaults: ['crsh'] }],
 ])('%j is refused', async (options) =>
-  expect((await failure(options, () => undefined)).code).toBe('invalid-argument'),
+  expect((await failure(options as never, () => undefined)).code).toBe('invalid-argument'),
 );
 
 test('eventually waits through faults and errors for a condition that becomes true', async () => {
@@ -160,7 +164,7 @@ test.each([
 
 test('eventually does not hide a mistake in its condition', async () => {
   const { message } = await failure({ seeds: 1 }, ({ eventually }) =>
-    eventually('x', () => null.size),
+    eventually('x', () => JSON.parse('null').size),
   );
   expect(message).toMatch(/^seed 1: Cannot read properties of null/);
 });
@@ -171,12 +175,19 @@ test('the counterexample of a hang keeps a rare step between keep-alives, and na
   const { details } = await failure(options, async ({ eventually, sleep }) => {
     const first = net.connect(80, 'server');
     const second = net.connect(80, 'server');
-    setInterval(() => first.write(Buffer.from([0xc0, 0])), 1000);
+    const ping = async (): Promise<unknown> => {
+      await sleep(1000);
+      first.write(Buffer.from([0xc0, 0]));
+      return ping();
+    };
+    void ping();
     await sleep(100_500);
     second.write(Buffer.from([0x62, 2, 0, 7]));
     await eventually('acknowledged', () => false);
   });
-  expect(details.story.map((line) => line.slice(12).replace(/ \(test.*/, '')).slice(0, 4)).toEqual([
+  expect(
+    details.story.map((line: string) => line.slice(12).replace(/ \(test.*/, '')).slice(0, 4),
+  ).toEqual([
     'test    sends <2 bytes: c0 00> to server:80',
     '… 99 more like those above',
     'test#2  sends <4 bytes: 62 02 00 07> to server:80',
