@@ -192,7 +192,9 @@ class ProgramSimulation implements RunContext, ServiceRun {
     const ending = await this.scheduler.run(over);
     if (ending === null) return null;
     const steps = this.#steps;
-    const requested = this.seed === baselineSeed ? [] : this.#faults.requested;
+    // Do not warn that no fault has taken effect if the run was not meant to have any, or has failed without.
+    const needsNoFault = ending.verdict === 'invalid' && this.#faults.plan.faults.length === 0;
+    const requested = this.seed === baselineSeed || needsNoFault ? [] : this.#faults.requested;
     const evidence = this.#tally.evidence(requested, this.#cluster?.nemesis.counts.effective ?? {});
     return {
       note: this.#note,
