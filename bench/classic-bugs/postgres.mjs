@@ -196,3 +196,29 @@ export function leakedConnection(isFixed) {
   };
   return [{ postgres, programs: { api } }, test];
 }
+
+/** Two instances do a job once. Its lock belongs to an idle connection, whose loss nobody notices. */
+export function lostAdvisoryLock(isFixed) {
+  const runJob = async (database) => {
+    if (await queryValue(database, 'SELECT 1 FROM users')) return;
+    await sleep(1000);
+    await database.query(`INSERT INTO users VALUES ('admin')`);
+  };
+  const instance = (world) => {
+    const pool = openPool(world);
+    return retry(async () => {
+      const holder = await pool.connect();
+      try {
+        await holder.query('SELECT pg_advisory_lock(1)');
+        await runJob(isFixed ? holder : pool);
+      } finally {
+        holder.release(true);
+      }
+    });
+  };
+  const test = async (world) => {
+    await world.finished();
+    assert.ok((await finalValue(world, 'SELECT count(*) FROM users')) < 2, 'the job has run twice');
+  };
+  return [{ postgres, programs: { left: instance, right: instance } }, test];
+}

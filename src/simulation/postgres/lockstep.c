@@ -202,6 +202,8 @@ ssize_t recv(int fd, void *bytes, size_t count, int flags) {
 }
 
 int kill(pid_t pid, int number) {
+  // The postmaster would pass this signal on to the backends outside their turns.
+  while (client >= 0 && number == SIGHUP) wait_for("Outside", "reload", 0);
   if (client < 0 || abs(pid) < FIRST_PID) return REAL(kill)(pid, number);
   if (number == 0 && pg.BackendPidGetProc(abs(pid)) == NULL) return errno = ESRCH, -1;
   if (abs(pid) == turn.pid) return raise(number);

@@ -41,6 +41,11 @@ function refusalOfWait(reason: string): Refusal | null {
       message: 'connects to another server',
       hint: 'do without extensions such as dblink and postgres_fdw in this test',
     };
+  if (reason === 'Outside:reload')
+    return {
+      message: 'reloads the configuration',
+      hint: 'use SET, or ALTER SYSTEM in postgres.setup',
+    };
   if (reason === 'Outside:popen')
     return { message: 'starts a program', hint: 'use COPY with STDIN or STDOUT' };
   return {

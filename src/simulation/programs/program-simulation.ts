@@ -204,7 +204,9 @@ class ProgramSimulation implements RunContext, ServiceRun {
       isEndless: ending.symptom.startsWith(hang),
       plan: { ...this.#faults.plan, ...this.#learnedRoles },
       excuses: this.#excuses,
-      usageProblems: this.usages.flatMap((usage) => usage.findProblem() ?? []),
+      usageProblems: this.usages.flatMap(
+        (usage) => usage.findProblem(this.settings.faults.length > 0) ?? [],
+      ),
       uses: this.uses ?? new UseLog(),
       situations: this.#tally.situations,
       story: this.isExplained ? formatCounterexample(steps) : [],

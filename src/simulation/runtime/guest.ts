@@ -174,7 +174,7 @@ export class Guest {
         this.#turn(callback);
       }
     };
-    const cancel = this.#options.scheduler.after(ms, turn);
+    const cancel = this.#options.scheduler.after(ms, turn, this);
     return () => {
       isCanceled = true;
       release?.();
@@ -288,6 +288,7 @@ export class Guest {
   kill(): void {
     this.#isAlive = false;
     for (const undo of this.#undos.splice(0).reverse()) outside(undo);
+    this.#options.scheduler.forget(this);
   }
 
   /** Registers a function that undoes a change to the real process when the guest ends. */

@@ -67,9 +67,8 @@ export function originHere(clue?: CallClue): LazyLocation | null {
   const here = capture();
   if (clue === undefined) return () => locationOf(here);
   const calls = [...pending.values()];
-  const find = () =>
-    'sql' in clue ? callWithSql([here, ...calls], clue.sql) : callOf(calls, clue.method);
-  return () => ownLocationOf(here) ?? locationOf(find() ?? here);
+  if ('sql' in clue) return () => ownLocationOf(here) ?? locationOfSql(here, calls, clue.sql);
+  return () => ownLocationOf(here) ?? locationOf(callOf(calls, clue.method) ?? here);
 }
 
 function callOf(calls: readonly Origin[], method: string): Origin | undefined {
@@ -79,8 +78,12 @@ function callOf(calls: readonly Origin[], method: string): Origin | undefined {
   );
 }
 
-/** Finds a call whose source code has the beginning of the statement, up to its first parameter. */
-function callWithSql(calls: readonly Origin[], sql: string): Origin | undefined {
+/**
+ * Finds the call whose source code has the beginning of the statement, up to its first parameter. Returns null
+ * if several lines have it, because a wrong line would mislead.
+ */
+function locationOfSql(here: Origin, calls: readonly Origin[], sql: string): string | null {
+  const locations = [...new Set([here, ...calls].map(locationOf))];
   const sources = new Sources();
   const squeezed = (text: string) => text.replaceAll(/\s+/g, '');
   const [start = ''] = squeezed(sql.slice(0, sqlLengthMax)).split('$');
@@ -88,10 +91,10 @@ function callWithSql(calls: readonly Origin[], sql: string): Origin | undefined 
     location !== null && squeezed(sources.textFrom(location, lines)).includes(start);
   // Try the call's own line first, because the following lines may belong to the next call.
   for (const lines of start === '' ? [] : [1, callLinesMax]) {
-    const found = calls.find((call) => hasSql(locationOf(call), lines));
-    if (found !== undefined) return found;
+    const [found, ...others] = locations.filter((location) => hasSql(location, lines));
+    if (found !== undefined) return others.length === 0 ? found : null;
   }
-  return undefined;
+  return locationOf(here);
 }
 
 /** The line at which a tracked guest has most recently begun to wait for something. */

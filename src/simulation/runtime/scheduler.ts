@@ -9,7 +9,10 @@ interface ScheduledEvent {
   readonly number: number;
   /** The callback, or null if the event was canceled. */
   event: (() => unknown) | null;
+  owner: object | null;
 }
+
+const nothing = (): void => undefined;
 
 export class Scheduler {
   /** A binary heap, the earliest first. */
@@ -37,12 +40,29 @@ export class Scheduler {
    * Schedules an event and returns a cancel function. If the event returns a promise, time stands still
    * until it settles.
    */
-  after(ms: number, event: () => unknown): () => void {
-    const scheduled: ScheduledEvent = { atMs: this.#nowMs + ms, number: this.#made++, event };
+  after(ms: number, event: () => unknown, owner: object | null = null): () => void {
+    const scheduled: ScheduledEvent = {
+      atMs: this.#nowMs + ms,
+      number: this.#made++,
+      event,
+      owner,
+    };
     this.#push(scheduled);
     return () => {
       scheduled.event = null;
     };
+  }
+
+  /**
+   * Lets go of the callbacks of a process that has died, which would keep all its modules in memory until
+   * they are due. Their events stay in the queue and do nothing.
+   */
+  forget(owner: object): void {
+    for (const scheduled of this.#heap) {
+      if (scheduled.owner !== owner) continue;
+      scheduled.owner = null;
+      scheduled.event &&= nothing;
+    }
   }
 
   sleep(ms: number): Promise<void> {

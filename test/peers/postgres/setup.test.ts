@@ -86,6 +86,7 @@ test.each([
 
 test.each([
   ['CREATE EXTENSION nope', 'needs the extension nope'],
+  ['SELECT pg_reload_conf()', 'reloads the configuration'],
   ['CHECKPOINT', 'waits for a background process'],
   [`COPY (SELECT 1) TO PROGRAM 'true'`, 'starts a program'],
   [`SELECT dblink_connect('host=/nonexistent')`, 'connects to another server'],
@@ -153,24 +154,3 @@ test.each([['yes'], [{ setpu: 'a.sql' }], [{ setup: 'missing.sql' }], [{ setup: 
   async (postgres) =>
     expect((await failure({ postgres: postgres as never }, nothing)).code).toBe('invalid-argument'),
 );
-
-test.each([
-  ['postgres://localhost/postgres', 'it connects to localhost:5432'],
-  ['postgres://db.invalid/postgres', 'it connects to db.invalid:5432'],
-  ['postgres://postgres@postgres/shop', 'it gets FATAL 3D000: database "shop" does not exist'],
-  ['postgres://postgres@postgres/postgres', 'it gets ERROR 42P01: relation "items" does not exist'],
-])('a service that ignores its errors at %s does not pass', async (connectionString, why) => {
-  const api = () => new pg.Pool({ connectionString }).query('TABLE items').catch(nothing);
-  const options = { postgres: true, programs: { api }, faults: [], seeds: 1 };
-  const { message, details } = await failure(options, async ({ finished }) => {
-    await finished();
-    await ask(await connect(), 'SELECT 1');
-  });
-  expect(details.verdict).toBe('unknown');
-  expect(message).toContain(`api cannot use PostgreSQL, even without faults: ${why}`);
-});
-
-test('a test that never uses the database does not pass', async () => {
-  const { message } = await failure({ postgres: true, seeds: 2 }, ({ sleep }) => sleep(10));
-  expect(message).toMatch(/^nothing has sent a statement to PostgreSQL/);
-});

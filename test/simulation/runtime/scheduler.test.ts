@@ -30,3 +30,15 @@ test('all promises of an event settle before the next one', async () => {
   });
   expect(await scheduler.run(scheduler.sleep(1).then(() => steps))).toBe(1000);
 });
+
+test('the events of a forgotten owner keep their time, but not their callbacks', async () => {
+  const scheduler = new Scheduler();
+  const dead = {};
+  const ran: string[] = [];
+  scheduler.after(5, () => ran.push('dead'), dead);
+  scheduler.after(7, () => ran.push('alive'), {});
+  scheduler.forget(dead);
+  expect(scheduler.freeMs).toBe(5);
+  await scheduler.run(scheduler.sleep(10));
+  expect(ran).toEqual(['alive']);
+});

@@ -22,7 +22,16 @@ export interface InjectionPoint {
 export type Site =
   | { readonly kind: 'call'; readonly timeoutMs: number; readonly holdsLock: boolean }
   | { readonly kind: 'send'; readonly bytes: number }
-  | { readonly kind: 'timer' | 'listen' | 'connect' | 'file' | 'statement' | 'commit' };
+  | {
+      readonly kind:
+        | 'timer'
+        | 'listen'
+        | 'connect'
+        | 'file'
+        | 'statement'
+        | 'session-state'
+        | 'commit';
+    };
 
 export interface ReachedPoint {
   /** The highest weight of its visits. */

@@ -37,6 +37,7 @@ const fixedMoments: Partial<Record<Site['kind'], CallTrigger['when']>> = {
   connect: 'before',
   commit: 'before',
   listen: 'after',
+  'session-state': 'after',
 };
 
 export function generateFault(

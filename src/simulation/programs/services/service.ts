@@ -63,7 +63,8 @@ export interface UsageObserver {
   /** `target` is the host and port as the program has named them, or the path of a Unix socket. */
   onConnect(program: string, target: string): void;
   onStep(step: Step): void;
-  findProblem(): UsageProblem | null;
+  /** `hasFaults` is true if the other runs of the search get faults. */
+  findProblem(hasFaults: boolean): UsageProblem | null;
 }
 
 /** The reason why a search that has passed proves nothing. */

@@ -11,6 +11,12 @@ import type { SiteContext } from './site.ts';
 
 /** How long after its response a backend is terminated, so that the client gets the two separately. */
 const afterResponseMs = 2;
+/**
+ * These statements give a session a lock or a subscription, which it loses with its connection. A program that
+ * has nothing more to send there may never notice, so the search ends such sessions more often than others.
+ */
+const sessionState = /^(LISTEN|SELECT pg_(try_)?advisory_lock(_shared)?)$/;
+const sessionStateWeight = 10;
 
 export class BackendSite implements SessionObserver {
   readonly #context: SiteContext;
@@ -32,8 +38,10 @@ export class BackendSite implements SessionObserver {
     const message = statementOf(session);
     if (message === undefined || this.#seen.has(message)) return;
     this.#seen.add(message);
-    const site = { kind: 'statement' } as const;
-    for (const fault of this.#context.reach({ name: message.name, kinds: ['terminate'], site })) {
+    const { name } = message;
+    const site = { kind: sessionState.test(name) ? 'session-state' : 'statement' } as const;
+    const weight = site.kind === 'session-state' ? sessionStateWeight : 1;
+    for (const fault of this.#context.reach({ name, kinds: ['terminate'], site, weight })) {
       const hit = (): void => this.#hit(fault, session, message);
       if (fault.trigger.when === 'before') hit();
       else this.#deferred.set(session, hit);
