@@ -5,6 +5,7 @@
 import hooks from 'node:async_hooks';
 import channels from 'node:diagnostics_channel';
 import dns from 'node:dns';
+import { EventEmitter } from 'node:events';
 import fs from 'node:fs';
 import net from 'node:net';
 import type { Guest } from './guest.ts';
@@ -32,6 +33,8 @@ interface Snapshot {
 const snapshots = new WeakMap<object, readonly Snapshot[]>();
 /** The modules that the running processes have loaded. */
 const inUse = new Set<object>();
+/** The listeners that modules such as `cluster` had before those processes loaded them. */
+const earlierListeners = new Map<EventEmitter, ReadonlySet<unknown>>();
 let processes = 0;
 
 /**
@@ -45,13 +48,27 @@ export function undoChangesAtEnd(guest: Guest): void {
     if (--processes > 0) return;
     for (const exports of inUse) for (const each of snapshots.get(exports) ?? []) restore(each);
     inUse.clear();
+    removeAddedListeners();
   });
+}
+
+/** A listener would keep all modules of its process in memory, as the one that log4js adds does. */
+function removeAddedListeners(): void {
+  for (const [emitter, earlier] of earlierListeners)
+    for (const name of emitter.eventNames())
+      for (const listener of emitter.rawListeners(name))
+        if (!earlier.has(listener)) emitter.off(name, listener as AnyFunction);
+  earlierListeners.clear();
 }
 
 /** Takes a snapshot of a module's exports before a program that is a file receives them. */
 export function preserve(exports: object): void {
   if (inUse.has(exports) || processes === 0) return;
   inUse.add(exports);
+  if (exports instanceof EventEmitter) {
+    const listeners = exports.eventNames().flatMap((name) => exports.rawListeners(name));
+    earlierListeners.set(exports, new Set(listeners));
+  }
   // The stream classes are behind getters, so the snapshot of `fs` would miss them.
   if (exports === fs) for (const each of [fs.ReadStream, fs.WriteStream]) preserve(each);
   if (snapshots.get(exports)?.every(isCurrent)) return;

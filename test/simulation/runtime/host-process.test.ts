@@ -1,6 +1,7 @@
 // Nothing that a run changes in the real process outlives it.
 
 import assert from 'node:assert';
+import cluster from 'node:cluster';
 import channels from 'node:diagnostics_channel';
 import http from 'node:http';
 import net from 'node:net';
@@ -17,6 +18,7 @@ function stateNow(): unknown {
   return {
     env: { ...process.env },
     listeners: ['exit', 'SIGTERM', 'warning'].map((event) => process.listenerCount(event)),
+    clusterListeners: cluster.listenerCount('message'),
     facts: [process.exitCode, process.title, process.umask(), process.cwd(), process.argv],
     others: [channels.hasSubscribers('orders'), net.getDefaultAutoSelectFamilyAttemptTimeout()],
     http: [http.request, http.Server.prototype.emit, Error.prepareStackTrace],
@@ -72,6 +74,7 @@ test('what a file changes in built-in modules ends with its run', async () => {
       if (http.request.isWrapped) throw new Error('wrapped twice');
       http.request = Object.assign(() => {}, { isWrapped: true });
       http.Server.prototype.emit = Error.prepareStackTrace = () => {};
+      require('node:cluster').on('message', () => {});
       require('node:diagnostics_channel').subscribe('orders', () => {});`,
   });
   await simulate({ seeds: 2, faults: [], programs: { app: { file } } }, ({ sleep }) => sleep(1));
