@@ -2,7 +2,7 @@
 // server. It runs once, outside the simulation.
 
 import { execFile } from 'node:child_process';
-import { existsSync, readFileSync } from 'node:fs';
+import { readFileSync, statSync } from 'node:fs';
 import { dirname, relative } from 'node:path';
 import { runInThisContext } from 'node:vm';
 import { readGivenFile } from '../../foundation/atomic-files.ts';
@@ -84,7 +84,9 @@ async function runFunction(setup: (url: string) => unknown, target: Target): Pro
  * Loaders of that file leave a variable alone if it is set.
  */
 function setupVariables(url: string, directory: string): NodeJS.ProcessEnv {
-  const saved = existsSync('.env') ? readFileSync('.env', 'utf8') : '';
+  const saved = statSync('.env', { throwIfNoEntry: false })?.isFile()
+    ? readFileSync('.env', 'utf8')
+    : '';
   const given = Object.entries(process.env).map(([name, value]) => `${name}=${value}`);
   const withUrl = /^\s*(?:export\s+)?(\w+)\s*=\s*["'`]?postgres(?:ql)?:\/\//gm;
   const redirected = [...[saved, ...given].join('\n').matchAll(withUrl)].map(([, name]) => name);

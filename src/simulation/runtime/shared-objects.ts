@@ -46,9 +46,10 @@ export function undoChangesAtEnd(guest: Guest): void {
   preserve(Error);
   guest.atEnd(() => {
     if (--processes > 0) return;
+    // This comes first, because restoring an emitter's properties also resets its count of events.
+    removeAddedListeners();
     for (const exports of inUse) for (const each of snapshots.get(exports) ?? []) restore(each);
     inUse.clear();
-    removeAddedListeners();
   });
 }
 
