@@ -79,8 +79,8 @@ function callOf(calls: readonly Origin[], method: string): Origin | undefined {
 }
 
 /**
- * Finds the call whose source code has the beginning of the statement, up to its first parameter. Returns null
- * if several lines have it, because a wrong line would mislead.
+ * Finds the call whose source code has the beginning of the statement, up to its first parameter. Returns
+ * null if several lines have it, because a wrong line would mislead.
  */
 function locationOfSql(here: Origin, calls: readonly Origin[], sql: string): string | null {
   const locations = [...new Set([here, ...calls].map(locationOf))];

@@ -35,6 +35,8 @@ const snapshots = new WeakMap<object, readonly Snapshot[]>();
 const inUse = new Set<object>();
 /** The listeners that modules such as `cluster` had before those processes loaded them. */
 const earlierListeners = new Map<EventEmitter, ReadonlySet<unknown>>();
+/** An emitter keeps its listeners here. Restoring these would bring back listeners that were removed. */
+const emitterFields: readonly Name[] = ['_events', '_eventsCount'];
 let processes = 0;
 
 /**
@@ -46,7 +48,6 @@ export function undoChangesAtEnd(guest: Guest): void {
   preserve(Error);
   guest.atEnd(() => {
     if (--processes > 0) return;
-    // This comes first, because restoring an emitter's properties also resets its count of events.
     removeAddedListeners();
     for (const exports of inUse) for (const each of snapshots.get(exports) ?? []) restore(each);
     inUse.clear();
@@ -85,7 +86,9 @@ function snapshotOf(owner: object): Snapshot {
   const names = Reflect.ownKeys(owner);
   const values = names.flatMap((name) => {
     const descriptor = Object.getOwnPropertyDescriptor(owner, name) ?? {};
-    return 'value' in descriptor ? [[name, descriptor] as const] : [];
+    return 'value' in descriptor && !emitterFields.includes(name)
+      ? [[name, descriptor] as const]
+      : [];
   });
   return { owner: owner as Snapshot['owner'], names, values };
 }

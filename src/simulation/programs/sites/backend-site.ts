@@ -12,8 +12,8 @@ import type { SiteContext } from './site.ts';
 /** How long after its response a backend is terminated, so that the client gets the two separately. */
 const afterResponseMs = 2;
 /**
- * These statements give a session a lock or a subscription, which it loses with its connection. A program that
- * has nothing more to send there may never notice, so the search ends such sessions more often than others.
+ * These statements give a session a lock or a subscription, which it loses with its connection. A program
+ * with nothing more to send there may never notice, so the search ends such sessions more often than others.
  */
 const sessionState = /^(LISTEN|SELECT pg_(try_)?advisory_lock(_shared)?)$/;
 const sessionStateWeight = 10;
