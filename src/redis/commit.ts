@@ -3,10 +3,15 @@
 //   read keys and heads ─► replay logs ─► run ─► encode, undo ─► put segments ─► commit keys and heads
 
 import { limits } from '../core/model/limits.ts';
-import type { Transaction } from '../database/client/api.ts';
 import { bulkKeysMin, evaluate } from './evaluation.ts';
 import type { Deadline } from './key-order.ts';
-import { type Change, type Keyspace, type Store, storeKeyOf } from './keyspace.ts';
+import {
+  type Change,
+  type Keyspace,
+  type Store,
+  type StoreTransaction,
+  storeKeyOf,
+} from './keyspace.ts';
 import type { LogWrite, StorageLimits } from './storage/changes.ts';
 import { bulkTimeoutMs, StaleRead } from './storage/log-cache.ts';
 import type { Logs } from './storage/logs.ts';
@@ -83,10 +88,11 @@ export class Commit<Result> {
     }
   }
 
-  async #attempt(tx: Transaction, timeoutMs: number) {
+  async #attempt(tx: StoreTransaction, timeoutMs: number) {
     const { db, logs } = this.#storage;
     const source = {
       get: (key: string) => tx.get(key),
+      getAtOnce: tx.getAtOnce,
       scan: db.scan.bind(db),
       cache: logs.cache,
       onBulk: () => this.#expectBulk(true),

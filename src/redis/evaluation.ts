@@ -12,6 +12,7 @@ import {
   ReadSet,
   type Store,
   type Stored,
+  type StoreTransaction,
   storeKeyOf,
   timeOfDay,
 } from './keyspace.ts';
@@ -20,7 +21,7 @@ import { decodeHead, typeOf } from './storage/encoding.ts';
 import type { LogCache } from './storage/log-cache.ts';
 import type { Type } from './values.ts';
 
-interface Source {
+interface Source extends Pick<StoreTransaction, 'getAtOnce'> {
   readonly get: (key: string) => Promise<Stored>;
   readonly scan: Store['scan'];
   readonly cache: LogCache;
@@ -47,7 +48,7 @@ export async function evaluate<Outcome, Result>(
   work: (space: Keyspace) => Outcome,
   finish: (space: Keyspace, outcome: Outcome) => Result,
 ): Promise<Result> {
-  const inputs = new ReadSet(source.cache);
+  const inputs = new ReadSet(source.cache, source.getAtOnce);
   await loadKeys(source, inputs, [...keys]);
   // Read the clock again, because the reads may have waited for an election.
   inputs.now = timeOfDay();

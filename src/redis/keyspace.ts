@@ -4,7 +4,12 @@
 // all other effects to `afterCommit`.
 
 import { limits } from '../core/model/limits.ts';
-import type { Db, TransactionValue } from '../database/client/api.ts';
+import type {
+  Db,
+  Transaction,
+  TransactionOptions,
+  TransactionValue,
+} from '../database/client/api.ts';
 import type { Pattern } from '../foundation/wire/key-pattern.ts';
 import type { Collection, Effect } from './collections/collection.ts';
 import { Aborted, RedisError } from './resp.ts';
@@ -22,7 +27,17 @@ import {
 } from './values.ts';
 
 /** What the gateway needs of the client library. */
-export type Store = Pick<Db, 'get' | 'put' | 'del' | 'incr' | 'scan' | 'transaction' | 'watch'>;
+export interface Store extends Pick<Db, 'get' | 'put' | 'del' | 'incr' | 'scan' | 'watch'> {
+  transaction<Result>(
+    callback: (tx: StoreTransaction) => Promise<Result> | Result,
+    options?: TransactionOptions,
+  ): Promise<Result>;
+}
+
+export interface StoreTransaction extends Pick<Transaction, 'get' | 'put' | 'del'> {
+  /** A store in memory can read without waiting, so a script need not run again for each new key. */
+  readonly getAtOnce?: ((key: string) => Stored) | undefined;
+}
 
 /**
  * How far `dsys advance` has moved the cluster's clock. It is global because a process serves only one
@@ -107,8 +122,18 @@ export class ReadSet {
   /** The cache of large collections. May be absent if no key has a log. */
   readonly cache: LogCache | undefined;
 
-  constructor(cache?: LogCache) {
+  readonly #getAtOnce: StoreTransaction['getAtOnce'];
+
+  constructor(cache?: LogCache, getAtOnce?: StoreTransaction['getAtOnce']) {
     this.cache = cache;
+    this.#getAtOnce = getAtOnce;
+  }
+
+  /** Returns undefined if the key has to be loaded first. */
+  find(key: string): Stored | undefined {
+    const stored = this.keys.get(key) ?? this.#getAtOnce?.(storeKeyOf(key));
+    if (stored !== undefined) this.keys.set(key, stored);
+    return stored;
   }
 }
 
@@ -270,7 +295,7 @@ export class Keyspace {
   }
 
   #load(key: string): Slot {
-    const stored = this.#inputs.keys.get(key);
+    const stored = this.#inputs.find(key);
     // Delete an expired key in this transaction. The cluster deletes it only a moment later, and until then
     // an INCR that runs outside of a transaction would still see the old value.
     if (stored && isExpired(stored, this.now)) return this.#add(key, deleted());

@@ -20,8 +20,8 @@ export class RawClient {
   readonly #chunks: AsyncIterator<string>;
   #bytes = '';
 
-  constructor(port: number) {
-    this.socket = connect({ port, host: '127.0.0.1', noDelay: true }).setEncoding('latin1');
+  constructor(port: number, host = '127.0.0.1') {
+    this.socket = connect({ port, host, noDelay: true }).setEncoding('latin1');
     this.#chunks = this.socket[Symbol.asyncIterator]();
     // `read` reports it.
     this.socket.on('error', () => undefined);

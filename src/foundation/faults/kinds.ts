@@ -327,6 +327,11 @@ export const faultTable = {
     target: 'process',
     places: ['simulate'],
   },
+  failover: {
+    description: 'a replica replaces Redis, and lacks its latest writes',
+    target: 'process',
+    places: ['simulate'],
+  },
 } as const satisfies Record<string, FaultRow> & Record<FaultKind, FaultRow & { fields: Fields }>;
 
 type Table = typeof faultTable;

@@ -6,6 +6,7 @@
 
 import type { Db } from '../../database/client/api.ts';
 import { DsysError } from '../../foundation/errors.ts';
+import type { Store as GatewayStore } from '../keyspace.ts';
 import {
   internalPrefix,
   logOfKey,
@@ -16,7 +17,7 @@ import {
 import { decodeHead } from './encoding.ts';
 import { bulkTimeoutMs as timeoutMs } from './log-cache.ts';
 
-type Store = Pick<Db, 'scan' | 'del' | 'transaction'>;
+type Store = Pick<GatewayStore, 'scan' | 'del' | 'transaction'>;
 
 const deletesMax = 256;
 

@@ -1,13 +1,11 @@
 // The logs of one gateway: writes their segments before a commit, and deletes them when they are garbage.
 
-import type { Db, Transaction } from '../../database/client/api.ts';
+import type { Store, StoreTransaction } from '../keyspace.ts';
 import { isOutage, NotSent } from '../resp.ts';
 import type { LogWrite } from './changes.ts';
 import { encodeSegment, registrationKey, segmentKey } from './effect-log.ts';
 import { collectLog, registeredLogs } from './garbage.ts';
 import { LogCache, StaleRead } from './log-cache.ts';
-
-type Store = Pick<Db, 'get' | 'put' | 'del' | 'scan' | 'transaction'>;
 
 /**
  * Limits on concurrent writes: high enough to share disk writes, and low enough not to fill the nodes'
@@ -34,7 +32,7 @@ export class Logs {
 
   /** Stores what the heads of `tx` will refer to. `release` must follow for each new log. */
   async prepare(
-    tx: Transaction,
+    tx: StoreTransaction,
     writes: ReadonlyMap<string, LogWrite>,
     timeoutMs: number,
   ): Promise<void> {

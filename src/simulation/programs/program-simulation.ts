@@ -124,6 +124,7 @@ class ProgramSimulation implements RunContext, ServiceRun {
   readonly usages: readonly UsageObserver[];
   readonly transactions: Transaction[] = [];
   aheadMs = 0;
+  isSetUp = false;
   isHealed = false;
   readonly #options: RunOptions;
   readonly #faults: FaultSource;
@@ -138,7 +139,6 @@ class ProgramSimulation implements RunContext, ServiceRun {
   /** The open calls of `finished`, as steps for the report of a hang. */
   readonly #awaitedPrograms = new Set<Omit<Step, 't'>>();
   #startMs = 0;
-  #isSetUp = false;
   /** The note for a failure that has none of its own. */
   #note = '';
   /** The server roles that the fault-free run has learned. The other runs get them from their plan. */
@@ -217,6 +217,10 @@ class ProgramSimulation implements RunContext, ServiceRun {
     };
   }
 
+  get hasCluster(): boolean {
+    return this.#cluster !== null;
+  }
+
   needCluster(): SimulatedCluster | null {
     if (this.#cluster === null) this.#end(null);
     return this.#cluster;
@@ -230,6 +234,7 @@ class ProgramSimulation implements RunContext, ServiceRun {
     const byMs = jumpOf(time, this.aheadMs);
     this.aheadMs += byMs;
     this.record({ who: '', event: { kind: 'advance', byMs } });
+    for (const service of this.#services) service.onAdvance();
     await Promise.all([this.#cluster?.advance(byMs), this.scheduler.sleep(2 * leaseCheckMs)]);
   }
 
@@ -250,7 +255,7 @@ class ProgramSimulation implements RunContext, ServiceRun {
   }
 
   onOperation(error: unknown): void {
-    if (this.#resolve !== null && this.#isSetUp) this.#tally.addOperation(error);
+    if (this.#resolve !== null && this.isSetUp) this.#tally.addOperation(error);
   }
 
   sometimes(label: string, isReached: boolean): void {
@@ -262,7 +267,7 @@ class ProgramSimulation implements RunContext, ServiceRun {
   }
 
   reach(point: InjectionPoint): readonly CallFault[] {
-    const faults = this.isHealed || !this.#isSetUp ? [] : this.#faults.at(point);
+    const faults = this.isHealed || !this.isSetUp ? [] : this.#faults.at(point);
     for (const { effect, durationMs } of faults)
       if (isClusterEffect(effect)) this.#watchdog.onFault(durationMs);
     return faults;
@@ -408,7 +413,7 @@ class ProgramSimulation implements RunContext, ServiceRun {
       program.start();
       await program.returned;
     }
-    this.#isSetUp = true;
+    this.isSetUp = true;
     for (const program of [...this.#programs.values(), this.#test]) program.start();
     await this.#test.returned;
     // A condition counts even if nothing awaits it. Otherwise a missing `await` would make the test pass.

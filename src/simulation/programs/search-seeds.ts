@@ -16,7 +16,6 @@ import { simplerPlans } from './faults/shrink-faults.ts';
 import { ExcuseCounts } from './outcome.ts';
 import { type ProgramRunResult, runProgramPlan } from './program-simulation.ts';
 import { Progress } from './progress.ts';
-import { services } from './services/services.ts';
 import type { Settings } from './settings.ts';
 
 export type ProgramAttempt = Attempt<ProgramPlan, ProgramRunResult>;
@@ -48,9 +47,8 @@ export class Totals {
   }
 }
 
-export function baselinePlan(settings: Settings): ProgramPlan {
-  const needsCluster = [...settings.services.keys()].some((name) => services[name].needsCluster);
-  return { seed: baselineSeed, faults: [], withoutCluster: !needsCluster };
+export function baselinePlan(): ProgramPlan {
+  return { seed: baselineSeed, faults: [], withoutCluster: true };
 }
 
 export async function searchSeeds(settings: Settings): Promise<Finding> {
@@ -59,7 +57,7 @@ export async function searchSeeds(settings: Settings): Promise<Finding> {
   const target: SearchTarget<ProgramPlan, ProgramRunResult> = {
     concurrency: 1,
     generate: (seed, baseline) =>
-      baseline === null ? baselinePlan(settings) : { ...baseline.plan, seed, baseline },
+      baseline === null ? baselinePlan() : { ...baseline.plan, seed, baseline },
     run(plan, isExamined) {
       progress.update(totals);
       totals.runs += 1;

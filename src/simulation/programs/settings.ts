@@ -153,7 +153,8 @@ function parseAddons({ addons = [] }: SimulateOptions): readonly string[] {
 }
 
 function parseFaults({
-  faults = faultNames,
+  // A failover loses data, which most programs accept as a property of Redis, so it must be asked for.
+  faults = faultNames.filter((name) => name !== 'failover'),
   exceptFaults = [],
 }: SimulateOptions): readonly FaultName[] {
   for (const [option, names] of Object.entries({ faults, exceptFaults })) {

@@ -231,7 +231,7 @@ async function replay(
   try {
     const plan = decodePlan(request.plan);
     // Do the fault-free run first, as the search did, so that packages have filled their caches and pools.
-    await inRuntime(() => runProgramPlan(baselinePlan(settings), settings));
+    await inRuntime(() => runProgramPlan(baselinePlan(), settings));
     if (request.port !== null) awaitDebugger(request.port);
     const { cause, uses, excuses, usageProblems, ...run } = await record(plan, settings);
     request.respond({

@@ -103,8 +103,7 @@ export class SimulatedProgram {
   readonly returned: Promise<void>;
   readonly #program: Program | FileProgram;
   readonly #context: RunContext;
-  /** True for a built-in service. It can crash, but its timers, calls and errors are not under test. */
-  readonly #isService: boolean;
+  readonly #service: ServiceProgram | null;
   readonly #host: Host;
   readonly #disk: Disk;
   #onReturn = (): void => undefined;
@@ -123,7 +122,7 @@ export class SimulatedProgram {
         ? (world) => program.serve(world, (this.#process as Process).site)
         : program;
     this.#context = context;
-    this.#isService = 'serve' in program;
+    this.#service = 'serve' in program ? program : null;
     this.#host = context.network.addHost(name);
     context.servers.add(this.#host);
     this.#disk = new Disk({ directory: `/dsys/${encodeURIComponent(name)}` });
@@ -139,6 +138,11 @@ export class SimulatedProgram {
   /** The fault that made the program stop listening and begin a graceful shutdown, if any. */
   get shutdownFault(): FaultName | null {
     return this.#process?.site.excuses.shutdown?.fault ?? null;
+  }
+
+  /** True for a built-in service. It can crash, but its timers, calls and errors are not under test. */
+  get #isService(): boolean {
+    return this.#service !== null;
   }
 
   start(): void {
@@ -215,6 +219,10 @@ export class SimulatedProgram {
     this.#clockOffMs = 0;
     this.#process?.clients?.heal();
     this.#recover?.();
+  }
+
+  onAdvance(): void {
+    this.#service?.onAdvance?.();
   }
 
   /** Records what the program is waiting for, for the report of a hang. */
@@ -415,6 +423,7 @@ export class SimulatedProgram {
   }
 
   #processFaults(): readonly FaultName[] {
+    if (this.#service?.replication?.hasJustWritten) return ['crash', 'failover'];
     if (this.#isService) return ['crash'];
     if (this.name === 'test') return ['pause', 'skew'];
     return ['pause', 'skew', ...this.#crashes];
@@ -441,8 +450,9 @@ export class SimulatedProgram {
     if (kind === undefined) return;
     this.#context.onFault(kind, this.name, durationMs);
     if (kind === 'power-cut') sockets.cutPower(durationMs);
-    if (kind === 'crash' || kind === 'power-cut') this.crash(durationMs, kind, event, location);
-    else this.#record(event, location);
+    if (kind === 'pause' || kind === 'skew') this.#record(event, location);
+    else this.crash(durationMs, kind, event, location);
+    if (effect.kind === 'failover') this.#loseLatestWrites(effect.lagMs);
     if (effect.kind === 'power-cut') this.#loseUnsyncedData(effect.seed);
     if (effect.kind === 'skew-program') this.#clockOffMs += effect.offsetMs;
     if (kind === 'pause') {
@@ -457,6 +467,11 @@ export class SimulatedProgram {
       this.#record({ kind: 'data-loss', loss, directory });
   }
 
+  #loseLatestWrites(lagMs: number): void {
+    const lost = this.#service?.replication?.failOver(lagMs);
+    if (lost?.keys.length) this.#record({ kind: 'lost-writes', ...lost });
+  }
+
   #record(event: ProgramEvent, location: Location = null): void {
     this.#context.record({ who: this.name, event, location });
   }
@@ -465,6 +480,7 @@ export class SimulatedProgram {
 const processFaultNames: Partial<Record<CallFault['effect']['kind'], FaultName>> = {
   crash: 'crash',
   'power-cut': 'power-cut',
+  failover: 'failover',
   'pause-program': 'pause',
   'skew-program': 'skew',
 };

@@ -7,7 +7,7 @@ import type { Evidence } from '../../verification/checkers/evidence.ts';
  * A kind of fault. Programs: `pause`, `crash`, and clock `skew`. Messages: `lose`, `delay`, and `slice`
  * into pieces. Connections: `reset`, `half-open`, `refuse`. Links between programs or nodes: `split`,
  * `slow`. Nodes: `kill`. Disks: `power-cut`, `disk-full`, `disk-error`. Backends of PostgreSQL: `terminate`,
- * `slow-commit`.
+ * `slow-commit`. Redis: `failover`, which is injected only if `faults` names it.
  */
 export type FaultName =
   | 'lose'
@@ -26,7 +26,8 @@ export type FaultName =
   | 'disk-full'
   | 'disk-error'
   | 'terminate'
-  | 'slow-commit';
+  | 'slow-commit'
+  | 'failover';
 
 /** What a simulated program can do besides ordinary JavaScript. */
 export interface World {

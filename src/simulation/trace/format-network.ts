@@ -5,8 +5,8 @@ import { timeOf } from '../../foundation/faults/description.ts';
 import type { CallFault, ConnectionEffect } from '../../verification/faults/planned-fault.ts';
 import { formatBytes } from '../files/operation.ts';
 import type { NetworkFailure } from '../network/observer.ts';
-import type { Message } from '../network/protocols/message.ts';
-import type { NetworkSite, Purpose } from './steps.ts';
+import { excerptOf, type Message } from '../network/protocols/message.ts';
+import type { LostWrites, NetworkSite, Purpose } from './steps.ts';
 
 export function formatMessage(message: Message, purpose: Purpose): string {
   const text = textOf(message, purpose);
@@ -38,6 +38,16 @@ export function formatBackendFault(
   const text = textOf(message, purpose);
   if (how === 'slow-commit') return `${text} → paused for ${timeOf(durationMs)} before the commit`;
   return `its backend is terminated ${trigger.when} \`${text}\``;
+}
+
+const lostKeysShown = 8;
+
+export function formatLostWrites({ keys, sinceMs }: LostWrites, purpose: Purpose): string {
+  if (purpose === 'trace') return 'loses writes';
+  const shown = keys.slice(0, lostKeysShown).map((key) => excerptOf(key, 60));
+  const more = keys.length > shown.length ? ` and ${keys.length - shown.length} more keys` : '';
+  const which = sinceMs === 0 ? 'its latest write' : `its writes of the last ${timeOf(sinceMs)}`;
+  return `loses ${which}, to ${shown.join(', ')}${more}`;
 }
 
 export function formatNetworkFailure(

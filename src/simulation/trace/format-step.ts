@@ -21,6 +21,7 @@ import {
   formatBackendFault,
   formatConnectionFault,
   formatLockWait,
+  formatLostWrites,
   formatMessage,
   formatNetworkFailure,
   formatNetworkSite,
@@ -77,6 +78,8 @@ export function formatProgramEvent(event: ProgramEvent, purpose: Purpose = 'read
       return purpose === 'trace'
         ? `loses data: ${event.loss.kind}`
         : formatLoss(event.loss, event.directory);
+    case 'lost-writes':
+      return formatLostWrites(event, purpose);
     case 'exit':
       return `exits with code ${event.code}`;
     case 'pending':
@@ -182,6 +185,8 @@ function formatProgramFault(fault: CallFault, at: FaultSite, purpose: Purpose): 
     }
     case 'power-cut':
       return `loses power ${moment}`;
+    case 'failover':
+      return `fails over to a replica ${moment}`;
     default:
       return `crashes ${moment}`;
   }

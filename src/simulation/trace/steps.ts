@@ -49,6 +49,7 @@ export type ProgramEvent =
   | { readonly kind: 'lock-wait'; readonly message: Message; readonly holder: string }
   | ({ readonly kind: 'file'; readonly errorCode: string | null } & FileAccess)
   | { readonly kind: 'data-loss'; readonly loss: Loss; readonly directory: string }
+  | ({ readonly kind: 'lost-writes' } & LostWrites)
   | { readonly kind: 'exit'; readonly code: number }
   /** For the report of a hang: a request or connection attempt that is still pending. */
   | { readonly kind: 'pending'; readonly site: NetworkSite }
@@ -65,6 +66,12 @@ export interface Transaction {
   readonly beganMs: number;
   /** Null while it is open. */
   end: { readonly outcome: 'commit' | 'rollback'; readonly atMs: number } | null;
+}
+
+/** What a failover of Redis has lost: all writes to these keys in the last `sinceMs`. */
+export interface LostWrites {
+  readonly keys: readonly string[];
+  readonly sinceMs: number;
 }
 
 export type FaultSite =
@@ -174,6 +181,7 @@ export function roleOf(event: ProgramEvent): Role {
     case 'program-fault':
     case 'crash':
     case 'data-loss':
+    case 'lost-writes':
       return 'fault';
     case 'failure':
     case 'witness':

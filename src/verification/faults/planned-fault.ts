@@ -82,6 +82,8 @@ export type ProgramEffect =
   | { readonly kind: 'file'; readonly how: 'disk-full' | 'disk-error' }
   /** Hits the backend of PostgreSQL that runs a statement. */
   | { readonly kind: 'backend'; readonly how: 'terminate' | 'slow-commit' }
+  /** A replica replaces Redis. It lacks the writes of this moment and of the `lagMs` before. */
+  | { readonly kind: 'failover'; readonly lagMs: number }
   | ConnectionEffect;
 
 /** Hits one message; with `refuse`, `split` and `slow`, all connections between its two programs. */
@@ -108,6 +110,7 @@ const programKinds: readonly AnyEffect['kind'][] = [
   'power-cut',
   'file',
   'backend',
+  'failover',
   'connection',
 ];
 

@@ -24,6 +24,7 @@ const weights: Readonly<Record<FaultName, number>> = {
   pause: 4,
   'power-cut': 4,
   'slow-commit': 4,
+  failover: 4,
   crash: 3,
   terminate: 3,
   refuse: 3,

@@ -14,6 +14,7 @@ import type {
   ConnectionEffect,
 } from '../../../verification/faults/planned-fault.ts';
 import { memberNames } from '../../cluster/machines/initial-cluster.ts';
+import { lagMsMax } from '../services/redis-data.ts';
 import type { FaultName } from '../types.ts';
 import { classOf, type Observations, type Site } from './injection-points.ts';
 
@@ -69,6 +70,11 @@ export function generateFault(
       return { when, effect: { kind: 'backend', how: kind }, durationMs: 0 };
     case 'slow-commit':
       return { when, effect: { kind: 'backend', how: kind }, durationMs };
+    case 'failover': {
+      // A short outage matters most: after a long one, the locks that were lost would have expired anyway.
+      const effect = { kind, lagMs: pick(random, [0, 0, 10, 100, lagMsMax]) };
+      return { when: 'after', effect, durationMs: pick(random, [10, 10, durationMs]) };
+    }
     default:
       if (site.kind === 'call') return atCall(random, kind, site.timeoutMs, situation);
       return { when: 'before', effect: onConnection(random, kind, site, durationMs), durationMs };

@@ -27,7 +27,6 @@ export const postgres: Service = {
   title: 'PostgreSQL',
   url,
   variables: connectionVariables(url, host),
-  needsCluster: false,
   create(option) {
     const server = new PostgresServer(parseSetup(option), globalTimeMs(0, 1));
     return {

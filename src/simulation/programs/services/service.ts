@@ -5,7 +5,7 @@ import type { Network } from '../../network/network.ts';
 import type { ObservedConnection } from '../../network/observer.ts';
 import type { Message } from '../../network/protocols/message.ts';
 import type { Scheduler } from '../../runtime/scheduler.ts';
-import type { Step, Transaction } from '../../trace/steps.ts';
+import type { LostWrites, Step, Transaction } from '../../trace/steps.ts';
 import type { FaultHistory } from '../excuses/fault-history.ts';
 import type { SiteContext } from '../sites/site.ts';
 import type { FaultName, World } from '../types.ts';
@@ -17,8 +17,6 @@ export interface Service {
   readonly url: string;
   /** The environment variables in which programs that are files find the service. */
   readonly variables: Readonly<Record<string, string>>;
-  /** True if it keeps its data in the simulated cluster, which must then run from the start. */
-  readonly needsCluster: boolean;
   /** Checks the service's option, which is neither false nor undefined. Starts nothing yet. */
   create(option: unknown): ServiceInstance;
   /** Returns the fault that has made the service send this message as an error, or null if none has. */
@@ -43,6 +41,10 @@ export interface ServiceRun {
   readonly seed: string;
   readonly scheduler: Scheduler;
   readonly network: Network;
+  readonly settings: { readonly faults: readonly FaultName[] };
+  readonly hasCluster: boolean;
+  /** True once `setup` has returned. */
+  readonly isSetUp: boolean;
   readonly isHealed: boolean;
   /** The transactions that the web UI shows. A service adds its own. */
   readonly transactions: Transaction[];
@@ -55,7 +57,19 @@ export interface ServiceRun {
 export interface ServiceProgram {
   /** Called in the service's process, at the start of the run and after each crash. */
   serve(world: World, site: SiteContext): unknown;
+  /** Called when `advance` has moved the time of day. */
+  onAdvance?(): void;
   readonly usage?: UsageObserver;
+  /** Present if the fault `failover` can hit the service. */
+  readonly replication?: Replication;
+}
+
+/** A replica that gets the writes of a service only after their responses. */
+export interface Replication {
+  /** True if the service has written something at this very moment, which the replica cannot have yet. */
+  readonly hasJustWritten: boolean;
+  /** Replaces the data with that of the replica, which is `lagMs` behind. */
+  failOver(lagMs: number): LostWrites;
 }
 
 /** Watches the run without faults, to find out whether the programs can use the service at all. */
