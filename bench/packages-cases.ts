@@ -145,6 +145,11 @@ export const openBugs: readonly OpenBug[] = [
     packages: ['graphile-worker@0.17.3'],
     symptom: /takes no job/,
   },
+  {
+    name: 'proper-lockfile-stale',
+    packages: ['proper-lockfile@4.1.2'],
+    symptom: /two processes hold the lock/,
+  },
 ];
 
 /** Of the tests in bench/packages/correct. */

@@ -1,4 +1,4 @@
-// The disk of one simulated program. It outlives the program's processes, and only a power cut loses data.
+// The disk of one or more simulated programs. It outlives their processes, and only a power cut loses data.
 
 import { resolve } from 'node:path';
 import type { Random } from '../../core/model/random.ts';

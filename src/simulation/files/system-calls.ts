@@ -5,6 +5,7 @@ import { constants } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Random } from '../../core/model/random.ts';
 import type { Guest } from '../runtime/guest.ts';
+import { expectNoProcessPath } from '../runtime/process-table.ts';
 import { Contents } from './contents.ts';
 import { Descriptors, type OpenFile } from './descriptors.ts';
 import { Errno, type FailedCall } from './errors.ts';
@@ -350,6 +351,7 @@ export class SystemCalls {
   }
 
   #locate(path: string, follow: Follow): Location {
+    expectNoProcessPath(this.guest, path);
     const isRelative = path !== '' && !path.startsWith('/');
     return this.fileSystem.inodes.locate(isRelative ? `${resolve()}/${path}` : path, follow);
   }

@@ -10,6 +10,8 @@ import { currentWorld } from './world.ts';
 export interface LaunchOptions extends GuestOptions {
   /** Environment variables for a program that is a file, in addition to its own. */
   readonly env: Readonly<Record<string, string>>;
+  /** For a program that is a file. Default: a random one. */
+  readonly pid?: number;
   /** The function has returned, or the main module of the file has been evaluated. */
   readonly onLoaded: () => void;
   /** Called when a program that is a file exits by itself. */

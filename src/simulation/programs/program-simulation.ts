@@ -31,6 +31,7 @@ import { withErrorLogs } from './excuses/error-log.ts';
 import { type Delay, FaultHistory } from './excuses/fault-history.ts';
 import { FaultSource, type ProgramPlan } from './faults/fault-source.ts';
 import type { InjectionPoint, Observations } from './faults/injection-points.ts';
+import { Machines } from './machines.ts';
 import { describeEnd, type Excuse } from './outcome.ts';
 import { Servers } from './servers.ts';
 import type { ServiceRun, UsageObserver, UsageProblem } from './services/service.ts';
@@ -118,6 +119,7 @@ class ProgramSimulation implements RunContext, ServiceRun {
   readonly network: Network;
   readonly history = new FaultHistory(this.scheduler);
   readonly servers: Servers;
+  readonly machines: Machines;
   readonly conditions = new Conditions();
   readonly isExplained: boolean;
   readonly uses: UseLog | null;
@@ -159,6 +161,7 @@ class ProgramSimulation implements RunContext, ServiceRun {
     this.uses = options.isExamined ? new UseLog() : null;
     this.network = new Network(scheduler, seededRandom(`${plan.seed}/network`));
     this.servers = new Servers(this.history, plan);
+    this.machines = new Machines(settings.sharedDisk);
     this.#options = options;
     this.#faults = new FaultSource(plan, settings);
     this.#cluster = plan.withoutCluster ? null : this.#createCluster();

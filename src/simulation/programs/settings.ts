@@ -63,6 +63,7 @@ const optionNames: readonly (keyof SimulateOptions)[] = [
   'keepGoing',
   'nodes',
   'programs',
+  'sharedDisk',
   ...serviceNames,
   'setup',
   'faults',
@@ -107,6 +108,7 @@ export function parseSettings(
     strict,
     keepGoing,
     addons: parseAddons(options),
+    sharedDisk: parseSharedDisk(options, names),
     test,
     services: new Map(enabled.map((name) => [name, services[name].create(options[name])])),
     programs: Object.fromEntries(
@@ -150,6 +152,18 @@ const untilFinished: Program = ({ finished }) => finished();
 function parseAddons({ addons = [] }: SimulateOptions): readonly string[] {
   if (Array.isArray(addons) && addons.every((name) => typeof name === 'string')) return addons;
   throw wrongArgument('addons', 'a list of package names', addons);
+}
+
+function parseSharedDisk(
+  { sharedDisk }: SimulateOptions,
+  programs: readonly string[],
+): readonly string[] {
+  if (sharedDisk === undefined) return [];
+  const isList = Array.isArray(sharedDisk) && sharedDisk.every((name) => typeof name === 'string');
+  if (!isList || new Set(sharedDisk).size < 2)
+    throw wrongArgument('sharedDisk', 'a list with the names of two or more programs', sharedDisk);
+  for (const name of sharedDisk) expectAmong('program in sharedDisk', name, [...programs, 'test']);
+  return sharedDisk;
 }
 
 function parseFaults({

@@ -1,12 +1,11 @@
-// One program of a simulation through all its starts: its host and its disk, which survive a crash, and the
-// faults that hit its process.
+// One program of a simulation through all its starts: its host and its machine, which survive a crash, and
+// the faults that hit its process.
 
 import { seededRandom } from '../../core/model/random.ts';
 import type { Db } from '../../database/client/api.ts';
 import type { DsysError } from '../../foundation/errors.ts';
 import { wrongArgument } from '../../foundation/input/arguments.ts';
 import type { CallFault } from '../../verification/faults/planned-fault.ts';
-import { Disk } from '../files/disk.ts';
 import type { Host } from '../network/host.ts';
 import type { Network } from '../network/network.ts';
 import { ProcessSockets } from '../network/process-sockets.ts';
@@ -22,6 +21,7 @@ import type { FaultHistory } from './excuses/fault-history.ts';
 import { LoggedBugs } from './excuses/logged-bugs.ts';
 import { classOf, type InjectionPoint } from './faults/injection-points.ts';
 import { launch } from './launch.ts';
+import type { Machine, Machines, Resident } from './machines.ts';
 import type { Servers } from './servers.ts';
 import type { ServiceProgram, UsageObserver } from './services/service.ts';
 import { type ServiceName, serviceNames, services } from './services/services.ts';
@@ -42,6 +42,7 @@ export interface RunContext extends Pick<SiteContext, 'onOperation' | 'noteDurat
   readonly network: Network;
   readonly history: FaultHistory;
   readonly servers: Servers;
+  readonly machines: Machines;
   readonly conditions: Conditions;
   readonly aheadMs: number;
   /** True if the steps of the run are recorded with their source locations. */
@@ -97,7 +98,7 @@ const serviceUrls = Object.fromEntries(
   serviceNames.map((name) => [`${name}Url`, services[name].url]),
 ) as Record<`${ServiceName}Url`, string>;
 
-export class SimulatedProgram {
+export class SimulatedProgram implements Resident {
   readonly name: string;
   /** Resolves when its function has first returned, or its file has first listened or exited. */
   readonly returned: Promise<void>;
@@ -105,13 +106,11 @@ export class SimulatedProgram {
   readonly #context: RunContext;
   readonly #service: ServiceProgram | null;
   readonly #host: Host;
-  readonly #disk: Disk;
+  readonly #machine: Machine;
   #onReturn = (): void => undefined;
   #process: Process | null = null;
   #starts = 0;
   #clients = 0;
-  #clockOffMs = 0;
-  #hasChangedDisk = false;
   /** Resumes the paused program, or restarts the crashed one. Null while it is running. */
   #recover: (() => void) | null = null;
 
@@ -125,7 +124,7 @@ export class SimulatedProgram {
     this.#service = 'serve' in program ? program : null;
     this.#host = context.network.addHost(name);
     context.servers.add(this.#host);
-    this.#disk = new Disk({ directory: `/dsys/${encodeURIComponent(name)}` });
+    this.#machine = context.machines.place(name, this);
     this.returned = new Promise((resolve) => {
       this.#onReturn = resolve;
     });
@@ -158,7 +157,8 @@ export class SimulatedProgram {
       isListening: () => this.#host.isListening,
     });
     const loggedBugs = new LoggedBugs(context.scheduler, (error) => context.onBug(this, error));
-    const guest = this.#launch(excuses, loggedBugs);
+    const pid = this.#machine.processes?.createPid();
+    const guest = this.#launch(excuses, loggedBugs, pid);
     const site = this.#siteOf(guest, excuses);
     const observer = new NetworkSite(site, {
       network: context.network,
@@ -184,10 +184,8 @@ export class SimulatedProgram {
     this.#process = process;
     excuses.errors.attach(guest);
     excuses.errors.onAssertion = (error) => loggedBugs.onAssertion(error);
-    this.#disk.mount(
-      guest,
-      new FileSite(site, this.#disk.directory, () => (this.#hasChangedDisk = true)),
-    );
+    if (pid !== undefined) this.#machine.processes?.add(guest, pid, () => this.#isRunning);
+    this.#machine.disk.mount(guest, new FileSite(site, this.#machine, this.name));
     setWorld(guest, this.#worldOf(process));
     if (context.isExplained && !this.#isService) trackOrigins(guest);
   }
@@ -206,6 +204,14 @@ export class SimulatedProgram {
     this.#recoverAfter(forMs, () => this.start());
   }
 
+  onSharedPowerCut(durationMs: number): void {
+    if (this.name === 'test' || !this.#process?.guest.isAlive) return;
+    if (this.#isRunning) {
+      this.#process.sockets.cutPower(durationMs);
+      this.crash(durationMs, 'power-cut', { kind: 'shared-power-cut' });
+    } else this.stop();
+  }
+
   stop(): void {
     const process = this.#process;
     this.#process = null;
@@ -216,7 +222,7 @@ export class SimulatedProgram {
   }
 
   heal(): void {
-    this.#clockOffMs = 0;
+    this.#machine.clockOffMs = 0;
     this.#process?.clients?.heal();
     this.#recover?.();
   }
@@ -241,20 +247,28 @@ export class SimulatedProgram {
     if (this.name === 'test') this.#record({ kind: 'waiting' }, waitingAt(guest));
   }
 
+  /** False for a function that has returned and waits for nothing, because a file would have exited. */
+  get #isRunning(): boolean {
+    if (this.#process === null) return false;
+    const { guest, isLoaded, clients } = this.#process;
+    return typeof this.#program !== 'function' || !isLoaded || guest.isHeld || clients !== null;
+  }
+
   /** Starts a process. The callbacks that are passed here are not called before its first event. */
-  #launch(excuses: Excuses, loggedBugs: LoggedBugs): Guest {
+  #launch(excuses: Excuses, loggedBugs: LoggedBugs, pid: number | undefined): Guest {
     const context = this.#context;
     const usesHostModules = typeof this.#program === 'function' && !this.#isService;
     return launch(this.#program, {
       scheduler: context.scheduler,
       random: seededRandom(`${context.seed}/program/${this.name}/${this.#starts}`),
       env: Object.assign(
-        { DSYS_DIR: this.#disk.directory },
+        { DSYS_DIR: this.#machine.disk.directory },
         ...Array.from(context.settings.services.keys(), (name) => services[name].variables),
       ),
       ...(context.uses && usesHostModules && { uses: context.uses }),
+      ...(pid !== undefined && { pid }),
       addons: context.settings.addons,
-      wallMs: () => context.wallMs() + this.#clockOffMs,
+      wallMs: () => context.wallMs() + this.#machine.clockOffMs,
       log: (line) => {
         this.#record({ kind: 'log', line }, originHere());
         const refusal = this.#process?.guest.findRefusalIn(line);
@@ -369,7 +383,7 @@ export class SimulatedProgram {
       seed: Number(context.seed),
       name: this.name,
       starts: this.#starts,
-      dir: this.#disk.directory,
+      dir: this.#machine.disk.directory,
       ...serviceUrls,
       connect: () => this.#connect(process),
       async sleep(ms) {
@@ -430,7 +444,8 @@ export class SimulatedProgram {
   }
 
   get #crashes(): readonly FaultName[] {
-    return this.#hasChangedDisk ? ['crash', 'power-cut'] : ['crash'];
+    const { hasChangedDisk, canLosePower } = this.#machine;
+    return hasChangedDisk && canLosePower ? ['crash', 'power-cut'] : ['crash'];
   }
 
   #onTimer(timerMs: number): void {
@@ -447,23 +462,25 @@ export class SimulatedProgram {
     const { guest, sockets } = this.#process as Process;
     const event = { kind: 'program-fault', fault, site } as const;
     const kind = processFaultNames[effect.kind];
-    if (kind === undefined) return;
+    if (kind === undefined || (kind === 'power-cut' && !this.#machine.canLosePower)) return;
     this.#context.onFault(kind, this.name, durationMs);
     if (kind === 'power-cut') sockets.cutPower(durationMs);
     if (kind === 'pause' || kind === 'skew') this.#record(event, location);
     else this.crash(durationMs, kind, event, location);
     if (effect.kind === 'failover') this.#loseLatestWrites(effect.lagMs);
-    if (effect.kind === 'power-cut') this.#loseUnsyncedData(effect.seed);
-    if (effect.kind === 'skew-program') this.#clockOffMs += effect.offsetMs;
+    if (effect.kind === 'power-cut') this.#cutPower(durationMs, effect.seed);
+    if (effect.kind === 'skew-program') this.#machine.clockOffMs += effect.offsetMs;
     if (kind === 'pause') {
       guest.pause();
       this.#recoverAfter(durationMs, () => guest.resume());
     }
   }
 
-  #loseUnsyncedData(seed: number): void {
-    const { directory } = this.#disk;
-    for (const loss of this.#disk.cutPower(seededRandom(seed)))
+  /** Stops the other programs of the machine too, and then drops what was not synced. */
+  #cutPower(durationMs: number, seed: number): void {
+    for (const other of this.#machine.residents) other.onSharedPowerCut(durationMs);
+    const { directory } = this.#machine.disk;
+    for (const loss of this.#machine.disk.cutPower(seededRandom(seed)))
       this.#record({ kind: 'data-loss', loss, directory });
   }
 

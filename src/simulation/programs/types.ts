@@ -108,6 +108,11 @@ export interface SimulateOptions {
    * crash.
    */
   readonly programs?: Readonly<Record<string, Program | ProgramFile>>;
+  /**
+   * Two or more programs that share one disk, and with it their `dir`, clock and power supply. `test` can be
+   * one of them.
+   */
+  readonly sharedDisk?: readonly string[];
   /** If true, the Redis gateway runs on the host `redis`. */
   readonly redis?: boolean;
   /** If set, the installed PostgreSQL runs on the host `postgres`. With true, its database is empty. */

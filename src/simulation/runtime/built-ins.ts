@@ -27,7 +27,8 @@ export const hints = {
   http2: 'use HTTP/1.1',
   listen: 'pass the port to server.listen',
   loaders: 'compile or bundle the program first, and simulate the result',
-  signals: 'signal only the program itself, and detect a stale pid file by its age',
+  signals:
+    'signal only the program itself; programs in sharedDisk can also send each other the signal 0',
   channels: 'pass messages with an EventEmitter',
   processes: 'run the other program as a simulated one, or leave it out',
   sqlite: 'open each file as a database of its own, and copy it with node:fs while it is closed',
@@ -147,14 +148,14 @@ export const mixedModules: Readonly<Record<string, Members>> = {
     pure: `assert binding constrainedMemory getegid geteuid getgid getgroups getuid ref unref _linkedBinding
       _rawDebug _startProfilerIdleNotifier _stopProfilerIdleNotifier`,
     simulated: `availableMemory chdir cpuUsage cwd dlopen emitWarning getActiveResourcesInfo getBuiltinModule
-      hasUncaughtExceptionCaptureCallback hrtime loadEnvFile memoryUsage nextTick resourceUsage
+      hasUncaughtExceptionCaptureCallback hrtime kill loadEnvFile memoryUsage nextTick resourceUsage
       setSourceMapsEnabled threadCpuUsage umask uptime _getActiveHandles _getActiveRequests`,
     refused: {
       exit: 'abort exit reallyExit',
       host: `addUncaughtExceptionCaptureCallback initgroups setegid seteuid setgid setgroups setuid
         setUncaughtExceptionCaptureCallback _debugEnd _fatalException _tickCallback`,
       processes: 'execve _debugProcess',
-      signals: 'kill _kill',
+      signals: '_kill',
       terminal: 'openStdin',
     },
   },

@@ -20,6 +20,7 @@ import { releaseHostProcess, replaceProcessListeners } from './host-process.ts';
 import { replaceMachine } from './machine.ts';
 import { replaceProcessEvents } from './process-events.ts';
 import { replaceProcessState } from './process-state.ts';
+import { replaceKill } from './process-table.ts';
 import { replaceRandomness } from './random.ts';
 import { type AnyFunction, type Call, keepReplaced, replace } from './replacement.ts';
 import { replaceSubscriptions } from './shared-objects.ts';
@@ -46,6 +47,7 @@ export function installRuntime(): void {
   replaceMachine();
   replaceActiveResources();
   replaceProcessState();
+  replaceKill();
   replaceProcessEvents();
   replaceProcessListeners();
   replaceSubscriptions();

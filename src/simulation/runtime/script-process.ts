@@ -26,6 +26,8 @@ export interface ScriptOptions
   /** The real, absolute path of the script, and its arguments. */
   readonly argv: readonly string[];
   readonly env: NodeJS.ProcessEnv;
+  /** Default: a random one. */
+  readonly pid?: number;
   /** The exports of modules that it shares with its host, by the names under which it imports them. */
   readonly shared?: Readonly<Record<string, unknown>>;
   /** The program's disk. Without one, all file access is refused. */
@@ -122,7 +124,7 @@ export class ScriptProcess {
       stdout,
       stderr,
       env: createEnvironment(env, (zone) => this.#setTimeZone(zone)),
-      pid: random.between(1000, 4_000_000),
+      pid: this.#options.pid ?? random.between(1000, 4_000_000),
       stdin: Object.assign(this.#stdin, { fd: 0 }),
       getBuiltinModule: (name) => this.#modules.builtin(name),
       exit: () => this.#exit(undefined),

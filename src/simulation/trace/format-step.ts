@@ -50,6 +50,8 @@ export function formatProgramEvent(event: ProgramEvent, purpose: Purpose = 'read
       return formatProgramFault(event.fault, event.site, purpose);
     case 'crash':
       return event.isUnhandledError ? 'crashes, because nothing catches that error' : 'crashes';
+    case 'shared-power-cut':
+      return 'loses power too';
     case 'restart':
       return 'starts again';
     case 'return':

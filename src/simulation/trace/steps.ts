@@ -31,6 +31,8 @@ export type ProgramEvent =
   | (NemesisEvent & { readonly interrupts?: InterruptedEvent })
   | { readonly kind: 'program-fault'; readonly fault: CallFault; readonly site: FaultSite }
   | { readonly kind: 'crash'; readonly isUnhandledError: boolean }
+  /** A power cut has hit another program on the same disk. */
+  | { readonly kind: 'shared-power-cut' }
   | { readonly kind: 'restart' | 'return' | 'heal' }
   | { readonly kind: 'advance'; readonly byMs: number }
   | { readonly kind: 'log'; readonly line: string }
@@ -180,6 +182,7 @@ export function roleOf(event: ProgramEvent): Role {
     case 'fault-end':
     case 'program-fault':
     case 'crash':
+    case 'shared-power-cut':
     case 'data-loss':
     case 'lost-writes':
       return 'fault';

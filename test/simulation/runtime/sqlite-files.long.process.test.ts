@@ -194,6 +194,20 @@ describe.runIf(isBuiltin('node:sqlite'))('a database file', () => {
     expect(error.message).toMatch(/another run or start/);
   });
 
+  test('on a shared disk can be opened by one program at a time', async () => {
+    const owner = ({ dir }: World) => open(`${dir}/a.db`).exec('create table if not exists t(a)');
+    const options = { programs: { owner }, sharedDisk: ['owner', 'test'], faults: [], seeds: 1 };
+    const read = (isAfterCrash: boolean) => async (world: World) => {
+      await world.finished();
+      if (isAfterCrash) await world.crash('owner');
+      const db = open(`${world.dir}/a.db`);
+      db.exec('select * from t');
+      db.close();
+    };
+    await simulate(options, read(true));
+    expect((await failure(options, read(false))).message).toMatch(/in two programs at once/);
+  });
+
   test('cannot be used through a connection of an earlier run', async () => {
     let db: ReturnType<typeof open>;
     const error = await failure({}, ({ dir }) => {

@@ -14,7 +14,7 @@ import type { SystemErrorCode } from '../system-errors.ts';
 /** The name under which the host knows the listener, or why there is none. */
 export type SocketName = { readonly name: string } | SystemErrorCode;
 
-const names = new WeakMap<Inode, string>();
+const listeners = new WeakMap<Inode, { readonly name: string; readonly owner: Guest }>();
 
 /**
  * Creates the socket file and returns a name for its listener that is not in `taken`. The path alone may not
@@ -29,7 +29,7 @@ export function createSocketFile(
     const inode = yield* calls.createSocket(path);
     let name = resolve(path);
     while (taken.includes(name)) name += "'";
-    names.set(inode, name);
+    listeners.set(inode, { name, owner: guest });
     return { name };
   });
   // libuv reports a missing directory as EACCES, for consistency with Windows.
@@ -40,8 +40,11 @@ export function createSocketFile(
 export function findSocketFile(guest: Guest, path: string): SocketName {
   const result = onFile(guest, path, (calls) =>
     calls.stat(path, 'connect', (inode): SocketName => {
-      const name = names.get(inode);
-      return name === undefined ? 'ECONNREFUSED' : { name };
+      const listener = listeners.get(inode);
+      // Programs that share a disk are still separate hosts, so the listener would not be found.
+      if (listener?.owner.isAlive && listener.owner !== guest)
+        throw guest.refuse(`connecting to the socket ${path} of another program`, 'use a TCP port');
+      return listener === undefined ? 'ECONNREFUSED' : { name: listener.name };
     }),
   );
   return result ?? { name: path };

@@ -94,6 +94,15 @@ export class EventCauses {
     this.#hasCommunicated = true;
   }
 
+  /**
+   * Records the result of an operation on a shared disk. The process may be waiting for the other programs of
+   * that disk. The result is also a response: what follows from it does not follow from an expired timer.
+   */
+  onSharedFile(): void {
+    this.onCommunication();
+    if (this.current?.resource === null) this.#link = null;
+  }
+
   /** Records that the process has used this resource successfully again. */
   onRecovery(resource: string): void {
     for (const delay of this.#failures.get(resource)?.backoffs ?? [])

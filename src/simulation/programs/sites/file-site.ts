@@ -10,6 +10,7 @@ import {
   pointNameOf,
 } from '../../files/operation.ts';
 import { originHere } from '../../runtime/origins.ts';
+import type { Machine } from '../machines.ts';
 import type { SiteContext } from './site.ts';
 
 const kindOf = { ENOSPC: 'disk-full', EIO: 'disk-error' } as const;
@@ -18,15 +19,17 @@ const codeOf = { 'disk-full': 'ENOSPC', 'disk-error': 'EIO' } as const;
 export class FileSite implements FileObserver {
   readonly #context: SiteContext;
   readonly #directory: string;
-  readonly #onChange: () => void;
+  readonly #machine: Machine;
+  readonly #program: string;
   readonly #faults = new WeakMap<FileOperation, readonly CallFault[]>();
   /** The kind of call that a fault last made fail. The process has recovered once such a call succeeds. */
   #failedMethod = '';
 
-  constructor(context: SiteContext, directory: string, onChange: () => void) {
+  constructor(context: SiteContext, machine: Machine, program: string) {
     this.#context = context;
-    this.#directory = directory;
-    this.#onChange = onChange;
+    this.#directory = machine.disk.directory;
+    this.#machine = machine;
+    this.#program = program;
   }
 
   before(operation: FileOperation): InjectedErrorCode | null {
@@ -34,7 +37,7 @@ export class FileSite implements FileObserver {
     const { method } = operation;
     const kinds = injectableErrors(method).map((code) => kindOf[code]);
     context.guest.noteUse('call');
-    if (changesDisk(method)) this.#onChange();
+    this.#machine.onFileOperation(this.#program, changesDisk(method));
     if (kinds.length === 0 && !changesDisk(method)) return null;
     const faults = context.reach({ name: pointNameOf(operation), kinds, site: { kind: 'file' } });
     const site = { operation, directory: this.#directory };
@@ -48,8 +51,9 @@ export class FileSite implements FileObserver {
 
   after(operation: FileOperation, errorCode: string | null): void {
     const { method } = operation;
-    if (method === 'close') return;
     const context = this.#context;
+    if (this.#machine.processes !== null) context.excuses.events.onSharedFile();
+    if (method === 'close') return;
     const faults = this.#faults.get(operation) ?? [];
     const site = { operation, directory: this.#directory };
     // Find the fault that took effect. A call that fails for its own reasons ignores an injected error.

@@ -43,6 +43,12 @@ export class DatabaseFile {
     const file = findFile(mount, path, mode);
     if (file === null) return null;
     const database = lent.get(file) ?? new DatabaseFile(mount, path, file, driver);
+    // SQLite waits for a lock within one synchronous call, during which its holder could not release it.
+    if (database.mount !== mount)
+      throw mount.guest.refuse(
+        `opening the SQLite database ${path} in two programs at once`,
+        'let one program own the database, or close it before the other opens it',
+      );
     // Two copies of SQLite in one process do not see each other's locks.
     if (database.#driver !== driver)
       throw mount.guest.refuse(`opening ${path} with two SQLite packages`, 'use only one of them');
