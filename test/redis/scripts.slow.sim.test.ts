@@ -1,8 +1,10 @@
 // Scripts that want more time or memory than they get.
 
-import { expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { Gateway } from '../../src/redis/session.ts';
 import { clientOf, MemoryStore } from './memory-store.ts';
+
+afterEach(() => vi.restoreAllMocks());
 
 test.each([
   'while true do pcall(function() while true do end end) end',
@@ -27,6 +29,37 @@ test.each([
     null,
     ['a', 'c'],
   ]);
+});
+
+test.each([
+  'while true do end',
+  "while true do redis.call('incr', 'n') end",
+  "string.find(string.rep('a', 99), string.rep('a*', 30) .. 'b')",
+  'local t = {} for i = 1, 60 do t = {t, t} end return t',
+  'local t = {} for i = 1, 60 do t = {t, t} end return cjson.encode(t)',
+  'local t = {} for i = 1, 60 do t[i] = t end return cmsgpack.pack(t)',
+  "local s = string.rep('a', 1e6) while true do local copy = s .. 'b' end",
+])('%s is stopped while the clock stands still, as in a simulation', async (source) => {
+  vi.spyOn(performance, 'now').mockReturnValue(0);
+  const send = clientOf(new Gateway(new MemoryStore()));
+  expect(await send(['eval', source, '1', 'n'])).toMatch(
+    /needed more than 200 million instructions/,
+  );
+});
+
+test('a script whose commands are slow is stopped by the clock', async () => {
+  let nowMs = 0;
+  vi.spyOn(performance, 'now').mockImplementation(() => nowMs++);
+  const send = clientOf(new Gateway(new MemoryStore()));
+  const source = "for i = 1, 1e5 do redis.call('incr', KEYS[1]) end";
+  expect(await send(['eval', source, '1', 'n'])).toMatch(/ran for more than 1000 ms/);
+});
+
+test('each script gets the whole budget', async () => {
+  vi.spyOn(performance, 'now').mockReturnValue(0);
+  const send = clientOf(new Gateway(new MemoryStore()));
+  const source = 'for i = 1, 15e7 do end return 1';
+  expect([await send(['eval', source, '0']), await send(['eval', source, '0'])]).toEqual([1, 1]);
 });
 
 test('a loop that ends only with the value of an undeclared key ends', async () => {

@@ -82,8 +82,8 @@ function flusher(name: string, flush: (scripts: Scripts) => void): Command {
 }
 
 /**
- * There is never a script to kill: no command is read while a script runs, and a slow one is stopped by its
- * timeout.
+ * There is never a script to kill: no command is read while a script runs, and a slow one is stopped when
+ * its budget is used up.
  */
 const kill = keyless(2, () => ({ error: 'NOTBUSY No scripts in execution right now.' }));
 

@@ -3,6 +3,7 @@
 
 import { doubleReply, formatDouble, parseDouble } from '../numbers.ts';
 import { inProtocol, type Protocol, type Reply } from '../resp.ts';
+import { spendOn } from './budget.ts';
 import { castToInt, castToLong, readDouble } from './c-numbers.ts';
 import { itemsOf, LuaError, type LuaTable, type LuaValue, listOf, tableOf } from './machine.ts';
 
@@ -28,6 +29,7 @@ export function toLua(given: Reply, protocol: Protocol): LuaValue {
 const depthMax = 1000;
 
 export function fromLua(value: LuaValue, protocol: Protocol, depth = 0): Reply {
+  spendOn(value);
   if (typeof value === 'string') return value;
   if (typeof value === 'number') return castToLong(value);
   if (typeof value === 'boolean' && protocol === 3) return value;

@@ -2,6 +2,7 @@
 
 import { bytesOf } from '../../foundation/wire/key-pattern.ts';
 import { formatDouble } from '../numbers.ts';
+import { spendOn } from './budget.ts';
 import { doublePattern, intMax, readDouble } from './c-numbers.ts';
 import { type Arguments, libraryOf, luaDigits, textOf, typeNameOf } from './conversions.ts';
 import { jsonNull, LuaError, type LuaTable, type LuaValue } from './machine.ts';
@@ -50,6 +51,7 @@ function cannotEncode(value: LuaValue, why: string): never {
 }
 
 function encode(value: LuaValue, settings: Settings, depth: number): string {
+  spendOn(value);
   if (value === null || value === jsonNull) return 'null';
   if (typeof value === 'boolean') return String(value);
   if (typeof value === 'string')

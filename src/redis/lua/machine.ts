@@ -3,8 +3,17 @@
 
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { createContext, Script } from 'node:vm';
-import { Aborted } from '../resp.ts';
+import type { Aborted } from '../resp.ts';
+import {
+  type Counter,
+  costs,
+  spend,
+  spendOn,
+  startBudget,
+  stopped,
+  tooManyInstructions,
+} from './budget.ts';
+import { counterName, withLoopCounter } from './loop-counter.ts';
 
 export type LuaValue = null | boolean | number | string | LuaTable | LuaFunction | Opaque;
 export type LuaTable = Map<LuaValue, LuaValue>;
@@ -61,7 +70,6 @@ export function itemsOf(table: LuaValue | undefined): LuaValue[] {
   return items;
 }
 
-const runMsMax = 1000;
 const memoryBytesMax = 256 << 20;
 /** The maximum total size of the strings in the arguments of one call, or in one result. */
 const copiedBytesMax = 64 << 20;
@@ -86,6 +94,7 @@ type CName =
   | ('emscripten_stack_init' | '__wasm_call_ctors');
 
 interface CApi extends Record<CName, CFunction> {
+  readonly [counterName]: Counter;
   readonly memory: { readonly buffer: ArrayBuffer; grow(pages: number): void };
   readonly __indirect_function_table: {
     get(at: number): CFunction;
@@ -117,7 +126,9 @@ let compiled: object | undefined;
 
 /** Reads the file only once. */
 export function loadInterpreter(): object {
-  compiled ??= new WebAssembly.Module(readFileSync(createRequire(import.meta.url).resolve('#lua')));
+  compiled ??= new WebAssembly.Module(
+    withLoopCounter(readFileSync(createRequire(import.meta.url).resolve('#lua'))),
+  );
   return compiled;
 }
 
@@ -129,8 +140,6 @@ export class Machine {
   readonly #functions: ((state: number) => number)[] = [];
   /** The address at which C functions store the length of a string. */
   readonly #length: number;
-  readonly #context = createContext({});
-  readonly #callWork = new Script('work()');
   #memory: Buffer;
 
   /**
@@ -145,6 +154,7 @@ export class Machine {
     }).exports;
     this.#c = c;
     this.#memory = Buffer.from(c.memory.buffer);
+    startBudget(c[counterName]);
     c.emscripten_stack_init();
     c.__wasm_call_ctors();
     const m = { f: (state: number) => this.#dispatch(state) };
@@ -165,23 +175,20 @@ export class Machine {
   }
 
   /**
-   * Calls the program's function, and passes its results to `convert`. Both run under one timeout. If this
+   * Calls the program's function, and passes its results to `convert`. Both run on one budget. If this
    * throws, the machine must not be used again.
    */
   call<Result>(args: readonly LuaValue[], convert: (results: LuaValue[]) => Result): Result {
-    this.#context.work = () => {
+    const counter = this.#c[counterName];
+    startBudget(counter);
+    try {
       this.#c.lua_pushvalue(this.#state, 1);
       this.#callTop(args);
       const results = this.#valuesFrom(this.#state, 2);
       this.#c.lua_settop(this.#state, 1);
       return convert(results);
-    };
-    try {
-      // Unlike a Lua hook, this timeout also stops loops in C code, such as pattern matching.
-      return this.#callWork.runInContext(this.#context, { timeout: runMsMax });
     } catch (cause) {
-      if ((cause as NodeJS.ErrnoException).code === 'ERR_SCRIPT_EXECUTION_TIMEOUT')
-        throw stopped(`ran for more than ${runMsMax} ms`);
+      if (counter.value < 0) throw tooManyInstructions();
       throw cause instanceof RangeError || cause instanceof WebAssembly.RuntimeError
         ? tooLarge()
         : cause;
@@ -201,10 +208,13 @@ export class Machine {
         return 0;
       },
       environ_get: () => 0,
-      emscripten_memcpy_js: (to, from, bytes) =>
-        void this.#memory.copyWithin(to, from, from + bytes),
+      emscripten_memcpy_js: (to, from, bytes) => {
+        spend(costs.byte * bytes);
+        this.#memory.copyWithin(to, from, from + bytes);
+      },
       emscripten_resize_heap: (bytes) => this.#grow(bytes >>> 0),
       _emscripten_throw_longjmp: () => {
+        spend(costs.error);
         throw longJump;
       },
       invoke_vii: (pointer, first, second) => {
@@ -235,6 +245,7 @@ export class Machine {
   /** `state`: the coroutine that calls. */
   #dispatch(state: number): number {
     const c = this.#c;
+    spend(costs.call);
     try {
       return this.#functions[c.lua_tonumber(state, firstUpvalue)]?.(state) ?? 0;
     } catch (cause) {
@@ -295,6 +306,7 @@ export class Machine {
   #readString(state: number, index: number): string {
     const pointer = this.#c.lua_tolstring(state, index, this.#length);
     const length = this.#memory.readUInt32LE(this.#length);
+    spend(costs.byte * length);
     return this.#memory.toString('latin1', pointer, pointer + length);
   }
 
@@ -306,6 +318,7 @@ export class Machine {
 
   #push(state: number, value: LuaValue): void {
     const c = this.#c;
+    spendOn(value);
     if (!c.lua_checkstack(state, 1)) throw tooLarge();
     if (typeof value === 'string') {
       const pointer = this.#allocate(value);
@@ -348,6 +361,7 @@ export class Machine {
       return table;
     };
     const valueAt = (index: number): LuaValue => {
+      spend(costs.value);
       const type = typeNames[c.lua_type(state, index)] ?? 'nil';
       if (type === 'string') return stringAt(index);
       if (type === 'number') return c.lua_tonumber(state, index);
@@ -358,10 +372,6 @@ export class Machine {
     };
     return Array.from({ length: c.lua_gettop(state) - first + 1 }, (_, at) => valueAt(first + at));
   }
-}
-
-function stopped(why: string): Aborted {
-  return new Aborted(`ERR the script was stopped because it ${why}: nothing was changed`);
 }
 
 function tooLarge(): Aborted {

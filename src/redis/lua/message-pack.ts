@@ -2,6 +2,7 @@
 // choose other encodings for numbers than Redis does.
 
 import { type NumberKind, numberFromBytes, numberToBytes } from './binary.ts';
+import { spendOn } from './budget.ts';
 import { castToInt } from './c-numbers.ts';
 import { type Arguments, libraryOf } from './conversions.ts';
 import { itemsOf, LuaError, type LuaTable, type LuaValue } from './machine.ts';
@@ -60,6 +61,7 @@ function headOf(kind: Kind, number: number): string {
 }
 
 function encode(value: LuaValue, depth: number): string {
+  spendOn(value);
   if (typeof value === 'boolean') return value ? yes : no;
   if (typeof value === 'string') return headOf('string', value.length) + value;
   if (typeof value === 'number') {

@@ -11,6 +11,7 @@ import {
   type Words,
 } from '../resp.ts';
 import { bitLibrary, structLibrary } from './binary.ts';
+import { costs, spend } from './budget.ts';
 import { fromLua, numberOf, textOf, toLua } from './conversions.ts';
 import { jsonLibrary } from './json.ts';
 import {
@@ -188,6 +189,7 @@ export class Scripts {
       this.#running ?? fail('commands cannot be called while a library is loaded');
     const execute = (args: LuaValue[]): LuaValue => {
       const { execute, protocol } = running();
+      spend(costs.command);
       return toLua(
         replyOf(() => execute(wordsOf(args))),
         protocol,
