@@ -27,6 +27,7 @@ const benchmarks = new Map<string, readonly [program: string, ...flags: string[]
   ['redis', ['redis']],
   ['simulate', ['simulate']],
   ['services', ['services']],
+  ['search-speed', ['search-speed']],
   ['postgres', ['postgres']],
   ['classic-bugs', ['classic-bugs']],
   ['packages', ['packages']],

@@ -155,6 +155,7 @@ export const openBugs: readonly OpenBug[] = [
 /** Of the tests in bench/packages/correct. */
 export const correctPrograms: readonly string[] = [
   'express',
+  'express-services',
   'fastify',
   'nest',
   'axios',
