@@ -1,16 +1,13 @@
 // Adds a counter to a WebAssembly module: each round of each loop subtracts 1 from an exported global, and
 // traps if that makes it negative. Lua's interpreter is a loop with one round for each instruction. Unlike a
 // hook of Lua, the counter also stops the loops in C code, such as pattern matching.
-//
-// See webassembly.github.io/spec/core/binary for the format.
 
 import { assert } from '../../core/model/assert.ts';
+import { appended, editSections, encodeInteger, Reader, sections, sized } from './wasm-format.ts';
 
 /** The name of the exported global. */
 export const counterName = 'instructionsLeft';
 
-const headerBytes = 8;
-const sections = { global: 6, export: 7, code: 10 };
 const op = {
   unreachable: 0x00,
   loop: 0x03,
@@ -54,21 +51,16 @@ const operandCountOf = new Map(
 
 /** The module must define globals and import none, as the output of Emscripten does. */
 export function withLoopCounter(module: Uint8Array): Uint8Array {
-  const parts = [module.subarray(0, headerBytes)];
   let counter: readonly number[] = [];
-  for (const reader = new Reader(module.subarray(headerBytes)); !reader.isAtEnd; ) {
-    const id = reader.byte();
-    let content = reader.take(reader.integer());
+  return editSections(module, (id, content) => {
     if (id === sections.global) {
       counter = encodeInteger(new Reader(content).integer());
-      content = appended(content, [int32, mutable, op.constant, 0, op.end]);
-    } else if (id === sections.export) {
-      const name = sized(Buffer.from(counterName));
-      content = appended(content, [...name, exportOfGlobal, ...counter]);
-    } else if (id === sections.code) content = countInFunctions(content, counter);
-    parts.push(Uint8Array.of(id), sized(content));
-  }
-  return Buffer.concat(parts);
+      return appended(content, [int32, mutable, op.constant, 0, op.end]);
+    }
+    if (id === sections.export)
+      return appended(content, [...sized(Buffer.from(counterName)), exportOfGlobal, ...counter]);
+    return id === sections.code ? countInFunctions(content, counter) : content;
+  });
 }
 
 function countInFunctions(section: Uint8Array, counter: readonly number[]): Uint8Array {
@@ -111,51 +103,4 @@ function readInstruction(reader: Reader): number {
     reader.skipIntegers(count);
   }
   return opcode;
-}
-
-/** Adds an entry to a section, which begins with the number of its entries. */
-function appended(section: Uint8Array, entry: readonly number[]): Uint8Array {
-  const reader = new Reader(section);
-  const count = encodeInteger(reader.integer() + 1);
-  return Uint8Array.from([...count, ...section.subarray(reader.at), ...entry]);
-}
-
-function sized(bytes: Uint8Array): Uint8Array {
-  return Buffer.concat([Uint8Array.from(encodeInteger(bytes.length)), bytes]);
-}
-
-/** Integers have seven bits in each byte, the lowest first. The eighth bit is set if another byte follows. */
-function encodeInteger(number: number): readonly number[] {
-  return number < 0x80 ? [number] : [0x80 | (number & 0x7f), ...encodeInteger(number >>> 7)];
-}
-
-class Reader {
-  at = 0;
-  readonly #bytes: Uint8Array;
-
-  constructor(bytes: Uint8Array) {
-    this.#bytes = bytes;
-  }
-
-  get isAtEnd(): boolean {
-    return this.at >= this.#bytes.length;
-  }
-
-  byte(): number {
-    return this.#bytes[this.at++] ?? 0;
-  }
-
-  take(count: number): Uint8Array {
-    this.at += count;
-    return this.#bytes.subarray(this.at - count, this.at);
-  }
-
-  integer(): number {
-    const byte = this.byte();
-    return byte < 0x80 ? byte : (byte & 0x7f) + 0x80 * this.integer();
-  }
-
-  skipIntegers(count: number): void {
-    for (let left = count; left > 0; left--) this.integer();
-  }
 }

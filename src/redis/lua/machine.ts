@@ -14,6 +14,7 @@ import {
   tooManyInstructions,
 } from './budget.ts';
 import { counterName, withLoopCounter } from './loop-counter.ts';
+import { withInitialPages } from './wasm-format.ts';
 
 export type LuaValue = null | boolean | number | string | LuaTable | LuaFunction | Opaque;
 export type LuaTable = Map<LuaValue, LuaValue>;
@@ -74,6 +75,11 @@ const memoryBytesMax = 256 << 20;
 /** The maximum total size of the strings in the arguments of one call, or in one result. */
 const copiedBytesMax = 64 << 20;
 const pageBytes = 64 << 10;
+/**
+ * The stack takes 4 MiB of these. The module itself asks for 16 MiB, and at that size the machines of a few
+ * simulated runs make V8 collect all its garbage.
+ */
+const initialPages = (5 << 20) / pageBytes;
 
 /** TypeScript declares this only for browsers. */
 declare const WebAssembly: {
@@ -126,9 +132,9 @@ let compiled: object | undefined;
 
 /** Reads the file only once. */
 export function loadInterpreter(): object {
-  compiled ??= new WebAssembly.Module(
-    withLoopCounter(readFileSync(createRequire(import.meta.url).resolve('#lua'))),
-  );
+  if (compiled !== undefined) return compiled;
+  const original = readFileSync(createRequire(import.meta.url).resolve('#lua'));
+  compiled = new WebAssembly.Module(withLoopCounter(withInitialPages(original, initialPages)));
   return compiled;
 }
 
