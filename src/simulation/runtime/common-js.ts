@@ -10,6 +10,7 @@ import { fileURLToPath, pathToFileURL } from 'node:url';
 import { types } from 'node:util';
 import { wrongType, wrongValue } from '../files/node/arguments.ts';
 import { type Guest, outside } from './guest.ts';
+import { loadJson } from './json-modules.ts';
 import { explainMissing, isMissingModule, usableSource } from './module-limits.ts';
 import { type NodeModule, nodeModule } from './node-module.ts';
 import { locate, locateFrom, searchPathsOf, warningOf } from './sources.ts';
@@ -107,7 +108,7 @@ export class CommonJs {
     const extensions: Record<string, Extension> = {
       '.js': (module, filename) => module._compile(moduleText(guest, filename), filename),
       '.json': (module, filename) => {
-        module.exports = parseJson(moduleText(guest, filename), filename);
+        module.exports = loadJson(guest, filename);
       },
       '.node': (module, filename) => this.#host.process.dlopen(module, filename),
     };
@@ -314,15 +315,6 @@ function absolute(path: string): string {
 function kindOf(path: string): number {
   const stats = fs.statSync(path, { throwIfNoEntry: false });
   return stats === undefined ? -2 : Number(stats.isDirectory());
-}
-
-function parseJson(text: string, filename: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch (error) {
-    if (error instanceof SyntaxError) error.message = `${filename}: ${error.message}`;
-    throw error;
-  }
 }
 
 /** Parses the argument of `createRequire`, which may also name a directory. */

@@ -200,7 +200,7 @@ const isMainContext = runInThisContext('globalThis') === globalThis;
 const { eval: evalInOwnContext } = globalThis;
 
 /** Compiles a function from its head and body. `filename` is the name that stack traces show. */
-function compile(head: string, body: string, path: string, filename: string): AnyFunction {
+export function compile(head: string, body: string, path: string, filename: string): AnyFunction {
   const code = `(${head}${body}\n})`;
   if (isMainContext) return runInThisContext(code, { filename, columnOffset: -head.length - 1 });
   return evalInOwnContext(`${code}\n//# sourceURL=${pathToFileURL(path)}`);

@@ -10,6 +10,21 @@ const programs: Readonly<Record<string, Files>> = {
       console.log(require('@prices'), require.resolve('@prices'), Module === require('node:module'));`,
     'prices.js': 'exports.tea = 3;',
   },
+  'JSON that differs from JavaScript, and a fresh copy at each load': {
+    'main.js': `for (const name of ['./plain', './plain', './proto', './broken']) {
+        try {
+          const data = require(name);
+          console.log(data, Object.keys(data), data.inherited);
+          data.list?.[0].push('changed');
+          delete require.cache[require.resolve(name)];
+        } catch (error) {
+          console.log(error.name);
+        }
+      }`,
+    'plain.json': '{ "b": -0, "2": 1e999, "list": [[1]], "b": "\u2028" }',
+    'proto.json': '{ "__pr\\u006fto__": { "inherited": true } }',
+    'broken.json': '{ list: [1,] }',
+  },
   'more folders through paths, _nodeModulePaths and NODE_PATH': {
     'main.js': `const Module = require('module'), usual = Module._nodeModulePaths;
       module.paths.push(__dirname + '/a');
