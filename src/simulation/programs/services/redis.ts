@@ -35,7 +35,7 @@ function onCluster({ settings }: ServiceRun): ServiceProgram {
     async serve({ connect }, { guest }) {
       if (settings.faults.includes('failover'))
         throw guest.refuse(
-          'a failover of Redis in a test that uses the dsys cluster',
+          'a failover of Redis in a test that uses the cluster',
           'Redis then keeps its keys in the cluster, which loses no writes; leave out the fault failover',
         );
       listen(await connect());
