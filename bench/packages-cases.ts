@@ -150,6 +150,46 @@ export const openBugs: readonly OpenBug[] = [
     packages: ['proper-lockfile@4.1.2'],
     symptom: /two processes hold the lock/,
   },
+  {
+    name: 'connect-pg-simple-start',
+    packages: ['connect-pg-simple@10.0.0', 'express-session@1.19.0', 'pg@8.23.1'],
+    symptom: /saves no session/,
+  },
+  {
+    name: 'rate-limit-redis-start',
+    packages: [
+      'rate-limit-redis@6.0.1',
+      'express-rate-limit@8.7.6',
+      'express@5.3.0',
+      'redis@6.4.0',
+    ],
+    symptom: /every request gets 500/,
+  },
+  {
+    name: 'groupmq-stalled',
+    packages: ['groupmq@1.1.0', 'ioredis@6.2.0'],
+    symptom: /the group is blocked/,
+  },
+  {
+    name: 'groupmq-scripts',
+    packages: ['groupmq@1.1.0', 'ioredis@6.2.0'],
+    symptom: /accepts no job.*NOSCRIPT/,
+  },
+  {
+    name: 'rotating-file-stream-short-write',
+    packages: ['rotating-file-stream@4.0.0'],
+    symptom: /the line is cut off/,
+  },
+  {
+    name: 'node-persist-full-disk',
+    packages: ['node-persist@4.0.4'],
+    symptom: /the cart is lost.*valid storage file/,
+  },
+  {
+    name: 'node-persist-overlap',
+    packages: ['node-persist@4.0.4'],
+    symptom: /version 2 is acknowledged, but 1 is stored/,
+  },
 ];
 
 /** Of the tests in bench/packages/correct. */
