@@ -190,6 +190,11 @@ export const openBugs: readonly OpenBug[] = [
     packages: ['node-persist@4.0.4'],
     symptom: /version 2 is acknowledged, but 1 is stored/,
   },
+  {
+    name: 'keyv-redis-reconnect',
+    packages: ['@redis/client@5.12.5', '@keyv/redis@5.1.6', 'keyv@5.6.0'],
+    symptom: /a write never settles/,
+  },
 ];
 
 /** Of the tests in bench/packages/correct. */
