@@ -59,9 +59,9 @@ export class Disk {
   }
 
   /** Drops or tears what was not synced. The guests of this disk must have been killed. */
-  cutPower(random: Random): readonly Loss[] {
+  cutPower(random: Random, hitsOneFile = false): readonly Loss[] {
     const last = this.#inUse.at(-1);
-    return last?.calls.fileSystem.cutPower(random, last.guest.wallMs()) ?? [];
+    return last?.calls.fileSystem.cutPower(random, last.guest.wallMs(), hitsOneFile) ?? [];
   }
 
   #use(guest: Guest, observer: FileObserver | undefined, output: Output): Mount {

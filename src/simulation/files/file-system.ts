@@ -161,9 +161,12 @@ export class FileSystem {
     this.#journal.sync(inode);
   }
 
-  cutPower(random: Random, nowMs: number): readonly Loss[] {
+  cutPower(random: Random, nowMs: number, hitsOneFile = false): readonly Loss[] {
     this.#journal.writeBackIfDue(nowMs);
-    const losses = this.#journal.cutPower(random, () => this.inodes.paths());
+    const paths = () => this.inodes.paths();
+    const losses = hitsOneFile
+      ? this.#journal.damageOneFile(random, paths())
+      : this.#journal.cutPower(random, paths);
     this.countFreePages();
     return losses;
   }

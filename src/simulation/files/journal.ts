@@ -112,6 +112,18 @@ export class Journal {
     return losses;
   }
 
+  /** A power cut that keeps all changes of names, and the data of all files but one. */
+  damageOneFile(random: Random, paths: ReadonlyMap<Inode, string>): readonly Loss[] {
+    const files = [...paths].flatMap(([inode, path]) =>
+      inode.kind === 'file' && this.#unsynced.get(inode.contents)?.length ? [{ inode, path }] : [],
+    );
+    const victim = files.length === 0 ? null : pick(random, files);
+    const losses =
+      victim === null ? [] : this.#loseData(victim.inode.contents, victim.path, random);
+    this.#forget();
+    return losses;
+  }
+
   #loseData(contents: Contents, path: string, random: Random): readonly Loss[] {
     const writes = this.#unsynced.get(contents) ?? [];
     const dropped = this.#droppedBytes.get(contents) ?? 0;

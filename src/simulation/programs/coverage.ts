@@ -20,9 +20,9 @@ export class CoverageCounts {
   #seeds = 0;
   #latestNew = { point: '', seeds: 0 };
 
-  /** Adds the run of the next seed. */
-  add({ points }: Observations): void {
-    this.#seeds += 1;
+  /** `seeds` is the number of seeds that have run so far. */
+  add({ points }: Pick<Observations, 'points'>, seeds: number): void {
+    this.#seeds = seeds;
     for (const [name, { kinds, injected }] of Object.entries(points)) {
       const known = this.#points.get(name);
       const point = known ?? { runs: 0, possibleFaults: new Set(), faults: {} };

@@ -2,7 +2,8 @@
 
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { missedAllFaults } from '../../verification/checkers/evidence.ts';
-import { faultKindsOf, hashOf } from '../search/search.ts';
+import { faultKindsOf } from '../search/failures.ts';
+import { hashOf } from '../search/search.ts';
 import type { Finding, ProgramAttempt } from './search-seeds.ts';
 import type { SimulateFailure } from './types.ts';
 
@@ -16,7 +17,7 @@ export interface SavedFailure extends ProgramAttempt {
 const moreHint = 'add --ui to watch it, or --inspect to debug it';
 
 export function createFailureError(
-  { seeds, undecided, evidence, totals }: Finding,
+  { seeds, runs, runsUntilFailure, undecided, evidence, totals }: Finding,
   failures: readonly [SavedFailure, ...SavedFailure[]],
   keepGoing: boolean,
 ): DsysError {
@@ -40,7 +41,8 @@ export function createFailureError(
     details: Object.defineProperties(details, {
       story: { value: story },
       evidence: { value: evidence },
-      runs: { value: totals.runs },
+      runs: { value: runs },
+      runsUntilFailure: { value: runsUntilFailure },
       coverage: { value: totals.coverage.coverage },
       failures: { value: verdict === 'invalid' ? failures.map(describeFailure) : [] },
     }),

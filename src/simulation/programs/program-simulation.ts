@@ -21,15 +21,15 @@ import { Network } from '../network/network.ts';
 import { UseLog } from '../runtime/leftover-state.ts';
 import { Scheduler } from '../runtime/scheduler.ts';
 import type { RecordedResult } from '../search/replay-file.ts';
-import { baselineSeed } from '../search/search.ts';
 import type { FaultPlan, ServerRoles } from '../search/stored-plan.ts';
+import { baselineSeed } from '../search/target.ts';
 import { formatCounterexample, formatFullTrace, formatTrace } from '../trace/counterexample.ts';
 import { eventsOfSteps, eventsOfTransactions } from '../trace/step-events.ts';
 import type { Location, Step, Transaction } from '../trace/steps.ts';
 import { Conditions } from './eventually.ts';
 import { withErrorLogs } from './excuses/error-log.ts';
 import { type Delay, FaultHistory } from './excuses/fault-history.ts';
-import { FaultSource, type ProgramPlan } from './faults/fault-source.ts';
+import { FaultSource, type ProgramPlan, type ProposedPlan } from './faults/fault-source.ts';
 import type { InjectionPoint, Observations } from './faults/injection-points.ts';
 import { Machines } from './machines.ts';
 import { describeEnd, type Excuse } from './outcome.ts';
@@ -46,6 +46,7 @@ import { Watchdog } from './watchdog.ts';
 export interface ProgramRunResult extends RecordedResult, Observations {
   /** The plan that replays this run, including the faults that were chosen. */
   readonly plan: FaultPlan;
+  readonly extensions: readonly ProposedPlan[];
   /** For each label of `sometimes`, whether its condition was true. */
   readonly situations: Readonly<Record<string, boolean>>;
   /** Empty unless the run is examined for leftover state. */
@@ -206,6 +207,7 @@ class ProgramSimulation implements RunContext, ServiceRun {
       elapsedMs: this.scheduler.nowMs - this.#startMs,
       isEndless: ending.symptom.startsWith(hang),
       plan: { ...this.#faults.plan, ...this.#learnedRoles },
+      extensions: this.#faults.proposeExtensions(ending.verdict === 'unknown'),
       excuses: this.#excuses,
       usageProblems: this.usages.flatMap(
         (usage) => usage.findProblem(this.settings.faults.length > 0) ?? [],
@@ -245,6 +247,7 @@ class ProgramSimulation implements RunContext, ServiceRun {
     if (this.#resolve === null) return;
     const timed = { t: this.scheduler.nowMs - this.#startMs, ...step };
     this.#steps.push(timed);
+    this.#faults.onStep(timed);
     for (const usage of this.usages) usage.onStep(timed);
     this.#watchdog.onStep(this.#steps);
     this.#options.onStep?.(this.#steps);
@@ -263,6 +266,11 @@ class ProgramSimulation implements RunContext, ServiceRun {
 
   sometimes(label: string, isReached: boolean): void {
     this.#tally.addSituation(label, isReached);
+    if (isReached) this.onBehavior(`sometimes ${label}`);
+  }
+
+  onBehavior(behavior: string): void {
+    this.#faults.onBehavior(behavior);
   }
 
   noteDuration(ms: number): void {

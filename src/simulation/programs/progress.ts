@@ -18,16 +18,18 @@ export class Progress {
   readonly #startMs = monotonicMs();
   #dueMs = this.#startMs + firstLineMs;
   #isShown = false;
+  #runs = 0;
 
   constructor(settings: Settings) {
     this.#settings = settings;
   }
 
-  update(counts: { readonly seeds: number; readonly runs: number; readonly failed: number }): void {
+  /** Called before each run. */
+  onRun({ seeds, failed }: { readonly seeds: number; readonly failed: number }): void {
+    const runs = this.#runs++;
     const nowMs = monotonicMs();
     const { isTTY, columns } = process.stderr;
     if (!isTTY || process.env.TERM === 'dumb' || nowMs < this.#dueMs) return;
-    const { seeds, runs, failed } = counts;
     const { budgetMs, seedCount } = this.#settings;
     const seconds = (nowMs - this.#startMs) / 1000;
     const parts = [

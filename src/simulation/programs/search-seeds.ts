@@ -3,45 +3,47 @@
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { withOrigins } from '../runtime/origins.ts';
 import { consecutiveSeeds } from '../search/run-seeds.ts';
-import {
-  type Attempt,
-  baselineSeed,
-  type SearchResult,
-  type SearchTarget,
-  search,
-} from '../search/search.ts';
+import type { Family } from '../search/schedule.ts';
+import { type SearchResult, search } from '../search/search.ts';
+import { type Attempt, baselineSeed, type SearchTarget } from '../search/target.ts';
 import { CoverageCounts } from './coverage.ts';
 import type { ProgramPlan } from './faults/fault-source.ts';
+import type { Observations } from './faults/injection-points.ts';
 import { simplerPlans } from './faults/shrink-faults.ts';
+import { Sweep } from './faults/sweep.ts';
 import { ExcuseCounts } from './outcome.ts';
 import { type ProgramRunResult, runProgramPlan } from './program-simulation.ts';
 import { Progress } from './progress.ts';
 import type { Settings } from './settings.ts';
+import { expectSameInWorker, type Workers } from './workers/workers.ts';
 
 export type ProgramAttempt = Attempt<ProgramPlan, ProgramRunResult>;
 
 export type Finding = SearchResult<ProgramPlan, ProgramRunResult> & { readonly totals: Totals };
 
-/** What all runs of a search have done together. */
-export class Totals {
-  /** All executions, including those that repeat a run or shrink a failure. */
-  runs = 0;
+/** What the runs of all seeds have done together. */
+class Totals {
   seeds = 0;
   failed = 0;
   readonly excuses = new ExcuseCounts();
   readonly coverage = new CoverageCounts();
-  /** For each label of `sometimes`, the number of runs in which its condition was true. */
+  /** For each label of `sometimes`, the number of seeds in which its condition was true. */
   readonly situations = new Map<string, number>();
+  /** The labels for which each seed has been counted. */
+  readonly #counted = new WeakMap<Family, Set<string>>();
 
-  addSeed(run: ProgramRunResult): void {
-    this.seeds += 1;
-    this.failed += Number(run.verdict === 'invalid');
+  addRun(run: ProgramRunResult, family: Family): void {
+    const counted = this.#counted.get(family) ?? new Set();
+    this.seeds += Number(!this.#counted.has(family));
+    this.#counted.set(family, counted);
+    this.failed += Number(run.verdict === 'invalid' && !family.hasFailed);
     this.excuses.add(run.excuses);
-    this.coverage.add(run);
+    this.coverage.add(run, this.seeds);
     // A run without a verdict has ended before its assertions, so it has not tested a situation even if it
     // has reached it.
     for (const [label, isReached] of Object.entries(run.situations)) {
-      const counts = isReached && run.verdict !== 'unknown';
+      const counts = isReached && run.verdict !== 'unknown' && !counted.has(label);
+      if (counts) counted.add(label);
       this.situations.set(label, (this.situations.get(label) ?? 0) + Number(counts));
     }
   }
@@ -51,38 +53,49 @@ export function baselinePlan(): ProgramPlan {
   return { seed: baselineSeed, faults: [], withoutCluster: true };
 }
 
-export async function searchSeeds(settings: Settings): Promise<Finding> {
+export async function searchSeeds(settings: Settings, workers: Workers | null): Promise<Finding> {
+  const { firstSeed, seedCount, budgetMs, keepGoing, hasChosenSeed } = settings;
   const totals = new Totals();
   const progress = new Progress(settings);
+  const endMs = monotonicMs() + (budgetMs ?? Number.POSITIVE_INFINITY);
   const target: SearchTarget<ProgramPlan, ProgramRunResult> = {
-    concurrency: 1,
+    concurrency: settings.workers,
     generate: (seed, baseline) =>
-      baseline === null ? baselinePlan() : { ...baseline.plan, seed, baseline },
-    run(plan, isExamined) {
-      progress.update(totals);
-      totals.runs += 1;
-      return runProgramPlan(plan, settings, { isExamined, onStep: progress.watchRun(plan.seed) });
+      baseline === null
+        ? baselinePlan()
+        : { ...baseline.plan, seed, search: { baseline: observationsOf(baseline), depth: 0 } },
+    async run(plan, isExamined) {
+      progress.onRun(totals);
+      // What an examined run collects cannot be sent between processes.
+      if (workers !== null && !isExamined) return workers.run(plan);
+      const run = await runProgramPlan(plan, settings, {
+        isExamined,
+        onStep: progress.watchRun(plan.seed),
+      });
+      if (plan.seed === baselineSeed) workers?.onBaseline(run);
+      return run;
     },
     suspects: (one, other) => one.uses.suspects(other.uses),
     planOf: (run) => run.plan,
-    variants: ({ plan }, { points }) => simplerPlans(plan, points),
+    extensionsOf: (run, baseline) =>
+      run.extensions.map(({ faults, depth, target, ...others }) => {
+        const search = { baseline: observationsOf(baseline), depth, ...(target && { target }) };
+        return { ...others, plan: { ...run.plan, faults, search } };
+      }),
+    sweepSeedsOf: (baseline) => new Sweep(baseline, settings.faults).seeds,
+    variants: ({ plan }, { points }) => simplerPlans(plan, points, settings.faults),
   };
-  const options = { keepGoing: settings.keepGoing, onSeed: totals.addSeed.bind(totals) };
-  const found = await search(target, seedsOf(settings, monotonicMs()), options).finally(() =>
-    progress.erase(),
-  );
+  const found = await search(target, consecutiveSeeds(firstSeed, seedCount), {
+    keepGoing,
+    runsFirstFamily: hasChosenSeed,
+    onRun: (run, family) => totals.addRun(run, family),
+    isOutOfTime: () => monotonicMs() >= endMs,
+  }).finally(() => progress.erase());
   return { ...found, totals };
 }
 
-/** Yields at least one seed, however small the budget is. */
-function* seedsOf(
-  { firstSeed, seedCount, budgetMs }: Settings,
-  startMs: number,
-): Generator<string> {
-  for (const seed of consecutiveSeeds(firstSeed, seedCount)) {
-    yield seed;
-    if (budgetMs !== null && monotonicMs() - startMs >= budgetMs) return;
-  }
+function observationsOf({ points, durationsMs, elapsedMs, behaviors }: Observations): Observations {
+  return { points, durationsMs, elapsedMs, behaviors };
 }
 
 /** Runs the plan again to add its counterexample, whose source lines are too slow to collect in every run. */
@@ -90,8 +103,8 @@ export async function explain(
   { plan, run }: ProgramAttempt,
   settings: Settings,
 ): Promise<ProgramAttempt> {
-  const { story } = await withOrigins(() =>
-    runProgramPlan(plan, settings, { detail: 'explained' }),
-  );
-  return { plan, run: { ...run, story } };
+  const again = await withOrigins(() => runProgramPlan(plan, settings, { detail: 'explained' }));
+  if (settings.workers > 1) expectSameInWorker(plan.seed, again, run);
+  // A worker cannot send what the program has thrown.
+  return { plan, run: { ...run, story: again.story, cause: run.cause ?? again.cause } };
 }

@@ -1,5 +1,6 @@
 // Checks the options of `simulate`, which may come from JavaScript without types.
 
+import { availableParallelism } from 'node:os';
 import { namesIn } from '../../foundation/faults/kinds.ts';
 import { expectAmong, wrongArgument } from '../../foundation/input/arguments.ts';
 import { nodesRange } from '../cluster/plans/plan-file.ts';
@@ -30,6 +31,7 @@ export interface Settings
       | 'seed'
       | 'seeds'
       | 'budgetMs'
+      | 'workers'
       | 'exceptFaults'
       | 'out'
       | 'artifacts'
@@ -40,9 +42,12 @@ export interface Settings
   /** The built-in services that the options enable. */
   readonly services: ReadonlyMap<ServiceName, ServiceInstance>;
   readonly firstSeed: number;
+  /** True if the user has named the first seed, perhaps to repeat its failure. */
+  readonly hasChosenSeed: boolean;
   /** Infinite if only the budget ends the search. */
   readonly seedCount: number;
   readonly budgetMs: number | null;
+  readonly workers: number;
   readonly test: Program;
   readonly programs: Readonly<Record<string, Program | FileProgram>>;
   /** False if `faults` is the default. */
@@ -61,6 +66,7 @@ const optionNames: readonly (keyof SimulateOptions)[] = [
   'seed',
   'budgetMs',
   'keepGoing',
+  'workers',
   'nodes',
   'programs',
   'sharedDisk',
@@ -74,6 +80,7 @@ const optionNames: readonly (keyof SimulateOptions)[] = [
   'out',
   'artifacts',
 ];
+const workersMax = 256;
 const seedsMax = 1_000_000;
 const timeMsMax = 86_400_000;
 const budgetMsMax = 30 * 86_400_000;
@@ -119,6 +126,7 @@ export function parseSettings(
     ),
     hasChosenFaults: options.faults !== undefined,
     ...parseSeeds(options),
+    workers: parseWorkers(options),
     nodes: whole('nodes', options.nodes ?? 3, nodesRange.min, nodesRange.max),
     timeMs: whole('timeMs', options.timeMs ?? 300_000, 1, timeMsMax),
   };
@@ -184,11 +192,22 @@ function parseSeeds({ seed, seeds, budgetMs }: SimulateOptions) {
   const isOpenEnded = seeds === undefined && budgetMs !== undefined;
   return {
     firstSeed: whole('seed', /^\d+$/.test(String(given)) ? Number(given) : given, 0, 10 ** 15),
+    hasChosenSeed: seed !== undefined || Boolean(process.env.DSYS_SEED),
     seedCount: isOpenEnded
       ? Number.POSITIVE_INFINITY
       : whole('seeds', seeds === undefined ? usual : seeds, 1, seedsMax),
     budgetMs: budgetMs === undefined ? null : whole('budgetMs', budgetMs, 1, budgetMsMax),
   };
+}
+
+function parseWorkers({ workers }: SimulateOptions): number {
+  const variable = process.env.DSYS_WORKERS?.trim() || '1';
+  const given = workers ?? (/^\d+$/.test(variable) ? Number(variable) : variable);
+  if (given === 'auto') return Math.min(availableParallelism(), workersMax);
+  if (typeof given === 'number' && Number.isInteger(given) && given >= 1 && given <= workersMax)
+    return given;
+  const name = workers === undefined ? 'DSYS_WORKERS' : 'workers';
+  throw wrongArgument(name, `'auto' or a whole number from 1 to ${workersMax}`, given);
 }
 
 function whole(name: string, value: unknown, min: number, max: number): number {

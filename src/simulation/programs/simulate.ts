@@ -39,6 +39,9 @@ import {
 import { parseSettings, type Settings } from './settings.ts';
 import { type NotedCall, noteCall, replayRequest, roleInReplay } from './test-runner.ts';
 import type { Program, SimulateOptions, SimulateResult } from './types.ts';
+import { keyOf, remembered } from './workers/earlier-calls.ts';
+import { serve, workerRequest } from './workers/worker.ts';
+import { Workers } from './workers/workers.ts';
 import { currentWorld, sometimes } from './world.ts';
 
 export type {
@@ -94,9 +97,9 @@ export async function simulate(
     });
     const { onFailure, ...caller } = noteCall();
     try {
-      const replayed = await replay(caller, settings);
+      const replayed = (await work(caller, settings)) ?? (await replay(caller, settings));
       if (replayed !== null) return replayed;
-      return await search(caller, settings, options).catch((error) => {
+      return await remembered(caller, search(caller, settings, options)).catch((error) => {
         onFailure();
         throw error;
       });
@@ -124,7 +127,7 @@ async function search(
   const directory = artifactsDirectory(artifacts);
   let parts: Partial<FailureReport> = {};
   try {
-    const found = await inRuntime(() => searchSeeds(settings));
+    const found = await searchWithWorkers({ args, ...caller }, settings);
     if (found.run.verdict === 'valid') return pass(found);
     const test = { ...caller, args: args() };
     const save = async (attempt: ProgramAttempt, count: number) => {
@@ -149,14 +152,29 @@ async function search(
   }
 }
 
+async function searchWithWorkers(
+  { args, ...caller }: Omit<NotedCall, 'onFailure'>,
+  settings: Settings,
+): Promise<Finding> {
+  const workers =
+    settings.workers > 1
+      ? new Workers(settings.workers, { ...caller, args: args() }, baselinePlan())
+      : null;
+  try {
+    return await inRuntime(() => searchSeeds(settings, workers));
+  } finally {
+    await workers?.close();
+  }
+}
+
 /** Returns the result of a search without a failure, or throws if it has proved nothing. */
 function pass(found: Finding): SimulateResult {
-  const { seeds, undecided, traceHash, evidence, totals } = found;
+  const { seeds, runs, undecided, traceHash, evidence, totals } = found;
   expectEvidence(found);
   if (seeds > 1) expectSituations(found);
   const { excusedCrashes, mostCommonCause } = totals.excuses;
   const { coverage, warning } = totals.coverage;
-  const counts = { seeds, runs: totals.runs, undecided, excusedCrashes, mostCommonCause };
+  const counts = { seeds, runs, undecided, excusedCrashes, mostCommonCause };
   if (mostCommonCause !== null) process.stderr.write(`${formatPass(counts)}\n`);
   if (warning !== null) process.stderr.write(`${warning}\n`);
   return {
@@ -212,6 +230,21 @@ const skipped: SimulateResult = {
 };
 
 /**
+ * Handles this call in a worker, which serves one call and skips the others. Returns null in other processes.
+ */
+async function work(
+  caller: Omit<NotedCall, 'onFailure'>,
+  settings: Settings,
+): Promise<SimulateResult | null> {
+  const request = workerRequest();
+  if (request === null) return null;
+  if (roleInReplay(caller, request.caller) === 'repeat') return serve(settings);
+  const outcome = request.earlier[keyOf(caller)] ?? { result: skipped };
+  if ('error' in outcome) throw new DsysError(outcome.error);
+  return outcome.result;
+}
+
+/**
  * Handles a request from `dsys replay`. Returns null if there is none, and skips this call if the request
  * is for another.
  */
@@ -233,7 +266,10 @@ async function replay(
     // Do the fault-free run first, as the search did, so that packages have filled their caches and pools.
     await inRuntime(() => runProgramPlan(baselinePlan(), settings));
     if (request.port !== null) awaitDebugger(request.port);
-    const { cause, uses, excuses, usageProblems, ...run } = await record(plan, settings);
+    const { cause, uses, excuses, usageProblems, extensions, ...run } = await record(
+      plan,
+      settings,
+    );
     request.respond({
       run: { ...run, unreachedFaults: plan.faults.length - run.plan.faults.length },
     });

@@ -19,6 +19,7 @@ import { bugInLog } from './excuses/bugs.ts';
 import { type Decision, Excuses } from './excuses/excuses.ts';
 import type { FaultHistory } from './excuses/fault-history.ts';
 import { LoggedBugs } from './excuses/logged-bugs.ts';
+import { clockReadBy } from './faults/behavior.ts';
 import { classOf, type InjectionPoint } from './faults/injection-points.ts';
 import { launch } from './launch.ts';
 import type { Machine, Machines, Resident } from './machines.ts';
@@ -60,6 +61,8 @@ export interface RunContext extends Pick<SiteContext, 'onOperation' | 'noteDurat
   record(step: Omit<Step, 't'>): void;
   /** Counts a visit, and returns the faults that it triggers. */
   reach(point: InjectionPoint): readonly CallFault[];
+  /** Notes something that a program has done, and that no step shows. */
+  onBehavior(behavior: string): void;
   sometimes(label: string, isReached: boolean): void;
   onFault(kind: FaultName, program: string, durationMs: number, delayMs?: number): void;
   /** Called when a process has ended. The run decides whether to fail or to restart it. */
@@ -285,6 +288,7 @@ export class SimulatedProgram implements Resident {
       onUncaught: (error) => excuses.errors.add(error, true),
       onError: (error) => this.#onEnd(null, () => excuses.decideError(error)),
       onRefusal: (error) => context.onRefusal(error),
+      onFirstClockRead: () => context.onBehavior(clockReadBy(this.name)),
       onTimerSet: (ms) => this.#isService || context.noteDuration(ms),
       onTimer: (ms) => this.#onTimer(ms),
       onLoaded: () => this.#onProgress('isLoaded'),
@@ -468,7 +472,7 @@ export class SimulatedProgram implements Resident {
     if (kind === 'pause' || kind === 'skew') this.#record(event, location);
     else this.crash(durationMs, kind, event, location);
     if (effect.kind === 'failover') this.#loseLatestWrites(effect.lagMs);
-    if (effect.kind === 'power-cut') this.#cutPower(durationMs, effect.seed);
+    if (effect.kind === 'power-cut') this.#cutPower(durationMs, effect.seed, effect.hitsOneFile);
     if (effect.kind === 'skew-program') this.#machine.clockOffMs += effect.offsetMs;
     if (kind === 'pause') {
       guest.pause();
@@ -477,10 +481,10 @@ export class SimulatedProgram implements Resident {
   }
 
   /** Stops the other programs of the machine too, and then drops what was not synced. */
-  #cutPower(durationMs: number, seed: number): void {
+  #cutPower(durationMs: number, seed: number, hitsOneFile = false): void {
     for (const other of this.#machine.residents) other.onSharedPowerCut(durationMs);
     const { directory } = this.#machine.disk;
-    for (const loss of this.#machine.disk.cutPower(seededRandom(seed)))
+    for (const loss of this.#machine.disk.cutPower(seededRandom(seed), hitsOneFile))
       this.#record({ kind: 'data-loss', loss, directory });
   }
 

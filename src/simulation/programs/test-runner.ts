@@ -3,7 +3,7 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -63,18 +63,43 @@ export function noteCall(): NotedCall {
       dirname(createRequire(testPath).resolve(`${name}/package.json`));
     // vitest puts > between the names of a suite and its test, but not when it looks for a pattern.
     const pattern = test.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&').replaceAll(' > ', ' (> )?');
-    const only = [testPath, `--testNamePattern=${pattern}`, noTimeout];
-    if (vitest !== undefined) return [join(folderOf('vitest'), 'vitest.mjs'), 'run', ...only];
+    const only = [testPath, `--testNamePattern=${pattern}`, noTimeout, ...configurationFlags()];
+    // The reports of the real test run must not be overwritten.
+    const noReports = vitest
+      ? ['--coverage.enabled=false', '--reporter=dot']
+      : ['--coverage=false', '--reporters=default'];
+    if (vitest !== undefined)
+      return [join(folderOf('vitest'), 'vitest.mjs'), 'run', ...only, ...noReports];
     return [
       '--experimental-vm-modules',
       join(folderOf('jest'), 'bin/jest.js'),
       '--runTestsByPath',
       ...only,
+      ...noReports,
     ];
   };
   const earlier = known.failed.length > 0 && { failedCalls: [...known.failed] };
   const place = test === '' && { place: notePlace() };
   return { test, call, ...earlier, ...place, args, onFailure: () => void known.failed.push(call) };
+}
+
+/**
+ * Returns the flags with which vitest or jest has found its configuration. Neither tells its tests about
+ * them, so they come from the command line of this process or its parent, where the system shows that.
+ */
+function configurationFlags(): readonly string[] {
+  const commandLineOf = (pid: number): readonly string[] => {
+    const file = `/proc/${pid}/cmdline`;
+    return existsSync(file) ? readFileSync(file, 'utf8').split('\0') : [];
+  };
+  const lines = [process.argv, commandLineOf(process.pid), commandLineOf(process.ppid)];
+  const isRunner = (word: string): boolean => /\/(vitest|jest)(\.m?js)?$/.test(word);
+  const line = lines.find((words) => words.some(isRunner)) ?? [];
+  const words = line.slice(line.findIndex(isRunner));
+  return words.flatMap((word, at) => {
+    const [, flag, value] = /^(-c|--config|--root|--rootDir|--dir)(?:=(.*))?$/s.exec(word) ?? [];
+    return flag === undefined ? [] : [flag, value ?? words[at + 1] ?? ''];
+  });
 }
 
 /** Decides whether this call is replayed, skipped or made to fail when `wanted` is being replayed. */

@@ -93,7 +93,7 @@ export interface PostgresOptions {
 }
 
 export interface SimulateOptions {
-  /** The number of runs. Default: 100, or 1 if `seed` is given. */
+  /** The number of seeds. Default: 100, or 1 if `seed` is given. */
   readonly seeds?: number;
   /** The first seed. Default: the environment variable DSYS_SEED, or 1. */
   readonly seed?: number | string;
@@ -101,6 +101,11 @@ export interface SimulateOptions {
   readonly budgetMs?: number;
   /** If true, the search goes on after a failure, and reports one shrunk example of each kind. */
   readonly keepGoing?: boolean;
+  /**
+   * The number of processes that share the runs, or `auto` for one on each core. Default: the environment
+   * variable DSYS_WORKERS, or 1, which runs them in this process.
+   */
+  readonly workers?: number | 'auto';
   /** The number of nodes in the cluster. Default: 3. */
   readonly nodes?: number;
   /**
@@ -160,7 +165,7 @@ export interface Coverage {
 }
 
 export interface CoveredPoint {
-  /** The number of seeds that have reached it. */
+  /** The number of runs that have reached it. */
   readonly runs: number;
   /** The kinds of faults that can happen there, whether or not the options allow them. */
   readonly possibleFaults: readonly FaultName[];
@@ -170,9 +175,9 @@ export interface CoveredPoint {
 
 export interface SimulateResult {
   readonly seeds: number;
-  /** How often the test was executed. That includes the run without faults, and runs that were repeated. */
+  /** How often the test was executed. That includes extensions, repetitions and the run without faults. */
   readonly runs: number;
-  /** Runs that prove nothing, because the test has ended with an error that a fault has caused. */
+  /** Seeds whose run proves nothing, because the test has ended with an error that a fault has caused. */
   readonly undecided: number;
   /** How often a program has crashed with an error, or has exited, because of a fault. */
   readonly excusedCrashes: number;
@@ -186,6 +191,8 @@ export interface SimulateResult {
    */
   readonly evidence: Evidence;
   readonly coverage: Coverage;
-  /** For each label of `sometimes`, the number of decided runs in which its condition was true. */
+  /**
+   * For each label of `sometimes`, the number of seeds with a decided run in which its condition was true.
+   */
   readonly sometimes: Readonly<Record<string, number>>;
 }

@@ -31,6 +31,8 @@ export interface GuestOptions {
   readonly scheduler: Scheduler;
   readonly random: Random;
   readonly wallMs: () => number;
+  /** Called when the guest first reads the time of day. */
+  readonly onFirstClockRead?: () => void;
   readonly log: (line: string) => void;
   /** An exception or a rejection that the program has not handled. */
   readonly onError: (error: unknown, event: ErrorEvent) => void;
@@ -85,6 +87,7 @@ export class Guest {
   /** The events that became due while the guest is paused. Null if it is not paused. */
   #held: { readonly turn: () => void; readonly isTimer: boolean }[] | null = null;
   #isAlive = true;
+  #hasReadClock = false;
   #clockReads = 0;
   #immediates = 0;
   #holds = 0;
@@ -147,6 +150,8 @@ export class Guest {
 
   wallMs(): number {
     this.#countClockRead();
+    if (!this.#hasReadClock) this.#options.onFirstClockRead?.();
+    this.#hasReadClock = true;
     return Math.floor(this.#options.wallMs());
   }
 

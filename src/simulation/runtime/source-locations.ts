@@ -94,6 +94,26 @@ export function usersStackHere(): readonly string[] {
   return places;
 }
 
+const quickFramesMax = 24;
+
+/**
+ * Returns the innermost line of the user's code, without applying source maps. That is fast, and calls no
+ * function with which a program formats its stack traces, which could change the run.
+ */
+export function usersLineHere(): string | null {
+  const { prepareStackTrace } = Error;
+  Error.prepareStackTrace = (_, sites) => sites;
+  const sites = traceHere(quickFramesMax).stack as unknown as readonly NodeJS.CallSite[];
+  Error.prepareStackTrace = prepareStackTrace;
+  for (const site of sites) {
+    const file = site.getFileName() ?? '';
+    if (!/^(file:|\/)/.test(file) || file.includes('/node_modules/')) continue;
+    if (!isOwnFile(file.startsWith('file:') ? fileURLToPath(file) : file))
+      return `${file}:${site.getLineNumber()}`;
+  }
+  return null;
+}
+
 function isUsers({ owner }: Frame): boolean {
   return owner === 'user';
 }

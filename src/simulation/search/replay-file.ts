@@ -12,8 +12,9 @@ import type { TimelineEvent } from '../../timeline/event.ts';
 import { parseScenario, type Scenario } from '../../verification/scenarios/scenario.ts';
 import { type PlanFile, parsePlanFile } from '../cluster/plans/plan-file.ts';
 import { type CodeFingerprint, fingerprintLoadedCode, hashSteps } from './fingerprints.ts';
-import { type Attempt, hashOf, type RunResult } from './search.ts';
+import { hashOf } from './search.ts';
 import { decodePlan, encodePlan, type FaultPlan, type StoredPlan } from './stored-plan.ts';
+import type { Attempt, RunResult } from './target.ts';
 
 export type ReplayFile = ClusterReplay | ProgramReplay | ScenarioReplay;
 

@@ -5,6 +5,8 @@
 export interface Shrinker<Plan> {
   /** The smallest failing plan so far. */
   readonly plan: Plan;
+  /** True if the maximum number of runs has been reached, so that `try` rejects every candidate. */
+  readonly isExhausted: boolean;
   /** Runs the candidate. If it still fails, it becomes `plan`. */
   try(candidate: Plan): Promise<boolean>;
 }
@@ -36,6 +38,9 @@ export async function shrink<Plan>(
   let isMinimal = true;
   const shrinker = {
     plan,
+    get isExhausted(): boolean {
+      return runs === runsMax;
+    },
     async try(candidate: Plan): Promise<boolean> {
       isMinimal &&= runs < runsMax;
       if (!isMinimal) return false;

@@ -48,7 +48,7 @@ interface StoredCallFault {
 /** An effect as replay files store it. They use older names for power cuts and disk errors. */
 type StoredEffect =
   | Exclude<PlannedFault['effect'], { kind: 'power-cut' | 'file' }>
-  | { readonly kind: 'crash-host'; readonly seed: number }
+  | { readonly kind: 'crash-host'; readonly seed: number; readonly hitsOneFile?: boolean }
   | { readonly kind: 'file-error'; readonly code: 'ENOSPC' | 'EIO' };
 
 interface StoredClusterFault {
@@ -106,13 +106,13 @@ function encodeCallFault({ trigger, effect, durationMs: ms }: CallFault): Stored
 }
 
 function encodeEffect(effect: PlannedFault['effect']): StoredEffect {
-  if (effect.kind === 'power-cut') return { kind: 'crash-host', seed: effect.seed };
+  if (effect.kind === 'power-cut') return { ...effect, kind: 'crash-host' };
   if (effect.kind !== 'file') return effect;
   return { kind: 'file-error', code: effect.how === 'disk-full' ? 'ENOSPC' : 'EIO' };
 }
 
 function decodeEffect(stored: StoredEffect): PlannedFault['effect'] {
-  if (stored.kind === 'crash-host') return { kind: 'power-cut', seed: stored.seed };
+  if (stored.kind === 'crash-host') return { ...stored, kind: 'power-cut' };
   if (stored.kind !== 'file-error') return stored;
   return { kind: 'file', how: stored.code === 'ENOSPC' ? 'disk-full' : 'disk-error' };
 }

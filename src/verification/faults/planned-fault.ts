@@ -76,8 +76,11 @@ export type ProgramEffect =
   /** `outlastsLock`: the pause is extended by the TTL of the program's lock. */
   | { readonly kind: 'pause-program'; readonly outlastsLock: boolean }
   | { readonly kind: 'skew-program'; readonly offsetMs: number }
-  /** `seed` decides which unsynced data is lost. */
-  | { readonly kind: 'power-cut'; readonly seed: number }
+  /**
+   * `seed` decides which unsynced data is lost. With `hitsOneFile`, everything else survives. A program
+   * notices that less easily than a loss of many files.
+   */
+  | { readonly kind: 'power-cut'; readonly seed: number; readonly hitsOneFile?: boolean }
   /** One operation on a file fails. */
   | { readonly kind: 'file'; readonly how: 'disk-full' | 'disk-error' }
   /** Hits the backend of PostgreSQL that runs a statement. */

@@ -94,12 +94,17 @@ function simulateEverywhere() {
       /RPUSH charges 7[^\n]*\(src.payments.mjs:8:.*?replay (\S+json)/s,
     ],
   };
+  const traceOf = (file) =>
+    expectFailure(`npx dsys replay ${file}`, /in the same way\n.*^trace (\w+), as before/ms)[1];
   for (const [name, command] of Object.entries(runners))
     for (const [path, [example, pattern]] of Object.entries(tests)) {
       write(path, example.replace('node:test', name));
       const timeout = name === 'node:test' ? '' : '--testTimeout=600000';
       const [, file] = expectFailure(`${command} ${path} ${timeout}`, pattern);
-      expectFailure(`npx dsys replay ${file}`, /in the same way\n.*^trace \w+, as before/ms);
+      const first = traceOf(file);
+      write(path, example.replace('node:test', name).replace('seeds: 200', '$&, workers: 2'));
+      const [, again] = expectFailure(`${command} ${path} ${timeout}`, pattern);
+      if (traceOf(again) !== first) throw new Error(`two workers find another run in ${name}`);
     }
   run('npx', ['dsys', 'test', '--new', 'ts']);
   run('npx', 'dsys test echo --simulate --seeds 3 -- node node.mts'.split(' '), env);

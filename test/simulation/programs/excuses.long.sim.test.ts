@@ -530,7 +530,7 @@ describe('a pass', () => {
   test('needs the situations of sometimes in runs with a verdict', async () => {
     const { message } = await failure({ seeds: 20, programs: { web } }, async ({ sometimes }) => {
       const request = get();
-      sometimes('a request fails', !(await request.catch(ignore)));
+      sometimes('a request fails', (await request.catch(ignore)) === undefined);
       await request;
     });
     expect(message).toMatch(/has reached: "a request fails" \(\d+ undecided runs do not count\)/);

@@ -80,8 +80,13 @@ describe('a request and its response', () => {
   });
 
   test.each(['delay', 'split', 'slow'])('%s: everything arrives, but late', async (fault) => {
-    const all = await seenWith(fault, ({ pieces, ms }) => `${pieces} ${ms > 30 ? 'late' : 'soon'}`);
-    expect(all.filter((each) => !each.startsWith('pong'))).toEqual([]);
+    // Linux gives up connecting after 127 s, which the longest splits outlast.
+    const all = await seenWith(fault, ({ pieces, ending, ms }) =>
+      ending === 'ETIMEDOUT' && ms >= 127_000
+        ? 'gave up'
+        : `${pieces} ${ms > 30 ? 'late' : 'soon'}`,
+    );
+    expect(all.filter((each) => !/^(pong|gave up)/.test(each))).toEqual([]);
     expect(all).toContain('pong late');
   });
 
@@ -281,7 +286,7 @@ test('a split explains the reset from a peer whose keep-alive has given up durin
     socket.write('ping');
     return Promise.race([once(socket, 'close'), sleep(60_000)]);
   };
-  const result = await simulate({ seeds: 20, faults: ['split'], programs: { server, client } });
+  const result = await simulate({ faults: ['split'], programs: { server, client } });
   expect(result.mostCommonCause).toMatch(/^"read ECONNRESET" in client, .* after split$/);
 });
 

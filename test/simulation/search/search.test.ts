@@ -1,7 +1,8 @@
 // The search for a failing seed, on a program that is only a function of its faults.
 
 import { expect, test } from 'vitest';
-import { type RunResult, type SearchPlan, search } from '../../../src/simulation/search/search.ts';
+import { search } from '../../../src/simulation/search/search.ts';
+import type { RunResult, SearchPlan } from '../../../src/simulation/search/target.ts';
 import { noEvidence } from '../../../src/verification/checkers/evidence.ts';
 
 /** Seed N has the faults 0 to N - 1. */

@@ -2,13 +2,12 @@
 // run.
 
 import { rmSync } from 'node:fs';
+import { type SearchResult, search } from '../../../simulation/search/search.ts';
 import {
   type Attempt,
   baselineSeed,
-  type SearchResult,
   type SearchTarget,
-  search,
-} from '../../../simulation/search/search.ts';
+} from '../../../simulation/search/target.ts';
 import { createRun, programTests, type Run } from '../../runs/runs.ts';
 import type { TestPlan } from '../test-run.ts';
 import { baselinePlan, generatePlan, type SimulatedTestPlan } from './fault-strategies.ts';

@@ -11,7 +11,7 @@ import { outside } from '../../../simulation/runtime/guest.ts';
 import { Scheduler } from '../../../simulation/runtime/scheduler.ts';
 import { ScriptProcess } from '../../../simulation/runtime/script-process.ts';
 import { usersStackHere } from '../../../simulation/runtime/source-locations.ts';
-import type { RunResult } from '../../../simulation/search/search.ts';
+import type { RunResult } from '../../../simulation/search/target.ts';
 import { formatCounterexample } from '../../../simulation/trace/counterexample.ts';
 import type { InterruptedEvent, Step } from '../../../simulation/trace/steps.ts';
 import { show } from '../../../verification/checkers/history/json.ts';

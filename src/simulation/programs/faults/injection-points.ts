@@ -37,6 +37,8 @@ export interface ReachedPoint {
   /** The highest weight of its visits. */
   readonly weight: number;
   readonly count: number;
+  /** The size of its shortest message, or null if it sends none. */
+  readonly bytesMin: number | null;
   /** The faults that were possible at some visit. */
   readonly kinds: readonly FaultName[];
   /** The faults that the run has injected there. */
@@ -52,6 +54,8 @@ export interface Observations {
   /** The durations of timers, timeouts and TTLs, one for each order of magnitude. */
   readonly durationsMs: readonly number[];
   readonly elapsedMs: number;
+  /** As `behaviorOf` names them. Only the run without faults collects them. */
+  readonly behaviors: readonly string[];
 }
 
 /** Timers, timeouts and TTLs that are longer than a day are ignored. */
@@ -72,12 +76,14 @@ export class Observer {
   }
 
   /** Records a visit of the point, and returns how often its group has been reached. */
-  reach({ name, group = name, kinds, weight = 1 }: InjectionPoint): number {
-    const known = this.points[group] ?? { count: 0, kinds, weight, injected: [] };
+  reach({ name, group = name, kinds, site, weight = 1 }: InjectionPoint): number {
+    const known = this.points[group] ?? { count: 0, bytesMin: null, kinds, weight, injected: [] };
     const added = kinds.filter((kind) => !known.kinds.includes(kind));
     this.points[group] = {
       ...known,
       count: known.count + 1,
+      bytesMin:
+        site.kind === 'send' ? Math.min(site.bytes, known.bytesMin ?? site.bytes) : known.bytesMin,
       kinds: [...known.kinds, ...added],
       weight: Math.max(known.weight, weight),
     };

@@ -17,11 +17,16 @@ import { memberNames } from '../../cluster/machines/initial-cluster.ts';
 import { lagMsMax } from '../services/redis-data.ts';
 import type { FaultName } from '../types.ts';
 import { classOf, type Observations, type Site } from './injection-points.ts';
+import { spread } from './sweep.ts';
 
 export type GeneratedFault = Omit<CallFault, 'trigger'> & Pick<CallTrigger, 'when'>;
 
-interface Situation extends Omit<Observations, 'points'>, Pick<CallTrigger, 'when'> {
+interface Situation
+  extends Pick<Observations, 'durationsMs' | 'elapsedMs'>,
+    Pick<CallTrigger, 'when'> {
   readonly site: Site;
+  /** Consecutive turns cut a message at each of its bytes. Without a turn, the byte is random. */
+  readonly turn: number | undefined;
   readonly nodes: number;
 }
 
@@ -32,6 +37,8 @@ const outlastLock = {
 } as const;
 
 const slicesMax = 64;
+/** Longer timers are mostly defaults that no test waits for. */
+const usualTimerMsMax = 10_000;
 
 const fixedMoments: Partial<Record<Site['kind'], CallTrigger['when']>> = {
   timer: 'before',
@@ -56,7 +63,10 @@ export function generateFault(
       return { when, effect: { kind: 'pause-program', outlastsLock: false }, durationMs };
     case 'crash':
     case 'power-cut': {
-      const effect = kind === 'crash' ? { kind } : { kind, seed: random.below(2 ** 30) };
+      const effect =
+        kind === 'crash'
+          ? { kind }
+          : { kind, seed: random.below(2 ** 30), ...(random.chance(0.5) && { hitsOneFile: true }) };
       return { when, effect, durationMs: pick(random, [10, durationMs]) };
     }
     case 'skew': {
@@ -77,7 +87,11 @@ export function generateFault(
     }
     default:
       if (site.kind === 'call') return atCall(random, kind, site.timeoutMs, situation);
-      return { when: 'before', effect: onConnection(random, kind, site, durationMs), durationMs };
+      return {
+        when: 'before',
+        effect: onConnection(random, kind, situation, durationMs),
+        durationMs,
+      };
   }
 }
 
@@ -88,11 +102,20 @@ export function nameOfFault({ effect }: CallFault): FaultName {
   return faultName(effect.kind.replace(/-program$/, '')) as FaultName;
 }
 
-function generateDuration(random: Random, { durationsMs, elapsedMs }: Situation): number {
+function generateDuration(random: Random, { durationsMs, elapsedMs, turn }: Situation): number {
   // Sometimes pick a duration that is unrelated to the program's timers. A program may have a deadline that
   // it checks by reading the clock, and no timer would reveal that deadline to us.
   if (random.chance(0.15)) return random.between(1, 10) * 10 ** random.between(1, 4);
   const classes = new Map(durationsMs.toSorted((a, b) => a - b).map((ms) => [classOf(ms), ms]));
+  // The sweep tries a pair only a few times, so it prefers a fault that outlasts one of the longer timeouts.
+  // Only such a fault reaches the code that handles the timeout.
+  // A timer that takes up most of the run is no timeout, but the test's own wait.
+  const isWait = (ms: number): boolean => ms <= elapsedMs && ms >= elapsedMs / 2;
+  const usual = [...classes.values()].filter((ms) => ms <= usualTimerMsMax && !isWait(ms));
+  if (turn !== undefined && usual.length > 0 && random.chance(0.6)) {
+    const ms = Math.max(pick(random, usual), pick(random, usual));
+    return Math.ceil(ms * pick(random, [1.2, 1.2, 2.4, 4.8]));
+  }
   // Sometimes derive the duration from the length of the run, to hit races that involve no timer.
   const usesRun = classes.size === 0 || random.chance(0.2);
   const ms = usesRun
@@ -138,16 +161,19 @@ function atCall(
 function onConnection(
   random: Random,
   how: FaultName,
-  site: Site,
+  { site, turn }: Situation,
   durationMs: number,
 ): ConnectionEffect {
   const kind = 'connection';
   const bytes = site.kind === 'send' ? site.bytes : 1;
   switch (how) {
     case 'reset':
+      if (turn !== undefined) return { kind, how, afterBytes: spread(turn, bytes) };
       return { kind, how, afterBytes: random.chance(0.4) ? 0 : random.below(bytes) };
     case 'slice': {
-      const sliceBytes = random.chance(0.5) ? 1 : random.between(1, Math.max(1, bytes - 1));
+      const cuts = Math.max(1, bytes - 1);
+      const drawn = random.chance(0.5) ? 1 : random.between(1, cuts);
+      const sliceBytes = turn === undefined ? drawn : 1 + spread(turn, cuts);
       return { kind, how, sliceBytes: Math.max(sliceBytes, Math.ceil(bytes / slicesMax)) };
     }
     case 'slow':

@@ -2,12 +2,18 @@
 
 import type { PlannedFault } from '../../../verification/faults/planned-fault.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
+import type { FaultName } from '../types.ts';
 import type { ReachedPoints } from './injection-points.ts';
 
 /** Returns candidate plans. `baseline` holds the points that the fault-free run reached. */
-export function simplerPlans(plan: FaultPlan, baseline: ReachedPoints): readonly FaultPlan[] {
+export function simplerPlans(
+  plan: FaultPlan,
+  baseline: ReachedPoints,
+  allowed: readonly FaultName[],
+): readonly FaultPlan[] {
   const alone = [...withLastAlone(plan), ...withCrashAlone(plan, baseline)];
-  return [...withoutOneRetry(plan), ...alone.slice(0, aloneMax), ...withOneReset(plan)];
+  const resets = allowed.includes('reset') ? withOneReset(plan, baseline) : [];
+  return [...withoutOneRetry(plan), ...alone.slice(0, aloneMax), ...resets];
 }
 
 const visitsMax = 4;
@@ -15,14 +21,19 @@ const aloneMax = 40;
 const reset = { kind: 'connection', how: 'reset', afterBytes: 0 } as const;
 
 /** Tries replacing each lost message with a connection reset, which is the easiest loss to understand. */
-function withOneReset(plan: FaultPlan): readonly FaultPlan[] {
-  return plan.faults.flatMap((fault, at) => {
-    const { effect } = fault;
-    const loses =
-      effect.kind === 'connection' &&
-      (effect.how === 'reset' ? effect.afterBytes > 0 : ['lose', 'half-open'].includes(effect.how));
-    return loses ? [{ ...plan, faults: plan.faults.with(at, { ...fault, effect: reset }) }] : [];
-  });
+function withOneReset(plan: FaultPlan, baseline: ReachedPoints): readonly FaultPlan[] {
+  const losesMessage = ({ trigger, effect }: PlannedFault): boolean => {
+    if (effect.kind !== 'connection' || trigger.kind !== 'call') return false;
+    if (effect.how === 'reset') return effect.afterBytes > 0;
+    // A refusal can also hit an attempt to connect, where there is nothing to reset.
+    if (effect.how === 'refuse') return baseline[trigger.point]?.kinds.includes('reset') ?? false;
+    return effect.how === 'lose' || effect.how === 'half-open';
+  };
+  return plan.faults.flatMap((fault, at) =>
+    losesMessage(fault)
+      ? [{ ...plan, faults: plan.faults.with(at, { ...fault, effect: reset }) }]
+      : [],
+  );
 }
 
 /**
@@ -38,10 +49,18 @@ function withLastAlone(plan: FaultPlan): readonly FaultPlan[] {
     effect.kind === 'power-cut'
       ? [1, 2, 3, 4, 5, 6].map((seed) => ({ ...effect, seed }))
       : [effect];
-  return visitsUpTo(trigger.occurrence).flatMap((occurrence) =>
+  // A crash keeps unsynced data at risk, so a power cut in its place may do what the two did together.
+  const crashes = plan.faults.filter(
+    (fault) => effect.kind === 'power-cut' && fault.effect.kind === 'crash',
+  );
+  const triggers = [
+    ...crashes.map((crash) => crash.trigger),
+    ...visitsUpTo(trigger.occurrence).map((occurrence) => ({ ...trigger, occurrence })),
+  ];
+  return triggers.flatMap((moved) =>
     effects.map((each) => ({
       ...plan,
-      faults: [{ ...last, effect: each, trigger: { ...trigger, occurrence } }],
+      faults: [{ ...last, effect: each, trigger: moved }],
     })),
   );
 }
