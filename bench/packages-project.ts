@@ -4,7 +4,8 @@
 
 import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, symlinkSync } from 'node:fs';
-import { join } from 'node:path';
+import { createRequire } from 'node:module';
+import { join, resolve } from 'node:path';
 import { packageRoot } from '../src/foundation/package.ts';
 import { currentVersions, publishedBugs } from './packages-cases.ts';
 
@@ -61,4 +62,10 @@ function install(directory: string, packages: readonly string[]): void {
 
 function aliasOf(name: string, version: string): string {
   return `${name}-${version}`;
+}
+
+/** Returns the module `dsys/sim` of the build with this bin/dsys.js, or else of this build. */
+export function simulatorOf(program: string | undefined): string {
+  const root = program === undefined ? packageRoot() : resolve(program, '../..');
+  return createRequire(join(root, 'package.json')).resolve('dsys/sim');
 }

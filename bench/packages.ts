@@ -2,6 +2,7 @@
 // published bug must be found in the last version that has it, and the first version without it must pass
 // `--rounds` seeds. Correct programs with current versions must pass, and repeat exactly in another process.
 // An open bug has no fixed version, and must be found under the kinds of faults that its test names.
+// With `--program`, the searches use another build.
 
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
@@ -20,13 +21,20 @@ import {
   postgresClients,
   publishedBugs,
 } from './packages-cases.ts';
-import { compileAddon, installPackages, withPackages, withVersion } from './packages-project.ts';
+import {
+  compileAddon,
+  installPackages,
+  simulatorOf,
+  withPackages,
+  withVersion,
+} from './packages-project.ts';
 import type { Search } from './packages-search.ts';
 import { type Cleanup, type Flags, type Outcome, runProgram } from './program.ts';
 
 /** A bug is searched for several times, each time in the next block of seeds. */
 const searchesPerBug = 5;
 const seedsPerSearch = 1000;
+const runsUntilBugMax = 100;
 const correctSeedsMax = 200;
 const repeatedSeedsMax = 25;
 
@@ -119,17 +127,23 @@ async function findBug(test: string, symptom: RegExp, context: Context): Promise
     searches.push(await search(test, seedsPerSearch, { ...context, seed }));
   }
   const isFound = (each: Search): boolean => !each.hasPassed && symptom.test(each.thrown);
+  const runs = searches.map((each) => (each.hasPassed ? null : each.runs));
   const list = (key: 'seeds' | 'seconds'): string => searches.map((each) => each[key]).join(', ');
+  const effort = runs.includes(null) ? `${list('seeds')} seeds` : `${runs.join(', ')} runs`;
   const isLate = searches.some(({ seconds }) => seconds > context.seconds);
+  const needsMany = runs.some((count) => Number(count) > runsUntilBugMax);
   return {
     line:
       `shows the bug in ${searches.filter(isFound).length} of ${searches.length} searches, ` +
-      `after ${list('seeds')} seeds and ${list('seconds')} s`,
+      `after ${effort} and ${list('seconds')} s`,
     searches,
     broken: searches
       .filter((each) => !isFound(each))
       .map((each) => (each.hasPassed ? 'not found' : `fails for another reason: ${each.message}`)),
-    missed: isLate ? [`a search has taken more than ${context.seconds} s`] : [],
+    missed: [
+      ...(isLate ? [`a search has taken more than ${context.seconds} s`] : []),
+      ...(needsMany ? [`a search has needed more than ${runsUntilBugMax} runs`] : []),
+    ],
   };
 }
 
@@ -155,7 +169,7 @@ async function ofPassingTest(test: string, context: Context): Promise<Row> {
 }
 
 async function search(test: string, seeds: number, context: Context): Promise<TimedSearch> {
-  const args = [searchProgram, test, context.seed, String(seeds)];
+  const args = [searchProgram, simulatorOf(context.program), test, context.seed, String(seeds)];
   const env = { ...process.env, DSYS_HOME: join(context.project, 'home') };
   const startedAt = performance.now();
   const running = promisify(execFile)(process.execPath, args, { env, cwd: join(test, '../..') });

@@ -6,8 +6,9 @@ import type { Program, SimulateOptions, simulate } from '../src/simulation/progr
 
 /** Printed as JSON. The times leave out the loading of dsys and of the test. */
 export interface Measurement {
-  /** How often the test function was called. */
+  /** How often the test function was called in this process, so not in workers. */
   readonly runs: number;
+  readonly traceHash: string;
   readonly elapsedMs: number;
   /** Of all threads, including those that compile and collect garbage. */
   readonly processorMs: number;
@@ -22,13 +23,14 @@ const { options, test }: { options: SimulateOptions; test: Program } = await imp
 let runs = 0;
 const startMs = performance.now();
 const startUsage = process.cpuUsage();
-await build.simulate({ ...options, seed, seeds: Number(seeds) }, (world) => {
+const { traceHash } = await build.simulate({ ...options, seed, seeds: Number(seeds) }, (world) => {
   runs += 1;
   return test(world);
 });
 const { user, system } = process.cpuUsage(startUsage);
 const measurement: Measurement = {
   runs,
+  traceHash,
   elapsedMs: performance.now() - startMs,
   processorMs: (user + system) / 1000,
 };

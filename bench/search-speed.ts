@@ -1,18 +1,17 @@
 // `npm run bench -- search-speed`: how many runs a second `simulate` executes with real packages, under the
 // default faults. With `--program`, another build runs the same searches, and the goals are ratios to it.
+// A longer search then compares two workers with one.
 
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { mkdtempSync } from 'node:fs';
 import { rm } from 'node:fs/promises';
-import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
-import { join, resolve } from 'node:path';
+import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { promisify } from 'node:util';
-import { packageRoot } from '../src/foundation/package.ts';
 import { currentVersions } from './packages-cases.ts';
-import { withPackages } from './packages-project.ts';
+import { simulatorOf, withPackages } from './packages-project.ts';
 import { type Cleanup, type Flags, type Outcome, runProgram } from './program.ts';
 import type { Measurement } from './search-speed-process.ts';
 
@@ -21,6 +20,11 @@ const cases = [
   { name: 'bullmq', ratioMin: 4 },
   { name: 'express-services', ratioMin: 2 },
 ];
+const workersRatioMin = 1.7;
+/**
+ * The search for workers has as many seeds as there are runs in this time. With extensions, it takes longer.
+ */
+const workersSeconds = 20;
 const packages = ['bullmq', 'ioredis', 'express'].map((name) => `${name}@${currentVersions[name]}`);
 
 const searchProgram = fileURLToPath(new URL('search-speed-process.js', import.meta.url));
@@ -48,10 +52,15 @@ await runProgram({
     for (const { name, ratioMin } of cases.filter(({ name }) =>
       name.startsWith(flags.only ?? ''),
     )) {
-      const own = await measure(join(packageRoot(), 'bin/dsys.js'), name, context);
-      const other = flags.program ? await measure(resolve(flags.program), name, context) : null;
-      json[name] = { own, other };
+      const own = speedOf(await measure(name, { ...context, program: undefined }));
+      const other = flags.program ? speedOf(await measure(name, context)) : null;
+      const rounds = flags.hasGoals ? Math.ceil(own.elapsed * workersSeconds) : flags.rounds;
+      const twoWorkers = await compareWorkers(name, { ...context, program: undefined, rounds });
+      json[name] = { own, other, twoWorkers };
       lines.push(`${name}: ${formatSpeed(own, 'runs a second')}`);
+      lines.push(`  two workers: ${twoWorkers.text}`);
+      if (twoWorkers.ratio < workersRatioMin)
+        missed.push(`${name}: ${workersRatioMin} times as fast with two workers`);
       if (other === null) continue;
       const ratio = {
         elapsed: own.elapsed / other.elapsed,
@@ -65,16 +74,28 @@ await runProgram({
   },
 });
 
-/** `program` is the bin/dsys.js of a build. Rejects if the search fails. */
-async function measure(program: string, name: string, context: Context): Promise<Speed> {
-  const { project, seed, rounds, cleanup } = context;
-  const simulator = createRequire(join(program, '../../package.json')).resolve('dsys/sim');
+async function compareWorkers(name: string, context: Context) {
+  const one = await measure(name, context);
+  const two = await measure(name, context, 2);
+  if (one.traceHash !== two.traceHash) throw new Error(`${name}: two workers have other traces`);
+  const ratio = one.elapsedMs / two.elapsedMs;
+  const seconds = (one.elapsedMs / 1000).toFixed(0);
+  return { ratio, text: `${ratio.toFixed(2)} times as fast, where one takes ${seconds} s` };
+}
+
+/** Rejects if the search fails. */
+async function measure(name: string, context: Context, workers = 1): Promise<Measurement> {
+  const { project, program, seed, rounds, cleanup } = context;
+  const simulator = simulatorOf(program);
   const args = [searchProgram, simulator, join(project, `correct/${name}.mjs`), seed, `${rounds}`];
-  const env = { ...process.env, DSYS_HOME: join(project, 'home'), DSYS_WORKERS: '1' };
+  const env = { ...process.env, DSYS_HOME: join(project, 'home'), DSYS_WORKERS: `${workers}` };
   const running = promisify(execFile)(process.execPath, args, { env, cwd: project });
   const { child } = running;
   cleanup(async () => void (child.kill() && (await once(child, 'close'))));
-  const { runs, elapsedMs, processorMs } = JSON.parse((await running).stdout) as Measurement;
+  return JSON.parse((await running).stdout) as Measurement;
+}
+
+function speedOf({ runs, elapsedMs, processorMs }: Measurement): Speed {
   return { elapsed: (1000 * runs) / elapsedMs, processor: (1000 * runs) / processorMs };
 }
 
