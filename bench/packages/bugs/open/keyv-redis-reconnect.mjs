@@ -10,11 +10,13 @@ export const options = { redis: true, faults: ['reset'] };
 export async function test({ redisUrl, sleep, heal }) {
   const cache = new Keyv({ store: new KeyvRedis(redisUrl) }).on('error', ignore);
   const write = (key) => cache.set(key, 'value').catch(ignore);
-  let hasSettled = false;
-  void Promise.all(['a', 'b', 'c'].map(write))
-    .then(() => write('d'))
-    .then(() => (hasSettled = true));
-  await sleep(1000);
+  let unsettled = 0;
+  await write('first');
+  for (let key = 0; key < 10; key++) {
+    unsettled += 1;
+    void write(`${key}`).then(() => unsettled--);
+    await sleep(1);
+  }
   await heal();
-  assert.ok(await becomesTrue(() => hasSettled, 60_000), 'a write never settles');
+  assert.ok(await becomesTrue(() => unsettled === 0, 60_000), 'a write never settles');
 }
