@@ -1,5 +1,5 @@
 // `npm run bench -- postgres`: a service with ten transactions in the simulator, with faults. Its time per
-// seed is compared with that of `bench services`, and its memory and disk must not grow with the seeds.
+// run is compared with that of `bench services`, and its memory and disk must not grow with the seeds.
 
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
@@ -71,7 +71,7 @@ function diskMiB(): number {
 function servicesPerSecond(seeds: number): number {
   const program = fileURLToPath(new URL('services.js', import.meta.url));
   const args = [program, '--rounds', String(seeds), '--json', '--no-goals'];
-  return JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' })).seedsPerSecond;
+  return JSON.parse(execFileSync(process.execPath, args, { encoding: 'utf8' })).runsPerSecond;
 }
 
 await runProgram({
@@ -86,14 +86,17 @@ await runProgram({
     };
     const startMs = performance.now();
     const postgres = { setup: migrate };
-    await simulate({ seed: first, seeds, setup, postgres, programs: { shop } }, client);
-    const seedsPerSecond = (1000 * seeds) / (performance.now() - startMs);
-    const slowdown = reference / seedsPerSecond;
+    const { runs } = await simulate(
+      { seed: first, seeds, setup, postgres, programs: { shop } },
+      client,
+    );
+    const runsPerSecond = (1000 * runs) / (performance.now() - startMs);
+    const slowdown = reference / runsPerSecond;
     const sizes = ['heap', 'disk'] as const;
     return {
-      json: { seeds, seedsPerSecond, slowdown, early, late },
+      json: { seeds, runsPerSecond, slowdown, early, late },
       text: [
-        `${seedsPerSecond.toFixed(1)} seeds a second, over ${seeds} seeds`,
+        `${runsPerSecond.toFixed(1)} runs a second, over ${seeds} seeds`,
         `${slowdown.toFixed(2)} times as slow as bench services, which makes ${reference.toFixed(1)}`,
         ...sizes.map(
           (size) =>

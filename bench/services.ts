@@ -8,7 +8,7 @@ import { type Outcome, runProgram } from './program.ts';
 import { heapMiB, placeOrders, post } from './simulated-services.ts';
 
 const orders = 5;
-const seedsPerSecondMin = 30;
+const runsPerSecondMin = 30;
 const growthMiBMax = 5;
 
 const charged = new Set<unknown>();
@@ -38,28 +38,28 @@ await runProgram({
       if (sampled.includes(seed)) heapsMiB[sampled.indexOf(seed)] = heapMiB();
     };
     const startMs = performance.now();
-    const { evidence } = await simulate(
+    const { evidence, runs } = await simulate(
       { seed: first, seeds, setup, programs: { payments, shop } },
       client,
     );
-    const seedsPerSecond = (1000 * seeds) / (performance.now() - startMs);
+    const runsPerSecond = (1000 * runs) / (performance.now() - startMs);
     const [earlyMiB = 0, lateMiB = 0] = heapsMiB;
     const faults = Object.values(evidence.faults?.effective ?? {}).reduce(
       (sum, each) => sum + each,
     );
-    const perSeed = (count: number) => (count / seeds).toFixed(1);
+    const perRun = (count: number) => (count / runs).toFixed(1);
     return {
-      json: { seeds, seedsPerSecond, earlyMiB, lateMiB, faults, operations: evidence.operations },
+      json: { seeds, runsPerSecond, earlyMiB, lateMiB, faults, operations: evidence.operations },
       text: [
-        `${seedsPerSecond.toFixed(1)} seeds a second, over ${seeds} seeds`,
-        `each with ${perSeed(faults)} faults and ${perSeed(evidence.operations)} requests and timers`,
+        `${runsPerSecond.toFixed(1)} runs a second, over ${seeds} seeds`,
+        `each with ${perRun(faults)} faults and ${perRun(evidence.operations)} requests and timers`,
         `heap: ${earlyMiB.toFixed(1)} MiB after a tenth of them, ${lateMiB.toFixed(1)} MiB at the end`,
       ].join('\n'),
       broken:
         lateMiB - earlyMiB > growthMiBMax
           ? [`the heap grows by more than ${growthMiBMax} MiB`]
           : [],
-      missed: seedsPerSecond < seedsPerSecondMin ? [`${seedsPerSecondMin} seeds a second`] : [],
+      missed: runsPerSecond < runsPerSecondMin ? [`${runsPerSecondMin} runs a second`] : [],
     };
   },
 });

@@ -3,13 +3,15 @@
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import type { World } from '../src/simulation/programs/simulate.ts';
+import { outside } from '../src/simulation/runtime/guest.ts';
 
 setFlagsFromString('--expose-gc');
 const collectGarbage: () => void = runInNewContext('gc');
 
+/** A simulated program sees a heap of constant size, so this measures outside of the simulation. */
 export function heapMiB(): number {
   collectGarbage();
-  return getHeapStatistics().used_heap_size / 2 ** 20;
+  return outside(getHeapStatistics).used_heap_size / 2 ** 20;
 }
 
 /** Returns true if the response is `ok`. */
