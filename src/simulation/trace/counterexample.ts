@@ -14,7 +14,8 @@ const marks = { fault: '!', failure: '✖', write: ' ', read: ' ', log: ' ' };
 
 /** Formats the steps that matter most: those near faults and near the end. */
 export function formatCounterexample(all: readonly Step[]): readonly string[] {
-  const steps = all.filter((_, at) => !isImplied(all, at));
+  const unused = endsOfUnusedConnections(all);
+  const steps = all.filter((step, at) => unused.has(step) || !isImplied(all, at));
   const shown = mostRelevant(steps);
   const lines = formatLines(
     shown.map(({ step }) => step),
@@ -24,6 +25,24 @@ export function formatCounterexample(all: readonly Step[]): readonly string[] {
     const gap = `${' '.repeat(12)}… ${skipped} more${areRepeats ? ' like those above' : ''}`;
     return [...(skipped === 0 ? [] : [gap]), lines[at] as string];
   });
+}
+
+/**
+ * Returns the last step of each connection that was opened after a fault and has never got past its handshake.
+ * Handshakes are otherwise left out, but a client that is stuck in one would seem not to have reconnected.
+ */
+function endsOfUnusedConnections(steps: readonly Step[]): ReadonlySet<Step> {
+  const firstFault = steps.findIndex(({ event }) => roleOf(event) === 'fault');
+  /** Null for a connection that is used, or older than the first fault. */
+  const ends = new Map<string, Step | null>();
+  for (const [at, step] of steps.entries()) {
+    const message = messageOf(step.event);
+    const connection = message && shownConnection(message);
+    if (!message || !connection || ends.get(connection) === null) continue;
+    const isUnused = firstFault >= 0 && at > firstFault && message.name === handshake;
+    ends.set(connection, isUnused ? step : null);
+  }
+  return new Set([...ends.values()].filter((step) => step !== null));
 }
 
 /** Formats all steps for a reader, without shortening them to a screen line. */
