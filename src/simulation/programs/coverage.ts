@@ -19,6 +19,12 @@ export class CoverageCounts {
   readonly #points = new Map<string, Point>();
   #seeds = 0;
   #latestNew = { point: '', seeds: 0 };
+  #seedsNeeded = 0;
+
+  /** Notes that the budget has ended the search, which was to try each fault once in this many seeds. */
+  onOutOfTime(seedsNeeded: number): void {
+    this.#seedsNeeded = seedsNeeded;
+  }
 
   /** `seeds` is the number of seeds that have run so far. */
   add({ points }: Pick<Observations, 'points'>, seeds: number): void {
@@ -45,6 +51,11 @@ export class CoverageCounts {
   }
 
   get warning(): string | null {
+    if (this.#seeds < this.#seedsNeeded)
+      return (
+        `budgetMs ended simulate after ${this.#seeds} of ${this.#seedsNeeded} seeds, before it had tried ` +
+        'each fault at each injection point; give it more time'
+      );
     const { point, seeds } = this.#latestNew;
     if (this.#seeds < seedsMin || seeds <= (1 - lastShare) * this.#seeds) return null;
     return (

@@ -5,6 +5,8 @@ import { missedAllFaults } from '../../verification/checkers/evidence.ts';
 import { faultKindsOf } from '../search/failures.ts';
 import { hashOf } from '../search/search.ts';
 import type { Finding, ProgramAttempt } from './search-seeds.ts';
+import { services } from './services/services.ts';
+import type { Settings } from './settings.ts';
 import type { SimulateFailure } from './types.ts';
 
 export interface SavedFailure extends ProgramAttempt {
@@ -77,6 +79,14 @@ function formatList(failures: readonly SavedFailure[], total: string): readonly 
 function describeFailure({ plan, run, count, replay }: SavedFailure): SimulateFailure {
   const faults = faultKindsOf(run) as SimulateFailure['faults'];
   return { seed: Number(plan.seed), count, message: run.why, faults, story: run.story, replay };
+}
+
+/** Throws `not-simulated` if the program has failed because a built-in service lacks a feature. */
+export function expectSimulated({ run }: Finding, settings: Settings): void {
+  for (const name of settings.services.keys()) {
+    const refusal = services[name].findRefusalIn?.(run.why);
+    if (refusal) throw refusal;
+  }
 }
 
 export function expectEvidence({ evidence, seeds, baseline }: Finding): void {

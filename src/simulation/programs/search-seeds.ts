@@ -49,6 +49,26 @@ class Totals {
   }
 }
 
+/** A process has one simulated clock, so its runs must not overlap, even with those of a later search. */
+class Turns {
+  #latest: Promise<unknown> = Promise.resolve();
+  #isClosed = false;
+
+  take<Result>(run: () => Promise<Result>): Promise<Result> {
+    const result = this.#latest.then(() => {
+      if (this.#isClosed) throw new Error('the search has ended');
+      return run();
+    });
+    this.#latest = result.catch(() => undefined);
+    return result;
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#latest;
+  }
+}
+
 export function baselinePlan(): ProgramPlan {
   return { seed: baselineSeed, faults: [], withoutCluster: true };
 }
@@ -58,6 +78,13 @@ export async function searchSeeds(settings: Settings, workers: Workers | null): 
   const totals = new Totals();
   const progress = new Progress(settings);
   const endMs = monotonicMs() + (budgetMs ?? Number.POSITIVE_INFINITY);
+  const isOutOfTime = (): boolean => monotonicMs() >= endMs;
+  const sweepSeedsOf = (baseline: Observations) => new Sweep(baseline, settings.faults).seeds;
+  const turns = new Turns();
+  const runHere = (plan: ProgramPlan, isExamined: boolean): Promise<ProgramRunResult> =>
+    turns.take(() =>
+      runProgramPlan(plan, settings, { isExamined, onStep: progress.watchRun(plan.seed) }),
+    );
   const target: SearchTarget<ProgramPlan, ProgramRunResult> = {
     concurrency: settings.workers,
     generate: (seed, baseline) =>
@@ -68,13 +95,12 @@ export async function searchSeeds(settings: Settings, workers: Workers | null): 
       progress.onRun(totals);
       // What an examined run collects cannot be sent between processes.
       if (workers !== null && !isExamined) return workers.run(plan);
-      const run = await runProgramPlan(plan, settings, {
-        isExamined,
-        onStep: progress.watchRun(plan.seed),
-      });
+      const run = await runHere(plan, isExamined);
       if (plan.seed === baselineSeed) workers?.onBaseline(run);
       return run;
     },
+    // A worker may differ from this process in something that matters only after a fault.
+    ...(workers !== null && { repeat: (plan) => runHere(plan, false) }),
     suspects: (one, other) => one.uses.suspects(other.uses),
     planOf: (run) => run.plan,
     extensionsOf: (run, baseline) =>
@@ -82,15 +108,19 @@ export async function searchSeeds(settings: Settings, workers: Workers | null): 
         const search = { baseline: observationsOf(baseline), depth, ...(target && { target }) };
         return { ...others, plan: { ...run.plan, faults, search } };
       }),
-    sweepSeedsOf: (baseline) => new Sweep(baseline, settings.faults).seeds,
+    sweepSeedsOf,
     variants: ({ plan }, { points }) => simplerPlans(plan, points, settings.faults),
   };
   const found = await search(target, consecutiveSeeds(firstSeed, seedCount), {
     keepGoing,
     runsFirstFamily: hasChosenSeed,
     onRun: (run, family) => totals.addRun(run, family),
-    isOutOfTime: () => monotonicMs() >= endMs,
-  }).finally(() => progress.erase());
+    isOutOfTime,
+  })
+    .catch((error) => Promise.reject(workers?.explain(error) ?? error))
+    .finally(() => turns.close())
+    .finally(() => progress.erase());
+  if (isOutOfTime()) totals.coverage.onOutOfTime(Math.min(seedCount, sweepSeedsOf(found.baseline)));
   return { ...found, totals };
 }
 

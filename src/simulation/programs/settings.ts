@@ -1,6 +1,7 @@
 // Checks the options of `simulate`, which may come from JavaScript without types.
 
 import { availableParallelism } from 'node:os';
+import { DsysError } from '../../foundation/errors.ts';
 import { namesIn } from '../../foundation/faults/kinds.ts';
 import { expectAmong, wrongArgument } from '../../foundation/input/arguments.ts';
 import { nodesRange } from '../cluster/plans/plan-file.ts';
@@ -183,7 +184,13 @@ function parseFaults({
     if (!Array.isArray(names)) throw wrongArgument(option, 'a list', names);
     for (const name of names) expectAmong('fault', name, faultNames);
   }
-  return faults.filter((name) => !exceptFaults.includes(name));
+  const left = faults.filter((name) => !exceptFaults.includes(name));
+  if (left.length > 0 || faults.length === 0) return left;
+  throw new DsysError({
+    code: 'invalid-argument',
+    message: 'exceptFaults leaves no fault to inject',
+    hint: 'to test without faults, pass faults: []',
+  });
 }
 
 function parseSeeds({ seed, seeds, budgetMs }: SimulateOptions) {

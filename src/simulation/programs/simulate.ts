@@ -25,7 +25,12 @@ import { inRuntime, installRuntime } from '../runtime/runtime.ts';
 import { formatProgramReplay, saveReplay, type TestCall } from '../search/replay-file.ts';
 import { hashOf } from '../search/search.ts';
 import { decodePlan } from '../search/stored-plan.ts';
-import { createFailureError, expectEvidence, expectSituations } from './failure-error.ts';
+import {
+  createFailureError,
+  expectEvidence,
+  expectSimulated,
+  expectSituations,
+} from './failure-error.ts';
 import type { ProgramPlan } from './faults/fault-source.ts';
 import { formatPass } from './outcome.ts';
 import { type ProgramRunResult, runProgramPlan } from './program-simulation.ts';
@@ -129,7 +134,8 @@ async function search(
   try {
     const found = await searchWithWorkers({ args, ...caller }, settings);
     if (found.run.verdict === 'valid') return pass(found);
-    const test = { ...caller, args: args() };
+    expectSimulated(found, settings);
+    const test = { ...caller, args: args('test') };
     const save = async (attempt: ProgramAttempt, count: number) => {
       const explained = await inRuntime(() => explain(attempt, settings));
       const text = formatProgramReplay(explained, test);
@@ -156,9 +162,10 @@ async function searchWithWorkers(
   { args, ...caller }: Omit<NotedCall, 'onFailure'>,
   settings: Settings,
 ): Promise<Finding> {
+  // Earlier tests of the file may have set something that this test depends on, so workers run them too.
   const workers =
     settings.workers > 1
-      ? new Workers(settings.workers, { ...caller, args: args() }, baselinePlan())
+      ? new Workers(settings.workers, { ...caller, args: args('file') }, baselinePlan())
       : null;
   try {
     return await inRuntime(() => searchSeeds(settings, workers));

@@ -32,14 +32,16 @@ interface RunnerState {
 export interface NotedCall extends Omit<TestCall, 'args'> {
   readonly place?: NotedPlace;
   /**
-   * Returns the Node.js arguments that rerun the test. They are computed lazily, because only a failure
-   * needs them.
+   * Returns the Node.js arguments that rerun only this test, or all tests of its file that run here. They are
+   * computed lazily, because only a failure and workers need them.
    */
-  readonly args: () => readonly string[];
+  readonly args: (scope: 'test' | 'file') => readonly string[];
   readonly onFailure: () => void;
 }
 
 const calls = new Map<string, { count: number; readonly failed: number[] }>();
+const configurationFlags = ['-c', '--config', '--root', '--rootDir', '--dir'];
+const filterFlags = ['-t', '--testNamePattern'];
 const noTimeout = `--testTimeout=${2 ** 31 - 1}`;
 
 /** Identifies the current call of `simulate` by its test and its number within that test. */
@@ -56,14 +58,15 @@ export function noteCall(): NotedCall {
   const known = calls.get(`${testPath} ${test}`) ?? { count: 0, failed: [] };
   calls.set(`${testPath} ${test}`, known);
   const call = ++known.count;
-  const args = (): readonly string[] => {
+  const args: NotedCall['args'] = (scope) => {
     const flags = process.execArgv.filter((flag) => !/^--(inspect|watch)/.test(flag));
     if (testPath === undefined) return [...flags, ...process.argv.slice(1)];
     const folderOf = (name: string) =>
       dirname(createRequire(testPath).resolve(`${name}/package.json`));
     // vitest puts > between the names of a suite and its test, but not when it looks for a pattern.
     const pattern = test.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&').replaceAll(' > ', ' (> )?');
-    const only = [testPath, `--testNamePattern=${pattern}`, noTimeout, ...configurationFlags()];
+    const filter = scope === 'test' ? [`--testNamePattern=${pattern}`] : runnerFlags(filterFlags);
+    const only = [testPath, ...filter, noTimeout, ...runnerFlags(configurationFlags)];
     // The reports of the real test run must not be overwritten.
     const noReports = vitest
       ? ['--coverage.enabled=false', '--reporter=dot']
@@ -84,10 +87,10 @@ export function noteCall(): NotedCall {
 }
 
 /**
- * Returns the flags with which vitest or jest has found its configuration. Neither tells its tests about
- * them, so they come from the command line of this process or its parent, where the system shows that.
+ * Returns those of the flags that vitest or jest was started with, and their values. Neither tells its tests
+ * about them, so they come from the command line of this process or its parent, where the system shows that.
  */
-function configurationFlags(): readonly string[] {
+function runnerFlags(flags: readonly string[]): readonly string[] {
   const commandLineOf = (pid: number): readonly string[] => {
     const file = `/proc/${pid}/cmdline`;
     return existsSync(file) ? readFileSync(file, 'utf8').split('\0') : [];
@@ -97,8 +100,8 @@ function configurationFlags(): readonly string[] {
   const line = lines.find((words) => words.some(isRunner)) ?? [];
   const words = line.slice(line.findIndex(isRunner));
   return words.flatMap((word, at) => {
-    const [, flag, value] = /^(-c|--config|--root|--rootDir|--dir)(?:=(.*))?$/s.exec(word) ?? [];
-    return flag === undefined ? [] : [flag, value ?? words[at + 1] ?? ''];
+    const [, flag = '', value] = /^([^=]*)(?:=(.*))?$/s.exec(word) ?? [];
+    return flags.includes(flag) ? [flag, value ?? words[at + 1] ?? ''] : [];
   });
 }
 

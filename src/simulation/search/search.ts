@@ -190,7 +190,8 @@ class Search<Plan extends SearchPlan, Run extends RunResult> {
     // A failure is repeated before it is shrunk.
     const repeats =
       job.extension === null && index % repeatEvery === 0 && run.verdict !== 'invalid';
-    return { job, plan, run, again: repeats ? await target.run(plan, isBaseline) : null };
+    const again = repeats ? await (target.repeat?.(plan) ?? target.run(plan, isBaseline)) : null;
+    return { job, plan, run, again };
   }
 
   #count({ job, plan, run, again }: Executed<Plan, Run>): void {

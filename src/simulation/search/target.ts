@@ -42,6 +42,8 @@ export interface SearchTarget<Plan extends SearchPlan, Run extends RunResult> {
   generate(seed: string, baseline: Run | null): Plan;
   /** Runs a plan. If `isExamined` is true, the run collects what `suspects` needs. */
   run(plan: Plan, isExamined: boolean): Promise<Run>;
+  /** Runs a plan again, to check that it is deterministic. Default: `run`. */
+  repeat?(plan: Plan): Promise<Run>;
   /** Names the modules that probably made two runs of one plan differ. Absent if runs share no modules. */
   suspects?(one: Run, other: Run): readonly string[];
   /** For a run that chooses its faults while it happens: the plan that repeats it. */

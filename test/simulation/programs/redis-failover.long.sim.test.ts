@@ -52,3 +52,17 @@ test('a failover is refused if the keys are in the cluster', async () => {
   expect(error.code).toBe('not-simulated');
   expect(error.hint).toMatch(/leave out the fault failover/);
 });
+
+test('a command that Redis lacks here is refused if it fails the run, and only then', async () => {
+  const options = { redis: true, faults: ['failover'], seeds: 5 } as const;
+  const wait = async (url: string) => {
+    const redis = open(url);
+    await redis.set('a', 1);
+    await redis.wait(1, 1000);
+  };
+  const { code, message } = await failure(options, ({ redisUrl }) => wait(redisUrl));
+  expect(code).toBe('not-simulated');
+  expect(message).toMatch(/^the Redis command WAIT is not simulated/);
+  const probed = await simulate(options, ({ redisUrl }) => wait(redisUrl).catch(() => undefined));
+  expect(probed.undecided).toBe(0);
+});

@@ -95,6 +95,23 @@ test('budgetMs ends the search, after at least one seed', async () => {
   expect(await seedsWith({ budgetMs: 1 })).toBe(1);
 });
 
+test('a budget that ends the search before each fault was tried gets a warning', async () => {
+  const { performance } = await import('node:perf_hooks');
+  let seeds = 0;
+  vi.spyOn(performance, 'now').mockImplementation(() => 1000 * seeds);
+  const written = captureStderr();
+  const isGrowing = async (budgetMs: number) => {
+    seeds = 0;
+    const { coverage } = await simulate({ faults: ['pause'], budgetMs }, async (world) => {
+      seeds = world.seed;
+      await world.sleep(10);
+    });
+    return coverage.isStillGrowing;
+  };
+  expect([await isGrowing(1), await isGrowing(30_000)]).toEqual([true, false]);
+  expect(written).toEqual([expect.stringMatching(/^budgetMs ended simulate after 1 of \d+ seeds/)]);
+});
+
 test('a terminal gets a progress line, which is erased at the end', async () => {
   const { performance } = await import('node:perf_hooks');
   let nowMs = 0;
@@ -135,6 +152,7 @@ test.each([
   [{ keepGoing: 'yes' }],
   [{ exceptFaults: 'crash' }],
   [{ exceptFaults: ['crsh'] }],
+  [{ faults: ['reset'], exceptFaults: ['reset'] }],
 ])('%j is refused', async (options) =>
   expect((await failure(options as never, () => undefined)).code).toBe('invalid-argument'),
 );
@@ -195,4 +213,18 @@ test('the counterexample of a hang keeps a rare step between keep-alives', async
     'test#2  sends <4 bytes: 62 02 00 07> to server:80',
     expect.stringMatching(/^… \d+ more like those above$/),
   ]);
+});
+
+test('a counterexample shows a new connection that is stuck in its handshake', async () => {
+  const { Redis } = await import('ioredis');
+  const { message } = await failure({ redis: true, faults: ['reset'] }, async (world) => {
+    const options = { retryStrategy: null };
+    const first = new Redis(world.redisUrl, options).on('error', () => undefined);
+    if (await first.set('a', 1).catch(() => null)) return;
+    await world.heal();
+    const second = net.connect(6379, 'redis').resume();
+    second.write('*4\r\n$6\r\nCLIENT\r\n$7\r\nSETINFO\r\n$7\r\nLIB-VER\r\n$5\r\nstuck\r\n');
+    await new Promise(() => undefined);
+  });
+  expect(message).toMatch(/test#2 +CLIENT SETINFO LIB-VER stuck → OK/);
 });

@@ -88,7 +88,8 @@ const compared = `
   let here = 0;
   const counted = (world) => { here += Math.sign(world.seed); return order(false)(world); };
   const shared = await outcome({ seeds: 10 }, counted);
-  const inWorkers = here === 0;
+  // This process only repeats the first seed.
+  const inWorkers = here === 1;
   report([inWorkers, shared.traceHash, (await outcome({ seeds: 10, workers: 1 }, counted)).traceHash]);`;
 const vitest = join(packageRoot(), 'node_modules/vitest/vitest.mjs');
 
@@ -107,6 +108,40 @@ test.each([
   const [inWorkers, shared, alone] = await reportOf(files, args, { DSYS_WORKERS: '2' });
   expect(alone).toMatch(/^\w{16}$/);
   expect([inWorkers, shared]).toEqual([true, alone]);
+});
+
+test.each([
+  ['an earlier test', `test('earlier', () => { isBroken = true; });`, []],
+  [
+    'a test that is left out',
+    `isBroken = true; test('skip', () => { isBroken = false; });`,
+    ['-t', 'own'],
+  ],
+  [
+    'a variable that it changes',
+    `isBroken = process.env.SHOP_MODE === 'old'; process.env.SHOP_MODE = 'new';`,
+    [],
+  ],
+])('workers find a bug that depends on %s', async (_, before, flags) => {
+  const file = `${shop}
+    import { test } from 'vitest';
+    let isBroken = false;
+    ${before}
+    test('own', async () => report(await outcome({ workers: 2 }, order(isBroken))), 300000);`;
+  const found = await reportOf({ 'a.test.mjs': file }, [vitest, 'run', ...flags], {
+    SHOP_MODE: 'old',
+  });
+  expect(found.cause).toBe('still reserved');
+});
+
+test('a worker that differs only after a fault fails the search', async () => {
+  const found = await reportOfScript(`
+    const isFirst = !fs.existsSync('started');
+    fs.writeFileSync('started', '');
+    report(await outcome({ workers: 2, faults: ['reset'] }, async () => {
+      if (!(await post('charge')) && isFirst) await post('charge');
+    }));`);
+  expect(found.code).toBe('not-deterministic');
 });
 
 test('a worker that crashes, never arrives or runs another test fails the search', async () => {

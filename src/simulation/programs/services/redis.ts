@@ -1,6 +1,7 @@
 // The Redis gateway as a program of a simulation. It is the real gateway, and keeps its keys in the simulated
 // cluster if the run has one, or else in memory. A crash loses its scripts and its connections but no data.
 
+import { DsysError } from '../../../foundation/errors.ts';
 import { Losses } from '../../../foundation/faults/losses.ts';
 import { wrongArgument } from '../../../foundation/input/arguments.ts';
 import { GatewayFaults } from '../../../redis/faults.ts';
@@ -28,6 +29,17 @@ export const redis: Service = {
   // The gateway returns these errors when the cluster behind it has failed.
   explainError: ({ result = '' }, _, history) =>
     /^(CLUSTERDOWN|UNKNOWN) /.test(result) ? history.latestFaultOfCall(host) : null,
+  // Clients probe for commands and go on without them, so an unknown one matters only if it fails the run.
+  findRefusalIn(failure) {
+    const call = /ERR unknown (?:sub)?command '([^']+)'/.exec(failure)?.[1]?.toUpperCase();
+    if (call === undefined) return null;
+    return new DsysError({
+      code: 'not-simulated',
+      message: `the Redis command ${call} is not simulated`,
+      hint: 'check its spelling, or test without it; docs/guide/redis.md lists the commands',
+      details: { call, place: null },
+    });
+  },
 };
 
 function onCluster({ settings }: ServiceRun): ServiceProgram {

@@ -25,6 +25,8 @@ export interface Service {
     connection: ObservedConnection,
     history: FaultHistory,
   ): FaultName | null;
+  /** Returns a refusal if this message of a failure is about something that only the real service has. */
+  findRefusalIn?(failure: string): DsysError | null;
 }
 
 /** A service for one call of `simulate`. */

@@ -29,6 +29,8 @@ export interface WorkerLaunch {
  * search's process ends, and works even if a worker is in an endless loop.
  */
 const supervisor = '("$@" </dev/null; echo "(exit code $?)"; kill -9 0) & read -r _; kill -9 0';
+/** A worker repeats what the test has done since then, including any change of a variable. */
+const { NODE_TEST_CONTEXT, ...startEnvironment } = process.env;
 const outputLengthMax = 10_000;
 const outputLines = 12;
 
@@ -47,13 +49,12 @@ export class WorkerProcess {
   #missedHeartbeats = 0;
 
   constructor(launch: WorkerLaunch) {
-    const { NODE_TEST_CONTEXT, ...env } = process.env;
     this.#launch = launch;
     this.#server = createServer((socket) => this.#onConnection(socket)).listen(launch.socketPath);
     this.#server.on('error', (error) => this.#fail(`cannot be reached (${error.message})`));
     this.#child = spawn('/bin/sh', ['-c', supervisor, 'dsys', ...launch.command], {
       cwd: launch.directory,
-      env: { ...env, [socketVariable]: launch.socketPath },
+      env: { ...startEnvironment, [socketVariable]: launch.socketPath },
       detached: true,
     });
     const hear = (text: unknown): void => {

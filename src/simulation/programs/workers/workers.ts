@@ -7,11 +7,12 @@ import { mkdtempSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { spawnCleaner } from '../../../foundation/cleaner.ts';
+import { DsysError } from '../../../foundation/errors.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
 import { UseLog } from '../../runtime/leftover-state.ts';
 import { notDeterministic } from '../../search/repetition.ts';
 import type { TestCall } from '../../search/replay-file.ts';
-import type { RunResult } from '../../search/target.ts';
+import { baselineSeed, type RunResult } from '../../search/target.ts';
 import { type PoolWorker, WorkerPool } from '../../search/worker-pool.ts';
 import type { ProgramPlan } from '../faults/fault-source.ts';
 import type { ProgramRunResult } from '../program-simulation.ts';
@@ -26,6 +27,9 @@ const parentLengthMax = 70;
 const silenceMsMin = 30_000;
 /** A worker may be this many times slower than the search's own process, because they compete. */
 const slownessMax = 10;
+const differenceHint =
+  'one of the runs was in a worker; look for a value that the test computes before it calls simulate, ' +
+  'such as a random name or the time, or set workers: 1';
 
 export class Workers {
   readonly #cleaner: ChildProcess;
@@ -53,6 +57,14 @@ export class Workers {
 
   async run(plan: ProgramPlan): Promise<ProgramRunResult> {
     return { ...(await this.#pool.run(plan)), uses: new UseLog() };
+  }
+
+  /** Returns the error of a search, with a hint about workers if two runs differ for no known reason. */
+  explain(error: unknown): unknown {
+    if (!(error instanceof DsysError) || error.code !== 'not-deterministic') return error;
+    const { seed, suspects } = error.details;
+    const isExplained = seed === baselineSeed || Object(suspects).length > 0;
+    return isExplained ? error : error.with({ hint: differenceHint });
   }
 
   async close(): Promise<void> {
@@ -93,9 +105,5 @@ export class Workers {
 /** Throws `not-deterministic` unless a plan has had the same steps in this process and in a worker. */
 export function expectSameInWorker(seed: string, own: RunResult, inWorker: RunResult): void {
   if (own.trace === inWorker.trace) return;
-  throw notDeterministic(seed, own, inWorker, []).with({
-    hint:
-      'the second run was in a worker; look for a value that the test computes before it calls simulate, ' +
-      'such as a random name or the time, or set workers: 1',
-  });
+  throw notDeterministic(seed, own, inWorker, []).with({ hint: differenceHint });
 }

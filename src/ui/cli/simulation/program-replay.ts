@@ -130,8 +130,9 @@ function describe(comparison: Comparison, run: RecordedResult): readonly string[
   if (changed.length === 0)
     return [
       ...lines,
-      'none of your code has changed, so the run depends on something else: state from earlier runs, the ' +
-        'environment, a file with data, or the version of Node.js or of dsys; try all seeds again',
+      'none of your code has changed, so the run depends on something else: state from earlier runs or ' +
+        'from a test that the replay skips, the environment, a file with data, or the version of Node.js, ' +
+        'PostgreSQL or dsys; try all seeds again',
     ];
   const more = changed.length > namesShown ? ` and ${changed.length - namesShown} more` : '';
   return [
