@@ -14,6 +14,7 @@ redis        commit   the gateway's Lua, compared with a real Redis
 page         commit   the page in Chromium: failures, replicas, live clusters
 programs     commit   bugs in users' programs are found, and correct ones pass
 postgres     commit   PostgreSQL in the simulator, with its bugs and their fixes
+launcher     commit   power cuts and redirection, through real system calls
 seeds        commit   the simulator, with seeds that are new for each commit
 mutants      commit   the simulator finds every mutant
 recipe       commit   one anomaly of a real server, and its control
@@ -136,6 +137,13 @@ stage_postgres() {
   bench classic-bugs --rounds 10 --only postgres
 }
 
+stage_launcher() {
+  need cc redis-server
+  cc -O2 -Wall -Wextra -Werror -pthread -o /dev/null src/harness/servers/launcher/*.c
+  CC=$sanitizers vitest test/peers/vitest.config.ts test/peers/launcher/
+  bench launcher --rounds 1 --seconds 0.2
+}
+
 # Debian has only one version.
 stage_more_postgres() {
   need cc
@@ -191,7 +199,7 @@ stage_peers() {
   need_external_data
   need etcd redis-server postgres promtool lsof zsh fish curl python3 go rustc javac
   vitest test/peers/vitest.config.ts --exclude test/peers/recipes.test.ts --exclude 'test/peers/postgres/**' \
-    "${redis_tests[@]/#/--exclude=}"
+    --exclude 'test/peers/launcher/**' "${redis_tests[@]/#/--exclude=}"
   npm run etcd:messages
   git diff --exit-code -- src/database/etcd
 }

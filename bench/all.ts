@@ -24,6 +24,7 @@ const benchmarks = new Map<string, readonly [program: string, ...flags: string[]
   ['programs', ['programs']],
   ['viewer', ['viewer']],
   ['proxy', ['proxy']],
+  ['launcher', ['launcher']],
   ['redis', ['redis']],
   ['simulate', ['simulate']],
   ['services', ['services']],

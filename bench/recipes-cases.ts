@@ -8,6 +8,7 @@ export interface RecipeCase {
   readonly anomaly: string | null;
 }
 
+const powerCuts = '--workload set --faults power-cut';
 const orders = '--config templates/samples/orders/dsys.yaml --workload set --lose COMMIT';
 const sentinel = '--recipe redis-sentinel --workload set';
 const cluster = '--recipe redis-cluster --workload set';
@@ -42,6 +43,15 @@ const table: readonly (readonly [name: string, anomaly: string | null, words: st
   ['mongodb/control', null, mongodb],
   ['etcd/serializable', 'stale-read', `${etcd} --set reads=serializable`],
   ['etcd/control', null, etcd],
+  ['power-cut/redis', 'lost-element', `--recipe redis ${powerCuts} --settle 5s`],
+  ['power-cut/redis-control', null, `--recipe redis ${powerCuts} --set appendfsync=always`],
+  ['power-cut/etcd-control', null, `--recipe etcd ${powerCuts} --time 20s`],
+  ['power-cut/postgres-control', null, `--recipe postgres ${powerCuts} --time 15s`],
+  [
+    'power-cut/postgres-asynchronous',
+    'lost-element',
+    `--recipe postgres ${powerCuts} --settle 5s --set synchronous-commit=off`,
+  ],
   ['orders/retry', 'duplicate-element', orders],
   ['orders/control', null, `${orders} --set idempotency-key=on`],
 ];

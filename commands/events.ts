@@ -2,7 +2,7 @@
 
 import { type Cluster, consensusOf, openCluster } from '../src/harness/cluster/cluster.ts';
 import { type ClusterEvent, followEvents, readEvents } from '../src/harness/cluster/events.ts';
-import { ClusterEvents } from '../src/harness/cluster/status/timelines.ts';
+import { ClusterEvents } from '../src/harness/cluster/status/cluster-events.ts';
 import { ClusterState } from '../src/timeline/cluster-state.ts';
 import type { TimelineEvent } from '../src/timeline/event.ts';
 import { sentenceOf } from '../src/timeline/format-event.ts';

@@ -36,6 +36,7 @@ import {
 import { faultChoices, faultsFlag, fitted, planOf, workloadFlags } from '../src/ui/cli/workload.ts';
 import { crashLines } from '../src/ui/terminal/status-view.ts';
 import { paletteFor } from '../src/ui/terminal/text.ts';
+import { parseFaultKinds } from '../src/verification/faults/random-faults.ts';
 import { workloadNames } from '../src/verification/workloads/workloads.ts';
 
 const defaultTimeoutMs = 30_000;
@@ -93,7 +94,10 @@ export default class Run extends DsysCommand<typeof Run> {
       options: workloadNames.filter((name) => name !== 'lock'),
     }),
     ...workloadFlags,
-    faults: faultsFlag(serverFaults),
+    faults: faultsFlag(serverFaults, 'power-cut'),
+    'power-cuts': Flags.boolean({
+      description: 'follow what the servers write and sync, so that kill --lose-unsynced works',
+    }),
     isolation: isolationFlag,
     'base-port': numberFlag({ description: 'first port (default: any)', ...ranges.basePort })(),
     timeout: timeFlag({ description: 'how long to wait for each step of the start (default 30s)' }),
@@ -105,7 +109,7 @@ export default class Run extends DsysCommand<typeof Run> {
     config: 'files',
     recipe: 'recipes',
     name: [],
-    faults: faultChoices(serverFaults),
+    faults: faultChoices([...serverFaults, 'power-cut']),
     isolation: levelNames,
   } as const;
   static override examples = [
@@ -136,7 +140,7 @@ type RunFlags = FlagsOf<typeof Run>;
 
 function sourceOf(
   words: readonly string[],
-  { recipe, config, upstream: upstreams, set = [], ready, nodes }: RunFlags,
+  { recipe, config, upstream: upstreams, set = [], ready, nodes, faults, ...flags }: RunFlags,
 ): ServerSource {
   const settings = set.map((text) => {
     const [, key, value] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
@@ -154,6 +158,8 @@ function sourceOf(
     ready,
     nodes,
     settings: Object.fromEntries(settings),
+    powerCuts:
+      flags['power-cuts'] || (faults !== 'all' && parseFaultKinds(faults).includes('power-cut')),
   };
 }
 

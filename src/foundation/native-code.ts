@@ -6,7 +6,7 @@ import { createHash, randomUUID } from 'node:crypto';
 import { copyFileSync, existsSync, mkdirSync, readFileSync, renameSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
-import { DsysError } from './errors.ts';
+import { DsysError, type ErrorCode } from './errors.ts';
 import { cacheDirectory } from './home/home.ts';
 import { packageRoot } from './package.ts';
 
@@ -19,33 +19,46 @@ export function compilerCommand(): readonly [string, ...string[]] {
   return [program ?? 'cc', ...flags];
 }
 
-/** Writes the shared library of `source`, which is a path inside the package, to `target`. */
-export async function buildLibrary(source: string, target: string): Promise<void> {
-  const path = join(packageRoot(), source);
+export interface NativeCode {
+  /** Paths inside the package. The first one names the result. Headers count only for the hash. */
+  readonly sources: readonly [string, ...string[]];
+  /** What the compiler needs to make a library or a program of them. */
+  readonly flags: readonly string[];
+  /** The code of the error if they cannot be compiled. */
+  readonly errorCode: ErrorCode;
+}
+
+/** Writes the compiled code to `target`. */
+export async function buildNativeCode(code: NativeCode, target: string): Promise<void> {
+  const paths = code.sources.map((source) => join(packageRoot(), source));
   const [program, ...given] = compilerCommand();
-  const flags = [...given, '-O2', '-shared', '-fPIC'];
-  const hash = createHash('sha256')
-    .update(readFileSync(path))
-    .update([process.arch, program, ...flags].join(' '))
-    .digest('hex');
-  const cached = join(cacheDirectory(), `${basename(source, '.c')}-${hash.slice(0, 16)}.so`);
+  const hash = createHash('sha256').update(
+    [process.arch, program, ...given, ...code.flags].join(' '),
+  );
+  for (const path of paths) hash.update(readFileSync(path));
+  const name = `${basename(code.sources[0], '.c')}-${hash.digest('hex').slice(0, 16)}`;
+  const cached = join(cacheDirectory(), name);
   if (existsSync(cached)) return copyFileSync(cached, target);
+  const units = paths.filter((path) => path.endsWith('.c'));
+  const args = [...given, '-O2', '-o', target, ...units, ...code.flags];
   // The compiler's temporary files go beside the target, so that they are deleted with it.
   const env = { ...process.env, TMPDIR: dirname(target) };
-  await promisify(execFile)(program, [...flags, '-o', target, path, '-ldl'], { env }).catch(
-    (cause) => {
-      throw notCompiled(program, source, cause);
-    },
-  );
+  await promisify(execFile)(program, args, { env }).catch((cause) => {
+    throw notCompiled(program, code, cause);
+  });
   addToCache(target, cached);
 }
 
-function notCompiled(program: string, source: string, cause: unknown): DsysError {
+function notCompiled(
+  program: string,
+  { sources, errorCode }: NativeCode,
+  cause: unknown,
+): DsysError {
   const { code, stderr = '' } = Object(cause);
   const reason = /^.*error.*$/m.exec(stderr)?.[0] ?? stderr.trim().split('\n')[0];
   const why = code === 'ENOENT' ? `${program} is not installed` : reason || `${program} has failed`;
-  const message = `cannot compile ${basename(source)}: ${why}`;
-  return new DsysError({ code: 'not-simulated', message, hint: compilerHint, cause });
+  const message = `cannot compile ${basename(sources[0])}: ${why}`;
+  return new DsysError({ code: errorCode, message, hint: compilerHint, cause });
 }
 
 /** Returns false if the cache cannot be written. That only costs the time to compile again. */

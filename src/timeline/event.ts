@@ -56,7 +56,7 @@ export type NodeCondition =
 export interface ConditionEvent extends AtNode {
   readonly kind: 'condition';
   readonly condition: NodeCondition;
-  /** How a server has crashed, for example `exit code 1: Error: no such table`. */
+  /** How a server has ended, for example `exit code 1: Error: no such table`. */
   readonly why?: string;
 }
 

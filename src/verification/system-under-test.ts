@@ -35,7 +35,7 @@ export interface SystemUnderTest {
   sleep(ms: number): Promise<void>;
   /**
    * Applies the action, and resolves when it is in effect. The node `all` means every node to which it
-   * applies.
+   * applies. A live cluster also takes a list, such as `db1,db2`.
    */
   act(action: ProcessAction, node: string): Promise<void>;
   /**
@@ -43,6 +43,11 @@ export interface SystemUnderTest {
    * time.
    */
   inject(effect: LiveEffect, forMs?: number): Promise<() => Promise<void>>;
+  /**
+   * Cuts the power of these nodes at once, and returns a function that starts them again. Set only for a
+   * user's servers.
+   */
+  cutPower?(nodes: readonly string[]): Promise<() => Promise<void>>;
   /** Ends all faults. */
   heal(): Promise<void>;
   /** Has this fault, started by `inject`, affected any traffic so far? */

@@ -97,7 +97,13 @@ const missing = {
   'inner faults': { etcd: inside, servers: inside },
   'stream faults': { raft: noStreams, pbft: noStreams },
   'counted faults': { etcd: uncounted, servers: uncounted },
-  'unsynced writes': { etcd: 'losing what is not synced', servers: inside },
+  'unsynced writes': {
+    etcd: 'losing what is not synced',
+    servers: [
+      'power cuts, because it was started without them',
+      advice`start it with ${dsys`run --power-cuts`}, or with the option powerCuts of startCluster`,
+    ],
+  },
   memory: { etcd: 'this, because its servers do not remember what they do' },
   metrics: { etcd: 'this, because its servers serve their metrics at their own addresses' },
   emptying: {

@@ -19,6 +19,8 @@ export interface ServerFacts {
   /** The URL of the whole cluster. */
   readonly url?: string | undefined;
   readonly adapter?: AdapterFile | undefined;
+  /** True if the launcher follows the writes of all nodes, so that their power can be cut. */
+  readonly hasPowerCuts?: boolean | undefined;
 }
 
 export interface AdapterFile {
@@ -55,6 +57,8 @@ export interface Service {
    * True if the service's UDP sockets carry no data, so it does not matter that faults do not affect them.
    */
   readonly ignoresUdp?: boolean | undefined;
+  /** True if the launcher sends the service's connections to other nodes through the proxy. */
+  readonly redirects?: boolean | undefined;
   /** The URL of each node. */
   readonly url?: string | undefined;
 }
@@ -83,6 +87,7 @@ export function readServerFacts(field: JsonField, nodes: number): ServerFacts {
     settings: readTexts(field.at('settings')),
     url: textIn(field, 'url'),
     adapter: field.at('adapter').ifPresent(readAdapterFile) ?? undefined,
+    hasPowerCuts: field.at('hasPowerCuts').value === true || undefined,
   };
 }
 
@@ -102,6 +107,7 @@ function readService(field: JsonField): Service {
     dependsOn: readList(field.at('dependsOn')),
     stopSignal: textIn(field, 'stopSignal'),
     ignoresUdp: field.at('ignoresUdp').value === true || undefined,
+    redirects: field.at('redirects').value === true || undefined,
     url: textIn(field, 'url'),
   };
 }

@@ -78,7 +78,9 @@ export async function expectPlayable(cluster: Cluster, steps: readonly Step[]): 
     ? await withAdapter(serversOf(cluster), (each) => each.functions)
     : [];
   const isPossible = (capability: Capability): boolean =>
-    can(kind, capability) || functions.includes(adapterFunctions[capability] ?? '');
+    can(kind, capability) ||
+    (capability === 'unsynced writes' && cluster.file.servers?.hasPowerCuts === true) ||
+    functions.includes(adapterFunctions[capability] ?? '');
   for (const step of steps) {
     const missing = capabilitiesFor(step).find((capability) => !isPossible(capability));
     if (missing === 'store' && functions.length > 0)

@@ -74,7 +74,7 @@ export class ProcessSystem implements SystemUnderTest {
       timeoutMs: this.actionTimeoutMs,
       warn: () => undefined,
     });
-    for (const each of node === 'all' ? this.nodes : [node]) {
+    for (const each of node === 'all' ? this.nodes : node.split(',')) {
       const undo = undoing[action];
       if (undo === undefined) this.#undo.delete(each);
       else this.#undo.set(each, undo);

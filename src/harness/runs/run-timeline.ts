@@ -19,7 +19,7 @@ import {
 import { readHistory } from '../../verification/checkers/history/read-history.ts';
 import { showOperation } from '../../verification/checkers/report.ts';
 import { Tail, wholeLine } from '../cluster/processes/tail.ts';
-import { ClusterEvents } from '../cluster/status/timelines.ts';
+import { ClusterEvents } from '../cluster/status/cluster-events.ts';
 import { pause } from '../cluster/wait-until.ts';
 import { summarizeOperation } from './operation-summary.ts';
 import { type Run, readSummary } from './runs.ts';

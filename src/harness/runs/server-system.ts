@@ -12,7 +12,9 @@ import {
   adapterOperations,
 } from '../servers/adapters/connection.ts';
 import { askRoles, missingIn } from '../servers/adapters/roles.ts';
+import { nodesOfService, startOrder } from '../servers/layout.ts';
 import { readyServers } from '../servers/readiness.ts';
+import { serversOf } from '../servers/sites.ts';
 import { ProcessSystem } from './process-system.ts';
 
 export class ServerSystem extends ProcessSystem {
@@ -35,6 +37,17 @@ export class ServerSystem extends ProcessSystem {
 
   ready(): Promise<readonly string[]> {
     return readyServers(this.cluster);
+  }
+
+  async cutPower(nodes: readonly string[]): Promise<() => Promise<void>> {
+    await this.act('power-cut', nodes.join());
+    return async () => {
+      // A server may exit at once if a service that it depends on does not listen yet.
+      for (const services of startOrder(serversOf(this.cluster))) {
+        const group = services.flatMap(nodesOfService).filter((node) => nodes.includes(node));
+        if (group.length > 0) await this.act('start', group.join());
+      }
+    };
   }
 
   /** Returns the node for a client that is not tied to one: the leader, or else the first suitable node. */

@@ -19,12 +19,14 @@ import {
 } from '../../verification/workloads/acknowledgments.ts';
 import type { Recorded } from '../../verification/workloads/recorder.ts';
 import { runLoad, type WorkloadName } from '../../verification/workloads/workloads.ts';
+import { readEvents } from '../cluster/events.ts';
 import { warningAbout } from '../cluster/faults/fault-warnings.ts';
 import { findShortBypasses } from '../cluster/faults/short-connections.ts';
 import { crashedNodes } from '../cluster/status/probe.ts';
 import { pause, waitUntil } from '../cluster/wait-until.ts';
 import type { LoadedAdapter } from '../servers/adapters/adapter-thread.ts';
 import { waitUntilFormed } from '../servers/adapters/roles.ts';
+import { describePowerCuts } from '../servers/launcher/power-cuts.ts';
 import { recordRoles } from '../servers/server-events.ts';
 import { FullReads } from './full-reads.ts';
 import { loseResponses } from './lost-responses.ts';
@@ -82,9 +84,11 @@ class ServerWorkload {
   #convergedMs: number | null = null;
   readonly #problems: (string | null)[] = [];
   readonly #warnings: string[] = [];
+  readonly #earlierEvents: number;
 
   constructor(work: ServerWork) {
     this.#work = work;
+    this.#earlierEvents = readEvents(work.cluster.paths).length;
     this.#system = new WorkloadSystem(work);
     this.#clients = new ServerClients(work);
     this.#reads = new FullReads(work, this.#clients);
@@ -230,6 +234,7 @@ class ServerWorkload {
     const { cluster, adapter, plan, recorder, signal } = this.#work;
     const { errors, nodes, all } = this.#clients;
     const [crashed] = crashedNodes(cluster);
+    const cuts = describePowerCuts(readEvents(cluster.paths).slice(this.#earlierEvents));
     const doubts = [
       adapter.thread.bug && `${adapter.thread.name} has a bug: ${adapter.thread.bug}`,
       signal.aborted && 'the workload was interrupted',
@@ -238,6 +243,7 @@ class ServerWorkload {
       ...this.#problems,
       lackOfEvidence(recorder.operations, errors),
       this.#system.bypass,
+      cuts.doubt,
       missedAllFaults({ requested: requestedFaults(plan), ...this.#faults }) &&
         'none of the requested faults took effect',
     ];
@@ -252,6 +258,7 @@ class ServerWorkload {
       warnings: [
         ...this.#system.warnings(),
         ...this.#warnings,
+        ...cuts.warnings,
         ...this.#untestedFaults(),
         ...(idle.length > 0 ? [`no client was at ${idle.join(', ')}`] : []),
         ...(warning === undefined ? [] : [warning]),

@@ -27,6 +27,7 @@ export class WorkloadSystem extends ServerSystem {
   readonly #stop = new AbortController();
   readonly #killedAt = new Map<string, number>();
   readonly #failedNodes = new Set<string>();
+  #lastKill: 'kill' | 'power-cut' = 'kill';
 
   constructor(work: ServerWork) {
     super(work.cluster, work.adapter, Math.max(startMsMin, work.plan.settleMs));
@@ -43,19 +44,25 @@ export class WorkloadSystem extends ServerSystem {
     return [...this.#failedNodes, ...crashedNodes(this.cluster).map(({ name }) => name)];
   }
 
-  override async act(action: ProcessAction, node: string): Promise<void> {
-    if (this.#failedNodes.has(node)) return;
+  override async act(action: ProcessAction, target: string): Promise<void> {
+    const nodes = target.split(',');
+    if (nodes.some((node) => this.#failedNodes.has(node))) return;
     const { recorder } = this.#work;
-    const from = this.#killedAt.get(node);
-    if (from !== undefined) this.downtimes.push({ node, from, until: recorder.now() });
-    this.#killedAt.delete(node);
+    for (const node of nodes) {
+      const from = this.#killedAt.get(node);
+      if (from !== undefined) this.downtimes.push({ node, from, until: recorder.now() });
+      this.#killedAt.delete(node);
+    }
     try {
-      await super.act(action, node);
-      if (action === 'kill') this.#killedAt.set(node, recorder.now());
+      await super.act(action, target);
+      if (action !== 'kill' && action !== 'power-cut') return;
+      this.#lastKill = action;
+      for (const node of nodes) this.#killedAt.set(node, recorder.now());
     } catch (cause) {
       if (!(cause instanceof DsysError)) throw cause;
-      this.#failedNodes.add(node);
-      this.failure ??= this.#describe(action, node, cause);
+      for (const node of nodes) this.#failedNodes.add(node);
+      const culprit = nodes.find((node) => node === cause.details.node) ?? target;
+      this.failure ??= this.#describe(action, culprit, cause);
       this.#stop.abort();
     }
   }
@@ -63,8 +70,9 @@ export class WorkloadSystem extends ServerSystem {
   #describe(action: ProcessAction, node: string, { message }: DsysError): string {
     const crash = crashedNodes(this.cluster).find(({ name }) => name === node)?.crash;
     const reason = crash ? describeCrash(crash) : message.split('\n')[0];
-    if (action === 'start') return `${node} did not start again after kill: ${reason}`;
+    if (action === 'start') return `${node} did not start again after ${this.#lastKill}: ${reason}`;
     if (action === 'restart') return `${node} did not start again after restart: ${reason}`;
-    return crash ? `${node} has crashed: ${reason}` : `cannot ${action} ${node}: ${reason}`;
+    if (crash) return `${node} has crashed: ${reason}`;
+    return `cannot ${action === 'power-cut' ? 'cut the power of' : action} ${node}: ${reason}`;
   }
 }

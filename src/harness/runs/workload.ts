@@ -12,7 +12,7 @@ import {
 } from '../../database/client/capabilities.ts';
 import type { EtcdHash } from '../../database/etcd/statuses.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
-import { faultName } from '../../foundation/faults/kinds.ts';
+import { faultName, faultTable } from '../../foundation/faults/kinds.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import { monotonicMs, wallMs } from '../../foundation/real-time.ts';
 import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
@@ -228,8 +228,13 @@ export async function assertSupportedOn(
   { workload, faults }: NamedPlan,
 ): Promise<void> {
   if (servers.adapter === undefined) expectCapability('servers', 'workloads');
-  assertPossibleFaults('servers', faults);
-  const ofProcess = faults.find((fault) => capabilityFor(fault) === 'processes');
+  if (faults.includes('power-cut') && !servers.hasPowerCuts)
+    expectCapability('servers', 'unsynced writes');
+  assertPossibleFaults(
+    'servers',
+    faults.filter((fault) => fault !== 'power-cut'),
+  );
+  const ofProcess = faults.find((fault) => faultTable[fault].target === 'process');
   if (ofProcess !== undefined && servers.services.some(({ upstreams }) => upstreams))
     throw notOurProcess(ofProcess).with({ hint: 'use --faults clients' });
   await withAdapter(servers, (adapter) => expectWorkload(adapter, workload));

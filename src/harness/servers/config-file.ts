@@ -33,6 +33,7 @@ export const fileKeys = ['name', 'settings', 'path', 'services', 'setup', 'url',
 export const serviceKeys = [
   ...['count', 'ports', 'files', 'init', 'command', 'env', 'ready'],
   ...['dependsOn', 'stopSignal', 'url', 'install', 'allowRoot', 'ignoreUdp', 'upstream'],
+  'redirect',
 ];
 
 const portsMax = 16;
@@ -162,6 +163,7 @@ function readService(
       .maybe('stopSignal')
       ?.oneOf(signalNames.filter((each) => effectOf(each) === 'kill')),
     ignoresUdp: found.maybe('ignoreUdp')?.oneOf(['true', 'false']) === 'true' || undefined,
+    redirects: found.maybe('redirect')?.oneOf(['true', 'false']) === 'true' || undefined,
     url: optional(found.maybe('url'), readArgument),
   };
 }
@@ -284,7 +286,10 @@ function assertKnown(
   for (const name of placeholdersIn(text).filter((each) => !known.includes(each))) {
     const proxied = name.replace(/(?<=\.)port\b/, 'proxy-port');
     if (known.includes(proxied))
-      found.fail(`connections to {${name}} would bypass the proxy`, `use {${proxied}}`);
+      found.fail(
+        `connections to {${name}} would bypass the proxy`,
+        `use {${proxied}}, or give the service \`redirect: true\``,
+      );
     const qualified = known.find((each) =>
       each.endsWith(`.${name.replace(/^port/, 'proxy-port')}`),
     );

@@ -54,7 +54,7 @@ export function placeholderValues(
     ...facts.services.flatMap((service) => [
       ...serviceEntries(service, siteOf),
       ...(node !== undefined && nodesOfService(service).includes(node)
-        ? ownEntries(service, node, siteOf)
+        ? [...ownEntries(service, node, siteOf), ...realPortEntries(facts, service, siteOf)]
         : []),
     ]),
     ...within('settings', Object.entries(facts.settings)),
@@ -106,6 +106,19 @@ function ownEntries(service: Service, node: string, siteOf: (node: string) => Si
     ...perPort('port', service.ports, (at) => site.ports[at]?.own ?? 0),
     ...(site.ports.length === 0 ? [] : ofPeers),
   ];
+}
+
+/** The ports at which all nodes listen. Only a service whose connections are redirected may know them. */
+function realPortEntries(facts: Facts, service: Service, siteOf: (node: string) => Site): Entries {
+  const callees = service.redirects ? facts.services.filter(({ upstreams }) => !upstreams) : [];
+  return callees.flatMap((callee) =>
+    nodesOfService(callee).flatMap((node) =>
+      within(
+        node,
+        perPort('port', callee.ports, (at) => siteOf(node).ports[at]?.own ?? 0),
+      ),
+    ),
+  );
 }
 
 /** Creates a `kind.NAME` placeholder for each port, plus a plain `kind` for the first one. */

@@ -10,6 +10,7 @@ import { lastLines } from '../cluster/processes/logs.ts';
 import { isMonitored } from '../cluster/processes/node-process.ts';
 import { readPidRecord } from '../cluster/processes/processes.ts';
 import { waitUntil } from '../cluster/wait-until.ts';
+import { launcherHint } from './launcher/installation.ts';
 import { serviceOf } from './layout.ts';
 import { host } from './placeholders.ts';
 
@@ -102,7 +103,7 @@ export async function earlyEnd(cluster: Cluster, node: string): Promise<Obstacle
     };
   const hint = lines.some((line) => /address (already )?in use/i.test(line))
     ? usePort
-    : 'fix what its log says; a server must stay in the foreground';
+    : (launcherHint(lines) ?? 'fix what its log says; a server must stay in the foreground');
   return { node, what: `${exitOf(files).text} before the cluster was ready`, hint };
 }
 

@@ -12,6 +12,7 @@ import { isMonitored, killProcess, spawnServer } from '../cluster/processes/node
 import type { PidRecord } from '../cluster/processes/processes.ts';
 import { confirmAddresses } from '../cluster/processes/proxy-process.ts';
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../cluster/wait-until.ts';
+import { underLauncher } from './launcher/launcher.ts';
 import { serviceOf } from './layout.ts';
 import { fill } from './placeholders.ts';
 import { exitOf, startFailure } from './server-exit.ts';
@@ -32,7 +33,8 @@ export async function startServer(
   // Check the scripts only now, because `files` or `init` may have just created them.
   for (const command of [service.command, service.readyCommand ?? []])
     assertUnixLineEnds(launchOf(cluster, command, node));
-  const launch = { ...launchOf(cluster, service.command, node), stopSignal: service.stopSignal };
+  const server = underLauncher(cluster, node, launchOf(cluster, service.command, node));
+  const launch = { ...server, stopSignal: service.stopSignal };
   return spawnServer(cluster.paths, node, launch, () => confirmAddresses(cluster.paths, [node]));
 }
 

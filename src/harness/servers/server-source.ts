@@ -30,6 +30,7 @@ export interface ServerSource {
   readonly settings?: Texts | undefined;
   /** The number of nodes. In a configuration file, this is the setting `nodes`. */
   readonly nodes?: number | undefined;
+  readonly powerCuts?: boolean | undefined;
 }
 
 export const configName = 'dsys.yaml';
@@ -37,6 +38,11 @@ const schemaName = 'dsys.schema.json';
 const nodesDefault = 3;
 
 export async function describeServers(source: ServerSource): Promise<ServerConfig> {
+  const { name, servers } = await readSource(source);
+  return { name, servers: source.powerCuts ? { ...servers, hasPowerCuts: true } : servers };
+}
+
+async function readSource(source: ServerSource): Promise<ServerConfig> {
   const { command, upstreams, ready, config, recipe, settings = {}, nodes } = source;
   if ([command, upstreams, config, recipe].filter((each) => each !== undefined).length > 1)
     throw usage(

@@ -10,6 +10,8 @@ import { assertNotInterrupted, type WaitLimit, waitUntil } from '../cluster/wait
 import { type LoadedAdapter, withAdapter } from './adapters/adapter-thread.ts';
 import { AdapterConnection, adaptedNodes } from './adapters/connection.ts';
 import { askRoles, hasAdapter, waitUntilFormed } from './adapters/roles.ts';
+import { installLauncher } from './launcher/launcher.ts';
+import { keepAllWrites } from './launcher/power-cuts.ts';
 import { nodesOfService, serviceOf, startOrder } from './layout.ts';
 import { waitForServers, waitForServersDespiteFaults } from './readiness.ts';
 import { runSetup } from './server-program.ts';
@@ -24,6 +26,7 @@ export async function startInOrder(
   limit: WaitLimit,
   start: (nodes: readonly string[]) => Promise<void>,
 ): Promise<void> {
+  await installLauncher(cluster);
   let before: readonly string[] = [];
   for (const services of startOrder(serversOf(cluster))) {
     await waitForServersDespiteFaults(cluster, before, limit);
@@ -35,7 +38,12 @@ export async function startInOrder(
 /** Runs the setup steps and the adapter's `setUp` on a new cluster whose nodes are ready. */
 export async function setUpServers(cluster: Cluster, limit: WaitLimit): Promise<void> {
   await runSetup(cluster, limit);
-  if (!hasAdapter(cluster)) return;
+  if (hasAdapter(cluster)) await formCluster(cluster, limit);
+  // A real cluster is set up long before its power fails.
+  keepAllWrites(cluster);
+}
+
+async function formCluster(cluster: Cluster, limit: WaitLimit): Promise<void> {
   await withAdapter(serversOf(cluster), async (adapter) => {
     // Close the adapter on abort, or Ctrl-C would wait for a `setUp` that hangs.
     limit.signal?.addEventListener('abort', () => adapter.thread.close());

@@ -83,6 +83,10 @@ export interface StartOptions {
   readonly upstream?: string | readonly string[];
   /** With `recipe` or `config`: values of its settings, like `--set`. */
   readonly settings?: Readonly<Record<string, string | number | boolean>>;
+  /**
+   * With `command`, `recipe` or `config`: allows `kill` with `loseUnsynced` (docs/guide/power-cuts.md).
+   */
+  readonly powerCuts?: boolean;
   /** With `pbft`, one of four nodes may lie, or two of seven. Default: raft. */
   readonly consensus?: ConsensusName;
   /** Copies of each key. Default: as many as there are nodes, at most 3. */
@@ -119,6 +123,7 @@ const checkOptions = optionsOf<StartOptions>({
   config: aString,
   upstream: anything,
   settings: anObject,
+  powerCuts: aBoolean,
   consensus: oneOf(consensusNames),
   replication: aNumber,
   conflicts: anObject,
@@ -141,14 +146,25 @@ export async function startCluster(options: StartOptions = {}): Promise<TestClus
   checkOptions(options, 'options', 'startCluster');
   const { timeoutMs = timeoutMsDefault, bug, redis, artifacts: kept, ...others } = options;
   const artifacts = artifactsDirectory(kept ?? undefined);
-  const { command, ready, recipe, config, upstream, settings: given, ...wanted } = others;
+  const {
+    command,
+    ready,
+    recipe,
+    config,
+    upstream,
+    settings: given,
+    powerCuts,
+    ...wanted
+  } = others;
   const settings = Object.fromEntries(
     Object.entries(given ?? {}).map(([key, value]) => [key, String(value)]),
   );
   const upstreams = upstream === undefined ? undefined : [upstream].flat().map(String);
   const source = { command, upstreams, ready, recipe, config, settings, nodes: wanted.nodes };
   const isStore = (command ?? ready ?? recipe ?? config ?? upstream ?? given) === undefined;
-  const servers = isStore ? undefined : (await forCaller(describeServers(source))).servers;
+  const servers = isStore
+    ? undefined
+    : (await forCaller(describeServers({ ...source, powerCuts }))).servers;
   const home = await realpath(await mkdtemp(join(tmpdir(), 'dsys-test-')));
   const reaper = reapOnExit({ root: home });
   try {

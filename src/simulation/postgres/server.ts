@@ -8,7 +8,7 @@ import { once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { DsysError } from '../../foundation/errors.ts';
-import { buildLibrary } from '../../foundation/native-code.ts';
+import { buildNativeCode, type NativeCode } from '../../foundation/native-code.ts';
 import { clearInterval, setInterval } from '../../foundation/real-time.ts';
 import { Backend, type Turn, type TurnResult } from './backend.ts';
 import { findInstallation } from './installation.ts';
@@ -18,7 +18,11 @@ import { account, port, runSetup, type Setup } from './setup.ts';
 import { Snapshot } from './snapshot.ts';
 import { Supervisor } from './supervisor.ts';
 
-const librarySource = 'src/simulation/postgres/lockstep.c';
+const lockstep: NativeCode = {
+  sources: ['src/simulation/postgres/lockstep.c'],
+  flags: ['-shared', '-fPIC', '-ldl'],
+  errorCode: 'not-simulated',
+};
 
 const settings = {
   listen_addresses: '',
@@ -139,7 +143,7 @@ export class PostgresServer {
     this.#directory = directory;
     const library = join(directory.path, 'lockstep.so');
     const data = join(directory.path, 'data');
-    await buildLibrary(librarySource, library);
+    await buildNativeCode(lockstep, library);
     directory.handOver(library);
     await createDataDirectory(directory, initdb, data);
     // Version 18 would otherwise read through worker processes.

@@ -9,6 +9,7 @@ import type {
 import type { SignalName } from '../../harness/cluster/processes/node-process.ts';
 import { vocabularyOf } from '../../timeline/cluster-state.ts';
 import { removedLine, selectionLine } from '../terminal/status-view.ts';
+import { count } from '../terminal/text.ts';
 import { faultNotice } from './active-faults.ts';
 import { DsysCommand, type Input } from './command.ts';
 import { targetArgument, targetFlags, timeFlag } from './flags.ts';
@@ -94,6 +95,7 @@ function presentAction(options: {
   const { leader: leading } = vocabularyOf(consensusOf(options.cluster));
   const done = nodes.map((node) => {
     const facts = [...(signal === null ? [] : [signal as string]), `pid ${node.pid}`];
+    if (node.droppedBytes !== undefined) facts.push(`${count(node.droppedBytes, 'byte')} dropped`);
     return outcomeLine(
       node,
       options.done,

@@ -28,8 +28,10 @@ export function faultChoices(kinds: readonly string[] = randomFaultKinds): reado
   return ['all', ...kinds.map(faultName)];
 }
 
-export function faultsFlag(kinds: readonly string[]) {
-  const description = `random faults: all, or some of ${kinds.map(faultName).join(', ')}`;
+/** `extra` is a fault that `all` does not include. */
+export function faultsFlag(kinds: readonly string[], extra?: string) {
+  const named = extra === undefined ? '' : `; and only by name, ${extra}`;
+  const description = `random faults: all, or some of ${kinds.map(faultName).join(', ')}${named}`;
   return Flags.string({ description, helpValue: 'KINDS' });
 }
 

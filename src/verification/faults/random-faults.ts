@@ -87,6 +87,13 @@ export async function injectRandomFaults(options: {
   for (const kind of system.adapter === undefined ? [] : kinds) {
     await sleepUntil(system, random.between(...beforeFailoverMs), isOver);
     if (isOver()) break;
+    if (kind === 'power-cut') {
+      // The first cut hits all nodes, because then no replica can bring a lost write back.
+      const end = await system.cutPower?.(system.nodes);
+      injected.push({ kind });
+      await end?.();
+      continue;
+    }
     const { effect, lastedMs } = await failLeader(system, random, kind, isOver);
     injected.push(effect);
     // If the end of the run cut the fault short, do not count it as effective, because the servers may not
@@ -169,6 +176,10 @@ async function begin(
   const victims = await generateVictims(system, random);
   const members = system.nodes.map(nodeId);
   const fault = generateFault(random, { kind, at: tick(0), members, victims });
+  if (fault.kind === 'power-cut' && system.cutPower !== undefined) {
+    const end = await system.cutPower(random.chance(0.5) ? system.nodes : victims);
+    return { end, effect: { kind: 'power-cut' } };
+  }
   if (fault.kind === 'power-cut') {
     const busy = members.filter((node) => node !== fault.node);
     return { end: await cutPower(system, busy), effect: { kind: 'power-cut' } };

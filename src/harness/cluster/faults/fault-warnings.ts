@@ -192,13 +192,19 @@ function bypassWarnings(
   const links = bypasses.map(
     ({ from, to, port }) => `${from ?? 'a client'} to ${to} at port ${port}`,
   );
+  const canRedirect = bypasses.some(
+    ({ from }) => from && !serviceOf(facts.cluster, from)?.redirects,
+  );
+  const advertise = `make the servers advertise and use ${addresses} instead of their own ports`;
   return [
     {
       kind: 'bypass',
       nodes: sorted(bypasses.flatMap(({ from, to }) => [from, to])),
       faults: faultsOn(facts, bypasses),
       message: `connections bypass the proxy, so network faults do not affect them: ${examples(links)}`,
-      hint: `make the servers advertise and use ${addresses} instead of the ports at which they listen`,
+      hint: canRedirect
+        ? `give the service \`redirect: true\` in dsys.yaml, or ${advertise}`
+        : advertise,
     },
   ];
 }

@@ -6,6 +6,8 @@ import { can, expectCapability, unsupported } from '../../../database/client/cap
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import { wallMs } from '../../../foundation/real-time.ts';
+import { cutPowerOfServers } from '../../servers/launcher/power-cuts.ts';
+import type { Loss } from '../../servers/launcher/undo-log.ts';
 import { upstreamOf } from '../../servers/layout.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
 import { withRunningNodes } from '../connection.ts';
@@ -47,7 +49,8 @@ interface ActionRequest {
   readonly warn: Warn;
 }
 
-export interface NodeOutcome {
+/** After a power cut of a user's server, it also says what the node has lost. */
+export interface NodeOutcome extends Partial<Loss> {
   readonly name: string;
   /** The process that was signaled or started; null if there was nothing to do. */
   readonly pid: number | null;
@@ -84,7 +87,8 @@ export function actOnNodes(cluster: Cluster, request: ActionRequest): Promise<Ac
 async function selectAndAct(cluster: Cluster, request: ActionRequest): Promise<ActionResult> {
   const { action, words, losesUnsynced } = request;
   expectCapability(kindOf(cluster), 'processes');
-  if (losesUnsynced) expectCapability(kindOf(cluster), 'unsynced writes');
+  const { servers } = cluster.file;
+  if (losesUnsynced && !servers?.hasPowerCuts) expectCapability(kindOf(cluster), 'unsynced writes');
   const facts = await targetFacts(cluster, words);
   const others = gatewayOf(cluster.paths);
   const processes = [...cluster.nodes, ...others];
@@ -107,7 +111,8 @@ async function selectAndAct(cluster: Cluster, request: ActionRequest): Promise<A
   assertActable({ action, drawn, conditions });
   const fitting = drawn.nodes.filter(fits);
   const since = wallMs();
-  const pids = await perform(cluster, fitting, request);
+  const cuts = losesUnsynced && servers ? await cutPowerOfServers(cluster, fitting) : null;
+  const pids = cuts?.pids ?? (await perform(cluster, fitting, request));
   await stopIdleProxy(cluster);
   if (action === 'kill' || action === 'stop') await confirmAddresses(cluster.paths, fitting);
   // Ask again for the removed nodes, because no node may have been running to answer the first time.
@@ -120,6 +125,7 @@ async function selectAndAct(cluster: Cluster, request: ActionRequest): Promise<A
       pid: pids.get(node) ?? null,
       since,
       losesUnsynced: request.losesUnsynced || undefined,
+      ...cuts?.losses.get(node),
     };
     recordEvent(cluster.paths, { kind, node, detail });
   }
@@ -130,7 +136,10 @@ async function selectAndAct(cluster: Cluster, request: ActionRequest): Promise<A
   }
   const nodes = drawn.nodes
     .filter((name) => !removed.includes(name))
-    .map((name) => ({ name, pid: pids.get(name) ?? null, changed: changed.includes(name) }));
+    .map((name) => {
+      const outcome = { name, pid: pids.get(name) ?? null, changed: changed.includes(name) };
+      return { ...outcome, ...cuts?.losses.get(name) };
+    });
   return { action, nodes, seed: drawn.seed, leader: facts.leader, removed };
 }
 

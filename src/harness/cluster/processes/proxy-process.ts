@@ -146,8 +146,30 @@ export function routesOf(cluster: Cluster): readonly Route[] {
           target: own.peer,
         };
       }),
+      ...redirectedRoutes(cluster, to),
     ];
   });
+}
+
+/**
+ * The routes to this node for callers with `redirect: true`. Each caller has its own for each port, so the
+ * proxy never has to look it up.
+ */
+export function redirectedRoutes(cluster: Cluster, to: NodeId): readonly Route[] {
+  const ports = namedPorts(cluster, to);
+  const { all, redirected } = portCounts(cluster, to);
+  const first = ownPorts(cluster, to).client + all - redirected;
+  return redirectedCallers(cluster, to)
+    .flatMap((node) =>
+      ports.map(({ own: target }) => ({ from: { node: nodeId(node) }, to, target })),
+    )
+    .map((route, at) => ({ ...route, port: first + at }));
+}
+
+function redirectedCallers(cluster: Cluster, to: string): readonly string[] {
+  const services = cluster.file.servers?.services.filter(({ redirects }) => redirects) ?? [];
+  const callers = upstreamOf(cluster, to) === null ? services.flatMap(nodesOfService) : [];
+  return callers.filter((node) => node !== to);
 }
 
 function portNamesOf(cluster: Cluster, node: string): readonly string[] {
@@ -165,12 +187,13 @@ function linkedNodes(cluster: Cluster, node: string): readonly string[] {
 
 /**
  * Counts a node's ports in the proxy's block: those at which it listens, one for the link from each other
- * node, and the proxied ports beyond the two in cluster.json.
+ * node, the proxied ports beyond the two in cluster.json, and those for redirected connections.
  */
 function portCounts(cluster: Cluster, node: string) {
   const listening = Math.max(2, portNamesOf(cluster, node).length);
   const links = linkedNodes(cluster, node).length;
-  return { listening, links, all: listening + links + (listening - 2) };
+  const redirected = redirectedCallers(cluster, node).length * portNamesOf(cluster, node).length;
+  return { listening, links, redirected, all: listening + links + (listening - 2) + redirected };
 }
 
 function countPorts(cluster: Cluster, nodes: readonly string[]): number {

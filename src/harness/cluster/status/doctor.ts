@@ -4,6 +4,7 @@ import {
   closeSync,
   fdatasyncSync,
   mkdirSync,
+  mkdtempSync,
   openSync,
   rmSync,
   statfsSync,
@@ -20,6 +21,7 @@ import { packageRoot } from '../../../foundation/package.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
 import { findProgram } from '../../../foundation/search-path.ts';
 import { findInstallation } from '../../../simulation/postgres/installation.ts';
+import { buildLauncher } from '../../servers/launcher/installation.ts';
 import { damagedClusters, readCluster } from '../cluster.ts';
 import { blockPorts, busyPorts, defaultBasePort } from '../ports/port-blocks.ts';
 import { occupantText, portOccupant } from '../ports/port-occupant.ts';
@@ -58,6 +60,7 @@ export async function runDoctor(): Promise<CheckResult[]> {
     'zeromq loads': () => packageLoads('zeromq loads', 'zeromq'),
     'storage engine loads': () => packageLoads('storage engine loads', 'classic-level'),
     'simulated PostgreSQL': simulatedPostgres,
+    'power cuts and redirect': launcher,
     clusters,
     'locks and transactions': coordination,
     'leftover processes': leftoverProcesses,
@@ -92,6 +95,22 @@ async function simulatedPostgres(): Promise<CheckResult> {
   } catch (error) {
     if (!(error instanceof DsysError)) throw error;
     return { name, verdict: 'warn', found: error.message, fix: error.advice };
+  }
+}
+
+/** Only `dsys run` with these two features needs the launcher, so its absence is a warning. */
+async function launcher(): Promise<CheckResult> {
+  const name = 'power cuts and redirect';
+  mkdirSync(homeDirectory(), { recursive: true, mode: 0o700 });
+  const directory = mkdtempSync(join(homeDirectory(), '.doctor-'));
+  try {
+    await buildLauncher(join(directory, 'launcher'), { redirects: true });
+    return { name, verdict: 'ok', found: `Linux ${release()}`, fix: '' };
+  } catch (error) {
+    if (!(error instanceof DsysError)) throw error;
+    return { name, verdict: 'warn', found: error.message, fix: error.advice };
+  } finally {
+    rmSync(directory, { recursive: true });
   }
 }
 

@@ -1,7 +1,7 @@
 // What events.jsonl says, in the words of timelines.
 
 import { describe, expect, it } from 'vitest';
-import { ClusterEvents } from '../../../../src/harness/cluster/status/timelines.ts';
+import { ClusterEvents } from '../../../../src/harness/cluster/status/cluster-events.ts';
 
 const at = (ms: number): string => new Date(1_000_000 + ms).toISOString();
 const nodes = ['node1', 'node2'];

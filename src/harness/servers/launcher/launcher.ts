@@ -1,0 +1,62 @@
+// Decides which nodes start under the launcher, and what it does for them. The launcher is a small C program
+// that sees some system calls of a server before the kernel executes them:
+//
+//   connect          ──► redirect.c ──► a port of the proxy that belongs to this caller
+//   write, fsync, …  ──► undo-log.c ──► an undo log for each file ──► power-cuts.ts applies it
+//
+// docs/internals/decisions/023-one-launcher.md has the reasons.
+
+import { existsSync, renameSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Cluster } from '../../cluster/cluster.ts';
+import type { LaunchOptions } from '../../cluster/processes/child-process.ts';
+import { namedPorts, redirectedRoutes } from '../../cluster/processes/proxy-process.ts';
+import { serversOf } from '../sites.ts';
+import { buildLauncher } from './installation.ts';
+import { undoPlaceOf } from './power-cuts.ts';
+import { startUndoLogs } from './undo-log.ts';
+
+/** The cluster has its own copy, so that any later command can start a node without a compiler. */
+function launcherOf({ paths }: Cluster): string {
+  return join(paths.root, 'dsys.launcher');
+}
+
+/** Prepares the launcher if a node needs it. Rejects with `unsupported` if it cannot work here. */
+export async function installLauncher(cluster: Cluster): Promise<void> {
+  const { services, hasPowerCuts } = serversOf(cluster);
+  const redirects = services.some((service) => service.redirects);
+  const path = launcherOf(cluster);
+  if (!(redirects || hasPowerCuts) || existsSync(path)) return;
+  await buildLauncher(`${path}.new`, { redirects });
+  renameSync(`${path}.new`, path);
+}
+
+/** Returns how to start the node's server. Call it just before the start, because it resets the undo logs. */
+export function underLauncher(
+  cluster: Cluster,
+  node: string,
+  launch: LaunchOptions,
+): LaunchOptions {
+  const options = [
+    ...redirectionsOf(cluster, node).flatMap(({ from, to }) => ['-r', `${from}:${to}`]),
+    ...(serversOf(cluster).hasPowerCuts ? startUndoLogs(undoPlaceOf(cluster, node)) : []),
+  ];
+  if (options.length === 0) return launch;
+  return { ...launch, command: [launcherOf(cluster), ...options, '--', ...launch.command] };
+}
+
+/**
+ * Lists the ports that are replaced when the node connects. The shared addresses of the proxy are among them,
+ * because the proxy would have to look up the caller there.
+ */
+function redirectionsOf(cluster: Cluster, caller: string) {
+  return cluster.file.members.flatMap(({ node: callee }) =>
+    redirectedRoutes(cluster, callee)
+      .filter(({ from }) => typeof from === 'object' && from.node === caller)
+      .flatMap(({ port: to, target }) =>
+        namedPorts(cluster, callee)
+          .filter(({ own }) => own === target)
+          .flatMap(({ own, proxied }) => [own, proxied].map((from) => ({ from, to }))),
+      ),
+  );
+}

@@ -1,0 +1,107 @@
+// Cuts the power of a user's servers: kills them, and then drops what they have not synced. If the launcher
+// may have missed a sync, nothing is dropped and the cut fails, because a correct server could look broken.
+
+import { join } from 'node:path';
+import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { nodePaths } from '../../../foundation/home/home.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import type { ClusterEvent } from '../../cluster/events.ts';
+import { withStartLock } from '../../cluster/lock-files.ts';
+import { killNode } from '../../cluster/processes/node-process.ts';
+import { upstreamOf } from '../layout.ts';
+import { dataDirectory, serversOf } from '../sites.ts';
+import {
+  applyUndoLogs,
+  deleteUndoLogs,
+  type Loss,
+  readProblem,
+  type UndoPlace,
+} from './undo-log.ts';
+
+export interface PowerCuts {
+  readonly pids: ReadonlyMap<string, number>;
+  readonly losses: ReadonlyMap<string, Loss>;
+}
+
+const filesShownMax = 3;
+
+export function undoPlaceOf(cluster: Cluster, node: string): UndoPlace {
+  const { root } = nodePaths(cluster.paths, node);
+  return {
+    data: dataDirectory(cluster, node),
+    logs: join(root, 'undo'),
+    problem: join(root, 'undo-problem'),
+  };
+}
+
+/** Makes all that the nodes have written so far durable. */
+export function keepAllWrites(cluster: Cluster): void {
+  for (const node of serversOf(cluster).hasPowerCuts ? cluster.nodes : [])
+    if (upstreamOf(cluster, node) === null) deleteUndoLogs(undoPlaceOf(cluster, node));
+}
+
+/** Cuts the power of these running nodes at once. */
+export async function cutPowerOfServers(
+  cluster: Cluster,
+  nodes: readonly string[],
+): Promise<PowerCuts> {
+  for (const node of nodes) assertFollowed(cluster, node);
+  // The lock keeps other commands from starting a node while its files are being changed.
+  return withStartLock(cluster.paths, async () => {
+    const kill = async (node: string) => [node, await killNode(cluster, node, 'SIGKILL')] as const;
+    const pids = new Map(await Promise.all(nodes.map(kill)));
+    for (const node of nodes) assertFollowed(cluster, node);
+    return { pids, losses: new Map(nodes.map((node) => [node, dropUnsynced(cluster, node)])) };
+  });
+}
+
+function assertFollowed(cluster: Cluster, node: string): void {
+  const problem = readProblem(undoPlaceOf(cluster, node));
+  if (problem === null) return;
+  throw new DsysError({
+    code: 'unsupported',
+    message: `dsys does not know what ${node} has synced, because its launcher ${problem}`,
+    hint: advice`remove the cause, and start the node again: ${dsys`restart ${node}`}`,
+    details: { node },
+  });
+}
+
+function dropUnsynced(cluster: Cluster, node: string): Loss {
+  try {
+    return applyUndoLogs(undoPlaceOf(cluster, node));
+  } catch (cause) {
+    if (!(cause instanceof Error && 'syscall' in cause)) throw cause;
+    throw new DsysError({
+      code: 'home-unusable',
+      message: `${node} was killed, but not all of its unsynced writes were dropped: ${cause.message}`,
+      hint: 'check the free space of the disk, and the permissions in the directory of the node',
+      details: { node },
+      cause,
+    });
+  }
+}
+
+/**
+ * Describes the power cuts among these events, for the evidence of a run. `doubt` is set if they could not
+ * have dropped anything.
+ */
+export function describePowerCuts(events: readonly ClusterEvent[]): {
+  readonly warnings: readonly string[];
+  readonly doubt: string | null;
+} {
+  const losses = events.flatMap(({ detail }) =>
+    'droppedBytes' in detail ? [detail as unknown as Loss] : [],
+  );
+  if (losses.length === 0) return { warnings: [], doubt: null };
+  const bytes = losses.reduce((sum, { droppedBytes }) => sum + droppedBytes, 0);
+  const mapped = [...new Set(losses.flatMap(({ mappedFiles }) => mappedFiles))];
+  const more = mapped.length > filesShownMax ? ` and ${mapped.length - filesShownMax} more` : '';
+  const examples =
+    mapped.length > 0 ? ` (${mapped.slice(0, filesShownMax).join(', ')}${more})` : '';
+  const warning =
+    `power cuts dropped ${bytes} unsynced bytes; these count as durable without a sync: creating, ` +
+    'renaming, truncating and deleting files, files outside {dir}, and files that are mapped for ' +
+    `writing${examples}`;
+  const doubt = 'no server wrote to its {dir} before a power cut, and other files lose nothing';
+  return { warnings: [warning], doubt: losses.some(({ hasWritten }) => hasWritten) ? null : doubt };
+}

@@ -1,0 +1,394 @@
+// Keeps an undo log for each file of a node: its size, and the bytes that writes have replaced since it was
+// last synced. undo-log.ts reads the logs, and applies them at a power cut.
+//
+// Every call is seen before the kernel executes it. Deleting a log keeps the file as it is, which a real disk
+// may always do. So that is the response to a sync, and to every change that a log cannot describe.
+
+#include "launcher.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <linux/fs.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/ioctl.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <sys/sysmacros.h>
+#include <sys/uio.h>
+#include <unistd.h>
+
+// A log is a sequence of these, each followed by `length` bytes that the file had at `offset`.
+typedef struct {
+  int64_t file_size;
+  int64_t offset;
+  int64_t length;
+} Record;
+
+// A file with a longer log is kept, as if the kernel had written it back. That limits the space of the logs.
+enum { LOG_BYTES_MAX = 256 << 20, RECORD_BYTES_MAX = 64 << 10, CHANGES_MAX = 1024 };
+
+// The name of a log: the device, the inode and its time of birth. It is the same for all names of a file.
+typedef char Key[80];
+
+typedef struct {
+  // A path at which the launcher finds the file.
+  char path[PATH_MAX + 64];
+  struct statx facts;
+  Key key;
+} File;
+
+// A call that changes a file without a record. Until it has returned, the bytes of the file may be outdated.
+typedef struct {
+  pid_t thread;
+  int number;
+  // Empty if the file is unknown.
+  Key key;
+} Change;
+
+static const char *data_directory;
+static int logs;
+static int problem;
+static bool has_given_up;
+static Change changes[CHANGES_MAX];
+static int change_count;
+
+void give_up(const char *what) {
+  if (has_given_up) return;
+  has_given_up = true;
+  // This overwrites the blanks that the file was created with, so it also works on a full disk.
+  if (dprintf(problem, "cannot %s: %s", what, strerror(errno)) < 0) fail(what);
+}
+
+// These errors mean that the caller has died, or that its call will fail too. Others may hide a sync.
+static void give_up_unless_call_fails(void) {
+  if (errno != ENOENT && errno != ESRCH && errno != EFAULT) give_up("inspect a process of the server");
+}
+
+// Keeping files.
+
+static void keep(const char *key) {
+  if (unlinkat(logs, key, 0) != 0 && errno != ENOENT && errno != EISDIR) give_up("delete an undo log");
+}
+
+static void keep_all(void) {
+  DIR *all = fdopendir(openat(logs, ".", O_RDONLY | O_CLOEXEC));
+  if (all == NULL) return give_up("list the undo logs");
+  for (struct dirent *entry; (entry = readdir(all)) != NULL;) keep(entry->d_name);
+  closedir(all);
+}
+
+// If the thread is running, it may or may not be in the call. Assuming that it is only keeps more.
+static bool may_be_running(const Change *change) {
+  char text[16];
+  if (!read_proc(change->thread, "syscall", text, sizeof text)) return errno != ENOENT && errno != ESRCH;
+  return strncmp(text, "running", strlen("running")) == 0 || atoi(text) == change->number;
+}
+
+// Is a change of this file still running? Without a key, this only forgets the changes that have ended.
+static bool is_changing(const char *key) {
+  for (int at = change_count - 1; at >= 0; at--) {
+    Change *change = &changes[at];
+    if (key != NULL && change->key[0] != '\0' && strcmp(change->key, key) != 0) continue;
+    if (!may_be_running(change)) *change = changes[--change_count];
+    else if (key != NULL) return true;
+  }
+  return false;
+}
+
+// Keeps the file, or all files if `key` is empty, with whatever is written until the call has returned.
+// Otherwise the record of another thread's write could undo the call, even a write with O_DSYNC.
+static void keep_during(const Call *call, const char *key) {
+  if (key[0] == '\0') keep_all();
+  else keep(key);
+  if (change_count == CHANGES_MAX) is_changing(NULL);
+  errno = EAGAIN;
+  if (change_count == CHANGES_MAX) return give_up("follow so many threads");
+  Change *change = &changes[change_count++];
+  *change = (Change){.thread = call->pid, .number = call->data.nr};
+  strcpy(change->key, key);
+}
+
+// Finding the file of a call. These functions return false if there is no such regular file.
+
+static bool identify(File *file, int flags) {
+  struct statx *facts = &file->facts;
+  unsigned wanted = STATX_TYPE | STATX_INO | STATX_NLINK | STATX_SIZE | STATX_BTIME;
+  if (statx(AT_FDCWD, file->path, flags, wanted, facts) != 0) return false;
+  errno = ENOENT;
+  if (!S_ISREG(facts->stx_mode)) return false;
+  unsigned long long device = makedev(facts->stx_dev_major, facts->stx_dev_minor);
+  long long birth = facts->stx_btime.tv_sec * 1000000000LL + facts->stx_btime.tv_nsec;
+  snprintf(file->key, sizeof file->key, "%llu-%llu-%lld", device, (unsigned long long)facts->stx_ino, birth);
+  return true;
+}
+
+static bool find_open_file(const Call *call, int argument, File *file) {
+  snprintf(file->path, sizeof file->path, "/proc/%u/fd/%d", call->pid, (int)call->data.args[argument]);
+  if (identify(file, 0)) return true;
+  give_up_unless_call_fails();
+  return false;
+}
+
+static bool starts_with(const char *text, const char *start) {
+  return strncmp(text, start, strlen(start)) == 0;
+}
+
+// The path is in `argument`. With `is_at`, the argument before it is the directory in which it begins.
+static bool find_named_file(const Call *call, int argument, bool is_at, int flags, File *file) {
+  char name[PATH_MAX] = {0};
+  if (read_memory(call->pid, call->data.args[argument], name, sizeof name - 1) < 0) {
+    give_up_unless_call_fails();
+    return false;
+  }
+  // These paths would lead to the launcher's own descriptors.
+  if (starts_with(name, "/proc/") || starts_with(name, "/dev/fd/") || starts_with(name, "/dev/std")) {
+    keep_during(call, "");
+    return false;
+  }
+  int directory = is_at ? (int)call->data.args[argument - 1] : AT_FDCWD;
+  size_t size = sizeof file->path;
+  if (name[0] == '/') snprintf(file->path, size, "/proc/%u/root%s", call->pid, name);
+  else if (directory == AT_FDCWD) snprintf(file->path, size, "/proc/%u/cwd/%s", call->pid, name);
+  else snprintf(file->path, size, "/proc/%u/fd/%d/%s", call->pid, directory, name);
+  if (identify(file, flags)) return true;
+  if (errno != ENOENT && errno != ENOTDIR) keep_during(call, "");
+  return false;
+}
+
+static bool read_descriptor(const Call *call, int argument, long *position, unsigned *flags) {
+  char name[32];
+  char text[128];
+  snprintf(name, sizeof name, "fdinfo/%d", (int)call->data.args[argument]);
+  if (read_proc(call->pid, name, text, sizeof text))
+    return sscanf(text, "pos: %ld flags: %o", position, flags) == 2;
+  give_up_unless_call_fails();
+  return false;
+}
+
+// Recording writes.
+
+static bool is_node_data(const File *file) {
+  char name[PATH_MAX] = {0};
+  return file->facts.stx_nlink > 0 && readlink(file->path, name, sizeof name - 1) > 0 &&
+         starts_with(name, data_directory);
+}
+
+// Returns the number of bytes that the call writes, or -1.
+static int64_t length_of_write(const Call *call) {
+  const __u64 *args = call->data.args;
+  if (call->data.nr == SYS_write || call->data.nr == SYS_pwrite64) return args[2];
+  static struct iovec parts[IOV_MAX];
+  ssize_t size = args[2] * sizeof *parts;
+  if (args[2] > IOV_MAX || read_memory(call->pid, args[1], parts, size) != size) return -1;
+  uint64_t length = 0;
+  for (size_t at = 0; at < args[2]; at++) length += parts[at].iov_len;
+  return length;
+}
+
+// `chattr +S` makes all writes to a file synchronous.
+static bool has_sync_attribute(int source) {
+  int attributes = 0;
+  return ioctl(source, FS_IOC_GETFLAGS, &attributes) == 0 && attributes & FS_SYNC_FL;
+}
+
+// Adds the record to the log, in pieces if it is long. Returns false if that fails.
+static bool add_record(int log, int source, Record rest) {
+  static char bytes[RECORD_BYTES_MAX];
+  do {
+    Record record = rest;
+    if (record.length > RECORD_BYTES_MAX) record.length = RECORD_BYTES_MAX;
+    if (pread(source, bytes, record.length, record.offset) != record.length) return false;
+    struct iovec parts[] = {{&record, sizeof record}, {bytes, record.length}};
+    // A short write sets no error.
+    errno = ENOSPC;
+    if (writev(log, parts, 2) != (ssize_t)sizeof record + record.length) {
+      give_up("write an undo log");
+      return false;
+    }
+    rest.offset += record.length;
+    rest.length -= record.length;
+  } while (rest.length > 0);
+  return true;
+}
+
+// Returns false if the write cannot be undone, so the file must be kept.
+static bool record_write(const File *file, int64_t offset, int64_t length) {
+  int64_t size = file->facts.stx_size;
+  int64_t replaced = offset >= size ? 0 : length < size - offset ? length : size - offset;
+  // To undo an append, the size in the first record is enough.
+  if (replaced == 0 && faccessat(logs, file->key, F_OK, 0) == 0) return true;
+  int log = openat(logs, file->key, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
+  if (log < 0 && errno != EISDIR) give_up("create an undo log");
+  if (log < 0) return false;
+  int source = open(file->path, O_RDONLY | O_CLOEXEC);
+  bool is_recorded = source >= 0 && !has_sync_attribute(source) &&
+                     lseek(log, 0, SEEK_END) + replaced <= LOG_BYTES_MAX &&
+                     add_record(log, source, (Record){size, offset, replaced});
+  if (source >= 0) close(source);
+  close(log);
+  return is_recorded;
+}
+
+// The handlers. `argument` is the position of the descriptor or the path among the arguments of the call.
+
+static void on_write(const Call *call, int argument) {
+  File file;
+  long position;
+  unsigned flags;
+  if (!find_open_file(call, argument, &file)) return;
+  // A file outside the directory may have another name inside, now or later.
+  if (!is_node_data(&file) || !read_descriptor(call, argument, &position, &flags))
+    return keep_during(call, file.key);
+  int number = call->data.nr;
+  int64_t given_offset = number == SYS_write || number == SYS_writev ? -1 : (int64_t)call->data.args[3];
+  int64_t offset = given_offset < 0 ? position : given_offset;
+  if (flags & O_APPEND) offset = file.facts.stx_size;
+  int64_t length = length_of_write(call);
+  // O_SYNC includes the bit of O_DSYNC. The flags of pwritev2 can sync too, or move the write.
+  bool is_plain = !(flags & (O_DSYNC | O_DIRECT)) && (number != SYS_pwritev2 || (int)call->data.args[5] == 0);
+  if (!is_plain || length < 0) keep_during(call, file.key);
+  else if (is_changing(file.key) || !record_write(&file, offset, length)) keep(file.key);
+}
+
+static void on_sync(const Call *call, int argument) {
+  File file;
+  if (find_open_file(call, argument, &file)) keep(file.key);
+}
+
+static void on_sync_all(const Call *call, int argument) {
+  (void)call;
+  (void)argument;
+  keep_all();
+}
+
+static void on_change(const Call *call, int argument) {
+  File file;
+  if (find_open_file(call, argument, &file)) keep_during(call, file.key);
+}
+
+// Writes to memory are invisible, so a file that can be written through a mapping is kept from now on. That
+// also covers msync and mprotect. A directory in the place of the log marks such a file.
+static void on_shared_mapping(const Call *call, int argument) {
+  File file;
+  long position;
+  unsigned flags;
+  if (call->data.args[3] & MAP_ANONYMOUS || !find_open_file(call, argument, &file)) return;
+  if (read_descriptor(call, argument, &position, &flags) && (flags & O_ACCMODE) == O_RDONLY) return;
+  keep(file.key);
+  if (mkdirat(logs, file.key, 0700) != 0 && errno != EEXIST) give_up("mark a mapped file");
+}
+
+// All calls that begin at a directory have their first path in the second argument.
+static void on_truncate(const Call *call, int argument) {
+  File file;
+  if (find_named_file(call, argument, argument == 1, 0, &file)) keep_during(call, file.key);
+}
+
+// The flags of openat2 are in memory, and can change how its path is resolved.
+static void on_indirect_open(const Call *call, int argument) {
+  uint64_t flags = 0;
+  uint64_t address = call->data.args[argument];
+  if (read_memory(call->pid, address, &flags, sizeof flags) < 0) give_up_unless_call_fails();
+  if (flags & O_TRUNC) keep_during(call, "");
+}
+
+static void on_unknown_change(const Call *call, int argument) {
+  (void)argument;
+  keep_during(call, "");
+}
+
+// The log must not outlive the file, because a new file may get the same inode within one tick of the clock.
+static void on_unlink(const Call *call, int argument) {
+  File file;
+  if (find_named_file(call, argument, argument == 1, AT_SYMLINK_NOFOLLOW, &file)) keep_during(call, file.key);
+}
+
+// ext4 and Btrfs write a file's data before a rename that replaces another file, and programs rely on that.
+static void on_rename(const Call *call, int argument) {
+  File file;
+  bool is_at = argument == 1;
+  if (!find_named_file(call, is_at ? 3 : 1, is_at, AT_SYMLINK_NOFOLLOW, &file)) return;
+  keep_during(call, file.key);
+  if (find_named_file(call, argument, is_at, AT_SYMLINK_NOFOLLOW, &file)) keep(file.key);
+}
+
+#define ALWAYS(name) {.number = SYS_##name}
+#define WITH_FLAG(name, argument, flag) {SYS_##name, argument, flag, flag}
+#define IOCTL_OF_TYPE(type) {SYS_ioctl, 1, 0xff00, (type) << 8}
+
+static const struct {
+  Selector selector;
+  // NULL if the call is refused.
+  void (*handle)(const Call *call, int argument);
+  int argument;
+} handlers[] = {
+    {ALWAYS(write), on_write, 0},
+    {ALWAYS(pwrite64), on_write, 0},
+    {ALWAYS(writev), on_write, 0},
+    {ALWAYS(pwritev), on_write, 0},
+    {ALWAYS(pwritev2), on_write, 0},
+    {ALWAYS(fsync), on_sync, 0},
+    {ALWAYS(fdatasync), on_sync, 0},
+    {ALWAYS(sync_file_range), on_sync, 0},
+    {ALWAYS(sync), on_sync_all, 0},
+    {ALWAYS(syncfs), on_sync_all, 0},
+    {ALWAYS(ftruncate), on_change, 0},
+    {ALWAYS(fallocate), on_change, 0},
+    {ALWAYS(sendfile), on_change, 0},
+    {ALWAYS(splice), on_change, 2},
+    {ALWAYS(copy_file_range), on_change, 2},
+    // The ioctls of file systems clone, move and erase parts of files, and set their attributes.
+    {IOCTL_OF_TYPE(0x94), on_change, 0},
+    {IOCTL_OF_TYPE('f'), on_change, 0},
+    {IOCTL_OF_TYPE('X'), on_change, 0},
+    {WITH_FLAG(mmap, 3, MAP_SHARED), on_shared_mapping, 4},
+    {ALWAYS(truncate), on_truncate, 0},
+    {WITH_FLAG(openat, 2, O_TRUNC), on_truncate, 1},
+    {ALWAYS(openat2), on_indirect_open, 2},
+    {WITH_FLAG(open_by_handle_at, 2, O_TRUNC), on_unknown_change, 0},
+    {ALWAYS(unlinkat), on_unlink, 1},
+    {ALWAYS(renameat), on_rename, 1},
+    {ALWAYS(renameat2), on_rename, 1},
+#ifdef __x86_64__
+    {WITH_FLAG(open, 1, O_TRUNC), on_truncate, 0},
+    {ALWAYS(creat), on_truncate, 0},
+    {ALWAYS(unlink), on_unlink, 0},
+    {ALWAYS(rename), on_rename, 0},
+#endif
+    // The writes and syncs of io_uring and of asynchronous I/O would be invisible.
+    {ALWAYS(io_uring_setup), NULL, 0},
+    {ALWAYS(io_setup), NULL, 0},
+};
+
+enum { HANDLER_COUNT = sizeof handlers / sizeof *handlers };
+
+// Fails the call as a kernel without it does. Most servers then use ordinary calls.
+static void refuse(const Call *call, Response *response) {
+  static bool is_reported;
+  const char *name = call->data.nr == SYS_io_setup ? "asynchronous I/O" : "io_uring";
+  if (!is_reported) dprintf(STDERR_FILENO, "dsys launcher: %s is turned off for power cuts\n", name);
+  is_reported = true;
+  response->flags = 0;
+  response->error = -ENOSYS;
+}
+
+void on_file_call(const Call *call, Response *response) {
+  // The previous call of this thread has returned.
+  for (int at = change_count - 1; at >= 0; at--)
+    if (changes[at].thread == (pid_t)call->pid) changes[at] = changes[--change_count];
+  int at = 0;
+  while (handlers[at].selector.number != call->data.nr) at++;
+  if (handlers[at].handle == NULL) refuse(call, response);
+  else if (!has_given_up) handlers[at].handle(call, handlers[at].argument);
+}
+
+void start_undo_logs(const char *data, const char *log_directory, const char *problem_file) {
+  data_directory = data;
+  if ((logs = open(log_directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0) fail(log_directory);
+  if ((problem = open(problem_file, O_WRONLY | O_CLOEXEC)) < 0) fail(problem_file);
+  for (int at = 0; at < HANDLER_COUNT; at++) select_calls(handlers[at].selector);
+}

@@ -1,0 +1,210 @@
+// The undo logs that undo-log.c writes, and how a power cut applies them. Afterwards each file has the size
+// and the bytes that it had when it was last synced. Only files with all their names inside the node's
+// directory are changed.
+
+import {
+  type BigIntStats,
+  chmodSync,
+  closeSync,
+  constants,
+  fstatSync,
+  ftruncateSync,
+  lstatSync,
+  mkdirSync,
+  openSync,
+  readdirSync,
+  readFileSync,
+  readSync,
+  realpathSync,
+  rmSync,
+  writeFileSync,
+  writeSync,
+} from 'node:fs';
+import { join } from 'node:path';
+
+export interface UndoPlace {
+  /** The node's directory. */
+  readonly data: string;
+  /** The directory of the logs. */
+  readonly logs: string;
+  /** The file in which the launcher says why the logs cannot be trusted. */
+  readonly problem: string;
+}
+
+/** What a power cut has taken from a node. Paths are relative to its directory. */
+export interface Loss {
+  /** The bytes that were cut off or have changed back. */
+  readonly droppedBytes: number;
+  /** The same for each file that has lost any. */
+  readonly droppedByFile: Readonly<Record<string, number>>;
+  /** The files that were kept because the server can write to them through memory. */
+  readonly mappedFiles: readonly string[];
+  /** False if the server has written no file of its directory since it started. */
+  readonly hasWritten: boolean;
+}
+
+/** `Record` in undo-log.c. The old bytes follow it in the log, at `position`. */
+interface UndoRecord {
+  readonly fileSize: number;
+  readonly offset: number;
+  readonly length: number;
+  readonly position: number;
+}
+
+const recordBytes = 24;
+const problemBytesMax = 200;
+/** A file is restored in blocks of this size, so that memory does not depend on the size of its log. */
+const blockBytes = 64 << 10;
+
+/**
+ * Forgets the old logs, and returns the launcher's arguments. What is in the directory now counts as synced,
+ * because other programs may have changed and synced it while the node was down.
+ */
+export function startUndoLogs({ data, logs, problem }: UndoPlace): readonly string[] {
+  rmSync(logs, { recursive: true, force: true });
+  mkdirSync(logs, { mode: 0o700 });
+  // The blanks reserve the space that the launcher needs to report a full disk.
+  writeFileSync(problem, ' '.repeat(problemBytesMax), { mode: 0o600 });
+  return ['-d', `${realpathSync(data)}/`, '-l', logs, '-p', problem];
+}
+
+/** Makes everything that has been written so far durable, as `sync` does. The server may be running. */
+export function deleteUndoLogs({ logs }: UndoPlace): void {
+  for (const entry of readdirSync(logs, { withFileTypes: true }))
+    if (entry.isFile()) rmSync(join(logs, entry.name), { force: true });
+}
+
+/** Returns why the logs cannot be trusted, or null if they can. */
+export function readProblem({ problem }: UndoPlace): string | null {
+  return readFileSync(problem, 'utf8').trim() || null;
+}
+
+/** Drops the unsynced writes. All processes of the node must have ended, and there must be no problem. */
+export function applyUndoLogs(place: UndoPlace): Loss {
+  const logs = new Map(
+    readdirSync(place.logs, { withFileTypes: true }).map((log) => [log.name, log]),
+  );
+  const startedNs = lstatSync(place.problem, { bigint: true }).mtimeNs;
+  const dropped: [name: string, bytes: number][] = [];
+  const mappedFiles: string[] = [];
+  let hasWritten = false;
+  for (const [key, { path, stats, names }] of findFiles(place.data)) {
+    const name = String(path).slice(place.data.length + 1);
+    hasWritten ||= stats.mtimeNs > startedNs;
+    if (logs.get(key)?.isDirectory()) mappedFiles.push(name);
+    else if (logs.has(key) && names === stats.nlink)
+      dropped.push([name, restoreFile(path, Number(stats.mode), join(place.logs, key))]);
+  }
+  return {
+    droppedBytes: dropped.reduce((sum, [, bytes]) => sum + bytes, 0),
+    droppedByFile: Object.fromEntries(dropped.filter(([, bytes]) => bytes > 0)),
+    mappedFiles,
+    hasWritten,
+  };
+}
+
+interface FoundFile {
+  /** In bytes, because a name need not be valid UTF-8. */
+  readonly path: Buffer;
+  readonly stats: BigIntStats;
+  /** How many of its hard links are in the directory. */
+  names: bigint;
+}
+
+/** Finds the regular files below `directory` by their `Key` in undo-log.c. It follows no symbolic links. */
+function findFiles(directory: string): ReadonlyMap<string, FoundFile> {
+  const files = new Map<string, FoundFile>();
+  const visit = (path: Buffer): void => {
+    const stats = lstatSync(path, { bigint: true, throwIfNoEntry: false });
+    for (const name of stats?.isDirectory() ? readdirSync(path, 'buffer') : [])
+      visit(Buffer.concat([path, Buffer.from('/'), name]));
+    if (!stats?.isFile()) return;
+    const key = `${stats.dev}-${stats.ino}-${stats.birthtimeNs}`;
+    const file = files.get(key) ?? { path, stats, names: 0n };
+    file.names += 1n;
+    files.set(key, file);
+  };
+  visit(Buffer.from(directory));
+  return files;
+}
+
+/** Returns the number of bytes that the file has lost. */
+function restoreFile(path: Buffer, mode: number, logPath: string): number {
+  const ownerMayWrite = constants.S_IRUSR | constants.S_IWUSR;
+  const isProtected = (mode & ownerMayWrite) !== ownerMayWrite;
+  if (isProtected) chmodSync(path, mode | ownerMayWrite);
+  try {
+    return withOpenFile(logPath, constants.O_RDONLY, (log) =>
+      withOpenFile(path, constants.O_RDWR, (file) => undoWrites(file, log)),
+    );
+  } finally {
+    if (isProtected) chmodSync(path, mode);
+  }
+}
+
+function withOpenFile(path: Buffer | string, flags: number, use: (file: number) => number): number {
+  const file = openSync(path, flags | constants.O_NOFOLLOW);
+  try {
+    return use(file);
+  } finally {
+    closeSync(file);
+  }
+}
+
+function undoWrites(file: number, log: number): number {
+  const records = readRecords(log);
+  const { size } = fstatSync(file);
+  const syncedSize = records[0]?.fileSize ?? size;
+  // The launcher has deleted the log at each truncation by the server, so another program has replaced these
+  // bytes, and may have synced them.
+  if (size < syncedSize) return 0;
+  let dropped = size - syncedSize;
+  if (dropped > 0) ftruncateSync(file, syncedSize);
+  for (const [start, overlapping] of recordsByBlock(records, syncedSize)) {
+    const current = Buffer.alloc(Math.min(blockBytes, syncedSize - start));
+    readSync(file, current, { position: start });
+    const synced = Buffer.from(current);
+    for (const { offset, length, position } of overlapping.toReversed()) {
+      const from = Math.max(offset, start);
+      const until = Math.min(offset + length, start + synced.length);
+      readSync(log, synced, from - start, until - from, position + from - offset);
+    }
+    dropped += synced.reduce((sum, byte, at) => sum + Number(byte !== current[at]), 0);
+    for (let at = 0; at < synced.length; ) at += writeSync(file, synced, at, undefined, start + at);
+  }
+  return dropped;
+}
+
+/** Ignores an incomplete last record. The launcher was killed while it wrote that, so its write never ran. */
+function readRecords(log: number): readonly UndoRecord[] {
+  const { size } = fstatSync(log);
+  const header = Buffer.alloc(recordBytes);
+  const records: UndoRecord[] = [];
+  for (let at = 0; readSync(log, header, { position: at }) === recordBytes; ) {
+    const field = (index: number) => Number(header.readBigInt64LE(8 * index));
+    const record = {
+      fileSize: field(0),
+      offset: field(1),
+      length: field(2),
+      position: at + recordBytes,
+    };
+    at = record.position + record.length;
+    if (at <= size) records.push(record);
+  }
+  return records;
+}
+
+/** Groups the records by the offsets of the blocks that they touch in the first `size` bytes. */
+function recordsByBlock(records: readonly UndoRecord[], size: number) {
+  const blocks = new Map<number, UndoRecord[]>();
+  for (const record of records) {
+    const end = Math.min(record.offset + record.length, size);
+    for (let at = record.offset; at < end; at += blockBytes - (at % blockBytes)) {
+      const start = at - (at % blockBytes);
+      const block = blocks.get(start) ?? [];
+      block.push(record);
+      blocks.set(start, block);
+    }
+  }
+  return blocks;
+}

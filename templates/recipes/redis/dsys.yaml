@@ -1,0 +1,18 @@
+# yaml-language-server: $schema=../../dsys.schema.json
+# One Redis server with an append-only file.
+
+settings:
+  # When Redis syncs that file: once a second, before each response, or never.
+  appendfsync: [everysec, always, "no"]
+
+services:
+  redis:
+    command: >-
+      redis-server --dir {dir} --bind 127.0.0.1 --port {port}
+      --save '' --appendonly yes --appendfsync {settings.appendfsync}
+    # Redis listens before it has loaded its data.
+    ready: sh -c 'redis-cli -p "$DSYS_PORT" ping | grep -q PONG'
+    url: redis://{address}
+    install: "install Redis: sudo apt install redis-server, or brew install redis"
+
+adapter: ./adapter.mjs

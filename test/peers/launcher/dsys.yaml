@@ -1,0 +1,10 @@
+settings:
+  flaw: [none, no-sync, hides-errors, elsewhere]
+  nodes: 2
+services:
+  node:
+    count: "{settings.nodes}"
+    command: node server.mjs {port} {node1.port}
+    redirect: true
+    url: http://{address}
+adapter: ./adapter.mjs

@@ -1,0 +1,168 @@
+// What the random calls do not reach: races, rare calls, refused calls, and failures of the launcher.
+
+import { execFileSync } from 'node:child_process';
+import {
+  appendFileSync,
+  constants,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { constants as system } from 'node:os';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { launcherHint } from '../../../src/harness/servers/launcher/installation.ts';
+import { deleteUndoLogs, readProblem } from '../../../src/harness/servers/launcher/undo-log.ts';
+import { eventually } from '../../commands/lab.ts';
+import { compilePrograms, currentDirectory, Machine } from './calls.ts';
+
+const { O_RDONLY, O_RDWR, O_CREAT, O_TRUNC, O_DSYNC } = constants;
+const programs = compilePrograms();
+
+/** The file `f` has `synced` on the disk, and `XXnced, unsynced` in memory. */
+async function withUnsyncedFile() {
+  const machine = new Machine(programs).start();
+  const file = await machine.open('f', O_RDWR | O_CREAT);
+  const write = (text: string, offset: number) =>
+    machine.call('pwrite64', file, `s:${text}`, text.length, offset);
+  await write('synced', 0);
+  await machine.call('fsync', file);
+  await write('+unsynced', 6);
+  await write('XX', 0);
+  const path = join(machine.place.data, 'f');
+  const afterCut = async () => {
+    await machine.cutPower();
+    return readFileSync(path, 'latin1');
+  };
+  return { machine, file, path, write, afterCut };
+}
+
+test('a cut says how many bytes each file has lost', async () => {
+  const { machine, path } = await withUnsyncedFile();
+  expect(await machine.cutPower()).toMatchObject({ droppedBytes: 11, droppedByFile: { f: 11 } });
+  expect(readFileSync(path, 'utf8')).toBe('synced');
+});
+
+test.each(['sync', 'syncfs'])('%s keeps all files, but not later writes', async (name) => {
+  const { machine, write, afterCut } = await withUnsyncedFile();
+  await machine.call(name, await machine.open('other', O_RDWR | O_CREAT));
+  await write('later', 0);
+  expect(await afterCut()).toBe('XXnced+unsynced');
+});
+
+test('dsys can make all writes durable while the server runs', async () => {
+  const { machine, write, afterCut } = await withUnsyncedFile();
+  deleteUndoLogs(machine.place);
+  await write('later', 0);
+  expect(await afterCut()).toBe('XXnced+unsynced');
+});
+
+test('a write of another thread does not undo a synchronous one that began before it', async () => {
+  const { machine, write, afterCut } = await withUnsyncedFile();
+  execFileSync('mkfifo', [join(machine.root, 'pipe')]);
+  const pipe = await machine.open('../pipe', O_RDWR);
+  const synchronous = await machine.open('f', O_RDWR | O_DSYNC);
+  // The splice waits for the pipe, so it begins before the plain write and ends after it.
+  await machine.call('&', 'splice', pipe, 0, synchronous, 'p:15', 8, 0);
+  await eventually(() => readdirSync(machine.place.logs).length === 0);
+  await write('YY', 0);
+  writeFileSync(join(machine.root, 'pipe'), '+durable');
+  expect(await machine.nextResult()).toBe(8);
+  expect(await afterCut()).toMatch(/^(XX|YY)nced\+unsynced\+durable$/);
+});
+
+test('a write is dropped if the change of another thread has ended before it', async () => {
+  const { machine, file, write, afterCut } = await withUnsyncedFile();
+  const thread = await machine.call('&', 'ftruncate', file, 6);
+  await machine.nextResult();
+  await eventually(() => statSync(`/proc/${thread}`, { throwIfNoEntry: false }) === undefined);
+  await write('later', 0);
+  expect(await afterCut()).toBe('XXnced');
+});
+
+test.each([
+  ['openat2', () => ['openat2', currentDirectory, 's:f', `p:${O_RDWR | O_TRUNC}`, 24]],
+  ['/proc/self', (file: number) => ['truncate', `s:/proc/self/fd/${file}`, 0]],
+])('a truncation through %s is noticed', async (_, words) => {
+  const { machine, file, write, afterCut } = await withUnsyncedFile();
+  await machine.call(...words(file));
+  await write('a-longer-text', 0);
+  expect(await afterCut()).toBe('');
+});
+
+test('a new file does not get the log of a deleted one with the same inode', async () => {
+  const { machine, file } = await withUnsyncedFile();
+  await machine.call('unlinkat', currentDirectory, 's:f', 0);
+  await machine.call('pwrite64', file, 's:deleted', 7, 0);
+  expect(readdirSync(machine.place.logs)).toEqual([]);
+});
+
+test('a mapping that can never be written does not keep the file, and one that can is named', async () => {
+  const { machine, path } = await withUnsyncedFile();
+  const map = async (name: string, flags: number) =>
+    machine.call('mmap', 0, 4096, 1, 1, await machine.open(name, flags), 0);
+  await map('f', O_RDONLY);
+  await map('mapped', O_RDWR | O_CREAT);
+  expect((await machine.cutPower()).mappedFiles).toEqual(['mapped']);
+  expect(readFileSync(path, 'utf8')).toBe('synced');
+});
+
+test('a symbolic link does not lead a cut out of the directory', async () => {
+  const { machine } = await withUnsyncedFile();
+  await machine.call('renameat2', currentDirectory, 's:f', currentDirectory, 's:../moved', 0);
+  symlinkSync('../moved', join(machine.place.data, 'f'));
+  symlinkSync('..', join(machine.place.data, 'parent'));
+  expect((await machine.cutPower()).droppedBytes).toBe(0);
+  expect(readFileSync(join(machine.root, 'moved'), 'utf8')).toBe('XXnced+unsynced');
+});
+
+test('a file that has become read-only loses its writes, and keeps its mode', async () => {
+  const { machine, file, path, afterCut } = await withUnsyncedFile();
+  await machine.call('fchmod', file, 0o400);
+  expect(await afterCut()).toBe('synced');
+  expect(statSync(path).mode & 0o777).toBe(0o400);
+});
+
+test('a record that the launcher could not finish is ignored', async () => {
+  const { machine, afterCut } = await withUnsyncedFile();
+  const [log = ''] = readdirSync(machine.place.logs);
+  const header = Buffer.from(new BigInt64Array([15n, 2n, 4n]).buffer);
+  appendFileSync(join(machine.place.logs, log), Buffer.concat([header, Buffer.from('??')]));
+  expect(await afterCut()).toBe('synced');
+});
+
+test.each([
+  ['io_uring_setup', 'io_uring'],
+  ['io_setup', 'asynchronous I/O'],
+])('%s fails as on a kernel without it, and a failed start names it', async (call, name) => {
+  const machine = new Machine(programs).start();
+  expect(await machine.attempt(call, 8, 'b:0:120')).toBe(-system.errno.ENOSYS);
+  await machine.kill();
+  expect(launcherHint(machine.stderr.split('\n'))).toContain(`if the server needs ${name}`);
+});
+
+test('on a full disk the server goes on, and the logs are no longer trusted', async () => {
+  const { machine, write } = await withUnsyncedFile();
+  const log = join(machine.place.logs, readdirSync(machine.place.logs)[0] ?? '');
+  rmSync(log);
+  symlinkSync('/dev/full', log);
+  expect(await write('more', 0)).toBe(4);
+  expect(readProblem(machine.place)).toBe('cannot write an undo log: No space left on device');
+});
+
+// Root may inspect every process.
+test.skipIf(process.getuid?.() === 0)(
+  'the syncs of a process that hides its files are not guessed',
+  async () => {
+    const { machine, file } = await withUnsyncedFile();
+    const setDumpable = 4;
+    await machine.call('prctl', setDumpable, 0);
+    await machine.call('fsync', file);
+    expect(readProblem(machine.place)).toBe(
+      'cannot inspect a process of the server: Permission denied',
+    );
+  },
+);
