@@ -1,5 +1,6 @@
 // `redirect: true` and power cuts through the command line and the library, with the flaws of server.mjs.
 
+import { existsSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
 import { startCluster } from '../../../src/harness/testing/testing.ts';
 import { Lab } from '../../commands/lab.ts';
@@ -66,8 +67,11 @@ test('a test cuts the power of a paused node, and a plain kill loses nothing', a
   await cluster.kill('node1');
   await cluster.start();
   await post({ key: 'k', element: 2 });
+  const pid = await post({ asks: 'pid' });
   await cluster.pause('node1');
   await cluster.kill('node1', { loseUnsynced: true });
+  // Not even a zombie is left, whose pid a server would find in its old lock file.
+  expect(existsSync(`/proc/${pid}`)).toBe(false);
   await cluster.start();
   expect(await post({ key: 'k' })).toEqual([1]);
   await cluster.restart('all');

@@ -9,7 +9,8 @@ const { DSYS_INDEX, DSYS_PORT, DSYS_DIR, DSYS_NODE1_PORT, DSYS_SETTINGS_FLAW: fl
 const path = flaw === 'elsewhere' ? `${DSYS_DIR}/../elements` : `${DSYS_DIR}/elements`;
 const file = openSync(path, 'a');
 
-function store({ key, element }) {
+function store({ key, element, asks }) {
+  if (asks === 'pid') return process.pid;
   if (element === undefined) {
     const lines = readFileSync(path, 'utf8').split('\n');
     return lines

@@ -440,6 +440,8 @@ function runPs(args: readonly string[], language: NodeJS.ProcessEnv): string | n
 // child of PostgreSQL leaves it, and a program in a session of its own could not use the terminal.
 
 const treePollMs = 2;
+/** The name of the program that is the parent of a server with power cuts or redirection. */
+export const launcherName = 'dsys.launcher';
 
 export class ProcessTree {
   readonly #record: PidRecord | null;
@@ -485,8 +487,17 @@ export class ProcessTree {
   signal(signal: NodeJS.Signals): boolean {
     const members = this.members();
     // Resume children first, because a parent such as `su` stops itself when it finds its child stopped.
-    for (const { pid } of signal === 'SIGCONT' ? members.toReversed() : members) send(pid, signal);
+    for (const { pid } of signal === 'SIGCONT' ? members.toReversed() : members)
+      send(pid, signal === 'SIGKILL' && this.#isLauncher(pid) ? 'SIGCONT' : signal);
     return members.length > 0;
+  }
+
+  /**
+   * The launcher's first process is not killed, because it exits by itself when it has reaped the others.
+   * Otherwise the server may stay a zombie, and PostgreSQL would take its old lock file for a live one.
+   */
+  #isLauncher(pid: number): boolean {
+    return pid === this.#record?.pid && readComm(pid) === launcherName;
   }
 
   /**

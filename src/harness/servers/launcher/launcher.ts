@@ -10,6 +10,7 @@ import { existsSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Cluster } from '../../cluster/cluster.ts';
 import type { LaunchOptions } from '../../cluster/processes/child-process.ts';
+import { launcherName } from '../../cluster/processes/processes.ts';
 import { namedPorts, redirectedRoutes } from '../../cluster/processes/proxy-process.ts';
 import { serversOf } from '../sites.ts';
 import { buildLauncher } from './installation.ts';
@@ -18,7 +19,7 @@ import { startUndoLogs } from './undo-log.ts';
 
 /** The cluster has its own copy, so that any later command can start a node without a compiler. */
 function launcherOf({ paths }: Cluster): string {
-  return join(paths.root, 'dsys.launcher');
+  return join(paths.root, launcherName);
 }
 
 /** Prepares the launcher if a node needs it. Rejects with `unsupported` if it cannot work here. */
