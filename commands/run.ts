@@ -6,8 +6,9 @@ import { ranges, serversName } from '../src/foundation/home/settings.ts';
 import { temporaryName } from '../src/harness/cluster/lifecycle/temporary-cluster.ts';
 import type { NodeReport } from '../src/harness/cluster/status/report.ts';
 import { partsOfCluster } from '../src/harness/runs/failure-reports.ts';
-import { assertSupportedOn, possibleFaults } from '../src/harness/runs/workload.ts';
+import { assertFaultsOn, assertSupportedOn, possibleFaults } from '../src/harness/runs/workload.ts';
 import type { ServerConfig } from '../src/harness/servers/config-file.ts';
+import { serverNodes } from '../src/harness/servers/layout.ts';
 import { findFileOfAnotherTool } from '../src/harness/servers/other-formats.ts';
 import {
   configName,
@@ -18,6 +19,7 @@ import { watchServers, withServers } from '../src/harness/servers/servers.ts';
 import { type ReportingOutput, withArtifacts } from '../src/ui/cli/artifacts.ts';
 import { assertIsolation, isolationFlag, levelNames } from '../src/ui/cli/checking.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
+import { showFaults, testApplication } from '../src/ui/cli/fault-run.ts';
 import {
   artifactsFlag,
   numberFlag,
@@ -48,6 +50,8 @@ export default class Run extends DsysCommand<typeof Run> {
     'The nodes come from a recipe, from the services of a configuration file, or from SERVER. Each runs ' +
     'behind a proxy, so kill, split, slow and clients work on it. With --workload, dsys adds clients and ' +
     'faults, checks the history, and exits like dsys check. Otherwise Ctrl-C deletes the cluster. ' +
+    'Beside a recipe or file, SERVER is your application, which gets PORT and the URL of the database. ' +
+    'With --faults and --duration, dsys checks that it passes --ready again after the faults. ' +
     'In the arguments of SERVER, {port} is where it must listen, {peers} the addresses of the other nodes, ' +
     '{node} its name, {index} its number and {dir} its directory. Servers with a second port or a ' +
     'shared list of members use {peer-port}, {address}, {peer-address}, {members} and {member-urls}. ' +
@@ -109,34 +113,52 @@ export default class Run extends DsysCommand<typeof Run> {
     config: 'files',
     recipe: 'recipes',
     name: [],
+    target: [],
     faults: faultChoices([...serverFaults, 'power-cut']),
     isolation: levelNames,
   } as const;
   static override examples = [
     '<%= config.bin %> run --recipe postgres',
     '<%= config.bin %> run --recipe redis-sentinel --workload set --faults split',
+    '<%= config.bin %> run --recipe postgres --faults kill -- npm start',
     '<%= config.bin %> run -- ./server --port {port} --peers {peers}',
     "<%= config.bin %> run --nodes 5 --name shop --ready 'GET /health' -- node shop.js",
   ];
 
   async execute({ args, flags, output }: Input<typeof Run>): Promise<CommandResult> {
     const { workload } = flags;
-    const names = [...Object.keys(workloadFlags), 'isolation'] as (keyof typeof flags)[];
-    const unused =
-      workload === undefined ? names.find((name) => flags[name] !== undefined) : undefined;
-    if (unused !== undefined) throw usage(`--${unused} needs --workload`);
+    if (workload === undefined) assertNoWorkloadFlags(flags);
     assertIsolation(flags.isolation);
     const config = await describeServers(sourceOf([args.server ?? []].flat(), flags));
     const title = ['run', flags.recipe ?? [], workload ?? []].flat().join(' ');
-    return withArtifacts({ title, flags, output, configuration: config }, (reporting) =>
-      workload === undefined
-        ? serve(config, flags, { output, reporting })
-        : test(config, workload, flags, reporting),
-    );
+    return withArtifacts({ title, flags, output, configuration: config }, (reporting) => {
+      if (workload !== undefined) return test(config, flags, reporting);
+      if (flags.duration !== undefined) return testWithoutWorkload(config, flags, reporting);
+      return serve(config, flags, { output, reporting });
+    });
   }
 }
 
 type RunFlags = FlagsOf<typeof Run>;
+
+function assertNoWorkloadFlags(flags: RunFlags): void {
+  const firstOf = (...names: (keyof RunFlags)[]) => names.find((name) => flags[name] !== undefined);
+  const ofWorkload = firstOf('rate', 'clients', 'lose', 'isolation');
+  if (ofWorkload !== undefined) throw usage(`--${ofWorkload} needs --workload`);
+  const ofFaults = firstOf('duration', 'settle', 'seed');
+  if (ofFaults !== undefined && flags.faults === undefined)
+    throw usage(`--${ofFaults} needs --workload or --faults`);
+  if (flags.settle !== undefined && flags.duration === undefined)
+    throw usage('--settle needs --workload or --duration');
+}
+
+function planFor({ servers }: ServerConfig, flags: RunFlags) {
+  return fitted(
+    planOf(flags.workload ?? '', flags),
+    { nodes: serverNodes(servers), servers },
+    flags,
+  );
+}
 
 function sourceOf(
   words: readonly string[],
@@ -167,11 +189,14 @@ function sourceOf(
  * Runs the servers until Ctrl-C. Their readiness is printed at once, but the report waits until they have
  * stopped.
  */
-function serve(
-  { servers, ...config }: ServerConfig,
+async function serve(
+  config: ServerConfig,
   flags: RunFlags,
   { output, reporting }: { readonly output: Output; readonly reporting: ReportingOutput },
 ): Promise<CommandResult> {
+  const { servers } = config;
+  const plan = await planFor(config, flags);
+  assertFaultsOn(servers, plan);
   const name = flags.name ?? config.name ?? serversName;
   const report = (node: Pick<NodeReport, 'name' | 'crash'>): void =>
     output.note(crashLines(node, paletteFor(process.stderr)).join('\n'));
@@ -181,7 +206,13 @@ function serve(
       { servers, basePort: flags['base-port'], limit, progress },
       async (cluster, elapsedMs) => {
         await output.finish(await presentReady(cluster, elapsedMs));
-        await watchServers(cluster, output.json || output.quiet ? null : report, limit.signal);
+        const deleted = new AbortController();
+        const signal = AbortSignal.any([limit.signal, deleted.signal]);
+        const onCrash = output.json || output.quiet ? null : report;
+        await Promise.all([
+          watchServers(cluster, onCrash, signal).finally(() => deleted.abort()),
+          plan.faults.length > 0 && showFaults(cluster, plan, { output, signal }),
+        ]);
         if (reporting.keepsArtifacts) await keepCrashes(cluster, reporting);
       },
     );
@@ -191,17 +222,37 @@ function serve(
   });
 }
 
-/** Runs a workload on the servers. The cluster gets a unique name, so that several runs can go on at once. */
-async function test(
-  { servers }: ServerConfig,
-  workload: string,
+/** Injects faults for a given time, and checks that the application works afterwards. */
+async function testWithoutWorkload(
+  config: ServerConfig,
   flags: RunFlags,
   output: ReportingOutput,
 ): Promise<CommandResult> {
-  const plan = {
-    ...(await fitted(planOf(workload, flags), servers, flags)),
-    isolation: flags.isolation,
-  };
+  const { servers } = config;
+  if (!servers.services.some(({ isApplication, readyPath }) => isApplication && readyPath))
+    throw usage('--duration needs --workload, or an application and a request that checks it').with(
+      {
+        hint: "end the command with: --ready 'GET /health' -- npm start",
+      },
+    );
+  const plan = await planFor(config, flags);
+  assertFaultsOn(servers, plan);
+  const name = flags.name ?? temporaryName('run');
+  return withProgress(output, flags.timeout ?? defaultTimeoutMs, (limit, progress) =>
+    withServers(name, { servers, basePort: flags['base-port'], limit, progress }, (cluster) =>
+      testApplication(cluster, plan, { output, signal: limit.signal }),
+    ),
+  );
+}
+
+/** Runs a workload on the servers. The cluster gets a unique name, so that several runs can go on at once. */
+async function test(
+  config: ServerConfig,
+  flags: RunFlags,
+  output: ReportingOutput,
+): Promise<CommandResult> {
+  const { servers } = config;
+  const plan = { ...(await planFor(config, flags)), isolation: flags.isolation };
   await assertSupportedOn(servers, plan);
   const name = flags.name ?? temporaryName('run');
   const result = await withProgress(output, flags.timeout ?? defaultTimeoutMs, (limit, progress) =>

@@ -42,7 +42,7 @@ export default class Workload extends DsysCommand<typeof Workload> {
     consistency: consistencyFlag(),
     ...artifactsFlag,
   };
-  static override completions = { faults: faultChoices() } as const;
+  static override completions = { faults: faultChoices(), target: [] } as const;
   static override examples = [
     '<%= config.bin %> workload register --faults kill,split',
     '<%= config.bin %> check',
@@ -63,7 +63,7 @@ async function record(
   const cluster = await openCluster(flags.name);
   const { runWorkload } = await import('../src/harness/runs/workload.ts');
   const plan = {
-    ...(await fitted(wanted, cluster.file.servers, flags)),
+    ...(await fitted(wanted, { nodes: cluster.nodes, servers: cluster.file.servers }, flags)),
     consistency: flags.consistency,
   };
   const progress = await output.phases();

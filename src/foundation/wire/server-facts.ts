@@ -18,6 +18,8 @@ export interface ServerFacts {
   readonly env: Texts;
   /** The URL of the whole cluster. */
   readonly url?: string | undefined;
+  /** The variables that tell an application where its servers are. Default: `DATABASE_URL`. */
+  readonly appEnv?: Texts | undefined;
   readonly adapter?: AdapterFile | undefined;
   /** True if the launcher follows the writes of all nodes, so that their power can be cut. */
   readonly hasPowerCuts?: boolean | undefined;
@@ -33,6 +35,10 @@ export interface AdapterFile {
 /** A group of nodes that run the same program. Each node is named after the service, followed by a number. */
 export interface Service {
   readonly name: string;
+  /** True if the service is a client of the others. Invariant: it then depends on all that are not. */
+  readonly isApplication?: boolean | undefined;
+  /** Where its commands run, if not where all others do. */
+  readonly directory?: string | undefined;
   readonly count: number;
   /** The names of each node's ports. Clients use the first one. */
   readonly ports: readonly string[];
@@ -86,6 +92,7 @@ export function readServerFacts(field: JsonField, nodes: number): ServerFacts {
     setup: field.at('setup').list().map(readList),
     settings: readTexts(field.at('settings')),
     url: textIn(field, 'url'),
+    appEnv: field.at('appEnv').ifPresent(readTexts) ?? undefined,
     adapter: field.at('adapter').ifPresent(readAdapterFile) ?? undefined,
     hasPowerCuts: field.at('hasPowerCuts').value === true || undefined,
   };
@@ -94,6 +101,8 @@ export function readServerFacts(field: JsonField, nodes: number): ServerFacts {
 function readService(field: JsonField): Service {
   return {
     name: readText(field.at('name')),
+    isApplication: field.at('isApplication').value === true || undefined,
+    directory: textIn(field, 'directory'),
     count: field.at('count').whole(1, Number.MAX_SAFE_INTEGER),
     ports: readList(field.at('ports')),
     isPortOptional: field.at('isPortOptional').value === true || undefined,

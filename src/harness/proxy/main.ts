@@ -3,16 +3,23 @@
 
 import { basename, dirname } from 'node:path';
 import { parseArgs } from 'node:util';
-import { nodeId } from '../../core/model/ids.ts';
+import { type NodeId, nodeId } from '../../core/model/ids.ts';
 import { seededRandom } from '../../core/model/random.ts';
 import { systemClock as clock } from '../../database/node/clock.ts';
 import { FaultPlayer } from '../../database/node/fault-player.ts';
 import { counterIn } from '../../database/node/loss-counter.ts';
 import { clusterPaths } from '../../foundation/home/home.ts';
 import { readCluster } from '../cluster/cluster.ts';
-import { isDown, routesOf, writeProxyState } from '../cluster/processes/proxy-process.ts';
+import {
+  isDown,
+  type ProxyState,
+  routesOf,
+  writeProxyState,
+} from '../cluster/processes/proxy-process.ts';
 import { serviceOf } from '../servers/layout.ts';
+import { hasLeaderAddress, leaderPort } from '../servers/leader-address.ts';
 import { Callers } from './callers.ts';
+import { trackLeader } from './leader-tracker.ts';
 import { FaultyProxy } from './proxy.ts';
 import { lookupInThread } from './socket-lookup.ts';
 
@@ -45,6 +52,7 @@ const faults = new FaultPlayer({
 });
 let hasStarted = false;
 let published = '';
+let leader: ProxyState['leader'];
 
 process.on('SIGUSR2', () => {
   faults.onSignal();
@@ -56,9 +64,17 @@ setImmediate(() => {
 });
 setInterval(() => faults.onTick(), tickMs);
 setInterval(() => proxy.listen(), tickMs);
+if (hasLeaderAddress(cluster.file.servers)) void trackLeader(cluster, moveLeaderAddress, log);
+
+/** Makes the leader's address a second client address of the node, so that it gets the same faults. */
+function moveLeaderAddress(node: NodeId): void {
+  leader = { node, moves: leader === undefined ? 0 : leader.moves + 1 };
+  const route = routesOf(cluster).find(({ from, to }) => from === 'clients' && to === node);
+  if (route !== undefined) proxy.reroute({ ...route, port: leaderPort(cluster) });
+}
 
 function publish(): void {
-  const state = { pid: process.pid, ...proxy.state };
+  const state = { pid: process.pid, ...proxy.state, leader };
   const text = JSON.stringify(state);
   if (text === published) return;
   try {

@@ -75,17 +75,32 @@ export class FaultyProxy {
     this.#options = options;
     this.#rules = new StreamRules({ random, counterOf, onMatch: onChange });
     this.#losses = new Losses(counterOf);
-    for (const route of routes) {
-      const server = createServer({ ...socketOptions, pauseOnConnect: true }, (socket) =>
-        this.#accept(route, socket),
-      );
-      server.on('listening', () => this.#lostRoutes.delete(route));
-      server.on('error', (error) => {
-        if (!this.#lostRoutes.has(route)) options.onError(error);
-        if (!server.listening) this.#lostRoutes.add(route);
-      });
-      this.#listeners.set(route, server);
+    for (const route of routes) this.#addListener(route);
+  }
+
+  /** Adds a route, or replaces the one with the same port and resets its connections. */
+  reroute(route: Route): void {
+    for (const [old, server] of this.#listeners) {
+      if (old.port !== route.port) continue;
+      if (server.listening) server.close();
+      this.#listeners.delete(old);
+      this.#lostRoutes.delete(old);
+      for (const each of this.#connections) if (each.route === old) each.relay.reset();
     }
+    this.#addListener(route);
+    this.listen();
+  }
+
+  #addListener(route: Route): void {
+    const server = createServer({ ...socketOptions, pauseOnConnect: true }, (socket) =>
+      this.#accept(route, socket),
+    );
+    server.on('listening', () => this.#lostRoutes.delete(route));
+    server.on('error', (error) => {
+      if (!this.#lostRoutes.has(route)) this.#options.onError(error);
+      if (!server.listening) this.#lostRoutes.add(route);
+    });
+    this.#listeners.set(route, server);
   }
 
   get state(): Omit<ProxyState, 'pid'> {

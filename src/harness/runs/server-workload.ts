@@ -28,6 +28,7 @@ import type { LoadedAdapter } from '../servers/adapters/adapter-thread.ts';
 import { waitUntilFormed } from '../servers/adapters/roles.ts';
 import { describePowerCuts } from '../servers/launcher/power-cuts.ts';
 import { recordRoles } from '../servers/server-events.ts';
+import { Failovers } from './failovers.ts';
 import { FullReads } from './full-reads.ts';
 import { loseResponses } from './lost-responses.ts';
 import { type ClientError, ServerClients } from './server-clients.ts';
@@ -36,6 +37,8 @@ import { describeCrash, WorkloadSystem } from './workload-system.ts';
 
 export interface ServerRun {
   readonly faults: FaultCounts;
+  /** How often `{leader.address}` has moved, if the cluster has it. */
+  readonly failovers?: number | undefined;
   /** The period during which the clients ran the workload. */
   readonly period: Period;
   readonly convergedMs: number | null;
@@ -79,6 +82,7 @@ class ServerWorkload {
   readonly #system: WorkloadSystem;
   readonly #clients: ServerClients;
   readonly #reads: FullReads;
+  readonly #failovers: Failovers;
   #faults: FaultCounts = { injected: {}, effective: {} };
   #period: Period = { from: 0, until: 0 };
   #convergedMs: number | null = null;
@@ -92,6 +96,7 @@ class ServerWorkload {
     this.#system = new WorkloadSystem(work);
     this.#clients = new ServerClients(work);
     this.#reads = new FullReads(work, this.#clients);
+    this.#failovers = new Failovers(work.cluster, work.plan, work.adapter.failoverMs);
   }
 
   async run(): Promise<ServerRun> {
@@ -246,11 +251,13 @@ class ServerWorkload {
       cuts.doubt,
       missedAllFaults({ requested: requestedFaults(plan), ...this.#faults }) &&
         'none of the requested faults took effect',
+      this.#failovers.doubt,
     ];
     const idle = nodes.slice(all.length);
     const { distrust, warning } = this.#judgeAdapter();
     return {
       faults: this.#faults,
+      failovers: this.#failovers.count,
       period: this.#period,
       convergedMs: this.#convergedMs,
       doubt: distrust ?? (doubts.find(Boolean) || null),

@@ -14,7 +14,8 @@ const startMsMin = 30_000;
 
 /** Describes a crash in one line, with the error from the log if there is one. */
 export function describeCrash({ message, lastLines }: CrashReport): string {
-  const error = lastLines.findLast(namesError);
+  // Node.js prints the place of an unhandled `error` event below the error itself.
+  const error = lastLines.findLast((line) => namesError(line) && !line.startsWith('Emitted '));
   return error === undefined ? message : `${message}: ${error.trim()}`;
 }
 

@@ -44,6 +44,7 @@ import { readExitRecord, readLastAction } from '../cluster/processes/processes.t
 import { pause, type WaitProgress, waitUntil } from '../cluster/wait-until.ts';
 import { withAdapter } from '../servers/adapters/adapter-thread.ts';
 import { hasAdapter } from '../servers/adapters/roles.ts';
+import { serverNodes, upstreamOf } from '../servers/layout.ts';
 import { serversOf } from '../servers/sites.ts';
 import { withLiveStore } from './live-system.ts';
 import { recordLogs } from './record-logs.ts';
@@ -68,7 +69,7 @@ export interface NamedPlan extends WorkloadPlan, ServerPlan {
   readonly isolation?: string | undefined;
 }
 
-export interface WorkloadResult extends Partial<Pick<ServerRun, 'errors'>> {
+export interface WorkloadResult extends Partial<Pick<ServerRun, 'errors' | 'failovers'>> {
   readonly run: Run;
   readonly model: string;
   /** The number of operations with each outcome. */
@@ -120,7 +121,7 @@ export async function runWorkload(
           )),
         }
       : await runOnStore(work, startedAt);
-    const { faults, settled, errors, doubt, distrust } = played;
+    const { faults, settled, errors, failovers, doubt, distrust } = played;
     const { model } = workload;
     const context = contextOf(work, played, startedAt);
     const findings = {
@@ -140,7 +141,7 @@ export async function runWorkload(
       answered: operations.ok + operations.fail,
     };
     const evidence = uncheckedEvidence(counts, { ...context, run: run.name });
-    const facts = { faults: faults.injected, settled, doubt, ...(errors && { errors }) };
+    const facts = { faults: faults.injected, failovers, settled, doubt, ...(errors && { errors }) };
     return { run, model, operations, ...facts, evidence };
   } finally {
     over.abort();
@@ -223,11 +224,17 @@ async function assertSupported(cluster: Cluster, plan: NamedPlan): Promise<void>
 }
 
 /** Throws `unsupported` if these servers cannot run the plan. It needs no running cluster. */
-export async function assertSupportedOn(
-  servers: ServerFacts,
-  { workload, faults }: NamedPlan,
-): Promise<void> {
+export async function assertSupportedOn(servers: ServerFacts, plan: NamedPlan): Promise<void> {
   if (servers.adapter === undefined) expectCapability('servers', 'workloads');
+  assertFaultsOn(servers, plan);
+  await withAdapter(servers, (adapter) => expectWorkload(adapter, plan.workload));
+}
+
+/** Throws `unsupported` if these servers cannot get the faults. */
+export function assertFaultsOn(
+  servers: ServerFacts,
+  { faults, targets }: Pick<NamedPlan, 'faults' | 'targets'>,
+): void {
   if (faults.includes('power-cut') && !servers.hasPowerCuts)
     expectCapability('servers', 'unsynced writes');
   assertPossibleFaults(
@@ -235,9 +242,9 @@ export async function assertSupportedOn(
     faults.filter((fault) => fault !== 'power-cut'),
   );
   const ofProcess = faults.find((fault) => faultTable[fault].target === 'process');
-  if (ofProcess !== undefined && servers.services.some(({ upstreams }) => upstreams))
+  const isUpstream = (node: string) => upstreamOf({ file: { servers } }, node) !== null;
+  if (ofProcess !== undefined && (targets ?? serverNodes(servers)).some(isUpstream))
     throw notOurProcess(ofProcess).with({ hint: 'use --faults clients' });
-  await withAdapter(servers, (adapter) => expectWorkload(adapter, workload));
 }
 
 export function possibleFaults(kind: ClusterKind): readonly RandomFaultKind[] {

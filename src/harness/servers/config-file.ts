@@ -16,11 +16,13 @@ import type {
 } from '../../foundation/wire/server-facts.ts';
 import { isTargetWord } from '../cluster/faults/target.ts';
 import { effectOf, signalNames } from '../cluster/processes/node-process.ts';
+import { withApplicationsLast } from './application.ts';
 import { readArgument, readCommand, readSteps } from './command-line.ts';
 import { assertInstalled } from './installation.ts';
 import { parseUpstream, serverNodes, startOrder } from './layout.ts';
 import { refuseComposeFile, refuseProcfile } from './other-formats.ts';
 import { fill, findTypo, placeholderNames, placeholdersIn } from './placeholders.ts';
+import { selectVariant, type Variant } from './variants.ts';
 
 export interface ServerConfig {
   /** The name of the cluster. */
@@ -29,9 +31,19 @@ export interface ServerConfig {
 }
 
 /** The allowed keys. A test checks that this list and the next match the JSON Schema. */
-export const fileKeys = ['name', 'settings', 'path', 'services', 'setup', 'url', 'adapter'];
+export const fileKeys = [
+  'name',
+  'settings',
+  'path',
+  'services',
+  'setup',
+  'url',
+  'appEnv',
+  'adapter',
+  'when',
+];
 export const serviceKeys = [
-  ...['count', 'ports', 'files', 'init', 'command', 'env', 'ready'],
+  ...['count', 'ports', 'files', 'init', 'command', 'env', 'ready', 'application'],
   ...['dependsOn', 'stopSignal', 'url', 'install', 'allowRoot', 'ignoreUdp', 'upstream'],
   'redirect',
 ];
@@ -47,11 +59,13 @@ const hint = 'docs/reference/configuration.md describes the file';
 export async function readServerConfig(file: string, chosen: Texts): Promise<ServerConfig> {
   const text = readGivenFile(file, 'a configuration file');
   refuseProcfile(file, text);
-  const root = await readYaml(text, file, { hint, proseKeys: ['install'] });
-  refuseComposeFile(file, root);
-  if (root.value === null || root.maybe('services') === null) root.at('services').keys('services');
-  root.expectKeys(fileKeys, 'a mapping with `services`');
-  const settings = readSettings(root.maybe('settings'), chosen);
+  const whole = await readYaml(text, file, { hint, proseKeys: ['install'] });
+  refuseComposeFile(file, whole);
+  if (whole.value === null || whole.maybe('services') === null)
+    whole.at('services').keys('services');
+  whole.expectKeys(fileKeys, 'a mapping with `services`');
+  const settings = readSettings(whole.maybe('settings'), chosen);
+  const root = selectVariant(whole, settings);
   const directory = dirname(resolve(file));
   const searched = (root.maybe('path')?.oneOrMore() ?? []).map((each) => each.text());
   const servers = {
@@ -61,6 +75,7 @@ export async function readServerConfig(file: string, chosen: Texts): Promise<Ser
     directory,
     env: { ...(process.env as Texts), PATH: extendedPath(searched, directory) },
     url: optional(root.maybe('url'), readArgument),
+    appEnv: optional(root.maybe('appEnv'), (found) => readTexts(found, assertVariable)),
     adapter: optional(root.maybe('adapter'), (found) => readAdapter(found, directory)),
   };
   assertNoTypos(root, servers);
@@ -101,7 +116,11 @@ function assertName(found: YamlValue, name: string): void {
 function readServices(found: YamlValue, settings: Texts): readonly Service[] {
   const names = found.keys('services by their names');
   if (names.length === 0) found.fail('there is no service');
-  const services = names.map((name) => readService(found.at(name), name, { names, settings }));
+  const services = withApplicationsLast(
+    names.map((name) => readService(found.at(name), name, { names, settings })),
+  );
+  if (services.every(({ isApplication }) => isApplication))
+    found.fail('every service is an application', 'remove `application`, or add its servers');
   const nodes = serverNodes({ services });
   const twice = [...nodes, ...names].find((name, at, all) => all.indexOf(name) !== at);
   if (twice !== undefined) found.fail(`the name ${twice} is used twice`, 'rename a service');
@@ -151,6 +170,7 @@ function readService(
   const ready = readReady(found.maybe('ready'));
   return {
     name,
+    isApplication: found.maybe('application')?.oneOf(['true', 'false']) === 'true' || undefined,
     count: count ?? 1,
     ...readPorts(found, ready.readyPath !== undefined),
     files: readTexts(found.maybe('files'), assertFileName),
@@ -190,7 +210,8 @@ function readPorts(service: YamlValue, isHttp: boolean): Pick<Service, 'ports' |
   const found = service.maybe('ports');
   if (found === null) {
     const names = placeholdersIn(JSON.stringify(service.value));
-    const isUsed = isHttp || names.some((name) => /^(port|address|proxy-port)(\.|$)/.test(name));
+    const getsPort = isHttp || service.maybe('application')?.text() === 'true';
+    const isUsed = getsPort || names.some((name) => /^(port|address|proxy-port)(\.|$)/.test(name));
     return { ports: ['client'], isPortOptional: !isUsed || undefined };
   }
   const ports = found.oneOrMore().map((each) => {
@@ -251,7 +272,7 @@ function readAdapter(found: YamlValue, directory: string): AdapterFile {
   return { path, project: process.cwd() };
 }
 
-function assertNoTypos(root: YamlValue, servers: ServerFacts): void {
+function assertNoTypos(root: Variant, servers: ServerFacts): void {
   const shared = placeholderNames(servers);
   const ofNodes = servers.services.flatMap((service) => placeholderNames(servers, service));
   const check = (
@@ -263,6 +284,8 @@ function assertNoTypos(root: YamlValue, servers: ServerFacts): void {
   };
   check(root.at('setup'), servers.setup.flat(), shared);
   check(root.at('url'), [servers.url], shared);
+  for (const [name, text] of Object.entries(servers.appEnv ?? {}))
+    check(root.at('appEnv').at(name), [text], [...shared, 'url']);
   for (const service of servers.services) {
     const found = root.at('services').at(service.name);
     const known = placeholderNames(servers, service);

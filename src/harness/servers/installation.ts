@@ -2,15 +2,15 @@
 
 import { delimiter, join, resolve } from 'node:path';
 import { DsysError } from '../../foundation/errors.ts';
-import type { YamlValue } from '../../foundation/home/yaml.ts';
 import { isProgram } from '../../foundation/search-path.ts';
 import type { CommandLine, ServerFacts } from '../../foundation/wire/server-facts.ts';
+import type { Variant } from './variants.ts';
 
 /**
  * Throws if a program cannot run here. `root` is the parsed file, which may say how to install it and
  * whether root may run it.
  */
-export function assertInstalled(root: YamlValue, { services, setup, env, directory }: ServerFacts) {
+export function assertInstalled(root: Variant, { services, setup, env, directory }: ServerFacts) {
   const assertFound = (commands: readonly CommandLine[], path = '', install?: string): void => {
     // Skip programs that are named by a path, because a step may still create them.
     const names = commands

@@ -41,6 +41,15 @@ export function placeholdersIn(text: string): readonly string[] {
   return [...text.matchAll(placeholder)].map(([, name = '']) => name);
 }
 
+/** Does any text in this value have a placeholder of the leader's address? */
+export function namesLeader(value: unknown): boolean {
+  return placeholdersIn(JSON.stringify(value)).some((name) => name in leaderValues(0));
+}
+
+export function leaderValues(port: number): Texts {
+  return { 'leader.address': addressOf(port), 'leader.proxy-port': String(port) };
+}
+
 /**
  * Returns the values of a node's placeholders. Without `node`, returns those for `setup` and the cluster's
  * URL.
@@ -153,7 +162,8 @@ export function placeholderNames(facts: Facts, service?: Service): readonly stri
       links: [],
     };
   };
-  return Object.keys(placeholderValues(facts, siteOf, service && `${service.name}1`));
+  const values = placeholderValues(facts, siteOf, service && `${service.name}1`);
+  return Object.keys({ ...values, ...leaderValues(0) });
 }
 
 /**

@@ -86,7 +86,12 @@ export interface Obstacle {
   readonly isFinal?: boolean;
 }
 
-export const usePort = `let the server listen at ${host} and {port} or $DSYS_PORT`;
+/** The hint for a node that does not listen at the port that dsys has chosen. */
+export function usePort(cluster: Cluster, node: string): string {
+  return serviceOf(cluster, node)?.isApplication
+    ? 'let the application listen at the port in $PORT'
+    : `let the server listen at ${host} and {port} or $DSYS_PORT`;
+}
 
 /** Describes why a server exited while it was starting. */
 export async function earlyEnd(cluster: Cluster, node: string): Promise<Obstacle> {
@@ -102,7 +107,7 @@ export async function earlyEnd(cluster: Cluster, node: string): Promise<Obstacle
       hint: 'name a program on PATH or an executable file (./server), then its arguments',
     };
   const hint = lines.some((line) => /address (already )?in use/i.test(line))
-    ? usePort
+    ? usePort(cluster, node)
     : (launcherHint(lines) ?? 'fix what its log says; a server must stay in the foreground');
   return { node, what: `${exitOf(files).text} before the cluster was ready`, hint };
 }

@@ -15,12 +15,14 @@ import { type Advice, DsysError } from '../../foundation/errors.ts';
 import { ranges } from '../../foundation/home/settings.ts';
 import { packageRoot, recipeNames } from '../../foundation/package.ts';
 import { type ServerFacts, singleService, type Texts } from '../../foundation/wire/server-facts.ts';
-import { withAdapter } from './adapters/adapter-thread.ts';
+import { type LoadedAdapter, withAdapter } from './adapters/adapter-thread.ts';
+import { withApplication } from './application.ts';
 import { readServerConfig, readyPathOf, type ServerConfig } from './config-file.ts';
 import { parseUpstream } from './layout.ts';
+import { hasLeaderAddress } from './leader-address.ts';
 import { findTypo, placeholderNames } from './placeholders.ts';
 
-/** Exactly one of `command`, `upstreams`, `config` and `recipe`. */
+/** One of `command`, `upstreams`, `config` and `recipe`. Beside the last two, `command` is an application. */
 export interface ServerSource {
   readonly command?: readonly string[] | undefined;
   readonly upstreams?: readonly string[] | undefined;
@@ -44,11 +46,17 @@ export async function describeServers(source: ServerSource): Promise<ServerConfi
 
 async function readSource(source: ServerSource): Promise<ServerConfig> {
   const { command, upstreams, ready, config, recipe, settings = {}, nodes } = source;
-  if ([command, upstreams, config, recipe].filter((each) => each !== undefined).length > 1)
+  if ([upstreams, config, recipe].filter((each) => each !== undefined).length > 1)
     throw usage(
-      'a command, an upstream, a configuration file and a recipe exclude each other',
+      'an upstream, a configuration file and a recipe exclude each other',
       'use one of them',
     );
+  if (command !== undefined && upstreams !== undefined)
+    throw usage(
+      'a command and an upstream exclude each other',
+      'describe both as services in a configuration file',
+    );
+  const readyPath = ready === undefined ? undefined : parseReady(ready);
   const file = recipe === undefined ? config : join(recipeDirectory(recipe), configName);
   if (file === undefined) {
     if (Object.keys(settings).length > 0)
@@ -56,29 +64,55 @@ async function readSource(source: ServerSource): Promise<ServerConfig> {
     const place = { directory: process.cwd(), env: { ...process.env } as Texts };
     const service = upstreams
       ? upstreamService(upstreams, nodes)
-      : commandService(command ?? [], nodes);
-    const servers = singleService(
-      { ...service, readyPath: ready === undefined ? undefined : parseReady(ready) },
-      place,
-    );
+      : { command: checkedCommand(command ?? []), count: nodes ?? nodesDefault };
+    const servers = singleService({ ...service, readyPath }, place);
     assertNoTypo(servers);
+    assertLeaderAddress(null, servers);
     return { name: undefined, servers };
   }
-  if (ready !== undefined)
+  if (ready !== undefined && command === undefined)
     throw usage('the configuration file says when its nodes are ready', 'set `ready` there');
   const chosen = { ...settings, ...(nodes !== undefined && { nodes: String(nodes) }) };
-  const described = await readServerConfig(file, chosen);
+  const { name, servers: described } = await readServerConfig(file, chosen);
+  const servers = command
+    ? withApplication(described, { command: checkedCommand(command), readyPath })
+    : described;
+  if (command) assertNoTypo(servers);
   // Load the adapter now, so that a missing driver is reported before any server starts.
-  if (described.servers.adapter !== undefined)
-    await withAdapter(described.servers, () => undefined);
-  return described;
+  if (servers.adapter === undefined) assertLeaderAddress(null, servers);
+  else await withAdapter(servers, (adapter) => assertFits(adapter, servers));
+  return { name, servers };
 }
 
-function commandService(command: readonly string[], count = nodesDefault) {
+function assertLeaderAddress(adapter: LoadedAdapter | null, servers: ServerFacts): void {
+  if (!hasLeaderAddress(servers)) return;
+  if (adapter?.functions.includes('isLeader') && adapter.leaders === 1) return;
+  throw new DsysError({
+    code: 'config-invalid',
+    message: '{leader.address} needs an adapter with isLeader, and a cluster with one leader',
+    hint: 'see docs/guide/adapters.md, or use the address of a node',
+  });
+}
+
+function assertFits(adapter: LoadedAdapter, servers: ServerFacts): void {
+  assertLeaderAddress(adapter, servers);
+  const named = [...(adapter.services ?? []), ...(adapter.clients ?? [])];
+  const application = servers.services.find(
+    ({ name, isApplication }) => isApplication && named.includes(name),
+  );
+  if (application !== undefined)
+    throw new DsysError({
+      code: 'config-invalid',
+      message: `the adapter names ${application.name}, but an application starts after the adapter's setup`,
+      hint: 'make it a service without `application`, which gets its variables from `env`',
+    });
+}
+
+function checkedCommand(command: readonly string[]): readonly string[] {
   if (!Array.isArray(command) || command.some((word) => typeof word !== 'string'))
     throw usage('command must be an array of strings', "for example ['node', 'server.js']");
   if (!command[0]) throw usage('the command of the server is empty', 'name a program');
-  return { command, count };
+  return command;
 }
 
 function upstreamService(upstreams: readonly string[], count = upstreams.length) {
@@ -97,8 +131,9 @@ function parseReady(ready: string): string {
   throw usage(`ready: expected GET and a path, found "${ready}"`, "for example 'GET /health'");
 }
 
+/** Checks the command of the last service, which is the one from the command line. */
 function assertNoTypo(servers: ServerFacts): void {
-  const [service] = servers.services;
+  const service = servers.services.at(-1);
   const known = placeholderNames(servers, service);
   for (const word of service?.command ?? []) {
     const { name, similar } = findTypo(word, known) ?? {};

@@ -7,8 +7,17 @@ import type { CommandLine, ServerFacts, Texts } from '../../foundation/wire/serv
 import type { Cluster } from '../cluster/cluster.ts';
 import type { LaunchOptions } from '../cluster/processes/child-process.ts';
 import { linkPort, namedPorts, ownPorts, publicPorts } from '../cluster/processes/proxy-process.ts';
+import { applicationEnv } from './application.ts';
 import { nodesOfService, serviceOf, upstreamOf } from './layout.ts';
-import { addressOf, fill, placeholderValues, type Site, variablesOf } from './placeholders.ts';
+import { hasLeaderAddress, leaderPort } from './leader-address.ts';
+import {
+  addressOf,
+  fill,
+  leaderValues,
+  placeholderValues,
+  type Site,
+  variablesOf,
+} from './placeholders.ts';
 
 /** How clients reach a node. */
 export interface Endpoint {
@@ -64,26 +73,39 @@ export function clientAddress(cluster: Cluster, node: string): string {
 export function clusterUrl(cluster: Cluster): string | null {
   const { url, services = [] } = cluster.file.servers ?? {};
   if (url !== undefined) return fill(url, valuesOf(cluster));
-  const first = services.find((service) => service.url !== undefined);
+  const first = services.find((service) => !service.isApplication && service.url !== undefined);
   return first === undefined ? null : endpointOf(cluster, `${first.name}1`).url;
 }
 
 /** Fills in a command's placeholders and environment. Without `node`, the command is a step of `setup`. */
 export function launchOf(cluster: Cluster, command: CommandLine, node?: string): LaunchOptions {
-  const { directory, env } = serversOf(cluster);
+  const servers = serversOf(cluster);
+  const service = serviceOf(cluster, node ?? '');
   const values = valuesOf(cluster, node);
-  const own = Object.entries(serviceOf(cluster, node ?? '')?.env ?? {});
-  const filled = own.map(([name, text]) => [name, fill(text, values)]);
+  const ofApplication =
+    service?.isApplication &&
+    fillAll(applicationEnv(servers, service), { ...values, url: clusterUrl(cluster) ?? '' });
+  const own = fillAll(service?.env ?? {}, values);
   return {
     command: command.map((word) => fill(word, values)),
-    cwd: directory,
-    env: { ...env, ...variablesOf(values), ...Object.fromEntries(filled) },
+    cwd: service?.directory ?? servers.directory,
+    env: { ...servers.env, ...variablesOf(values), ...ofApplication, ...own },
   };
+}
+
+function fillAll(texts: Texts, values: Texts): Texts {
+  return Object.fromEntries(
+    Object.entries(texts).map(([name, text]) => [name, fill(text, values)]),
+  );
 }
 
 export function valuesOf(cluster: Cluster, node?: string): Texts {
   const sites = new Map(cluster.nodes.map((each) => [each, siteOf(cluster, each)]));
-  return placeholderValues(serversOf(cluster), (each) => sites.get(each) as Site, node);
+  const servers = serversOf(cluster);
+  return {
+    ...placeholderValues(servers, (each) => sites.get(each) as Site, node),
+    ...(hasLeaderAddress(servers) && leaderValues(leaderPort(cluster))),
+  };
 }
 
 /** The addresses of the node, with the server itself in place of the proxy. */

@@ -2,41 +2,57 @@
 //
 //   for each group of services: files ─► init ─► command ─► ready
 //   then, in a new cluster:     setup ─► setUp of the adapter ─► every node has joined, and one leads
+//   last, for applications:     files ─► init ─► command ─► ready
 
 import { DsysError } from '../../foundation/errors.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import type { Cluster } from '../cluster/cluster.ts';
+import { limitDuringFaults } from '../cluster/faults/start-limits.ts';
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../cluster/wait-until.ts';
 import { type LoadedAdapter, withAdapter } from './adapters/adapter-thread.ts';
 import { AdapterConnection, adaptedNodes } from './adapters/connection.ts';
 import { askRoles, hasAdapter, waitUntilFormed } from './adapters/roles.ts';
+import { backendNodes } from './application.ts';
 import { installLauncher } from './launcher/launcher.ts';
 import { keepAllWrites } from './launcher/power-cuts.ts';
 import { nodesOfService, serviceOf, startOrder } from './layout.ts';
+import { usesLeaderAddress, waitForLeaderAddress } from './leader-address.ts';
+import { namesLeader } from './placeholders.ts';
 import { waitForServers, waitForServersDespiteFaults } from './readiness.ts';
 import { runSetup } from './server-program.ts';
 import { serversOf } from './sites.ts';
 
 const retryMs = 200;
 
-/** Calls `start` with those of the nodes whose dependencies are ready. */
+/**
+ * Calls `start` with those of the nodes whose dependencies are ready. If the cluster is new and has an
+ * application, it also sets the cluster up, because the application needs that.
+ */
 export async function startInOrder(
   cluster: Cluster,
-  nodes: readonly string[],
+  { nodes, isNew }: { readonly nodes: readonly string[]; readonly isNew: boolean },
   limit: WaitLimit,
   start: (nodes: readonly string[]) => Promise<void>,
 ): Promise<void> {
   await installLauncher(cluster);
   let before: readonly string[] = [];
-  for (const services of startOrder(serversOf(cluster))) {
+  const servers = serversOf(cluster);
+  const groups = startOrder(servers);
+  const firstApplications = groups.find((group) => group.some((each) => each.isApplication));
+  for (const services of groups) {
     await waitForServersDespiteFaults(cluster, before, limit);
+    if (isNew && services === firstApplications) await setUpServers(cluster, limit);
     before = services.flatMap(nodesOfService).filter((node) => nodes.includes(node));
-    if (before.length > 0) await start(before);
+    if (before.length === 0) continue;
+    if (services.some((each) => each.dependsOn.length > 0 && usesLeaderAddress(servers, each)))
+      await waitForLeaderAddress(cluster, limitDuringFaults(cluster, limit) ?? limit);
+    await start(before);
   }
 }
 
 /** Runs the setup steps and the adapter's `setUp` on a new cluster whose nodes are ready. */
 export async function setUpServers(cluster: Cluster, limit: WaitLimit): Promise<void> {
+  if (namesLeader(serversOf(cluster).setup)) await waitForLeaderAddress(cluster, limit);
   await runSetup(cluster, limit);
   if (hasAdapter(cluster)) await formCluster(cluster, limit);
   // A real cluster is set up long before its power fails.
@@ -52,7 +68,7 @@ async function formCluster(cluster: Cluster, limit: WaitLimit): Promise<void> {
     assertNotInterrupted(limit);
     if (missing === null) return;
     // First check whether a node has exited, which would be the more useful error.
-    await waitForServers(cluster, cluster.nodes, limit, 'listening');
+    await assertNoneHasExited(cluster, limit);
     if (adapter.thread.bug !== null) throw adapterFailed(adapter, missing);
     throw new DsysError({
       code: 'not-ready',
@@ -88,12 +104,16 @@ async function setUpAdapter(cluster: Cluster, adapter: LoadedAdapter, limit: Wai
     await connection.close();
     if (failure?.details.hadNoEffect) refusals += 1;
     // First check whether a node has exited, which would be the more useful error.
-    if (failure !== null) await waitForServers(cluster, cluster.nodes, limit, 'listening');
+    if (failure !== null) await assertNoneHasExited(cluster, limit);
     return failure?.outcome !== 'failed' || adapter.thread.bug !== null || null;
   };
   await waitUntil({ ...limit, everyMs: retryMs, ask });
   assertNotInterrupted(limit);
   if (failure !== null) throw adapterFailed(adapter, `setUp fails at ${node}: ${failure.message}`);
+}
+
+function assertNoneHasExited(cluster: Cluster, limit: WaitLimit): Promise<void> {
+  return waitForServers(cluster, backendNodes(serversOf(cluster)), limit, 'listening');
 }
 
 function adapterFailed({ thread }: LoadedAdapter, what: string): DsysError {

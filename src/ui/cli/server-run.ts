@@ -16,7 +16,8 @@ import { programTests } from '../../harness/runs/runs.ts';
 import { type NamedPlan, runWorkload, type WorkloadResult } from '../../harness/runs/workload.ts';
 import { askRoles } from '../../harness/servers/adapters/roles.ts';
 import { keepLogs, withKeptLogs } from '../../harness/servers/kept-logs.ts';
-import { clusterUrl, type Endpoint, endpointOf } from '../../harness/servers/sites.ts';
+import { namesLeader } from '../../harness/servers/placeholders.ts';
+import { clusterUrl, type Endpoint, endpointOf, serversOf } from '../../harness/servers/sites.ts';
 import type { Detail } from '../../verification/checkers/evidence.ts';
 import { resultJson, resultLines } from '../../verification/checkers/report.ts';
 import type { HistoryResult } from '../../verification/checkers/result.ts';
@@ -32,6 +33,7 @@ export async function presentReady(cluster: Cluster, elapsedMs: number): Promise
   const { name } = cluster.paths;
   const nodes = cluster.nodes.map((node) => endpointOf(cluster, node));
   const url = clusterUrl(cluster);
+  const urlTitle = namesLeader([serversOf(cluster).url]) ? 'leader' : 'all';
   const here = (await selectedCluster()) === name ? [] : ['--name', name];
   const { leaders } = (await askRoles(cluster)) ?? {};
   const fault = suggestedFault(nodes, leaders !== undefined);
@@ -50,7 +52,7 @@ export async function presentReady(cluster: Cluster, elapsedMs: number): Promise
     text: () => [
       `Cluster ${name} is ready in ${durationText(elapsedMs)}`,
       ...nodes.map((node) => line(node.name, placeOf(node))),
-      ...(url === null || nodes.some((node) => node.url === url) ? [] : [line('all', url)]),
+      ...(url === null || nodes.some((node) => node.url === url) ? [] : [line(urlTitle, url)]),
       'Ctrl-C stops and deletes it. In another terminal:',
       formatAdvice(advice`  break it  ${dsys`${fault} ${here}`}`),
       formatAdvice(advice`  watch     ${dsys`ui --open ${here}`}`),
@@ -102,7 +104,7 @@ export async function presentVerdict(
   result: WorkloadResult,
   output: ReportingOutput,
 ): Promise<CommandResult> {
-  const { run, operations: outcomes, faults, errors } = result;
+  const { run, operations: outcomes, faults, errors, failovers } = result;
   const history = historyOf(run);
   const checked = checkRun(history);
   const { verdict } = checked;
@@ -113,7 +115,7 @@ export async function presentVerdict(
   const { workload, seed } = plan;
   const place = { run: run.name, directory: run.directory, history: run.history, html };
   return {
-    json: { workload, ...resultJson(checked), outcomes, errors, faults, seed, ...place },
+    json: { workload, ...resultJson(checked), outcomes, errors, faults, failovers, seed, ...place },
     text: (detail) => [
       ...workloadLines(plan, result),
       `LOGS      ${run.directory}`,

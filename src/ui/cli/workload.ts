@@ -5,12 +5,12 @@ import { containingCharsMax } from '../../foundation/faults/fault.ts';
 import { faultName } from '../../foundation/faults/kinds.ts';
 import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
 import { freshSeed } from '../../harness/cluster/faults/target.ts';
+import { resolveFaultTargets } from '../../harness/runs/fault-targets.ts';
 import type { FoundHistory } from '../../harness/runs/history-file.ts';
 import { invalidHistory } from '../../harness/runs/run-timeline.ts';
 import { saveLastVerdict } from '../../harness/runs/runs.ts';
 import { withWitnessTimes } from '../../harness/runs/witness-times.ts';
 import type { NamedPlan, WorkloadResult } from '../../harness/runs/workload.ts';
-import { serverNodes } from '../../harness/servers/layout.ts';
 import { checkText } from '../../verification/checkers/check.ts';
 import { countsText } from '../../verification/checkers/evidence.ts';
 import { type HistoryResult, withFindings } from '../../verification/checkers/result.ts';
@@ -48,6 +48,11 @@ export const workloadFlags = {
   })(),
   duration: timeFlag({ description: 'how long it runs (default 10s)', aliases: ['time'] }),
   faults: faultsFlag(randomFaultKinds),
+  target: Flags.string({
+    description:
+      'random faults hit only these services or nodes (default: all but the application)',
+    helpValue: 'NAMES',
+  }),
   lose: Flags.string({
     description: 'now and then, lose the response to a request with this text, such as COMMIT',
     helpValue: 'TEXT',
@@ -70,12 +75,19 @@ interface WorkloadFlags {
   readonly clients: number | undefined;
   readonly duration: number | undefined;
   readonly faults: string | undefined;
+  readonly target: string | undefined;
   readonly lose: string | undefined;
   readonly settle: number | undefined;
   readonly seed: string | undefined;
 }
 
 export function planOf(workload: string, flags: WorkloadFlags): NamedPlan {
+  if (flags.target !== undefined && flags.faults === undefined)
+    throw new DsysError({
+      code: 'usage',
+      message: '--target needs --faults',
+      hint: `for example: --faults kill --target ${flags.target}`,
+    });
   return {
     workload: workloadNames.find((name) => name === workload) ?? 'register',
     rate: flags.rate ?? defaults.rate,
@@ -90,25 +102,27 @@ export function planOf(workload: string, flags: WorkloadFlags): NamedPlan {
 }
 
 /**
- * Adapts a plan to a user's servers: every node gets a client, and `all` means the faults that are possible
- * there.
+ * Adapts a plan to the nodes. On a user's servers, every node gets a client, and `all` means the faults that
+ * are possible there.
  */
 export async function fitted(
   plan: NamedPlan,
-  servers: ServerFacts | undefined,
+  cluster: { readonly nodes: readonly string[]; readonly servers?: ServerFacts | undefined },
   flags: WorkloadFlags,
 ): Promise<NamedPlan> {
-  if (servers === undefined) return plan;
+  const targets = resolveFaultTargets(flags.target, cluster);
+  if (cluster.servers === undefined) return { ...plan, targets };
   const { possibleFaults } = await import('../../harness/runs/workload.ts');
   return {
     ...plan,
-    clients: flags.clients ?? Math.max(plan.clients, serverNodes(servers).length),
+    targets,
+    clients: flags.clients ?? Math.max(plan.clients, cluster.nodes.length),
     faults: flags.faults === 'all' ? possibleFaults('servers') : plan.faults,
   };
 }
 
 export function workloadLines(plan: NamedPlan, result: WorkloadResult): string[] {
-  const { operations, faults, settled, errors = [] } = result;
+  const { operations, faults, failovers, settled, errors = [] } = result;
   const { ok, fail, unknown } = operations;
   const level = settled === null ? '' : ` at ${plan.consistency}`;
   const errorLines = errors.map(({ message, outcome, count: times }, at) => {
@@ -122,6 +136,7 @@ export function workloadLines(plan: NamedPlan, result: WorkloadResult): string[]
     ...(plan.faults.length === 0 && plan.lose === undefined
       ? []
       : [`FAULTS    ${countsText(faults) || 'none'}`]),
+    ...(failovers === undefined ? [] : [`FAILOVERS ${failovers}`]),
   ];
 }
 

@@ -65,18 +65,22 @@ const restMs = [200, 1500] as const;
 /** How long most disks are slowed down before a power cut, so that they have unsynced data to lose. */
 const busyMs = 200;
 
-/** Resolves when `isOver` is true and the last fault has ended. */
-export async function injectRandomFaults(options: {
+interface RandomFaultOptions {
   readonly system: SystemUnderTest;
   readonly random: Random;
   readonly kinds: readonly RandomFaultKind[];
+  /** The nodes that the faults may hit. Default: all. */
+  readonly targets?: readonly string[] | undefined;
   /**
    * If set, faults work as in Jepsen: they and the pauses between them last this long on average, and
    * splits have Jepsen's shapes.
    */
   readonly intervalMs?: number | undefined;
   readonly isOver: () => boolean;
-}): Promise<FaultCounts> {
+}
+
+/** Resolves when `isOver` is true and the last fault has ended. */
+export async function injectRandomFaults(options: RandomFaultOptions): Promise<FaultCounts> {
   const { system, random, kinds, intervalMs, isOver } = options;
   const lengthMs = ([min, max]: readonly [number, number]): number =>
     intervalMs === undefined
@@ -88,13 +92,13 @@ export async function injectRandomFaults(options: {
     await sleepUntil(system, random.between(...beforeFailoverMs), isOver);
     if (isOver()) break;
     if (kind === 'power-cut') {
-      // The first cut hits all nodes, because then no replica can bring a lost write back.
-      const end = await system.cutPower?.(system.nodes);
+      // The first cut hits all targets, because then no replica can bring a lost write back.
+      const end = await system.cutPower?.(options.targets ?? system.nodes);
       injected.push({ kind });
       await end?.();
       continue;
     }
-    const { effect, lastedMs } = await failLeader(system, random, kind, isOver);
+    const { effect, lastedMs } = await failLeader(options, kind);
     injected.push(effect);
     // If the end of the run cut the fault short, do not count it as effective, because the servers may not
     // have noticed it. A kill or restart always has an effect.
@@ -110,7 +114,7 @@ export async function injectRandomFaults(options: {
     for (const each of companion === undefined ? [kind] : [companion, kind]) {
       const isSymmetric = each === 'partition' && intervalMs !== undefined;
       started.push(
-        await (isSymmetric ? beginSymmetricSplit(system, random) : begin(system, random, each)),
+        await (isSymmetric ? beginSymmetricSplit(system, random) : begin(options, each)),
       );
     }
     injected.push(...started.map(({ effect }) => effect));
@@ -124,7 +128,8 @@ export async function injectRandomFaults(options: {
 
 const beforeFailoverMs = [1000, 1500] as const;
 const afterFailoverMs = [1000, 2000] as const;
-const outages: readonly RandomFaultKind[] = ['kill', 'pause', 'partition', 'isolate'];
+/** The faults after which another node should become the leader. */
+export const outages: readonly RandomFaultKind[] = ['kill', 'pause', 'partition', 'isolate'];
 const pollMs = 100;
 
 /**
@@ -133,14 +138,13 @@ const pollMs = 100;
  * only random faults might never test a failover.
  */
 async function failLeader(
-  system: SystemUnderTest,
-  random: Random,
+  { system, random, targets = system.nodes, isOver }: RandomFaultOptions,
   kind: RandomFaultKind,
-  isOver: () => boolean,
 ): Promise<{ readonly effect: InjectedEffect; readonly lastedMs: number }> {
   const { adapter, nodes } = system;
   const leaders = (await adapter?.leaders()) ?? [];
-  const victims = [nodeId(pick(random, leaders.length > 0 ? leaders : nodes))];
+  const exposed = leaders.filter((node) => targets.includes(node));
+  const victims = [nodeId(pick(random, exposed.length > 0 ? exposed : targets))];
   const generated = generateFault(random, {
     kind,
     at: tick(0),
@@ -150,7 +154,7 @@ async function failLeader(
   const effect = effectOf(
     generated.kind === 'partition' ? { ...generated, oneWay: false } : generated,
   ) as ClusterEffect;
-  const waitMs = outages.includes(kind) && leaders.length > 0 ? (adapter?.failoverMs ?? 0) : 0;
+  const waitMs = outages.includes(kind) && exposed.length > 0 ? (adapter?.failoverMs ?? 0) : 0;
   const end = await injectFault(system, effect, waitMs + lastsMsMax);
   const beganMs = system.nowMs();
   const hasFailedOver = async () =>
@@ -168,16 +172,13 @@ interface StartedFault {
   readonly effect: InjectedEffect;
 }
 
-async function begin(
-  system: SystemUnderTest,
-  random: Random,
-  kind: RandomFaultKind,
-): Promise<StartedFault> {
-  const victims = await generateVictims(system, random);
+async function begin(options: RandomFaultOptions, kind: RandomFaultKind): Promise<StartedFault> {
+  const { system, random } = options;
+  const victims = await generateVictims(options);
   const members = system.nodes.map(nodeId);
   const fault = generateFault(random, { kind, at: tick(0), members, victims });
   if (fault.kind === 'power-cut' && system.cutPower !== undefined) {
-    const end = await system.cutPower(random.chance(0.5) ? system.nodes : victims);
+    const end = await system.cutPower(random.chance(0.5) ? (options.targets ?? system.nodes) : victims);
     return { end, effect: { kind: 'power-cut' } };
   }
   if (fault.kind === 'power-cut') {
@@ -219,13 +220,13 @@ async function cutPower(system: SystemUnderTest, busy: readonly NodeId[]): Promi
   };
 }
 
-/** Picks a minority of the nodes. It often includes the leader, whose faults matter most. */
-async function generateVictims(
-  system: SystemUnderTest,
-  random: Random,
-): Promise<readonly NodeId[]> {
-  const { nodes, consensus } = system;
-  const leader = random.chance(0.5) ? await leaderOf(system) : null;
+/** Picks a minority of the targets. It often includes the leader, whose faults matter most. */
+async function generateVictims(options: RandomFaultOptions): Promise<readonly NodeId[]> {
+  const { system, random, targets } = options;
+  const { consensus } = system;
+  const nodes = targets ?? system.nodes;
+  const found = random.chance(0.5) ? await leaderOf(system) : null;
+  const leader = found !== null && targets?.includes(found) === false ? null : found;
   const others = shuffled(
     random,
     nodes.filter((node) => node !== leader),

@@ -330,6 +330,8 @@ export interface LoadPlan {
   readonly clients: number;
   readonly timeMs: number;
   readonly faults: readonly RandomFaultKind[];
+  /** The nodes that the faults may hit. Default: all. */
+  readonly targets?: readonly string[] | undefined;
   /** The mean length of faults and of the time between them. Default: up to 3 s. */
   readonly faultIntervalMs?: number;
   readonly seed: string;
@@ -396,9 +398,9 @@ export async function runLoad<Client extends BaseClient>(options: {
       await workload.step(client, number++);
     }
   };
-  const { faults: kinds, faultIntervalMs: intervalMs } = plan;
+  const { faults: kinds, targets, faultIntervalMs: intervalMs } = plan;
   const work = [
-    injectRandomFaults({ system, random, kinds, intervalMs, isOver }),
+    injectRandomFaults({ system, random, kinds, targets, intervalMs, isOver }),
     ...clients.map(serve),
   ];
   // Wait for all tasks to end before throwing the error of any.

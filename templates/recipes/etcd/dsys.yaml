@@ -21,4 +21,8 @@ services:
     url: http://{address.client}
     install: "install it: sudo apt install etcd-server, or brew install etcd"
 
+appEnv:
+  ETCD_URL: "{url}"
+  ETCD_ENDPOINTS: "{node.addresses}"
+
 adapter: ./adapter.mjs

@@ -25,4 +25,8 @@ services:
 
 url: mongodb://{node.addresses}/?replicaSet=rs&w={settings.w}
 
+appEnv:
+  MONGODB_URI: "{url}"
+  DATABASE_URL: "{url}"
+
 adapter: ./adapter.mjs

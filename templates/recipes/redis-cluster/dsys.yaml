@@ -24,4 +24,7 @@ setup: >-
   redis-cli --cluster create {node1.address} {node2.address} {node3.address}
   {node4.address} {node5.address} {node6.address} --cluster-replicas 1 --cluster-yes
 
+appEnv:
+  REDIS_URL: "{url}"
+
 adapter: ./adapter.mjs

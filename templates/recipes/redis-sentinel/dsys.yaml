@@ -44,4 +44,8 @@ services:
     url: redis://{address}
     install: *install
 
+appEnv:
+  REDIS_URL: redis://{leader.address}
+  REDIS_SENTINELS: "{sentinel.addresses}"
+
 adapter: ./adapter.mjs

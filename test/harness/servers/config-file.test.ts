@@ -159,6 +159,27 @@ describe('settings', () => {
   });
 });
 
+test('`when` replaces the keys of the file for one value of a setting', async () => {
+  const variant =
+    'when:\n  mode=b:\n    url: b://{leader.address}\n    services: { x: { command: ./x } }\n';
+  const text = `settings: { mode: [a, b] }\nurl: a://\nsetup: ./s\n${variant}${db('command: ./a')}`;
+  expect(await read(text)).toMatchObject({ url: 'a://', services: [{ name: 'db' }] });
+  expect(await read(text, { mode: 'b' })).toMatchObject({
+    url: 'b://{leader.address}',
+    services: [{ name: 'x' }],
+    setup: [['./s']],
+  });
+});
+
+test('an application starts last, must listen, and survives cluster.json', async () => {
+  const services =
+    'services:\n  shop: { command: ./a, application: true }\n  db: { command: ./b }\n';
+  const servers = await read(`${services}appEnv: { DB: "{url}" }\n`);
+  expect(servers.services[0]).toMatchObject({ dependsOn: ['db'], isPortOptional: undefined });
+  expect(readServerFacts(stored(servers), 2)).toEqual(servers);
+});
+
+const withMode = `settings: { mode: [a, b] }\n${db('command: ./a')}when:\n`;
 const app = (...lines: string[]) =>
   db('ports: [client]', 'command: ./a') + db(...lines).replace(/.*\n.*db/, '  app');
 
@@ -193,6 +214,13 @@ test.each([
   [db('command: ./a', 'init: [./b, "{dir}"]'), 4, 'not a command', 'one step'],
   [db('command: ./a', 'files: { ../x: y }'), 4, 'not a file in the directory', ''],
   [db('command: ./a', 'dependsOn: db'), 4, 'db → db', ''],
+  [db('command: ./a', 'application: true'), 1, 'every service is an application', ''],
+  [`${db('command: ./a')}appEnv: { A: "{urll}" }\n`, 4, '{urll}', 'did you mean {url}?'],
+  [`${withMode}  mode: {}\n`, 6, 'expected NAME=VALUE', ''],
+  [`${withMode}  mod=a: {}\n`, 6, '"mod"', 'did you mean mode?'],
+  [`${withMode}  mode=third: {}\n`, 6, '"third"', 'a, b'],
+  [`${withMode}  mode=b:\n    adapter: x\n`, 7, '"adapter"', 'services'],
+  [`${withMode}  mode=a:\n    setup: ./b {db2.address}\n`, 7, '{db2.address}', '{db1.address}'],
   [db('upstream: localhost'), 3, 'expected HOST:PORT', ''],
   [db('upstream: localhost:1', 'init: ./a'), 4, 'cannot have `init`', ''],
   [app('command: ./b', 'dependsOn: [bd]'), 7, '"bd"', 'db'],

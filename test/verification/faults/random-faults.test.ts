@@ -32,3 +32,29 @@ test.each([
 ] as const)('a %s %d ms before the end has the effects %j', async (kind, afterMs, effective) => {
   expect(await faultsOfRun(kind, afterMs)).toEqual({ injected: { [kind]: 1 }, effective });
 });
+
+test.each([[['a', 'b']], [['b', 'c']]])(
+  'only the targets %j are hit, whoever leads',
+  async (targets) => {
+    let nowMs = 0;
+    const hit = new Set<unknown>();
+    const system = {
+      nodes: ['a', 'b', 'c', 'd', 'e'],
+      consensus: 'raft',
+      adapter: { leaders: async () => ['a'], failoverMs: 0 },
+      nowMs: () => nowMs,
+      async sleep(ms: number) {
+        nowMs += ms;
+      },
+      act: async (_: string, node: string) => void hit.add(node),
+      async inject({ groups, from }: { groups?: string[][]; from?: string[] }) {
+        for (const node of groups?.flat() ?? from ?? []) hit.add(node);
+        return async () => undefined;
+      },
+    } as unknown as SystemUnderTest;
+    const kinds = ['kill', 'partition', 'slow'] as const;
+    const isOver = () => nowMs >= 100_000;
+    await injectRandomFaults({ system, random: seededRandom(1), kinds, targets, isOver });
+    expect([...hit].sort()).toEqual(targets);
+  },
+);

@@ -6,6 +6,7 @@ import type { Db } from '../../../database/client/api.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { clusterPaths } from '../../../foundation/home/home.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
+import { applicationNodes } from '../../servers/application.ts';
 import { withKeptLogs } from '../../servers/kept-logs.ts';
 import { waitForServersDespiteFaults } from '../../servers/readiness.ts';
 import { setUpServers, startInOrder } from '../../servers/start-services.ts';
@@ -125,7 +126,7 @@ async function startAndWait(attempt: Attempt): Promise<UpResult> {
     const start = async (nodes: readonly string[]): Promise<void> =>
       void started.push(...(await startNodes(cluster, nodes, limit)));
     await (cluster.file.servers
-      ? startInOrder(cluster, plan.start, limit, start)
+      ? startInOrder(cluster, { nodes: plan.start, isNew: plan.create !== null }, limit, start)
       : start(plan.start));
     const pids = Object.fromEntries(started.map(({ name, record }) => [name, record.pid]));
     const shown = Object.values(pids).join(' ');
@@ -184,7 +185,9 @@ async function waitFor(attempt: Attempt, started: readonly StartedNode[]): Promi
   progress.begin('waiting for the nodes to listen');
   if (cluster.file.servers !== undefined) {
     const isReady = await waitForServersDespiteFaults(cluster, cluster.nodes, limit);
-    if (attempt.plan.create !== null) await setUpServers(cluster, limit);
+    // A cluster with an application was set up before that started.
+    if (attempt.plan.create !== null && applicationNodes(cluster.file.servers).length === 0)
+      await setUpServers(cluster, limit);
     progress.done(
       timed(`${nodesText(cluster.nodes.length)} ${isReady ? 'ready' : 'running'}`, attempt),
     );

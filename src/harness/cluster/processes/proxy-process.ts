@@ -64,6 +64,8 @@ export interface ProxyState {
   }[];
   /** The effects of the active faults that have changed a connection. Absent in earlier versions. */
   readonly matched?: readonly object[];
+  /** Where `{leader.address}` leads, and how often it has moved. Absent until a leader is known. */
+  readonly leader?: { readonly node: NodeId; readonly moves: number } | undefined;
 }
 
 interface ServerPorts {

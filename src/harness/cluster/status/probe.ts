@@ -21,6 +21,7 @@ import { nodePaths } from '../../../foundation/home/home.ts';
 import { monotonicMs, wallMs } from '../../../foundation/real-time.ts';
 import { askRoles } from '../../servers/adapters/roles.ts';
 import { upstreamOf } from '../../servers/layout.ts';
+import { lagOfLeaderAddress } from '../../servers/leader-address.ts';
 import { isServing, readyServers } from '../../servers/readiness.ts';
 import { errorLines, exitOf, outputOf } from '../../servers/server-exit.ts';
 import { serverReport } from '../../servers/server-report.ts';
@@ -441,10 +442,7 @@ export async function waitForGoal(
     throw diagnosed(cluster, late);
   };
   const kind = kindOf(cluster);
-  if (goal === 'leader' && !can(kind, 'store'))
-    return wait(async (now) => ({
-      missing: (await findLeader(now)) === null ? 'no node leads' : '',
-    }));
+  if (goal === 'leader' && !can(kind, 'store')) return wait((now) => missingLeader(now));
   if (goal === 'all-up' && !can(kind, 'store')) return wait((now) => nodesNotUp(now, null));
   return withConnection(cluster, (db) => wait((now) => missingFor[goal](now, db)));
 }
@@ -454,6 +452,14 @@ interface Lack {
   readonly missing: string;
   /** Set if only these nodes keep the goal from being reached. */
   readonly nodes?: readonly string[];
+}
+
+async function missingLeader(cluster: Cluster): Promise<Lack> {
+  const leaders =
+    (await askRoles(cluster))?.leaders ??
+    [await findLeader(cluster)].filter((node) => node !== null);
+  if (leaders.length === 0) return { missing: 'no node leads' };
+  return { missing: lagOfLeaderAddress(cluster, leaders) ?? '' };
 }
 
 async function nodesNotUp(cluster: Cluster, db: Db | null): Promise<Lack> {

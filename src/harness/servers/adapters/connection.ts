@@ -6,6 +6,7 @@ import type { Operations } from '../../../verification/workloads/operations.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { routesOf } from '../../cluster/processes/proxy-process.ts';
 import { listens, serviceOf } from '../layout.ts';
+import { leaderPort } from '../leader-address.ts';
 import { endpointOf } from '../sites.ts';
 import type { AdapterNode } from './adapter.ts';
 import type { LoadedAdapter } from './adapter-thread.ts';
@@ -18,7 +19,8 @@ export function adaptedNodes(
 ): readonly string[] {
   return cluster.nodes.filter((node) => {
     const service = serviceOf(cluster, node);
-    return service !== undefined && (services?.includes(service.name) ?? listens(service));
+    if (service === undefined || service.isApplication) return false;
+    return services?.includes(service.name) ?? listens(service);
   });
 }
 
@@ -41,6 +43,7 @@ function destinationsOf(cluster: Cluster): readonly string[] {
   return [
     ...endpoints.flatMap(({ url, addresses }) => [url ?? '', ...Object.values(addresses)]),
     ...routesOf(cluster).map(({ port }) => String(port)),
+    String(leaderPort(cluster)),
   ];
 }
 

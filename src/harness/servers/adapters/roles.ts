@@ -6,6 +6,7 @@ import type { Cluster } from '../../cluster/cluster.ts';
 import { areCut } from '../../cluster/faults/fault-effects.ts';
 import { faultsIfReadable } from '../../cluster/faults/faults.ts';
 import { type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
+import { lagOfLeaderAddress } from '../leader-address.ts';
 import { isServing } from '../readiness.ts';
 import { serversOf } from '../sites.ts';
 import { type LoadedAdapter, withAdapter } from './adapter-thread.ts';
@@ -30,20 +31,28 @@ export function hasAdapter({ file }: Pick<Cluster, 'file'>): boolean {
   return file.servers?.adapter !== undefined;
 }
 
-/** Asks the nodes for their roles. Returns null if the cluster has no adapter, or one without `isLeader`. */
-export async function askRoles(cluster: Cluster): Promise<Roles | null> {
+/**
+ * Asks the nodes for their roles. Returns null if the cluster has no adapter, or one without `isLeader`. Of
+ * leaders that reach as many nodes, `preferred` comes first.
+ */
+export async function askRoles(cluster: Cluster, preferred?: string): Promise<Roles | null> {
   if (!hasAdapter(cluster)) return null;
   return withAdapter(serversOf(cluster), (adapter) =>
-    adapter.functions.includes('isLeader') ? rolesOf(cluster, adapter) : null,
+    adapter.functions.includes('isLeader') ? rolesOf(cluster, adapter, preferred) : null,
   );
 }
 
-async function rolesOf(cluster: Cluster, adapter: LoadedAdapter): Promise<Roles> {
+async function rolesOf(
+  cluster: Cluster,
+  adapter: LoadedAdapter,
+  preferred?: string,
+): Promise<Roles> {
   const { yes, no, problem } = await askEach(cluster, adapter, 'isLeader');
   const effects = faultsIfReadable(cluster).map(({ effect }) => effect);
   const cuts = (node: string) =>
     cluster.nodes.filter((other) => areCut(effects, node, other)).length;
-  const leaders = [...yes].sort((a, b) => cuts(a) - cuts(b));
+  const rank = (node: string) => 2 * cuts(node) + (node === preferred ? 0 : 1);
+  const leaders = [...yes].sort((a, b) => rank(a) - rank(b));
   return { nodes: adaptedNodes(cluster, adapter), leaders, followers: no, problem };
 }
 
@@ -93,7 +102,8 @@ export async function missingIn(cluster: Cluster, adapter: LoadedAdapter): Promi
   }
   if (!adapter.functions.includes('isLeader')) return null;
   const { leaders, problem } = await rolesOf(cluster, adapter);
-  if (problem !== null || leaders.length === adapter.leaders) return problem;
+  if (problem !== null) return problem;
+  if (leaders.length === adapter.leaders) return lagOfLeaderAddress(cluster, leaders);
   const found = leaders.length === 0 ? 'none' : leaders.join(', ');
   return `expected ${adapter.leaders} ${adapter.leaders === 1 ? 'leader' : 'leaders'}, found ${found}`;
 }

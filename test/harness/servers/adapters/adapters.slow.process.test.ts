@@ -127,7 +127,7 @@ describe('dsys run --workload', () => {
     ['--workload append', 'unsupported', 'use register, set'],
     ['--workload set --faults skew', 'unsupported', 'use only these'],
     ['--set election=on', 'usage', 'did you mean elections?'],
-    ['--faults kill', 'usage', 'for example'],
+    ['--rate 5', 'usage', 'for example'],
     ['--workload set --lose=', 'usage', 'for example'],
   ])('refuses %s before anything starts', async (line, error, hint) => {
     const { lab, code, result } = await verdictOf(line);

@@ -1,0 +1,283 @@
+// Random faults without a workload: `dsys run --faults`. It tells what happens to the servers and to the
+// application as it happens. A run of a given length ends with a verdict on the application.
+//
+//   faults ─► the servers recover ─► the application works again ─► it fails without its servers
+//
+// The last step shows that the application's check depends on the servers. Otherwise it proves nothing.
+
+import { nodeId } from '../../core/model/ids.ts';
+import { seededRandom } from '../../core/model/random.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import type { LiveEffect } from '../../foundation/faults/kinds.ts';
+import { monotonicMs } from '../../foundation/real-time.ts';
+import { missedAllFaults } from '../../verification/checkers/evidence.ts';
+import type { FaultCounts } from '../../verification/faults/inject-fault.ts';
+import { injectRandomFaults } from '../../verification/faults/random-faults.ts';
+import type { ProcessAction } from '../../verification/system-under-test.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import { crashedNodes } from '../cluster/status/probe.ts';
+import { pause, waitUntil } from '../cluster/wait-until.ts';
+import { type LoadedAdapter, withAdapter } from '../servers/adapters/adapter-thread.ts';
+import { hasAdapter } from '../servers/adapters/roles.ts';
+import { applicationNodes, backendNodes } from '../servers/application.ts';
+import { serviceOf } from '../servers/layout.ts';
+import { endpointOf, serversOf } from '../servers/sites.ts';
+import { ApplicationChecks, type ApplicationEvent } from './application-checks.ts';
+import { Failovers } from './failovers.ts';
+import { ServerSystem } from './server-system.ts';
+import type { ServerPlan } from './server-work.ts';
+import { describeCrash } from './workload-system.ts';
+
+export type FaultPlan = Pick<ServerPlan, 'faults' | 'targets' | 'seed' | 'timeMs' | 'settleMs'>;
+
+export type FaultRunEvent =
+  | { readonly kind: 'action'; readonly action: ProcessAction; readonly node: string }
+  | { readonly kind: 'fault-start' | 'fault-end'; readonly effect: LiveEffect }
+  | { readonly kind: 'leader'; readonly node: string }
+  | ApplicationEvent;
+
+export interface FaultRunOptions {
+  readonly signal: AbortSignal;
+  readonly onEvent: (event: FaultRunEvent) => void;
+}
+
+interface Finding {
+  readonly verdict: 'valid' | 'invalid' | 'unknown';
+  /** Absent if the run is valid. */
+  readonly why?: string;
+}
+
+export interface ApplicationResult extends Finding {
+  readonly faults: FaultCounts;
+  /** How often `{leader.address}` has moved, if the cluster has it. */
+  readonly failovers: number | undefined;
+  /** How many requests to the application have succeeded and failed. */
+  readonly outcomes: { readonly ok: number; readonly fail: number };
+  readonly longestOutageMs: number;
+  readonly warnings: readonly string[];
+}
+
+const rolesMs = 250;
+const pollMs = 100;
+
+/** Injects faults until the signal aborts. Rejects if one cannot be started or ended. */
+export function injectUntilAborted(cluster: Cluster, plan: FaultPlan, options: FaultRunOptions) {
+  return withRun(cluster, plan, options, (run) => run.inject(() => false));
+}
+
+/** Injects faults for the time of the plan, and checks that the application works afterwards. */
+export function checkApplication(cluster: Cluster, plan: FaultPlan, options: FaultRunOptions) {
+  return withRun(cluster, plan, options, (run) => run.check());
+}
+
+function withRun<Result>(
+  cluster: Cluster,
+  plan: FaultPlan,
+  options: FaultRunOptions,
+  work: (run: FaultRun) => Promise<Result>,
+): Promise<Result> {
+  const start = async (adapter: LoadedAdapter | null): Promise<Result> => {
+    const run = new FaultRun(cluster, adapter, plan, options);
+    return work(run).finally(() => run.stopWatching());
+  };
+  return hasAdapter(cluster) ? withAdapter(serversOf(cluster), start) : start(null);
+}
+
+class FaultRun {
+  readonly #cluster: Cluster;
+  readonly #plan: FaultPlan;
+  readonly #options: FaultRunOptions;
+  readonly #system: ReportingSystem;
+  readonly #checks: readonly ApplicationChecks[];
+  readonly #failovers: Failovers;
+  readonly #over = new AbortController();
+  readonly #watching: Promise<unknown>;
+  #faults: FaultCounts = { injected: {}, effective: {} };
+
+  constructor(
+    cluster: Cluster,
+    adapter: LoadedAdapter | null,
+    plan: FaultPlan,
+    options: FaultRunOptions,
+  ) {
+    this.#cluster = cluster;
+    this.#plan = plan;
+    this.#options = options;
+    this.#system = new ReportingSystem(cluster, adapter, options.onEvent);
+    this.#failovers = new Failovers(cluster, plan, adapter?.failoverMs ?? 0);
+    this.#checks = applicationNodes(serversOf(cluster)).flatMap((node) => {
+      const path = serviceOf(cluster, node)?.readyPath;
+      const { address } = endpointOf(cluster, node, { isDirect: true });
+      return path ? [new ApplicationChecks({ node, address, path }, options.onEvent)] : [];
+    });
+    const checks = this.#checks.map((each) => each.repeat(this.#over.signal));
+    this.#watching = Promise.allSettled([this.#watchLeaders(), ...checks]);
+  }
+
+  async inject(isOver: () => boolean): Promise<void> {
+    const { faults: kinds, targets, seed } = this.#plan;
+    this.#faults = await injectRandomFaults({
+      system: this.#system,
+      random: seededRandom(`${seed}/faults`),
+      kinds,
+      targets,
+      isOver: () => this.#options.signal.aborted || this.#system.failure !== null || isOver(),
+    });
+    if (this.#system.failure !== null) throw this.#system.failure;
+  }
+
+  async check(): Promise<ApplicationResult> {
+    const finding = await this.#injectAndRecover().catch((cause): Finding => {
+      if (!(cause instanceof DsysError)) throw cause;
+      return this.#findCrash() ?? unknown(cause.message.split('\n')[0] ?? '');
+    });
+    await this.stopWatching();
+    const warnings = this.#system.warnings();
+    const doubt = finding === null ? await this.#findDoubt() : null;
+    const sum = (outcome: 'ok' | 'fail') =>
+      this.#checks.reduce((total, { outcomes }) => total + outcomes[outcome], 0);
+    return {
+      ...(finding ?? (doubt === null ? { verdict: 'valid' } : unknown(doubt))),
+      faults: this.#faults,
+      failovers: this.#failovers.count,
+      outcomes: { ok: sum('ok'), fail: sum('fail') },
+      longestOutageMs: Math.max(0, ...this.#checks.map((each) => each.longestOutageMs)),
+      warnings,
+    };
+  }
+
+  async stopWatching(): Promise<void> {
+    this.#over.abort();
+    await this.#watching;
+  }
+
+  /** Returns null if the servers and the application work after the faults. */
+  async #injectAndRecover(): Promise<Finding | null> {
+    const { timeMs, settleMs } = this.#plan;
+    const endMs = monotonicMs() + timeMs;
+    await this.inject(throttled(() => monotonicMs() >= endMs || this.#findCrash() !== null));
+    const missing = await this.#waitFor(() => this.#missingInServers());
+    if (missing !== '')
+      return this.#findCrash() ?? unknown(`the servers have not recovered: ${missing}`);
+    for (const checks of this.#checks) checks.restartStreak();
+    const failing = await this.#waitFor(() => {
+      const { node, lastFailure } = this.#checks.find(({ works }) => !works) ?? {};
+      const late = `does not work ${settleMs / 1000} s after its servers have recovered`;
+      return node === undefined ? '' : `${node} ${late}: ${lastFailure ?? 'it is too slow'}`;
+    });
+    return this.#findCrash() ?? (failing === '' ? null : { verdict: 'invalid', why: failing });
+  }
+
+  /** Waits until nothing is missing, or a node has crashed. Returns what is still missing. */
+  async #waitFor(findMissing: () => Promise<string> | string): Promise<string> {
+    let missing = '';
+    const ask = async (): Promise<true | null> => {
+      missing = await findMissing();
+      return missing === '' || this.#findCrash() !== null || null;
+    };
+    const { signal } = this.#options;
+    await waitUntil({ ask, everyMs: pollMs, timeoutMs: this.#plan.settleMs, signal });
+    return missing;
+  }
+
+  async #missingInServers(): Promise<string> {
+    const ready = await this.#system.ready();
+    const late = backendNodes(serversOf(this.#cluster)).find((node) => !ready.includes(node));
+    if (late !== undefined) return `${late} is not ready`;
+    return (await this.#system.adapter?.missing()) ?? '';
+  }
+
+  /** The crash of an application is a violation. That of a server leaves the result open. */
+  #findCrash(): Finding | null {
+    const applications = applicationNodes(serversOf(this.#cluster));
+    // A node without an exit code may be one that a fault is just starting or killing.
+    const crashed = crashedNodes(this.#cluster).filter(({ crash }) => crash?.exitCode !== null);
+    const { name = '', crash } =
+      crashed.find((each) => applications.includes(each.name)) ?? crashed[0] ?? {};
+    if (!crash) return null;
+    const why = `${name} has crashed: ${describeCrash(crash)}`;
+    return applications.includes(name) ? { verdict: 'invalid', why } : unknown(why);
+  }
+
+  /** Returns why a run in which the application has recovered proves too little, or null. */
+  async #findDoubt(): Promise<string | null> {
+    if (missedAllFaults({ requested: this.#plan.faults, ...this.#faults }))
+      return 'none of the requested faults took effect';
+    const doubt = this.#system.bypass ?? this.#failovers.doubt;
+    if (doubt !== null) return doubt;
+    this.#system.isSilent = true;
+    for (const checks of this.#checks) {
+      const { node, request } = checks;
+      const end = await this.#system.inject({ kind: 'isolate', node: nodeId(node), breaks: false });
+      const failure = await checks.send().finally(end);
+      if (failure === null)
+        return `${request} also succeeds while ${node} is cut off from its servers, so it does not use them`;
+    }
+    const isHit = ({ outcomes, longestOutageMs }: ApplicationChecks) =>
+      outcomes.fail > 0 || longestOutageMs > 0;
+    return this.#checks.some(isHit) ? null : 'the faults have not disturbed the application';
+  }
+
+  async #watchLeaders(): Promise<void> {
+    const { adapter } = this.#system;
+    let known: readonly string[] = [];
+    for (; adapter !== undefined && !this.#over.signal.aborted; await pause(rolesMs)) {
+      const leaders = await adapter.leaders();
+      for (const node of leaders)
+        if (known.length > 0 && !known.includes(node))
+          this.#options.onEvent({ kind: 'leader', node });
+      if (leaders.length > 0) known = leaders;
+    }
+  }
+}
+
+function unknown(why: string): Finding {
+  return { verdict: 'unknown', why };
+}
+
+/** Wraps a question that reads files, and is asked far more often than its result can matter. */
+function throttled(isOver: () => boolean): () => boolean {
+  let dueMs = 0;
+  let result = false;
+  return () => {
+    if (result || monotonicMs() < dueMs) return result;
+    dueMs = monotonicMs() + pollMs;
+    result = isOver();
+    return result;
+  };
+}
+
+/** Tells of each fault before it starts and before it ends, so that its effects are told after it. */
+class ReportingSystem extends ServerSystem {
+  isSilent = false;
+  /** The first action that has failed. It is not thrown, so that the faults until then are counted. */
+  failure: DsysError | null = null;
+  readonly #onEvent: FaultRunOptions['onEvent'];
+
+  constructor(
+    cluster: Cluster,
+    adapter: LoadedAdapter | null,
+    onEvent: FaultRunOptions['onEvent'],
+  ) {
+    super(cluster, adapter);
+    this.#onEvent = (event) => void (this.isSilent || onEvent(event));
+  }
+
+  override async act(action: ProcessAction, node: string): Promise<void> {
+    if (this.failure !== null) return;
+    this.#onEvent({ kind: 'action', action, node });
+    await super.act(action, node).catch((cause) => {
+      if (!(cause instanceof DsysError)) throw cause;
+      this.failure = cause;
+    });
+  }
+
+  override async inject(effect: LiveEffect, forMs?: number | null): Promise<() => Promise<void>> {
+    this.#onEvent({ kind: 'fault-start', effect });
+    const end = await super.inject(effect, forMs);
+    return () => {
+      this.#onEvent({ kind: 'fault-end', effect });
+      return end();
+    };
+  }
+}

@@ -1,0 +1,74 @@
+// The application of the user among the servers that it uses. It starts after their setup, is told where they
+// are, and is left alone by adapters and random faults. `dsys run --recipe NAME -- APP…` adds one.
+
+import { DsysError } from '../../foundation/errors.ts';
+import { ranges } from '../../foundation/home/settings.ts';
+import type { ServerFacts, Service, Texts } from '../../foundation/wire/server-facts.ts';
+import { serverNodes } from './layout.ts';
+
+type Services = Pick<ServerFacts, 'services'>;
+
+const name = 'app';
+
+export function applicationNodes({ services }: Services): readonly string[] {
+  return serverNodes({ services: services.filter(({ isApplication }) => isApplication) });
+}
+
+/** Returns all nodes that do not belong to an application. */
+export function backendNodes({ services }: Services): readonly string[] {
+  return serverNodes({ services: services.filter(({ isApplication }) => !isApplication) });
+}
+
+/** Makes each application depend on all other servers, so that it starts last and stops first. */
+export function withApplicationsLast(services: readonly Service[]): readonly Service[] {
+  const backends = services.filter(({ isApplication }) => !isApplication).map((each) => each.name);
+  return services.map((service) =>
+    service.isApplication
+      ? { ...service, dependsOn: [...new Set([...service.dependsOn, ...backends])] }
+      : service,
+  );
+}
+
+/** Adds the service `app`, which runs the command in the current directory. */
+export function withApplication(
+  servers: ServerFacts,
+  given: Pick<Service, 'command' | 'readyPath'>,
+): ServerFacts {
+  const names = [...serverNodes(servers), ...servers.services.map((each) => each.name)];
+  const taken = [name, `${name}1`].find((each) => names.includes(each));
+  if (taken !== undefined)
+    throw new DsysError({
+      code: 'usage',
+      message: `the command would become the service ${name}, but the file already has ${taken}`,
+      hint: 'leave out the command, or rename that service',
+    });
+  if (serverNodes(servers).length >= ranges.nodes.max)
+    throw new DsysError({
+      code: 'usage',
+      message: `with the application, there would be more than ${ranges.nodes.max} nodes`,
+      hint: 'use fewer servers',
+    });
+  const application: Service = {
+    ...given,
+    name,
+    isApplication: true,
+    directory: process.cwd(),
+    count: 1,
+    ports: ['client'],
+    url: 'http://{address}',
+    files: {},
+    init: [],
+    env: {},
+    dependsOn: [],
+  };
+  return { ...servers, services: withApplicationsLast([...servers.services, application]) };
+}
+
+/** Returns the variables that an application gets besides its own, still with their placeholders. */
+export function applicationEnv({ appEnv, url, services }: ServerFacts, { ports }: Service): Texts {
+  const hasUrl = url !== undefined || services.some((each) => !each.isApplication && each.url);
+  return {
+    ...(ports.length > 0 && { PORT: '{port}' }),
+    ...(appEnv ?? (hasUrl && { DATABASE_URL: '{url}' })),
+  };
+}

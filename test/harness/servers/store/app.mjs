@@ -1,0 +1,23 @@
+// An application that writes to server.mjs on every request. Its argument says how it treats errors.
+
+import { createServer } from 'node:http';
+
+const { PORT, DATABASE_URL } = process.env;
+const flaw = process.argv[2];
+let hasFailed = false;
+
+async function write() {
+  if (flaw === 'idle') return true;
+  if (flaw === 'gives-up' && hasFailed) return false;
+  const request = { method: 'POST', body: '{"key":"k","value":"v"}' };
+  const isOk = await fetch(DATABASE_URL, request).then(
+    (response) => response.text().then(() => response.ok),
+    (error) => (flaw === 'crashes' ? Promise.reject(error) : false),
+  );
+  hasFailed ||= !isOk;
+  return isOk;
+}
+
+createServer(async (_, response) => {
+  response.writeHead((await write()) ? 200 : 503).end(JSON.stringify({ DATABASE_URL }));
+}).listen(PORT, '127.0.0.1');
