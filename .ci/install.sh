@@ -43,6 +43,7 @@ install_program() {
     cc) apt_install gcc libc6-dev ;;
     ip) apt_install iproute2 ;;
     postgres) apt_install postgresql && stop_service postgresql ;;
+    patroni) apt_install patroni python3-etcd ;;
     promtool) apt_install prometheus && stop_service prometheus ;;
     redis-server | nats-server) apt_install "$1" && stop_service "$1" ;;
     mongod) install_mongodb ;;

@@ -1,4 +1,4 @@
-// The commands of docs/guide/recipes.md and servers.md, and what each must report.
+// The commands of docs/guide/recipes.md, failover.md and servers.md, and what each must report.
 
 export interface RecipeCase {
   readonly name: string;
@@ -14,6 +14,11 @@ const sentinel = '--recipe redis-sentinel --workload set';
 const cluster = '--recipe redis-cluster --workload set';
 const registers = '--recipe postgres --workload register';
 const lists = '--recipe postgres --workload append --rate 1000';
+const failover = '--recipe postgres --set failover=on --workload set --faults split';
+const patroni = '--recipe patroni --workload set --faults split --target pg';
+const visits =
+  '--recipe postgres --set failover=on --faults kill --time 20s --ready / ' +
+  '-- node templates/samples/visits/app.mjs';
 const mongodb = '--recipe mongodb --workload set --faults split --time 25s --clients 24 --rate 600';
 const etcd = '--recipe etcd --workload register --faults split --time 15s --clients 24';
 
@@ -39,6 +44,12 @@ const table: readonly (readonly [name: string, anomaly: string | null, words: st
     null,
     `${lists} --time 25s --isolation serializable --faults kill,pause`,
   ],
+  ['failover/asynchronous', 'lost-element', `${failover} --time 10s`],
+  ['failover/control', null, `${failover} --time 30s --rate 400 --set synchronous-commit=on`],
+  ['patroni/asynchronous', 'lost-element', `${patroni} --time 12s --settle 20s`],
+  ['patroni/control', null, `${patroni} --time 30s --rate 400 --set synchronous-mode=on`],
+  ['visits/pool-error', 'application-down', visits],
+  ['visits/control', null, `${visits} --handle-errors`],
   ['mongodb/w-1', 'lost-element', `${mongodb} --set w=1`],
   ['mongodb/control', null, mongodb],
   ['etcd/serializable', 'stale-read', `${etcd} --set reads=serializable`],

@@ -45,7 +45,7 @@ async function runOnce({ words, anomaly }: RecipeCase, place: Place): Promise<At
   const located = words
     .split(' ')
     .map((word) => (word.startsWith('templates/') ? join(packageRoot(), word) : word));
-  const args = [join(packageRoot(), 'bin/dsys.js'), 'run', ...located, '--json'];
+  const args = [join(packageRoot(), 'bin/dsys.js'), 'run', '--json', ...located];
   const env = { ...process.env, DSYS_HOME: place.home };
   const startedAt = performance.now();
   const output = await new Promise<string>((resolve) => {

@@ -4,12 +4,12 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { recipeCases } from '../../bench/recipes-cases.ts';
 
-test('the benchmark runs exactly the commands of the guides that have a workload', () => {
-  const commands = ['recipes', 'servers']
+test('the benchmark runs exactly the commands of the guides that give a verdict', () => {
+  const commands = ['recipes', 'failover', 'servers']
     .map((name) => readFileSync(new URL(`../../docs/guide/${name}.md`, import.meta.url), 'utf8'))
     .join('')
     .replaceAll(/\\\n +/g, '')
-    .matchAll(/^ +(?:\$ )?dsys run (.*--workload.*)$/gm);
+    .matchAll(/^ +(?:\$ )?dsys run (.*--(?:workload|time).*)$/gm);
   expect([...commands].map(([, words]) => words).sort()).toEqual(
     recipeCases.map(({ words }) => words).sort(),
   );

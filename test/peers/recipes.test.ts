@@ -10,7 +10,7 @@ import { projectWithDrivers } from '../../bench/recipes-drivers.ts';
 import { packageRoot } from '../../src/foundation/package.ts';
 import { startCluster, type TestCluster } from '../../src/harness/testing/testing.ts';
 import { eventually } from '../commands/lab.ts';
-import { applications, onPostgres } from './applications.ts';
+import { type Application, applications, onPostgres } from './applications.ts';
 
 const isRoot = process.getuid?.() === 0;
 const root = packageRoot();
@@ -28,8 +28,8 @@ afterAll(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-async function start(recipe: string): Promise<TestCluster> {
-  const cluster = await startCluster({ recipe });
+async function start(recipe: string, settings = {}): Promise<TestCluster> {
+  const cluster = await startCluster({ recipe, settings });
   onTestFinished(() => cluster.stop());
   return cluster;
 }
@@ -117,6 +117,60 @@ describe('postgres', () => {
   });
 });
 
+describe.skipIf(isRoot)('a failover of PostgreSQL', () => {
+  const settings = { failover: 'on', 'synchronous-commit': 'on' };
+  async function once<Result>(url: unknown, work: (db: Application) => Promise<Result>) {
+    const application = await onPostgres(url);
+    return work(application).finally(() => application.close());
+  }
+  const write = (url: unknown, key: string) =>
+    retried(() => once(url, (db) => db.write(key, 'stored').then(() => true)));
+  const awaitKey = (url: unknown, key: string) => retried(() => once(url, (db) => db.read(key)));
+
+  test.for([
+    ['postgres', settings],
+    ['patroni', { 'synchronous-mode': 'on' }],
+  ] as const)('in %s moves the URL, and brings the old primary back', async ([recipe, given]) => {
+    const cluster = await start(recipe, given);
+    for (const fault of ['kill', 'isolate', 'pause'] as const) {
+      await write(cluster.url, fault);
+      const [old = ''] = await cluster[fault]('leader');
+      await eventually(async () => (await leadersOf(cluster)).some((node) => node !== old));
+      await write(cluster.url, `after ${fault}`);
+      expect(await once(cluster.url, (db) => db.read(fault))).toBe('stored');
+      await cluster.cleanup();
+      await awaitKey(cluster.urls[old], `after ${fault}`);
+      expect(await leadersOf(cluster)).not.toContain(old);
+      expect(await bypassesOf(cluster)).toEqual([]);
+    }
+  });
+
+  test.for([
+    ['replica1', 'replica2'],
+    ['replica2', 'replica1'],
+  ] as const)('passes over %s if it lags', async ([lagging, current]) => {
+    const cluster = await start('postgres', settings);
+    await cluster.flaky(['primary1', lagging], '100%');
+    await write(cluster.url, 'at one replica');
+    await cluster.kill('primary1');
+    await cluster.waitFor('leader');
+    expect(await leadersOf(cluster)).toEqual([current]);
+    await awaitKey(cluster.urls[lagging], 'at one replica');
+  });
+
+  test('waits for a replica that may be the only one with a commit', async () => {
+    const cluster = await start('postgres', settings);
+    await cluster.kill('replica1');
+    await write(cluster.url, 'at replica2');
+    await cluster.kill('primary1,replica2');
+    await cluster.start('replica1');
+    await expect(cluster.waitFor('leader', { timeoutMs: 5000 })).rejects.toThrow('no node leads');
+    await cluster.start('replica2');
+    await cluster.waitFor('leader');
+    expect(await once(cluster.url, (db) => db.read('at replica2'))).toBe('stored');
+  });
+});
+
 describe('init --recipe, in a directory with spaces and quotes', () => {
   const recipes = readdirSync(join(root, 'templates/recipes'));
   const run = ['run', '--workload', 'set', '--duration', '1s', '--json'];
@@ -131,7 +185,7 @@ describe('init --recipe, in a directory with spaces and quotes', () => {
   }
 
   test.for(recipes)('%s runs', async (recipe, { skip }) => {
-    skip(isRoot && recipe === 'postgres');
+    skip(isRoot && ['postgres', 'patroni'].includes(recipe));
     const directory = await copy(recipe, recipe === 'mongodb' ? project : folder);
     const { stdout } = await dsys(directory, ...run);
     expect(JSON.parse(stdout), stdout).toMatchObject({ verdict: 'valid' });

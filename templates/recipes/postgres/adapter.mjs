@@ -12,6 +12,8 @@ const rolledBack = ['40001', '40P01', '23505', '25006'];
 const rows = async (client, sql, ...values) => (await client.query(sql, values)).rows;
 const first = async (...query) => Object.values((await rows(...query))[0] ?? {})[0] ?? null;
 
+const isPrimary = (client) => first(client, 'select not pg_is_in_recovery()');
+
 const write = `insert into dsys_registers values ($1, $2) on conflict (key) do update set value = $2`;
 const create = 'insert into dsys_registers values ($1, $2) on conflict do nothing returning key';
 const replace = 'update dsys_registers set value = $2 where key = $1 and value = $3 returning key';
@@ -19,6 +21,25 @@ const append = `insert into dsys_lists values ($1, array[$2::int])
   on conflict (key) do update set list = dsys_lists.list || $2::int`;
 const balance = 'select balance from dsys_accounts where key = $1 and account = $2';
 const setBalance = 'update dsys_accounts set balance = $3 where key = $1 and account = $2';
+
+/**
+ * Makes every operation fail at a replica, like `target_session_attrs=primary`. A connection needs to be
+ * checked only until it passes, because a primary becomes a replica only by a restart.
+ */
+function onlyAtPrimary(workloads) {
+  const checked = new WeakSet();
+  const mapValues = (object, change) =>
+    Object.fromEntries(Object.entries(object).map(([name, value]) => [name, change(value)]));
+  const guard =
+    (operation) =>
+    async (client, ...args) => {
+      if (!checked.has(client) && !(await isPrimary(client)))
+        throw Object.assign(new Error('this node is a replica'), { code: '25006' });
+      checked.add(client);
+      return operation(client, ...args);
+    };
+  return mapValues(workloads, (operations) => mapValues(operations, guard));
+}
 
 /** @type {import('dsys/testing').AdapterModule<import('pg').Client>} */
 export default ({ settings, require }) => {
@@ -34,9 +55,11 @@ export default ({ settings, require }) => {
       throw error;
     }
   };
-  return {
+  const failsOver = settings.failover === 'on';
+  const readsPrimary = settings.reads === 'primary';
+  const adapter = {
     services: ['primary', 'replica'],
-    clients: settings.reads === 'primary' ? ['primary'] : ['primary', 'replica'],
+    clients: readsPrimary && !failsOver ? ['primary'] : ['primary', 'replica'],
     async open({ url }) {
       // The next query reports a broken connection.
       const client = new Client({ connectionString: url, ssl: false }).on('error', () => undefined);
@@ -46,8 +69,8 @@ export default ({ settings, require }) => {
     close: (client) => client.end(),
     setUp: (client) => client.query(schema),
     isReady: (client) => first(client, "select to_regclass('dsys_accounts') is not null"),
-    isLeader: (client) => first(client, 'select not pg_is_in_recovery()'),
-    failoverMs: 0,
+    isLeader: isPrimary,
+    failoverMs: failsOver ? 10_000 : 0,
     hadNoEffect: ({ code }) => rolledBack.includes(code),
     workloads: {
       register: {
@@ -103,4 +126,7 @@ export default ({ settings, require }) => {
       },
     },
   };
+  // With failover, any node can become the primary, so each has clients.
+  if (failsOver && readsPrimary) adapter.workloads = onlyAtPrimary(adapter.workloads);
+  return adapter;
 };

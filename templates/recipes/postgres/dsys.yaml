@@ -1,11 +1,14 @@
 # yaml-language-server: $schema=../../dsys.schema.json
-# A PostgreSQL primary with streaming replicas. Nothing promotes a replica when the primary fails.
+# A PostgreSQL primary with streaming replicas.
 
 settings:
   replicas: 2
+  # With on, a monitor promotes a replica when the primary fails, and the URL follows the primary.
+  failover: ["off", "on"]
   # Of the transactions of the workloads append and bank.
   isolation: [serializable, repeatable-read, read-committed]
-  # With local and off, a commit does not wait for the replicas. The others wait for all of them.
+  # With local and off, a commit does not wait for the replicas. The others wait for all of them, or
+  # with failover for one.
   synchronous-commit: [local, "off", remote_write, "on", remote_apply]
   # With replicas, workloads also have clients at the replicas, whose writes fail.
   reads: [primary, replicas]
@@ -47,5 +50,48 @@ services:
     init: >-
       pg_basebackup -D {dir} --write-recovery-conf --checkpoint=fast --no-sync
       -d postgres://postgres@{primary1.address}?application_name={node}
+
+# A driver that gets no URL reads the PG variables. Without them, it would use the server on port 5432.
+appEnv: &variables
+  DATABASE_URL: "{url}"
+  PGHOST: 127.0.0.1
+  PGPORT: "{primary1.proxy-port}"
+  PGUSER: postgres
+  PGDATABASE: postgres
+
+when:
+  failover=on:
+    x-server: &managed
+      <<: *server
+      command: >-
+        node failover.mjs server -h 127.0.0.1 -p {port} -k ''
+        -c dynamic_shared_memory_type=mmap -c shared_buffers=32MB
+        -c wal_keep_size=128MB -c wal_retrieve_retry_interval=200ms -c deadlock_timeout=20ms
+        -c synchronous_commit={settings.synchronous-commit}
+        -c 'synchronous_standby_names=ANY 1 (*)'
+      # All processes of the node get this signal, and failover.mjs shuts the server down. SIGINT would make
+      # a backend acknowledge a commit that still waits for a replica.
+      stopSignal: SIGHUP
+    services:
+      primary:
+        <<: *managed
+        ports: [client]
+        init: initdb -D {dir}/data-0 -U postgres -A trust -E UTF8 --no-locale --no-sync
+      replica:
+        <<: *managed
+        ports: [client]
+        count: "{settings.replicas}"
+        dependsOn: [primary]
+        init: >-
+          pg_basebackup -D {dir}/data-0 --write-recovery-conf --checkpoint=fast --no-sync
+          -d postgres://postgres@{primary1.address}?application_name={node}
+      monitor:
+        ports: []
+        dependsOn: [replica]
+        command: node failover.mjs monitor
+    url: postgres://postgres@{leader.address}/postgres
+    appEnv:
+      <<: *variables
+      PGPORT: "{leader.proxy-port}"
 
 adapter: ./adapter.mjs

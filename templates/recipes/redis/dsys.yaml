@@ -15,4 +15,7 @@ services:
     url: redis://{address}
     install: "install Redis: sudo apt install redis-server, or brew install redis"
 
+appEnv:
+  REDIS_URL: "{url}"
+
 adapter: ./adapter.mjs

@@ -1,0 +1,94 @@
+# yaml-language-server: $schema=../../dsys.schema.json
+# Three PostgreSQL servers under Patroni, which elects the primary through one etcd server.
+
+settings:
+  # With on, a commit waits for one replica, and only that replica can be promoted.
+  synchronous-mode: ["off", "on"]
+  # In seconds: how long the primary keeps its lock in etcd without renewing it. Patroni 3.2 and newer
+  # raise it to 20.
+  ttl: 5
+
+# Packages keep the server's programs off PATH.
+path:
+  - /usr/lib/postgresql/*/bin
+  - /usr/pgsql-*/bin
+  - /opt/homebrew/opt/postgresql*/bin
+  - /usr/local/opt/postgresql*/bin
+
+services:
+  etcd:
+    ports: [client, peer]
+    command: >-
+      etcd --name {node} --data-dir {dir} --initial-cluster {member-urls}
+      --listen-client-urls http://127.0.0.1:{port.client} --advertise-client-urls http://{address.client}
+      --listen-peer-urls http://127.0.0.1:{port.peer} --initial-advertise-peer-urls http://{address.peer}
+    ready: GET /health
+    install: &install "install Patroni: sudo apt install patroni postgresql python3-etcd etcd-server"
+  pg:
+    count: 3
+    ports: [client, api]
+    dependsOn: [etcd]
+    files:
+      patroni.yml: |
+        scope: dsys
+        name: {node}
+        etcd3:
+          host: {etcd1.address.client}
+        restapi:
+          listen: 127.0.0.1:{port.api}
+          connect_address: {address.api}
+        watchdog:
+          mode: "off"
+          safety_margin: -1
+        bootstrap:
+          initdb: [no-sync, no-locale, encoding: UTF8, auth: trust]
+          dcs:
+            ttl: {settings.ttl}
+            loop_wait: 1
+            retry_timeout: 2
+            synchronous_mode: {settings.synchronous-mode}
+            # Otherwise a primary without replicas would stop waiting for them.
+            synchronous_mode_strict: {settings.synchronous-mode}
+        postgresql:
+          listen: 127.0.0.1:{port.client}
+          connect_address: {address.client}
+          authentication:
+            superuser: { username: postgres }
+            replication: { username: replicator }
+          # A former primary copies the new one. pg_rewind would be faster, but a fault during it can
+          # leave a server that never starts again.
+          remove_data_directory_on_diverged_timelines: true
+          # With a slot, the backup could acknowledge commits like a synchronous replica.
+          basebackup: [no-slot, checkpoint: fast]
+          parameters:
+            unix_socket_directories: ""
+            # With mmap, a killed server leaves nothing in /dev/shm.
+            dynamic_shared_memory_type: mmap
+            shared_buffers: 32MB
+            wal_retrieve_retry_interval: 200ms
+            # A primary that steps down would otherwise wait a minute for replicas that it cannot reach.
+            wal_sender_timeout: 3s
+    init: patroni --version
+    # dsys has ended the previous server, but until the system has reaped it, it would seem to be running.
+    command: sh -c 'rm -f "$DSYS_DIR/data/postmaster.pid" && exec patroni "$DSYS_DIR/patroni.yml"'
+    # The paths are here because they may have characters that YAML would need quoted.
+    env:
+      PATRONI_POSTGRESQL_DATA_DIR: "{dir}/data"
+      PATRONI_POSTGRESQL_PGPASS: "{dir}/pgpass"
+      LC_ALL: C
+    ready: pg_isready -h 127.0.0.1 -p {port.client} -U postgres
+    url: postgres://postgres@{address.client}/postgres
+    install: *install
+    allowRoot: false
+
+url: postgres://postgres@{leader.address}/postgres
+
+# A driver that gets no URL reads the PG variables. Without them, it would use the server on port 5432.
+appEnv:
+  DATABASE_URL: "{url}"
+  PGHOST: 127.0.0.1
+  PGPORT: "{leader.proxy-port}"
+  PGUSER: postgres
+  PGDATABASE: postgres
+
+adapter: ./adapter.mjs
