@@ -178,7 +178,9 @@ async function begin(options: RandomFaultOptions, kind: RandomFaultKind): Promis
   const members = system.nodes.map(nodeId);
   const fault = generateFault(random, { kind, at: tick(0), members, victims });
   if (fault.kind === 'power-cut' && system.cutPower !== undefined) {
-    const end = await system.cutPower(random.chance(0.5) ? (options.targets ?? system.nodes) : victims);
+    const end = await system.cutPower(
+      random.chance(0.5) ? (options.targets ?? system.nodes) : victims,
+    );
     return { end, effect: { kind: 'power-cut' } };
   }
   if (fault.kind === 'power-cut') {
