@@ -57,11 +57,11 @@ const table: readonly (readonly [name: string, anomaly: string | null, words: st
   ['power-cut/redis', 'lost-element', `--recipe redis ${powerCuts} --settle 5s`],
   ['power-cut/redis-control', null, `--recipe redis ${powerCuts} --set appendfsync=always`],
   ['power-cut/etcd-control', null, `--recipe etcd ${powerCuts} --time 20s`],
-  ['power-cut/postgres-control', null, `--recipe postgres ${powerCuts} --time 15s`],
+  ['power-cut/postgres-control', null, `--recipe postgres ${powerCuts} --time 30s`],
   [
     'power-cut/postgres-asynchronous',
     'lost-element',
-    `--recipe postgres ${powerCuts} --settle 5s --set synchronous-commit=off`,
+    `--recipe postgres ${powerCuts} --time 15s --settle 5s --set synchronous-commit=off`,
   ],
   ['orders/retry', 'duplicate-element', orders],
   ['orders/control', null, `${orders} --set idempotency-key=on`],

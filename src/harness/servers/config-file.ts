@@ -49,6 +49,7 @@ export const serviceKeys = [
 ];
 
 const portsMax = 16;
+const redirectionsMax = 1000;
 const namePattern = /^[a-z][a-z0-9_-]{0,23}$/i;
 const hint = 'docs/reference/configuration.md describes the file';
 
@@ -126,6 +127,7 @@ function readServices(found: YamlValue, settings: Texts): readonly Service[] {
   if (twice !== undefined) found.fail(`the name ${twice} is used twice`, 'rename a service');
   if (nodes.length > ranges.nodes.max)
     found.fail(`there are ${nodes.length} nodes`, `at most ${ranges.nodes.max} are possible`);
+  assertFewRedirections(found, services);
   const cycle = findCycle(services);
   if (cycle !== null)
     found
@@ -136,6 +138,19 @@ function readServices(found: YamlValue, settings: Texts): readonly Service[] {
         'remove one of these dependencies',
       );
   return services;
+}
+
+/** The proxy needs a port for each node with `redirect` and each port of another node. */
+function assertFewRedirections(found: YamlValue, services: readonly Service[]): void {
+  const callers = serverNodes({ services: services.filter(({ redirects }) => redirects) }).length;
+  const needed = services
+    .map(({ count, ports, redirects }) => count * ports.length * (callers - (redirects ? 1 : 0)))
+    .reduce((sum, each) => sum + each);
+  if (needed > redirectionsMax)
+    found.fail(
+      `\`redirect\` needs ${needed} ports of the proxy, and at most ${redirectionsMax} are possible`,
+      'use fewer nodes, or fewer ports',
+    );
 }
 
 function findCycle(services: readonly Service[]): readonly string[] | null {

@@ -231,6 +231,13 @@ test.each([
     'did you mean {db1.address}?',
   ],
   [app('command: ./b {db1.port}'), 6, 'would bypass the proxy', 'use {db1.proxy-port}'],
+  [app('command: ./b {db1.port}'), 6, 'would bypass the proxy', '`redirect: true`'],
+  [
+    db('command: ./a', 'count: 30', 'ports: [a, b]', 'redirect: true'),
+    1,
+    'needs 1740 ports',
+    'fewer',
+  ],
   [`${db('command: ./a {port}')}setup: ./b {address}\n`, 4, 'has no value here', '{db1.address}'],
   [`${db('command: ./a')}adapter: nowhere.mjs\n`, 4, 'does not exist', ''],
   [db('command: ./a').replace('db', 'leader'), 2, 'another meaning', ''],

@@ -1,6 +1,7 @@
 // Cuts the power of a user's servers: kills them, and then drops what they have not synced. If the launcher
 // may have missed a sync, nothing is dropped and the cut fails, because a correct server could look broken.
 
+import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
@@ -8,8 +9,7 @@ import type { Cluster } from '../../cluster/cluster.ts';
 import type { ClusterEvent } from '../../cluster/events.ts';
 import { withStartLock } from '../../cluster/lock-files.ts';
 import { killNode } from '../../cluster/processes/node-process.ts';
-import { upstreamOf } from '../layout.ts';
-import { dataDirectory, serversOf } from '../sites.ts';
+import { dataDirectory } from '../sites.ts';
 import {
   applyUndoLogs,
   deleteUndoLogs,
@@ -36,8 +36,9 @@ export function undoPlaceOf(cluster: Cluster, node: string): UndoPlace {
 
 /** Makes all that the nodes have written so far durable. */
 export function keepAllWrites(cluster: Cluster): void {
-  for (const node of serversOf(cluster).hasPowerCuts ? cluster.nodes : [])
-    if (upstreamOf(cluster, node) === null) deleteUndoLogs(undoPlaceOf(cluster, node));
+  const places = cluster.nodes.map((node) => undoPlaceOf(cluster, node));
+  // A node has no logs if it has not been started under the launcher.
+  for (const place of places) if (existsSync(place.logs)) deleteUndoLogs(place);
 }
 
 /** Cuts the power of these running nodes at once. */

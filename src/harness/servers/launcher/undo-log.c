@@ -224,7 +224,8 @@ static bool record_write(const File *file, int64_t offset, int64_t length) {
   int log = openat(logs, file->key, O_WRONLY | O_CREAT | O_APPEND | O_CLOEXEC, 0600);
   if (log < 0 && errno != EISDIR) give_up("create an undo log");
   if (log < 0) return false;
-  int source = open(file->path, O_RDONLY | O_CLOEXEC);
+  // Without O_NONBLOCK, this would wait for the server if it has a lease on the file.
+  int source = open(file->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
   bool is_recorded = source >= 0 && !has_sync_attribute(source) &&
                      lseek(log, 0, SEEK_END) + replaced <= LOG_BYTES_MAX &&
                      add_record(log, source, (Record){size, offset, replaced});
