@@ -152,10 +152,12 @@ class ServerWorkload {
     await Promise.allSettled(all);
     const [{ faults, steps }, lose] = await Promise.all(all);
     const lost = lose === 0 ? {} : { lose };
+    const { powerCuts } = this.#system;
+    const { 'power-cut': _, ...effective } = faults.effective;
     this.#reads.steps = steps;
     this.#faults = {
       injected: { ...faults.injected, ...lost },
-      effective: { ...faults.effective, ...lost },
+      effective: { ...effective, ...(powerCuts > 0 && { 'power-cut': powerCuts }), ...lost },
     };
   }
 

@@ -24,6 +24,8 @@ export class WorkloadSystem extends ServerSystem {
   failure: string | null = null;
   /** The periods during which a node was down that have already ended. */
   readonly downtimes: Downtime[] = [];
+  /** How many power cuts were carried out. One that was refused has not taken effect. */
+  powerCuts = 0;
   readonly #work: ServerWork;
   readonly #stop = new AbortController();
   readonly #killedAt = new Map<string, number>();
@@ -58,6 +60,7 @@ export class WorkloadSystem extends ServerSystem {
       await super.act(action, target);
       if (action !== 'kill' && action !== 'power-cut') return;
       this.#lastKill = action;
+      if (action === 'power-cut') this.powerCuts += 1;
       for (const node of nodes) this.#killedAt.set(node, recorder.now());
     } catch (cause) {
       if (!(cause instanceof DsysError)) throw cause;

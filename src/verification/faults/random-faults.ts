@@ -1,6 +1,7 @@
 // The faults of a workload: one after the other, at random, until the workload is over. Unlike a plan, each
 // is chosen when it starts, because half of them target the current leader.
 
+import { assert } from '../../core/model/assert.ts';
 import { quorumOf } from '../../core/model/configuration.ts';
 import { type NodeId, nodeId, tick } from '../../core/model/ids.ts';
 import { pick, type Random, shuffled } from '../../core/model/random.ts';
@@ -64,6 +65,7 @@ const lastsMsMax = 2 * lastsMs[1];
 const restMs = [200, 1500] as const;
 /** How long most disks are slowed down before a power cut, so that they have unsynced data to lose. */
 const busyMs = 200;
+const afterPowerCutMs = 1000;
 
 interface RandomFaultOptions {
   readonly system: SystemUnderTest;
@@ -93,9 +95,9 @@ export async function injectRandomFaults(options: RandomFaultOptions): Promise<F
     if (isOver()) break;
     if (kind === 'power-cut') {
       // The first cut hits all targets, because then no replica can bring a lost write back.
-      const end = await system.cutPower?.(options.targets ?? system.nodes);
-      injected.push({ kind });
-      await end?.();
+      const { effect, end } = await cutPowerOfServers(options, options.targets ?? system.nodes);
+      injected.push(effect);
+      await end();
       continue;
     }
     const { effect, lastedMs } = await failLeader(options, kind);
@@ -177,12 +179,8 @@ async function begin(options: RandomFaultOptions, kind: RandomFaultKind): Promis
   const victims = await generateVictims(options);
   const members = system.nodes.map(nodeId);
   const fault = generateFault(random, { kind, at: tick(0), members, victims });
-  if (fault.kind === 'power-cut' && system.cutPower !== undefined) {
-    const end = await system.cutPower(
-      random.chance(0.5) ? (options.targets ?? system.nodes) : victims,
-    );
-    return { end, effect: { kind: 'power-cut' } };
-  }
+  if (fault.kind === 'power-cut' && system.cutPower !== undefined)
+    return cutPowerOfServers(options, random.chance(0.5) ? (options.targets ?? members) : victims);
   if (fault.kind === 'power-cut') {
     const busy = members.filter((node) => node !== fault.node);
     return { end: await cutPower(system, busy), effect: { kind: 'power-cut' } };
@@ -220,6 +218,24 @@ async function cutPower(system: SystemUnderTest, busy: readonly NodeId[]): Promi
     for (const end of ends) await end();
     await system.act('start', 'all');
   };
+}
+
+/**
+ * The fault ends when the servers have recovered and worked for a while. They can take seconds to recover,
+ * and a cut before that would have no acknowledged writes to lose.
+ */
+async function cutPowerOfServers(
+  { system, isOver }: RandomFaultOptions,
+  nodes: readonly string[],
+): Promise<StartedFault> {
+  assert(system.cutPower !== undefined, 'the system consists of servers of the user');
+  const start = await system.cutPower(nodes);
+  const end = async (): Promise<void> => {
+    await start();
+    while (!isOver() && (await system.adapter?.missing())) await system.sleep(pollMs);
+    await sleepUntil(system, afterPowerCutMs, isOver);
+  };
+  return { end, effect: { kind: 'power-cut' } };
 }
 
 /** Picks a minority of the targets. It often includes the leader, whose faults matter most. */

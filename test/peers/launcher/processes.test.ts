@@ -25,8 +25,8 @@ test.each([
 });
 
 test('a missing program is reported as the shell does', async () => {
-  const { exitCode, stderr } = await launch([], 'no-such-program');
-  expect([exitCode, stderr]).toEqual([127, 'dsys: no-such-program: No such file or directory']);
+  const { exitCode, stderr } = await launch([], './missing');
+  expect([exitCode, stderr]).toEqual([127, 'dsys: ./missing: No such file or directory']);
 });
 
 test.each(['guard', 'supervisor'])('no process stays if the %s is killed', async (victim) => {
@@ -96,7 +96,7 @@ const { EINVAL, EBUSY, EPERM } = constants.errno;
 test.each([
   [
     'no compiler',
-    () => 'CC=no-such-compiler',
+    () => 'CC=./no-such-compiler',
     /no-such-compiler is not installed.*install a C compiler/s,
   ],
   ['an old kernel', () => `${programs.calls} seccomp ${EINVAL}`, /Linux 5.19 or newer/],

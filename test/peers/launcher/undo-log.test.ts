@@ -151,6 +151,7 @@ test('on a full disk the server goes on, and the logs are no longer trusted', as
   symlinkSync('/dev/full', log);
   expect(await write('more', 0)).toBe(4);
   expect(readProblem(machine.place)).toBe('cannot write an undo log: No space left on device');
+  expect(readdirSync(machine.place.logs)).toEqual([]);
 });
 
 // Root may inspect every process.

@@ -70,7 +70,6 @@ function refusal(what: string, hint: string): DsysError {
 export function launcherHint(lines: readonly string[]): string | undefined {
   const [, name] = /dsys launcher: (.+) is turned off/.exec(lines.join('\n')) ?? [];
   return (
-    name &&
-    `if the server needs ${name}, turn that off in its settings: power cuts cannot follow it`
+    name && `fix what its log says; if the server needs ${name}, turn that off in its settings`
   );
 }

@@ -56,11 +56,15 @@ static bool has_given_up;
 static Change changes[CHANGES_MAX];
 static int change_count;
 
+static void keep_all(void);
+
 void give_up(const char *what) {
   if (has_given_up) return;
   has_given_up = true;
   // This overwrites the blanks that the file was created with, so it also works on a full disk.
   if (dprintf(problem, "cannot %s: %s", what, strerror(errno)) < 0) fail(what);
+  // The logs are of no use now, and the server may need their space.
+  keep_all();
 }
 
 // These errors mean that the caller has died, or that its call will fail too. Others may hide a sync.
