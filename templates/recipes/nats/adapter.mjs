@@ -1,10 +1,16 @@
 // A client of one JetStream stream with three replicas. Each element of a set is a message.
 
+const noResponders = '503';
+const notFound = '404';
+const readsAtOnce = 200;
+
+/** @type {import('dsys/testing').AdapterModule<any>} */
 export default ({ require }) => {
   const { connect } = require('nats');
   const streams = async (client) => (await client.jetstreamManager({ timeout: 1000 })).streams;
   const groupOf = async (client) => (await (await streams(client)).info('sets')).cluster;
   return {
+    services: ['node'],
     open: ({ url }) => connect({ servers: url, reconnect: false, ignoreClusterUpdates: true }),
     close: (client) => client.close(),
     async setUp(client) {
@@ -12,20 +18,28 @@ export default ({ require }) => {
     },
     isReady: async (client) => (await groupOf(client)).replicas.every(({ current }) => current),
     isLeader: async (client) => (await groupOf(client)).leader === client.info.server_name,
-    // 503: no server listens to the subject.
-    hadNoEffect: ({ code }) => code === '503',
+    // JetStream's election timeout is between 4 and 9 seconds, and cannot be set.
+    failoverMs: 10_000,
+    hadNoEffect: ({ code }) => code === noResponders,
     workloads: {
       set: {
         add: (client, key, element) => client.jetstream().publish(`sets.${key}`, `${element}`),
         async read(client, key) {
           const all = await streams(client);
-          const { last_seq } = (await all.info('sets')).state;
-          const elements = [];
-          for (let seq = 1; seq <= last_seq; seq++) {
-            const message = await all.getMessage('sets', { seq });
-            if (message.subject === `sets.${key}`) elements.push(Number(message.string()));
+          const { last_seq: last } = (await all.info('sets')).state;
+          const get = (seq) =>
+            all.getMessage('sets', { seq }).catch((error) => {
+              if (error.code !== notFound) throw error;
+            });
+          const messages = [];
+          while (messages.length < last) {
+            const length = Math.min(readsAtOnce, last - messages.length);
+            const batch = Array.from({ length }, (_, at) => get(messages.length + at + 1));
+            messages.push(...(await Promise.all(batch)));
           }
-          return elements;
+          return messages
+            .filter((message) => message?.subject === `sets.${key}`)
+            .map((message) => Number(message.string()));
         },
       },
     },

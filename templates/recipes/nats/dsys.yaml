@@ -1,4 +1,9 @@
-# NATS JetStream, with nothing but what docs/guide/adapters.md describes.
+# yaml-language-server: $schema=../../dsys.schema.json
+# Three NATS servers with JetStream. The adapter needs the driver in the current project: npm install nats
+
+# Debian installs the server there.
+path: [/usr/sbin]
+
 services:
   node:
     count: 3
@@ -11,4 +16,6 @@ services:
     # It succeeds when JetStream has a leader.
     ready: curl --fail http://127.0.0.1:{port.monitor}/healthz
     url: nats://{address.client}
+    install: "install NATS and curl: sudo apt install nats-server curl, or brew install nats-server"
+
 adapter: ./adapter.mjs
