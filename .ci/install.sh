@@ -45,7 +45,7 @@ install_program() {
     postgres) apt_install postgresql && stop_service postgresql ;;
     patroni) apt_install patroni python3-etcd ;;
     promtool) apt_install prometheus && stop_service prometheus ;;
-    redis-server | nats-server) apt_install "$1" && stop_service "$1" ;;
+    redis-server | nats-server | rabbitmq-server) apt_install "$1" && stop_service "$1" ;;
     mongod) install_mongodb ;;
     go) apt_install golang-go && prefer_debian go ;;
     python3 | rustc) apt_install "$1" && prefer_debian "$1" ;;

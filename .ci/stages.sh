@@ -260,7 +260,7 @@ stage_archive() {
 # PostgreSQL refuses to run as root, so root becomes nobody. That user may be unable to read the project, Node.js or
 # the settings of npm, and therefore gets copies and installed drivers.
 stage_recipes() {
-  need etcd redis-server postgres patroni mongod nats-server lsof curl
+  need etcd redis-server postgres patroni mongod nats-server rabbitmq-server lsof curl
   local copy=$work/recipes as=() drivers tests code=0
   mkdir -p "$copy/dsys" "$copy/bin"
   cp -R .oclif.manifest.json bench bin dist node_modules package.json src templates test tsconfig*.json "$copy/dsys"

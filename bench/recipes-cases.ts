@@ -63,6 +63,9 @@ const table: readonly (readonly [name: string, anomaly: string | null, words: st
     'lost-element',
     `--recipe postgres ${powerCuts} --time 15s --settle 5s --set synchronous-commit=off`,
   ],
+  ['nats/power-cut', 'lost-element', `--recipe nats ${powerCuts} --settle 20s`],
+  ['nats/control', null, '--recipe nats --workload set --faults kill --time 20s'],
+  ['rabbitmq/control', null, '--recipe rabbitmq --workload set --faults split --time 20s'],
   ['orders/retry', 'duplicate-element', orders],
   ['orders/control', null, `${orders} --set idempotency-key=on`],
 ];

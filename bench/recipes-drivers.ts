@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 
-const drivers = ['mongodb@7.10.1', 'nats@2.29.3'];
+const drivers = ['amqplib@2.4.4', 'mongodb@7.10.1', 'nats@2.29.3'];
 
 /**
  * Returns a project that has them, which it creates in this directory. For a user who cannot reach the npm

@@ -198,17 +198,11 @@ describe('init --recipe, in a directory with spaces and quotes', () => {
   });
 });
 
-describe('NATS JetStream, which is not a recipe', () => {
-  const file = (name: string) => join(root, 'test/peers/nats', name);
+describe.each(['nats', 'rabbitmq'])('%s', (recipe) => {
   const run = async (...words: string[]) => {
-    const config = ['--config', file('dsys.yaml'), '--workload', 'set', '--json'];
-    return JSON.parse((await dsys(project, 'run', ...config, ...words)).stdout);
+    const source = ['--recipe', recipe, '--workload', 'set', '--timeout', '5m', '--json'];
+    return JSON.parse((await dsys(project, 'run', ...source, ...words)).stdout);
   };
-
-  test('needs fewer than 60 lines', () => {
-    const texts = ['dsys.yaml', 'adapter.mjs'].map((name) => readFileSync(file(name), 'utf8'));
-    expect(texts.join('').split('\n').length).toBeLessThan(60);
-  });
 
   test('is valid without faults', async () => {
     expect(await run('--duration', '2s')).toMatchObject({ verdict: 'valid', errors: [] });
