@@ -101,7 +101,9 @@ await runProgram({
     const results = new Map(casesNamed(only).map((each) => [each, [] as Attempt[]]));
     const home = mkdtempSync(join(tmpdir(), 'dsys-recipes-'));
     cleanup(() => rm(home, { recursive: true, force: true }));
-    const needsDrivers = [...results.keys()].some(({ name }) => /^(mongodb|nats|rabbitmq)/.test(name));
+    const needsDrivers = [...results.keys()].some(({ name }) =>
+      /^(mongodb|nats|rabbitmq)/.test(name),
+    );
     const place = { home, cwd: needsDrivers ? projectWithDrivers(home) : home, cleanup };
     for (let round = 0; round < rounds; round++)
       for (const [each, runs] of results) {

@@ -129,7 +129,7 @@ export default class Run extends DsysCommand<typeof Run> {
     const { workload } = flags;
     if (workload === undefined) assertNoWorkloadFlags(flags);
     assertIsolation(flags.isolation);
-    const config = await describeServers(sourceOf([args.server ?? []].flat(), flags));
+    const config = await describeServers(await sourceOf([args.server ?? []].flat(), flags));
     const title = ['run', flags.recipe ?? [], workload ?? []].flat().join(' ');
     return withArtifacts({ title, flags, output, configuration: config }, (reporting) => {
       if (workload !== undefined) return test(config, flags, reporting);
@@ -160,17 +160,17 @@ function planFor({ servers }: ServerConfig, flags: RunFlags) {
   );
 }
 
-function sourceOf(
+async function sourceOf(
   words: readonly string[],
   { recipe, config, upstream: upstreams, set = [], ready, nodes, faults, ...flags }: RunFlags,
-): ServerSource {
+): Promise<ServerSource> {
   const settings = set.map((text) => {
     const [, key, value] = /^([^=]+)=(.*)$/s.exec(text) ?? [];
     if (key === undefined) throw usage(`--set expects KEY=VALUE, found ${JSON.stringify(text)}`);
     return [key, value];
   });
   const isNamed = words.length > 0 || (recipe ?? config ?? upstreams) !== undefined;
-  if (!isNamed && !existsSync(configName)) throw missingSource();
+  if (!isNamed && !existsSync(configName)) throw await missingSource();
   const command = words.length > 0 ? words : undefined;
   return {
     command,
@@ -266,13 +266,13 @@ async function test(
   return presentVerdict(plan, result, output);
 }
 
-function missingSource(): DsysError {
+/** Beside the file of another tool, the error has the dsys.yaml that corresponds to it. */
+async function missingSource(): Promise<DsysError> {
   const error = usage('SERVER, --recipe, --config or --upstream is missing');
-  const file = findFileOfAnotherTool();
-  if (file === undefined) return error;
-  return error.with({
-    hint: advice`${dsys`run --config ${file}`} shows a dsys.yaml for that file`,
-  });
+  const config = findFileOfAnotherTool();
+  const refusal = config && (await describeServers({ config }).catch((cause) => cause));
+  if (!(refusal instanceof DsysError)) return error;
+  return error.with({ message: `${error.message}; ${refusal.message}`, hint: refusal.advice });
 }
 
 function usage(message: string): DsysError {

@@ -1,7 +1,7 @@
 // The recipes, on the real servers: Redis, PostgreSQL, MongoDB, etcd, and NATS with curl. Drivers are
 // installed into a temporary folder. PostgreSQL needs a user other than root.
 
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';

@@ -26,7 +26,7 @@ export function refuseProcfile(file: string, text: string): void {
     ],
   );
   throw refusal(
-    `${file} is a Procfile, which dsys does not read`,
+    `${file} lists processes in a format that dsys does not read`,
     'save this as dsys.yaml',
     services,
   );

@@ -28,7 +28,7 @@ export function formatCounterexample(all: readonly Step[]): readonly string[] {
 }
 
 /**
- * Returns the last step of each connection that was opened after a fault and has never got past its handshake.
+ * Returns the last step of each connection that was opened after a fault and never got past its handshake.
  * Handshakes are otherwise left out, but a client that is stuck in one would seem not to have reconnected.
  */
 function endsOfUnusedConnections(steps: readonly Step[]): ReadonlySet<Step> {

@@ -18,4 +18,8 @@ services:
     url: nats://{address.client}
     install: "install NATS and curl: sudo apt install nats-server curl, or brew install nats-server"
 
+appEnv:
+  NATS_URL: "{url}"
+  NATS_SERVERS: "{node.addresses}"
+
 adapter: ./adapter.mjs

@@ -10,7 +10,9 @@ const ignore = () => undefined;
 function publish({ channel }, message) {
   const content = Buffer.from(JSON.stringify(message));
   return new Promise((resolve, reject) => {
-    channel.sendToQueue(queue, content, { persistent: true }, (error) => (error ? reject(error) : resolve()));
+    channel.sendToQueue(queue, content, { persistent: true }, (error) =>
+      error ? reject(error) : resolve(),
+    );
   });
 }
 
@@ -38,7 +40,8 @@ export default ({ require }) => {
           await client.channel.prefetch(prefetchMax);
           return new Promise((resolve, reject) => {
             const onDelivery = (delivery) => {
-              if (delivery === null) return reject(new Error('the server has cancelled the consumer'));
+              if (delivery === null)
+                return reject(new Error('the server has cancelled the consumer'));
               const message = JSON.parse(delivery.content);
               if (message.marker === marker) resolve([...elements]);
               else if (message.key === key) elements.push(message.element);

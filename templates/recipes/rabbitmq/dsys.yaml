@@ -50,4 +50,7 @@ services:
     url: amqp://{address}
     install: "install RabbitMQ: sudo apt install rabbitmq-server"
 
+appEnv:
+  AMQP_URL: "{url}"
+
 adapter: ./adapter.mjs
