@@ -52,6 +52,9 @@ services:
         postgresql:
           listen: 127.0.0.1:{port.client}
           connect_address: {address.client}
+          # Relative, because pg_ctl passes the directory through a shell.
+          data_dir: data
+          pgpass: pgpass
           authentication:
             superuser: { username: postgres }
             replication: { username: replicator }
@@ -70,12 +73,9 @@ services:
             wal_sender_timeout: 3s
     init: patroni --version
     # dsys has ended the previous server, but until the system has reaped it, it would seem to be running.
-    command: sh -c 'rm -f "$DSYS_DIR/data/postmaster.pid" && exec patroni "$DSYS_DIR/patroni.yml"'
-    # The paths are here because they may have characters that YAML would need quoted.
-    env:
-      PATRONI_POSTGRESQL_DATA_DIR: "{dir}/data"
-      PATRONI_POSTGRESQL_PGPASS: "{dir}/pgpass"
-      LC_ALL: C
+    command: sh -c 'cd "$DSYS_DIR" && rm -f data/postmaster.pid && exec patroni patroni.yml'
+    # On macOS, the server refuses to start without a valid locale.
+    env: { LC_ALL: C }
     ready: pg_isready -h 127.0.0.1 -p {port.client} -U postgres
     url: postgres://postgres@{address.client}/postgres
     install: *install
