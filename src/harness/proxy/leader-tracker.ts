@@ -25,9 +25,11 @@ export async function trackLeader(
       const { leaders = [], followers } = (await askRoles(cluster, current)) ?? {};
       const [leader = current] = leaders;
       if (leader === undefined || leader === current) continue;
-      current = leader;
       onMove(nodeId(leader));
-      recordEvent(cluster.paths, { kind: 'roles', detail: { leaders, followers } });
+      // The first leader may have led since before the proxy started, so it is no event.
+      if (current !== undefined)
+        recordEvent(cluster.paths, { kind: 'roles', detail: { leaders, followers } });
+      current = leader;
       log(`{leader.address} leads to ${leader}`);
     } catch (cause) {
       // The adapter may have been edited since the start. The proxy must go on serving meanwhile.

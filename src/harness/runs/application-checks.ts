@@ -18,7 +18,7 @@ export interface CheckedApplication {
 const everyMs = 10;
 const responseMsMax = 2000;
 /** A time without a success counts as an outage from this length on, even if no request has failed. */
-const outageMsMin = 500;
+const outageMsMin = 1000;
 /** How many requests must succeed in a row. A pool may still have broken connections after the first. */
 const streakMin = 50;
 
