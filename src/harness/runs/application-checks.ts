@@ -2,7 +2,7 @@
 // Requests do not wait for each other, so one that hangs does not make an outage look longer.
 
 import { monotonicMs } from '../../foundation/real-time.ts';
-import { pause } from '../cluster/wait-until.ts';
+import { pause, type WaitLimit, waitUntil } from '../cluster/wait-until.ts';
 
 export type ApplicationEvent =
   | { readonly kind: 'down'; readonly node: string; readonly reason: string }
@@ -21,6 +21,7 @@ const responseMsMax = 2000;
 const outageMsMin = 1000;
 /** How many requests must succeed in a row. A pool may still have broken connections after the first. */
 const streakMin = 50;
+const warmUpRequests = 10;
 
 export class ApplicationChecks {
   readonly node: string;
@@ -31,7 +32,7 @@ export class ApplicationChecks {
   lastFailure: string | null = null;
   readonly #url: string;
   readonly #onEvent: (event: ApplicationEvent) => void;
-  #succeededAtMs = monotonicMs();
+  #succeededAtMs = 0;
   #longestOutageMs = 0;
   #isDown = false;
   #streak = 0;
@@ -60,9 +61,26 @@ export class ApplicationChecks {
     this.#streak = 0;
   }
 
+  /**
+   * Sends requests, which are not counted, until a few succeed in a row. The first ones are often slow,
+   * which must not look like an outage. Returns why the application does not work, or null.
+   */
+  async warmUp(limit: WaitLimit): Promise<string | null> {
+    let failure: string | null = null;
+    const ask = async (): Promise<true | null> => {
+      failure = null;
+      for (let sent = 0; sent < warmUpRequests && failure === null; sent++)
+        failure = await this.send();
+      return failure === null || null;
+    };
+    await waitUntil({ ...limit, everyMs, ask });
+    return failure;
+  }
+
   /** Sends requests until `signal` aborts, and then waits for their outcomes. */
   async repeat(signal: AbortSignal): Promise<void> {
     const pending = new Set<Promise<unknown>>();
+    this.#succeededAtMs = monotonicMs();
     for (; !signal.aborted; await pause(everyMs)) {
       const check = this.#check().finally(() => pending.delete(check));
       pending.add(check);

@@ -62,7 +62,7 @@ const pollMs = 100;
 
 /** Injects faults until the signal aborts. Rejects if one cannot be started or ended. */
 export function injectUntilAborted(cluster: Cluster, plan: FaultPlan, options: FaultRunOptions) {
-  return withRun(cluster, plan, options, (run) => run.inject(() => false));
+  return withRun(cluster, plan, options, (run) => run.inject(Number.POSITIVE_INFINITY));
 }
 
 /** Injects faults for the time of the plan, and checks that the application works afterwards. */
@@ -91,7 +91,7 @@ class FaultRun {
   readonly #checks: readonly ApplicationChecks[];
   readonly #failovers: Failovers;
   readonly #over = new AbortController();
-  readonly #watching: Promise<unknown>;
+  #watching: Promise<unknown> | undefined;
   #faults: FaultCounts = { injected: {}, effective: {} };
 
   constructor(
@@ -110,18 +110,28 @@ class FaultRun {
       const { address } = endpointOf(cluster, node, { isDirect: true });
       return path ? [new ApplicationChecks({ node, address, path }, options.onEvent)] : [];
     });
-    const checks = this.#checks.map((each) => each.repeat(this.#over.signal));
-    this.#watching = Promise.allSettled([this.#watchLeaders(), ...checks]);
   }
 
-  async inject(isOver: () => boolean): Promise<void> {
-    const { faults: kinds, targets, seed } = this.#plan;
+  /** Injects faults for `timeMs`, or until `isOver`. Rejects if the application fails without them. */
+  async inject(timeMs: number, isOver = () => false): Promise<void> {
+    const { faults: kinds, targets, seed, settleMs } = this.#plan;
+    const { signal } = this.#options;
+    for (const checks of this.#checks) {
+      const failure = await checks.warmUp({ timeoutMs: settleMs, signal });
+      if (failure === null) continue;
+      const message = `${checks.node} does not work even without faults: ${failure}`;
+      throw new DsysError({ code: 'not-ready', message });
+    }
+    const checks = this.#checks.map((each) => each.repeat(this.#over.signal));
+    this.#watching = Promise.allSettled([this.#watchLeaders(), ...checks]);
+    const endMs = monotonicMs() + timeMs;
     this.#faults = await injectRandomFaults({
       system: this.#system,
       random: seededRandom(`${seed}/faults`),
       kinds,
       targets,
-      isOver: () => this.#options.signal.aborted || this.#system.failure !== null || isOver(),
+      isOver: () =>
+        signal.aborted || this.#system.failure !== null || monotonicMs() >= endMs || isOver(),
     });
     if (this.#system.failure !== null) throw this.#system.failure;
   }
@@ -154,8 +164,10 @@ class FaultRun {
   /** Returns null if the servers and the application work after the faults. */
   async #injectAndRecover(): Promise<Finding | null> {
     const { timeMs, settleMs } = this.#plan;
-    const endMs = monotonicMs() + timeMs;
-    await this.inject(throttled(() => monotonicMs() >= endMs || this.#findCrash() !== null));
+    await this.inject(
+      timeMs,
+      throttled(() => this.#findCrash() !== null),
+    );
     const missing = await this.#waitFor(() => this.#missingInServers());
     if (missing !== '')
       return this.#findCrash() ?? unknown(`the servers have not recovered: ${missing}`);

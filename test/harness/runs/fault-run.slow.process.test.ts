@@ -33,6 +33,12 @@ test.each([
     1,
     /INVALID app1 does not work 8 s after .* 503/,
   ],
+  [
+    'flaky',
+    `${failover} --time 1s --settle 1s`,
+    2,
+    /UNKNOWN app1 does not work even without faults/,
+  ],
   ['idle', `${failover} --time 8s`, 2, /UNKNOWN GET \/ also succeeds while app1 is cut off/],
   [
     'none',

@@ -5,9 +5,11 @@ import { createServer } from 'node:http';
 const { PORT, DATABASE_URL } = process.env;
 const flaw = process.argv[2];
 let hasFailed = false;
+let requests = 0;
 
 async function write() {
   if (flaw === 'idle') return true;
+  if (flaw === 'flaky' && requests++ % 2 === 1) return false;
   if (flaw === 'gives-up' && hasFailed) return false;
   const request = { method: 'POST', body: '{"key":"k","value":"v"}' };
   const isOk = await fetch(DATABASE_URL, request).then(
