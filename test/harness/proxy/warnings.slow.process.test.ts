@@ -47,6 +47,7 @@ test('a connection that bypasses the proxy is named by the fault, by status and 
   const { stdout, stderr } = await dsys('isolate node1 --json');
   expect(JSON.parse(stdout).warnings).toMatchObject([{ ...warning, faults: ['f1'] }]);
   expect(stderr).toMatch(`node1 to node2 at port ${told[1]?.DSYS_PORT}`);
+  expect(stderr).toContain('`redirect: true`');
   expect((await dsys('status')).stdout).toMatch(
     /isolated \(bypassed\).*WARNING connections bypass/s,
   );

@@ -1,5 +1,5 @@
 settings:
-  flaw: [none, no-sync, hides-errors, elsewhere]
+  flaw: [none, no-sync, hides-errors, elsewhere, fragile]
   nodes: 2
 services:
   node:

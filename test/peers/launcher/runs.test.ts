@@ -1,6 +1,8 @@
 // `redirect: true` and power cuts through the command line and the library, with the flaws of server.mjs.
 
-import { existsSync } from 'node:fs';
+import { once } from 'node:events';
+import { existsSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { startCluster } from '../../../src/harness/testing/testing.ts';
 import { Lab } from '../../commands/lab.ts';
@@ -45,6 +47,41 @@ test.each([
   expect(result.verdict, result.why).toBe(verdict);
   expect(result.evidence.faults.effective['power-cut']).toBeGreaterThan(0);
   expect(result.evidence.warnings).toContainEqual(expect.stringMatching(warning));
+});
+
+test('a server that does not start after a power cut is named', async () => {
+  expect(await run('fragile', 'power-cut')).toMatchObject({
+    verdict: 'unknown',
+    why: expect.stringMatching(/^node\d did not start again after power-cut: .*EEXIST/),
+  });
+});
+
+test('other commands cut the power of a running cluster, but not as a part of all faults', async () => {
+  const lab = await Lab.open();
+  onTestFinished(() => lab.close());
+  const running = lab.start([
+    'run',
+    '--config',
+    config,
+    '--power-cuts',
+    '--json',
+    '--timeout',
+    '200s',
+  ]);
+  onTestFinished(() => void running.kill('SIGINT'));
+  await once(running.stdout, 'data');
+  const scenario = join(lab.home, 'cut.yaml');
+  writeFileSync(scenario, 'steps:\n  - power-cut: node1\n  - start: node1\n');
+  await lab.succeed(['play', scenario, '--name', 'servers']);
+  expect((await lab.succeed(['events'])).stdout).toMatch(
+    /node1 .* power cut, and lost 0 unsynced bytes/,
+  );
+  const requested = async (faults: string) => {
+    const { json } = await lab.json(['workload', 'set', '--time', '500ms', '--faults', faults]);
+    return json.at('evidence', 'faults', 'requested');
+  };
+  expect(await requested('power-cut')).toEqual(['power-cut']);
+  expect(await requested('all')).not.toContain('power-cut');
 });
 
 test('a test cuts the power of a paused node, and a plain kill loses nothing', async () => {

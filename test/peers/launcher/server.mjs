@@ -7,7 +7,7 @@ import { json } from 'node:stream/consumers';
 
 const { DSYS_INDEX, DSYS_PORT, DSYS_DIR, DSYS_NODE1_PORT, DSYS_SETTINGS_FLAW: flaw } = process.env;
 const path = flaw === 'elsewhere' ? `${DSYS_DIR}/../elements` : `${DSYS_DIR}/elements`;
-const file = openSync(path, 'a');
+const file = openSync(path, flaw === 'fragile' ? 'ax' : 'a');
 
 function store({ key, element, asks }) {
   if (asks === 'pid') return process.pid;

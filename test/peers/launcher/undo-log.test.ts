@@ -74,6 +74,15 @@ test('a write of another thread does not undo a synchronous one that began befor
   expect(await afterCut()).toMatch(/^(XX|YY)nced\+unsynced\+durable$/);
 });
 
+test('a write that races with a sync may be lost, but the writes before the sync are not', async () => {
+  const { machine, file, write, afterCut } = await withUnsyncedFile();
+  // The first result is the id of the thread. Those of the two calls can come in either order.
+  await machine.call('&', 'fsync', file);
+  await write('YY', 0);
+  await machine.nextResult();
+  expect(await afterCut()).toMatch(/^(XX|YY)nced\+unsynced$/);
+});
+
 test('a write is dropped if the change of another thread has ended before it', async () => {
   const { machine, file, write, afterCut } = await withUnsyncedFile();
   const thread = await machine.call('&', 'ftruncate', file, 6);
