@@ -52,6 +52,8 @@ export class Network {
   readonly #hosts: Host[] = [];
   readonly #connections = new Set<Connection>();
   readonly #faults = new Set<LinkFault>();
+  /** For each handshake that a fault delays: what finishes it, and what cancels its timer. */
+  readonly #slowHandshakes = new Map<() => void, () => void>();
   /** The base latency. It is never zero, so that time passes even in an endless exchange of messages. */
   readonly #latency: StreamRule;
   /** How many connections have been made, by their caller and callee. */
@@ -114,6 +116,12 @@ export class Network {
     this.#faults.clear();
     this.#applyFaults();
     for (const connection of this.#connections) connection.heal();
+    // Like the data that a fault has delayed, a handshake does not wait any longer.
+    for (const [finish, cancel] of this.#slowHandshakes) {
+      cancel();
+      this.#scheduler.after(handshakeMs, finish);
+    }
+    this.#slowHandshakes.clear();
   }
 
   #sendSyn(dial: Dial, attempt: number): void {
@@ -130,10 +138,13 @@ export class Network {
       for (const fault of faults)
         if (fault.rule.isBroken && ++fault.refusals === refusalsMax) this.#faults.delete(fault);
       const delayMs = rules.reduce((sum, rule) => sum + 2 * (rule.delayMs ?? 0), handshakeMs);
-      this.#scheduler.after(delayMs, () => {
+      const finish = (): void => {
+        this.#slowHandshakes.delete(finish);
         if (dial.isWanted())
           dial.onResult(isRefused ? 'ECONNREFUSED' : this.#establish(dial), isRefused);
-      });
+      };
+      const cancel = this.#scheduler.after(delayMs, finish);
+      if (delayMs > handshakeMs) this.#slowHandshakes.set(finish, cancel);
     }
   }
 

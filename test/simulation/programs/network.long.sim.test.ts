@@ -359,3 +359,18 @@ test('each fetch is shown with its own line, on a new connection and on a reused
   for (const [, path, line] of shown)
     expect(source[Number(line) - 1]).toContain(`http://api${path}`);
 });
+
+test('heal also ends the latency of a connection that is being opened', async () => {
+  const programs = { echo: () => net.createServer((socket) => socket.resume()).listen(80) };
+  const seen = await outcomes({ programs, faults: ['slow'] }, async ({ sleep, heal }) => {
+    const socket = net.connect(80, 'echo');
+    // The timer makes the search try latencies of several seconds.
+    setTimeout(() => undefined, 30_000).unref();
+    await sleep(20);
+    const wasOpening = socket.connecting;
+    await heal();
+    await sleep(10);
+    return `${wasOpening} ${socket.connecting}`;
+  });
+  expect(seen).toEqual(['false false', 'true false']);
+});
