@@ -44,7 +44,7 @@ const table: readonly (readonly [name: string, anomaly: string | null, words: st
     null,
     `${lists} --time 25s --isolation serializable --faults kill,pause`,
   ],
-  ['failover/asynchronous', 'lost-element', `${failover} --time 10s`],
+  ['failover/asynchronous', 'lost-element', `${failover} --time 10s --settle 15s`],
   ['failover/control', null, `${failover} --time 30s --rate 400 --set synchronous-commit=on`],
   ['patroni/asynchronous', 'lost-element', `${patroni} --time 12s --settle 20s`],
   ['patroni/control', null, `${patroni} --time 30s --rate 400 --set synchronous-mode=on`],
