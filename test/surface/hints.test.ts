@@ -63,6 +63,12 @@ const prose = [
   'chooses',
   'as',
   'adds',
+  'checks',
+  'in',
+  'already',
+  'outside',
+  // The prefix of the launcher's own messages.
+  'launcher',
 ];
 
 function faultOf(
