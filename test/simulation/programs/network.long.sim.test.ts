@@ -365,7 +365,7 @@ test('heal also ends the latency of a connection that is being opened', async ()
   const seen = await outcomes({ programs, faults: ['slow'] }, async ({ sleep, heal }) => {
     const socket = net.connect(80, 'echo');
     // The timer makes the search try latencies of several seconds.
-    setTimeout(() => undefined, 30_000).unref();
+    void sleep(30_000);
     await sleep(20);
     const wasOpening = socket.connecting;
     await heal();
