@@ -26,8 +26,9 @@ import { crashedNodes } from '../cluster/status/probe.ts';
 import { pause, waitUntil } from '../cluster/wait-until.ts';
 import type { LoadedAdapter } from '../servers/adapters/adapter-thread.ts';
 import { waitUntilFormed } from '../servers/adapters/roles.ts';
-import { describePowerCuts } from '../servers/launcher/power-cuts.ts';
+import { describePowerCuts } from '../servers/launcher/cut-evidence.ts';
 import { recordRoles } from '../servers/server-events.ts';
+import { serversOf } from '../servers/sites.ts';
 import { Failovers } from './failovers.ts';
 import { FullReads } from './full-reads.ts';
 import { loseResponses } from './lost-responses.ts';
@@ -241,7 +242,8 @@ class ServerWorkload {
     const { cluster, adapter, plan, recorder, signal } = this.#work;
     const { errors, nodes, all } = this.#clients;
     const [crashed] = crashedNodes(cluster);
-    const cuts = describePowerCuts(readEvents(cluster.paths).slice(this.#earlierEvents));
+    const events = readEvents(cluster.paths).slice(this.#earlierEvents);
+    const cuts = describePowerCuts(serversOf(cluster).services, events);
     const doubts = [
       adapter.thread.bug && `${adapter.thread.name} has a bug: ${adapter.thread.bug}`,
       signal.aborted && 'the workload was interrupted',

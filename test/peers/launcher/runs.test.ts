@@ -2,10 +2,13 @@
 
 import { once } from 'node:events';
 import { existsSync, writeFileSync } from 'node:fs';
+import { connect } from 'node:net';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
+import { clusterPaths } from '../../../src/foundation/home/home.ts';
+import { readProxyState } from '../../../src/harness/cluster/processes/proxy-process.ts';
 import { startCluster } from '../../../src/harness/testing/testing.ts';
-import { Lab } from '../../commands/lab.ts';
+import { eventually, Lab } from '../../commands/lab.ts';
 
 const config = new URL('dsys.yaml', import.meta.url).pathname;
 
@@ -48,6 +51,16 @@ test.each([
   expect(result.evidence.faults.effective['power-cut']).toBeGreaterThan(0);
   expect(result.evidence.warnings).toContainEqual(expect.stringMatching(warning));
 });
+
+test.each(['only-a-log', 'renames'])(
+  'a server that never syncs, but loses nothing because of the flaw %s, is not valid',
+  async (flaw) => {
+    expect(await run(flaw, 'power-cut')).toMatchObject({
+      verdict: 'unknown',
+      why: expect.stringContaining('node has synced no file in its {dir}'),
+    });
+  },
+);
 
 test('a server that does not start after a power cut is named', async () => {
   expect(await run('fragile', 'power-cut')).toMatchObject({
@@ -112,6 +125,24 @@ test('a test cuts the power of a paused node, and a plain kill loses nothing', a
   await cluster.start();
   expect(await post({ key: 'k' })).toEqual([1]);
   await cluster.restart('all');
+});
+
+test('a caller that closes at once is no unknown node if all nodes are redirected', async () => {
+  await using cluster = await startCluster({ config, timeoutMs: 200_000 });
+  await cluster.split('node1');
+  const paths = clusterPaths('test', cluster.home);
+  const { pid } = Object(readProxyState(paths));
+  process.kill(pid, 'SIGSTOP');
+  const caller = connect(Number(new URL(String(cluster.urls.node2)).port), '127.0.0.1');
+  await once(
+    caller.end('hello', () => caller.destroy()),
+    'close',
+  );
+  process.kill(pid, 'SIGCONT');
+  await eventually(() => readProxyState(paths)?.guesses.length === 1);
+  expect(await cluster.warnings()).not.toContainEqual(
+    expect.objectContaining({ kind: 'unknown-caller' }),
+  );
 });
 
 test('a cluster that was started without power cuts says how to get them', async () => {

@@ -1,13 +1,24 @@
 // A set in a file. node1 stores it, and the other nodes forward their requests to the port at which it listens,
 // as a server does that has no address to advertise. The setting `flaw` makes it lose writes.
 
-import { appendFileSync, fdatasyncSync, openSync, readFileSync } from 'node:fs';
+import {
+  appendFileSync,
+  fdatasyncSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  writeFileSync,
+} from 'node:fs';
 import { createServer } from 'node:http';
 import { json } from 'node:stream/consumers';
 
 const { DSYS_INDEX, DSYS_PORT, DSYS_DIR, DSYS_NODE1_PORT, DSYS_SETTINGS_FLAW: flaw } = process.env;
-const path = flaw === 'elsewhere' ? `${DSYS_DIR}/../elements` : `${DSYS_DIR}/elements`;
+const isElsewhere = flaw === 'elsewhere' || flaw === 'only-a-log';
+const path = isElsewhere ? `${DSYS_DIR}/../elements` : `${DSYS_DIR}/elements`;
 const file = openSync(path, flaw === 'fragile' ? 'ax' : 'a');
+const log = flaw === 'only-a-log' ? openSync(`${DSYS_DIR}/log`, 'a') : null;
+// Like most servers, this one syncs something while it starts.
+fdatasyncSync(log ?? file);
 
 function store({ key, element, asks }) {
   if (asks === 'pid') return process.pid;
@@ -17,8 +28,15 @@ function store({ key, element, asks }) {
       .filter((line) => line.startsWith(`${key} `))
       .map((line) => Number(line.split(' ')[1]));
   }
-  appendFileSync(file, `${key} ${element}\n`);
-  if (flaw !== 'no-sync' && flaw !== 'elsewhere') fdatasyncSync(file);
+  const line = `${key} ${element}\n`;
+  if (log !== null) appendFileSync(log, line);
+  if (flaw === 'renames') {
+    writeFileSync(`${path}.new`, readFileSync(path) + line);
+    renameSync(`${path}.new`, path);
+    return null;
+  }
+  appendFileSync(file, line);
+  if (flaw !== 'no-sync' && !isElsewhere) fdatasyncSync(file);
   return null;
 }
 

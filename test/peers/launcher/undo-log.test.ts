@@ -22,6 +22,10 @@ import { compilePrograms, currentDirectory, Machine } from './calls.ts';
 const { O_RDONLY, O_RDWR, O_CREAT, O_TRUNC, O_DSYNC } = constants;
 const programs = compilePrograms();
 
+function logsOf({ place }: Machine): readonly string[] {
+  return readdirSync(place.logs).filter((name) => name !== 'synced');
+}
+
 /** The file `f` has `synced` on the disk, and `XXnced, unsynced` in memory. */
 async function withUnsyncedFile() {
   const machine = new Machine(programs).start();
@@ -46,6 +50,20 @@ test('a cut says how many bytes each file has lost', async () => {
   expect(readFileSync(path, 'utf8')).toBe('synced');
 });
 
+test.each([
+  ['fsync', 'f', 0, true],
+  ['syncfs', 'f', 0, true],
+  ['fsync', '../outside', 0, false],
+  ['close', 'f', O_DSYNC, true],
+  ['close', 'f', 0, false],
+])('%s of %s with the flags %d counts as a sync: %s', async (call, name, flags, hasSynced) => {
+  const machine = new Machine(programs).start();
+  const file = await machine.open(name, O_RDWR | O_CREAT | flags);
+  await machine.call('pwrite64', file, 's:text', 4, 0);
+  await machine.call(call, file);
+  expect(await machine.cutPower()).toMatchObject({ hasSynced });
+});
+
 test.each(['sync', 'syncfs'])('%s keeps all files, but not later writes', async (name) => {
   const { machine, write, afterCut } = await withUnsyncedFile();
   await machine.call(name, await machine.open('other', O_RDWR | O_CREAT));
@@ -67,7 +85,7 @@ test('a write of another thread does not undo a synchronous one that began befor
   const synchronous = await machine.open('f', O_RDWR | O_DSYNC);
   // The splice waits for the pipe, so it begins before the plain write and ends after it.
   await machine.call('&', 'splice', pipe, 0, synchronous, 'p:15', 8, 0);
-  await eventually(() => readdirSync(machine.place.logs).length === 0);
+  await eventually(() => logsOf(machine).length === 0);
   await write('YY', 0);
   writeFileSync(join(machine.root, 'pipe'), '+durable');
   expect(await machine.nextResult()).toBe(8);
@@ -106,7 +124,7 @@ test('a new file does not get the log of a deleted one with the same inode', asy
   const { machine, file } = await withUnsyncedFile();
   await machine.call('unlinkat', currentDirectory, 's:f', 0);
   await machine.call('pwrite64', file, 's:deleted', 7, 0);
-  expect(readdirSync(machine.place.logs)).toEqual([]);
+  expect(logsOf(machine)).toEqual([]);
 });
 
 test('a mapping that can never be written does not keep the file, and one that can is named', async () => {
@@ -137,7 +155,7 @@ test('a file that has become read-only loses its writes, and keeps its mode', as
 
 test('a record that the launcher could not finish is ignored', async () => {
   const { machine, afterCut } = await withUnsyncedFile();
-  const [log = ''] = readdirSync(machine.place.logs);
+  const [log = ''] = logsOf(machine);
   const header = Buffer.from(new BigInt64Array([15n, 2n, 4n]).buffer);
   appendFileSync(join(machine.place.logs, log), Buffer.concat([header, Buffer.from('??')]));
   expect(await afterCut()).toBe('synced');
@@ -155,12 +173,12 @@ test.each([
 
 test('on a full disk the server goes on, and the logs are no longer trusted', async () => {
   const { machine, write } = await withUnsyncedFile();
-  const log = join(machine.place.logs, readdirSync(machine.place.logs)[0] ?? '');
+  const log = join(machine.place.logs, logsOf(machine)[0] ?? '');
   rmSync(log);
   symlinkSync('/dev/full', log);
   expect(await write('more', 0)).toBe(4);
   expect(readProblem(machine.place)).toBe('cannot write an undo log: No space left on device');
-  expect(readdirSync(machine.place.logs)).toEqual([]);
+  expect(logsOf(machine)).toEqual([]);
 });
 
 // Root may inspect every process.

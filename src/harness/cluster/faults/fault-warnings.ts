@@ -9,7 +9,8 @@ import type { ActiveFault } from '../../../foundation/faults/file.ts';
 import { isNetworkEffect } from '../../../foundation/faults/kinds.ts';
 import { directionsOf } from '../../../foundation/faults/proxy/rules.ts';
 import type { FaultWarning } from '../../../foundation/faults/warning.ts';
-import { serviceOf } from '../../servers/layout.ts';
+import { serviceOf, upstreamOf } from '../../servers/layout.ts';
+import { hasLeaderAddress } from '../../servers/leader-address.ts';
 import type { Cluster } from '../cluster.ts';
 import { listSockets, type OpenSocket, type PortPair } from '../ports/port-occupant.ts';
 import { liveProcess, nodesByPid } from '../processes/node-process.ts';
@@ -358,8 +359,20 @@ function clientlessWarnings(
 
 // What the proxy and the signals could not do.
 
+/**
+ * May a connection to a shared address of this node come from another node? One with `redirect` uses
+ * addresses of its own instead, except for that of the leader.
+ */
+function mayBeCalledByNode(cluster: Cluster, callee: string): boolean {
+  const others = cluster.nodes.filter((node) => node !== callee);
+  const isRedirected = (node: string) => serviceOf(cluster, node)?.redirects;
+  const hasOwnAddresses = upstreamOf(cluster, callee) === null && others.every(isRedirected);
+  return !hasOwnAddresses || hasLeaderAddress(cluster.file.servers);
+}
+
 function proxyWarnings(facts: Facts, { guesses, lostRoutes }: ProxyState): readonly FaultWarning[] {
-  const guessed = guesses.map(({ to, asClient, reason }): FaultWarning => {
+  const doubtful = guesses.filter(({ to }) => mayBeCalledByNode(facts.cluster, to));
+  const guessed = doubtful.map(({ to, asClient, reason }): FaultWarning => {
     const guess = asClient ? 'a client, so it may have crossed a cut' : 'a node on the worst link';
     return {
       kind: 'unknown-caller',

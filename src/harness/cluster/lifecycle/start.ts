@@ -7,6 +7,7 @@ import type { NodeStatus } from '../../../core/model/status.ts';
 import type { Db } from '../../../database/client/api.ts';
 import { type Advice, advice, DsysError, dsys, piecesOf } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
+import { forgetSyncs } from '../../servers/launcher/power-cuts.ts';
 import { upstreamOf } from '../../servers/layout.ts';
 import { isServing, waitForServersDespiteFaults } from '../../servers/readiness.ts';
 import { startServer } from '../../servers/server-program.ts';
@@ -298,6 +299,7 @@ async function waitUntilBack(
   const isWhole = !isDisturbed && nodes.every((node) => isServing(cluster, node));
   const names = started.map(({ name }) => name);
   await waitForServersDespiteFaults(cluster, names, { timeoutMs }, isWhole ? 'ready' : 'listening');
+  if (file.servers?.hasPowerCuts) forgetSyncs(cluster, names);
 }
 
 /** The ports that must be free before the node starts. */

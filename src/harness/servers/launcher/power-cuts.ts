@@ -6,12 +6,12 @@ import { join } from 'node:path';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
-import type { ClusterEvent } from '../../cluster/events.ts';
 import { withStartLock } from '../../cluster/lock-files.ts';
 import { killNode } from '../../cluster/processes/node-process.ts';
 import { dataDirectory } from '../sites.ts';
 import {
   applyUndoLogs,
+  deleteSyncMark,
   deleteUndoLogs,
   type Loss,
   readProblem,
@@ -22,8 +22,6 @@ export interface PowerCuts {
   readonly pids: ReadonlyMap<string, number>;
   readonly losses: ReadonlyMap<string, Loss>;
 }
-
-const filesShownMax = 3;
 
 export function undoPlaceOf(cluster: Cluster, node: string): UndoPlace {
   const { root } = nodePaths(cluster.paths, node);
@@ -39,6 +37,11 @@ export function keepAllWrites(cluster: Cluster): void {
   const places = cluster.nodes.map((node) => undoPlaceOf(cluster, node));
   // A node has no logs if it has not been started under the launcher.
   for (const place of places) if (existsSync(place.logs)) deleteUndoLogs(place);
+}
+
+/** Call it when the nodes have started. What a server syncs while it starts says nothing about its writes. */
+export function forgetSyncs(cluster: Cluster, nodes: readonly string[]): void {
+  for (const node of nodes) deleteSyncMark(undoPlaceOf(cluster, node));
 }
 
 /** Cuts the power of these running nodes at once. */
@@ -80,29 +83,4 @@ function dropUnsynced(cluster: Cluster, node: string): Loss {
       cause,
     });
   }
-}
-
-/**
- * Describes the power cuts among these events, for the evidence of a run. `doubt` is set if they could not
- * have dropped anything.
- */
-export function describePowerCuts(events: readonly ClusterEvent[]): {
-  readonly warnings: readonly string[];
-  readonly doubt: string | null;
-} {
-  const losses = events.flatMap(({ detail }) =>
-    'droppedBytes' in detail ? [detail as unknown as Loss] : [],
-  );
-  if (losses.length === 0) return { warnings: [], doubt: null };
-  const bytes = losses.reduce((sum, { droppedBytes }) => sum + droppedBytes, 0);
-  const mapped = [...new Set(losses.flatMap(({ mappedFiles }) => mappedFiles))];
-  const more = mapped.length > filesShownMax ? ` and ${mapped.length - filesShownMax} more` : '';
-  const examples =
-    mapped.length > 0 ? ` (${mapped.slice(0, filesShownMax).join(', ')}${more})` : '';
-  const warning =
-    `power cuts dropped ${bytes} unsynced bytes; these count as durable without a sync: creating, ` +
-    'renaming, truncating and deleting files, files outside {dir}, and files that are mapped for ' +
-    `writing${examples}`;
-  const doubt = 'no server wrote to its {dir} before a power cut, and other files lose nothing';
-  return { warnings: [warning], doubt: losses.some(({ hasWritten }) => hasWritten) ? null : doubt };
 }

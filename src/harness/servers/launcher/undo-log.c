@@ -181,6 +181,11 @@ static bool is_node_data(const File *file) {
          starts_with(name, data_directory);
 }
 
+// Leaves a mark among the logs. A server that survives a power cut without any sync has not been tested.
+static void mark_sync(void) {
+  if (mknodat(logs, "synced", S_IFREG | 0600, 0) != 0 && errno != EEXIST) give_up("mark a sync");
+}
+
 // Returns the number of bytes that the call writes, or -1.
 static int64_t length_of_write(const Call *call) {
   const __u64 *args = call->data.args;
@@ -255,19 +260,23 @@ static void on_write(const Call *call, int argument) {
   int64_t length = length_of_write(call);
   // O_SYNC includes the bit of O_DSYNC. The flags of pwritev2 can sync too, or move the write.
   bool is_plain = !(flags & (O_DSYNC | O_DIRECT)) && (number != SYS_pwritev2 || (int)call->data.args[5] == 0);
+  if (!is_plain) mark_sync();
   if (!is_plain || length < 0) keep_during(call, file.key);
   else if (is_changing(file.key) || !record_write(&file, offset, length)) keep(file.key);
 }
 
 static void on_sync(const Call *call, int argument) {
   File file;
-  if (find_open_file(call, argument, &file)) keep(file.key);
+  if (!find_open_file(call, argument, &file)) return;
+  keep(file.key);
+  if (is_node_data(&file)) mark_sync();
 }
 
 static void on_sync_all(const Call *call, int argument) {
   (void)call;
   (void)argument;
   keep_all();
+  mark_sync();
 }
 
 static void on_change(const Call *call, int argument) {

@@ -41,6 +41,8 @@ export interface Loss {
   readonly mappedFiles: readonly string[];
   /** False if the server has written no file of its directory since it started. */
   readonly hasWritten: boolean;
+  /** False if it has synced none of them since it became ready. */
+  readonly hasSynced: boolean;
 }
 
 /** `Record` in undo-log.c. The old bytes follow it in the log, at `position`. */
@@ -51,6 +53,8 @@ interface UndoRecord {
   readonly position: number;
 }
 
+/** The name of the file that `mark_sync` in undo-log.c creates among the logs. */
+const syncMark = 'synced';
 const recordBytes = 24;
 const problemBytesMax = 200;
 /** A file is restored in blocks of this size, so that memory does not depend on the size of its log. */
@@ -72,6 +76,11 @@ export function startUndoLogs({ data, logs, problem }: UndoPlace): readonly stri
 export function deleteUndoLogs({ logs }: UndoPlace): void {
   for (const entry of readdirSync(logs, { withFileTypes: true }))
     if (entry.isFile()) rmSync(join(logs, entry.name), { force: true });
+}
+
+/** Makes `hasSynced` false until the next sync. */
+export function deleteSyncMark({ logs }: UndoPlace): void {
+  rmSync(join(logs, syncMark), { force: true });
 }
 
 /** Returns why the logs cannot be trusted, or null if they can. */
@@ -100,6 +109,7 @@ export function applyUndoLogs(place: UndoPlace): Loss {
     droppedByFile: Object.fromEntries(dropped.filter(([, bytes]) => bytes > 0)),
     mappedFiles,
     hasWritten,
+    hasSynced: logs.has(syncMark),
   };
 }
 

@@ -1,0 +1,38 @@
+// When the power cuts of a run have tested a server, and when its data was out of their reach.
+
+import { expect, test } from 'vitest';
+import type { Service } from '../../../src/foundation/wire/server-facts.ts';
+import { describePowerCuts } from '../../../src/harness/servers/launcher/cut-evidence.ts';
+
+const services = [
+  { name: 'db', count: 2 },
+  { name: 'queue', count: 1 },
+] as Service[];
+
+function cut(node: string, loss: object = {}) {
+  const nothing = { droppedBytes: 0, mappedFiles: [], hasWritten: true, hasSynced: false };
+  return { node, detail: { ...nothing, ...loss } };
+}
+
+const dropped = { droppedBytes: 9 };
+
+test.each([
+  ['one node has synced', [cut('db1', { hasSynced: true }), cut('db2')], null],
+  ['a replica can have brought the bytes back', [cut('db1', dropped)], null],
+  ['a cut of one replica has dropped nothing', [cut('db1')], /^db has synced no file/],
+  ['all nodes have lost bytes', [cut('db1', dropped), cut('db2', dropped)], /^db has synced no/],
+  ['nothing was written', [cut('db1', { hasWritten: false })], /^no server wrote/],
+])('the doubt when %s', (_, events, doubt) => {
+  expect(describePowerCuts(services, events).doubt).toEqual(doubt && expect.stringMatching(doubt));
+});
+
+test('a service that never syncs is named, also if another one has been tested', () => {
+  const events = [cut('db1', { hasSynced: true }), cut('queue1', dropped)];
+  expect(describePowerCuts(services, events)).toEqual({
+    doubt: null,
+    warnings: [
+      expect.stringContaining('dropped 9 unsynced bytes'),
+      expect.stringMatching(/^queue has synced no file/),
+    ],
+  });
+});
