@@ -5,6 +5,7 @@ import { advice, DsysError, dsys, exitCodes } from '../src/foundation/errors.ts'
 import { ranges, serversName } from '../src/foundation/home/settings.ts';
 import { temporaryName } from '../src/harness/cluster/lifecycle/temporary-cluster.ts';
 import type { NodeReport } from '../src/harness/cluster/status/report.ts';
+import { applicationRateDefault } from '../src/harness/runs/application-checks.ts';
 import { partsOfCluster } from '../src/harness/runs/failure-reports.ts';
 import { assertFaultsOn, assertSupportedOn, possibleFaults } from '../src/harness/runs/workload.ts';
 import type { ServerConfig } from '../src/harness/servers/config-file.ts';
@@ -35,13 +36,22 @@ import {
   presentVerdict,
   recordOnServers,
 } from '../src/ui/cli/server-run.ts';
-import { faultChoices, faultsFlag, fitted, planOf, workloadFlags } from '../src/ui/cli/workload.ts';
+import {
+  faultChoices,
+  faultsFlag,
+  fitted,
+  planOf,
+  rateFlag,
+  workloadFlags,
+} from '../src/ui/cli/workload.ts';
 import { crashLines } from '../src/ui/terminal/status-view.ts';
 import { paletteFor } from '../src/ui/terminal/text.ts';
 import { parseFaultKinds } from '../src/verification/faults/random-faults.ts';
 import { workloadNames } from '../src/verification/workloads/workloads.ts';
 
 const defaultTimeoutMs = 30_000;
+/** The guides use the alias, so an error names both. */
+const durationFlag = '--duration (--time)';
 const serverFaults = possibleFaults('servers');
 
 export default class Run extends DsysCommand<typeof Run> {
@@ -98,6 +108,7 @@ export default class Run extends DsysCommand<typeof Run> {
       options: workloadNames.filter((name) => name !== 'lock'),
     }),
     ...workloadFlags,
+    rate: rateFlag(`; to an application, ${applicationRateDefault}`),
     faults: faultsFlag(serverFaults, 'power-cut'),
     'power-cuts': Flags.boolean({
       description: 'follow what the servers write and sync, so that kill --lose-unsynced works',
@@ -143,18 +154,30 @@ type RunFlags = FlagsOf<typeof Run>;
 
 function assertNoWorkloadFlags(flags: RunFlags): void {
   const firstOf = (...names: (keyof RunFlags)[]) => names.find((name) => flags[name] !== undefined);
-  const ofWorkload = firstOf('rate', 'clients', 'lose', 'isolation');
+  const ofWorkload = firstOf('clients', 'lose', 'isolation');
   if (ofWorkload !== undefined) throw usage(`--${ofWorkload} needs --workload`);
-  const ofFaults = firstOf('duration', 'settle', 'seed');
-  if (ofFaults !== undefined && flags.faults === undefined)
-    throw usage(`--${ofFaults} needs --workload or --faults`);
+  const ofFaults = firstOf('duration', 'settle', 'seed', 'rate');
+  if (ofFaults !== undefined && flags.faults === undefined) {
+    const flag = ofFaults === 'duration' ? durationFlag : `--${ofFaults}`;
+    throw usage(`${flag} needs --workload or --faults`);
+  }
   if (flags.settle !== undefined && flags.duration === undefined)
-    throw usage('--settle needs --workload or --duration');
+    throw usage(`--settle needs --workload or ${durationFlag}`);
+}
+
+function hasCheckedApplication({ servers }: ServerConfig): boolean {
+  return servers.services.some(({ isApplication, readyPath }) => isApplication && readyPath);
+}
+
+function needsApplication(flag: string): DsysError {
+  const error = usage(`${flag} needs --workload, or an application and a request that checks it`);
+  return error.with({ hint: "end the command with: --ready 'GET /health' -- npm start" });
 }
 
 function planFor({ servers }: ServerConfig, flags: RunFlags) {
+  const rate = flags.rate ?? (flags.workload === undefined ? applicationRateDefault : undefined);
   return fitted(
-    planOf(flags.workload ?? '', flags),
+    planOf(flags.workload ?? '', { ...flags, rate }),
     { nodes: serverNodes(servers), servers },
     flags,
   );
@@ -195,6 +218,7 @@ async function serve(
   { output, reporting }: { readonly output: Output; readonly reporting: ReportingOutput },
 ): Promise<CommandResult> {
   const { servers } = config;
+  if (flags.rate !== undefined && !hasCheckedApplication(config)) throw needsApplication('--rate');
   const plan = await planFor(config, flags);
   assertFaultsOn(servers, plan);
   const name = flags.name ?? config.name ?? serversName;
@@ -229,12 +253,7 @@ async function testWithoutWorkload(
   output: ReportingOutput,
 ): Promise<CommandResult> {
   const { servers } = config;
-  if (!servers.services.some(({ isApplication, readyPath }) => isApplication && readyPath))
-    throw usage('--duration needs --workload, or an application and a request that checks it').with(
-      {
-        hint: "end the command with: --ready 'GET /health' -- npm start",
-      },
-    );
+  if (!hasCheckedApplication(config)) throw needsApplication(durationFlag);
   const plan = await planFor(config, flags);
   assertFaultsOn(servers, plan);
   const name = flags.name ?? temporaryName('run');

@@ -1,91 +1,149 @@
-// Sends the `ready` request of an application again and again, and measures for how long it does not succeed.
-// Requests do not wait for each other, so one that hangs does not make an outage look longer.
+// Sends the `ready` request of an application again and again, at a pace that the application can keep up
+// with. The outcomes show its outages, and whether it has recovered.
 
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { pause, type WaitLimit, waitUntil } from '../cluster/wait-until.ts';
+import { type OutageEvent, Outages } from './outages.ts';
+import { type Outcome, SuccessStreak } from './success-streak.ts';
 
-export type ApplicationEvent =
-  | { readonly kind: 'down'; readonly node: string; readonly reason: string }
-  | { readonly kind: 'up'; readonly node: string; readonly outageMs: number };
+export type ApplicationEvent = OutageEvent & { readonly node: string };
 
 export interface CheckedApplication {
   readonly node: string;
   /** The `HOST:PORT` at which the application itself listens. */
   readonly address: string;
   readonly path: string;
+  /** The most requests per second. */
+  readonly rate: number;
 }
 
-const everyMs = 10;
+/** Whether an application has stopped failing. */
+export interface Recovery {
+  /** Why it has not, or null. */
+  readonly failure: string | null;
+  /** How many requests have succeeded in a row. */
+  readonly streak: number;
+}
+
+export const applicationRateDefault = 100;
 const responseMsMax = 2000;
-/** A time without a success counts as an outage from this length on, even if no request has failed. */
+const tickMsMax = 10;
 const outageMsMin = 1000;
-/** How many requests must succeed in a row. A pool may still have broken connections after the first. */
-const streakMin = 50;
+/** How many requests must succeed in a row. A slow application needs only as many as fit into `ms`. */
+const streaks = { usual: 300, least: 20, ms: 10_000 };
 const warmUpRequests = 10;
+const tooManyRequests = 429;
 
 export class ApplicationChecks {
   readonly node: string;
   /** Such as `GET /health`. */
   readonly request: string;
   readonly outcomes = { ok: 0, fail: 0 };
-  /** Why the latest request that failed did so. */
-  lastFailure: string | null = null;
   readonly #url: string;
+  readonly #everyMs: number;
   readonly #onEvent: (event: ApplicationEvent) => void;
-  #succeededAtMs = 0;
-  #longestOutageMs = 0;
-  #isDown = false;
-  #streak = 0;
+  /** How long a request takes without faults. */
+  #usualMs = 0;
+  #outages: Outages | undefined;
+  /** Gets each outcome in the order in which the requests were sent. */
+  #listener: ((outcome: Outcome) => void) | undefined;
 
   constructor(
-    { node, address, path }: CheckedApplication,
+    { node, address, path, rate }: CheckedApplication,
     onEvent: (event: ApplicationEvent) => void,
   ) {
     this.node = node;
     this.request = `GET ${path}`;
     this.#url = `http://${address}${path}`;
+    this.#everyMs = 1000 / rate;
     this.#onEvent = onEvent;
   }
 
   /** The longest outage that has ended, or 0 if there was none. */
   get longestOutageMs(): number {
-    return Math.round(this.#longestOutageMs);
+    return Math.round(this.#outages?.longestMs ?? 0);
   }
 
-  /** True if enough requests have succeeded since the last failure, and since `restartStreak`. */
-  get works(): boolean {
-    return this.#streak >= streakMin;
-  }
-
-  restartStreak(): void {
-    this.#streak = 0;
+  /** Has the application refused the request because dsys sends too many? That is not its fault. */
+  isRateLimit(failure: string | null): boolean {
+    return failure === this.#answers(tooManyRequests);
   }
 
   /**
-   * Sends requests, which are not counted, until a few succeed in a row. The first ones are often slow,
-   * which must not look like an outage. Returns why the application does not work, or null.
+   * Sends requests one by one until a few succeed in a row, and measures them. The very first is often
+   * slow, and is left out. Returns why the application does not work, or null.
    */
   async warmUp(limit: WaitLimit): Promise<string | null> {
     let failure: string | null = null;
     const ask = async (): Promise<true | null> => {
-      failure = null;
-      for (let sent = 0; sent < warmUpRequests && failure === null; sent++)
+      failure = await this.send();
+      let totalMs = 0;
+      for (let sent = 0; sent < warmUpRequests && failure === null; sent++) {
+        if (limit.signal?.aborted) return true;
+        await pause(this.#everyMs);
+        const sentAtMs = monotonicMs();
         failure = await this.send();
-      return failure === null || null;
+        totalMs += monotonicMs() - sentAtMs;
+      }
+      this.#usualMs = totalMs / warmUpRequests;
+      return failure === null || this.isRateLimit(failure) || null;
     };
-    await waitUntil({ ...limit, everyMs, ask });
+    await waitUntil({ ...limit, everyMs: this.#everyMs, ask });
     return failure;
   }
 
-  /** Sends requests until `signal` aborts, and then waits for their outcomes. */
+  /**
+   * Sends requests until `signal` aborts, and then waits for their outcomes. A request waits for those
+   * before it, or a slow application would collect a backlog. But it waits for only twice the usual time
+   * for each that is pending, or one that hangs would make an outage look longer.
+   */
   async repeat(signal: AbortSignal): Promise<void> {
-    const pending = new Set<Promise<unknown>>();
-    this.#succeededAtMs = monotonicMs();
-    for (; !signal.aborted; await pause(everyMs)) {
-      const check = this.#check().finally(() => pending.delete(check));
-      pending.add(check);
+    let inOrder = Promise.resolve();
+    let pending = 0;
+    let sentAtMs = Number.NEGATIVE_INFINITY;
+    for (; !signal.aborted; await pause(Math.min(tickMsMax, this.#everyMs))) {
+      const nowMs = monotonicMs();
+      this.#outages?.checkSilence(nowMs);
+      // A timer may fire up to a millisecond early.
+      const waitedMs = nowMs - sentAtMs + 1;
+      if (waitedMs < Math.max(this.#everyMs, 2 * this.#usualMs * pending)) continue;
+      sentAtMs = nowMs;
+      pending += 1;
+      const outcome = this.#check(nowMs).finally(() => (pending -= 1));
+      inOrder = inOrder.then(() => outcome).then((each) => this.#listener?.(each));
     }
-    await Promise.all(pending);
+    await inOrder;
+  }
+
+  /** From now on, the outcomes are counted and the outages reported. */
+  startCounting(): void {
+    const silenceMsMin = Math.max(outageMsMin, 4 * this.#intervalMs);
+    this.#outages = new Outages(monotonicMs(), silenceMsMin, (event) =>
+      this.#onEvent({ ...event, node: this.node }),
+    );
+  }
+
+  /**
+   * Waits until requests have stopped failing, which must happen within the limit. Call it while `repeat`
+   * runs. It gives up early if `isHopeless` says so of an outcome.
+   */
+  waitForRecovery(
+    { timeoutMs, signal }: WaitLimit,
+    isHopeless: (failure: string | null) => boolean,
+  ): Promise<Recovery> {
+    const beganMs = monotonicMs();
+    const fitting = Math.round(streaks.ms / this.#intervalMs);
+    const lengthMin = Math.min(streaks.usual, Math.max(streaks.least, fitting));
+    const streak = new SuccessStreak(lengthMin, beganMs + timeoutMs);
+    return new Promise((resolve) => {
+      this.#listener = (outcome) => {
+        const { sentAtMs, failure } = outcome;
+        const isOpen = sentAtMs < beganMs || streak.add(outcome) === 'open';
+        if (isOpen && !signal?.aborted && !isHopeless(failure)) return;
+        this.#listener = undefined;
+        resolve({ failure, streak: streak.length });
+      };
+    });
   }
 
   /** Sends one request. Returns why it has failed, or null if it has succeeded. */
@@ -94,7 +152,7 @@ export class ApplicationChecks {
     try {
       const response = await fetch(this.#url, { signal, redirect: 'manual' });
       await response.arrayBuffer();
-      return response.ok ? null : `${this.request} answers ${response.status}`;
+      return response.ok ? null : this.#answers(response.status);
     } catch (cause) {
       if (signal.aborted)
         return `${this.request} gets no response within ${responseMsMax / 1000} s`;
@@ -102,32 +160,19 @@ export class ApplicationChecks {
     }
   }
 
-  async #check(): Promise<void> {
-    const sentAtMs = monotonicMs();
-    const failure = await this.send();
-    if (failure === null) this.#onSuccess();
-    else this.#onFailure(failure, sentAtMs);
+  /** The time between two requests while the application works. */
+  get #intervalMs(): number {
+    return Math.max(this.#everyMs, this.#usualMs);
   }
 
-  #onSuccess(): void {
-    const outageMs = monotonicMs() - this.#succeededAtMs;
-    if (this.#isDown || outageMs >= outageMsMin) {
-      this.#longestOutageMs = Math.max(this.#longestOutageMs, outageMs);
-      this.#onEvent({ kind: 'up', node: this.node, outageMs });
-    }
-    this.outcomes.ok += 1;
-    this.#succeededAtMs = monotonicMs();
-    this.#isDown = false;
-    this.#streak += 1;
+  #answers(status: number): string {
+    return `${this.request} answers ${status}`;
   }
 
-  #onFailure(reason: string, sentAtMs: number): void {
-    this.outcomes.fail += 1;
-    this.lastFailure = reason;
-    this.#streak = 0;
-    // A request from before the latest success says nothing about the present.
-    if (this.#isDown || sentAtMs < this.#succeededAtMs) return;
-    this.#isDown = true;
-    this.#onEvent({ kind: 'down', node: this.node, reason });
+  async #check(sentAtMs: number): Promise<Outcome> {
+    const outcome = { sentAtMs, failure: await this.send() };
+    if (this.#outages !== undefined) this.outcomes[outcome.failure === null ? 'ok' : 'fail'] += 1;
+    this.#outages?.add(outcome, monotonicMs());
+    return outcome;
   }
 }

@@ -27,6 +27,11 @@ export class Failovers {
     return leader && leader.moves - this.#movesBefore;
   }
 
+  /** The node to which that address leads. */
+  get leader(): string | undefined {
+    return readProxyState(this.#cluster.paths)?.leader?.node;
+  }
+
   get doubt(): string | null {
     return this.#isExpected && this.count === 0
       ? 'no other node has become the leader, so no failover was tested; use a longer --duration'

@@ -1,9 +1,10 @@
 // Random faults without a workload: `dsys run --faults`. It tells what happens to the servers and to the
 // application as it happens. A run of a given length ends with a verdict on the application.
 //
-//   faults ─► the servers recover ─► the application works again ─► it fails without its servers
+//   it works ─► faults ─► the servers recover ─► it works again ─► it fails without its servers
 //
-// The last step shows that the application's check depends on the servers. Otherwise it proves nothing.
+// The first step makes the same demands as the fourth, so that only the faults can be to blame. The last
+// shows that the application's check depends on the servers. Otherwise it proves nothing.
 
 import { nodeId } from '../../core/model/ids.ts';
 import { seededRandom } from '../../core/model/random.ts';
@@ -16,7 +17,7 @@ import { injectRandomFaults } from '../../verification/faults/random-faults.ts';
 import type { ProcessAction } from '../../verification/system-under-test.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { crashedNodes } from '../cluster/status/probe.ts';
-import { pause, waitUntil } from '../cluster/wait-until.ts';
+import { pause, type WaitLimit, waitUntil } from '../cluster/wait-until.ts';
 import { type LoadedAdapter, withAdapter } from '../servers/adapters/adapter-thread.ts';
 import { hasAdapter } from '../servers/adapters/roles.ts';
 import { applicationNodes, backendNodes } from '../servers/application.ts';
@@ -28,9 +29,13 @@ import { ServerSystem } from './server-system.ts';
 import type { ServerPlan } from './server-work.ts';
 import { describeCrash } from './workload-system.ts';
 
-export type FaultPlan = Pick<ServerPlan, 'faults' | 'targets' | 'seed' | 'timeMs' | 'settleMs'>;
+export type FaultPlan = Pick<
+  ServerPlan,
+  'faults' | 'targets' | 'seed' | 'timeMs' | 'settleMs' | 'rate'
+>;
 
 export type FaultRunEvent =
+  | { readonly kind: 'begin' }
   | { readonly kind: 'action'; readonly action: ProcessAction; readonly node: string }
   | { readonly kind: 'fault-start' | 'fault-end'; readonly effect: LiveEffect }
   | { readonly kind: 'leader'; readonly node: string }
@@ -54,6 +59,8 @@ export interface ApplicationResult extends Finding {
   /** How many requests to the application have succeeded and failed. */
   readonly outcomes: { readonly ok: number; readonly fail: number };
   readonly longestOutageMs: number;
+  /** How many requests have succeeded in a row after the faults. */
+  readonly finalSuccesses: number;
   readonly warnings: readonly string[];
 }
 
@@ -92,6 +99,8 @@ class FaultRun {
   readonly #failovers: Failovers;
   readonly #over = new AbortController();
   #watching: Promise<unknown> | undefined;
+  #leaders: readonly string[] = [];
+  #finalSuccesses = 0;
   #faults: FaultCounts = { injected: {}, effective: {} };
 
   constructor(
@@ -108,22 +117,20 @@ class FaultRun {
     this.#checks = applicationNodes(serversOf(cluster)).flatMap((node) => {
       const path = serviceOf(cluster, node)?.readyPath;
       const { address } = endpointOf(cluster, node, { isDirect: true });
-      return path ? [new ApplicationChecks({ node, address, path }, options.onEvent)] : [];
+      if (!path) return [];
+      return new ApplicationChecks({ node, address, path, rate: plan.rate }, (event) => {
+        // The end of an outage often follows from a new leader, which must be told first.
+        this.#reportLeaders([this.#failovers.leader ?? []].flat());
+        options.onEvent(event);
+      });
     });
   }
 
   /** Injects faults for `timeMs`, or until `isOver`. Rejects if the application fails without them. */
   async inject(timeMs: number, isOver = () => false): Promise<void> {
-    const { faults: kinds, targets, seed, settleMs } = this.#plan;
+    const { faults: kinds, targets, seed } = this.#plan;
     const { signal } = this.#options;
-    for (const checks of this.#checks) {
-      const failure = await checks.warmUp({ timeoutMs: settleMs, signal });
-      if (failure === null) continue;
-      const message = `${checks.node} does not work even without faults: ${failure}`;
-      throw new DsysError({ code: 'not-ready', message });
-    }
-    const checks = this.#checks.map((each) => each.repeat(this.#over.signal));
-    this.#watching = Promise.allSettled([this.#watchLeaders(), ...checks]);
+    await this.#startWatching();
     const endMs = monotonicMs() + timeMs;
     this.#faults = await injectRandomFaults({
       system: this.#system,
@@ -152,6 +159,7 @@ class FaultRun {
       failovers: this.#failovers.count,
       outcomes: { ok: sum('ok'), fail: sum('fail') },
       longestOutageMs: Math.max(0, ...this.#checks.map((each) => each.longestOutageMs)),
+      finalSuccesses: this.#finalSuccesses,
       warnings,
     };
   }
@@ -161,6 +169,24 @@ class FaultRun {
     await this.#watching;
   }
 
+  get #limit(): WaitLimit {
+    return { timeoutMs: this.#plan.settleMs, signal: this.#options.signal };
+  }
+
+  /** Starts the requests to the application. Rejects if they do not succeed reliably. */
+  async #startWatching(): Promise<void> {
+    for (const checks of this.#checks) assertWorks(checks, await checks.warmUp(this.#limit));
+    const requests = this.#checks.map((each) => each.repeat(this.#over.signal));
+    this.#watching = Promise.allSettled([this.#watchLeaders(), ...requests]);
+    for (const checks of this.#checks) {
+      const isHopeless = (failure: string | null) =>
+        checks.isRateLimit(failure) || (failure !== null && this.#findCrash() !== null);
+      assertWorks(checks, (await checks.waitForRecovery(this.#limit, isHopeless)).failure);
+    }
+    for (const checks of this.#checks) checks.startCounting();
+    this.#options.onEvent({ kind: 'begin' });
+  }
+
   /** Returns null if the servers and the application work after the faults. */
   async #injectAndRecover(): Promise<Finding | null> {
     const { timeMs, settleMs } = this.#plan;
@@ -168,27 +194,31 @@ class FaultRun {
       timeMs,
       throttled(() => this.#findCrash() !== null),
     );
-    const missing = await this.#waitFor(() => this.#missingInServers());
+    const missing = await this.#waitForServers();
     if (missing !== '')
       return this.#findCrash() ?? unknown(`the servers have not recovered: ${missing}`);
-    for (const checks of this.#checks) checks.restartStreak();
-    const failing = await this.#waitFor(() => {
-      const { node, lastFailure } = this.#checks.find(({ works }) => !works) ?? {};
-      const late = `does not work ${settleMs / 1000} s after its servers have recovered`;
-      return node === undefined ? '' : `${node} ${late}: ${lastFailure ?? 'it is too slow'}`;
-    });
-    return this.#findCrash() ?? (failing === '' ? null : { verdict: 'invalid', why: failing });
+    const hasCrashed = throttled(() => this.#findCrash() !== null);
+    const findings = await Promise.all(
+      this.#checks.map(async (checks): Promise<Finding | null> => {
+        const { failure, streak } = await checks.waitForRecovery(this.#limit, hasCrashed);
+        this.#finalSuccesses += streak;
+        if (checks.isRateLimit(failure)) return unknown(rateLimitText(checks));
+        const late = `does not work ${settleMs / 1000} s after its servers have recovered`;
+        const why = `${checks.node} ${late}: ${failure}`;
+        return failure === null ? null : { verdict: 'invalid', why };
+      }),
+    );
+    return this.#findCrash() ?? findings.find((finding) => finding !== null) ?? null;
   }
 
-  /** Waits until nothing is missing, or a node has crashed. Returns what is still missing. */
-  async #waitFor(findMissing: () => Promise<string> | string): Promise<string> {
+  /** Waits until the servers have recovered, or a node has crashed. Returns what is still missing. */
+  async #waitForServers(): Promise<string> {
     let missing = '';
     const ask = async (): Promise<true | null> => {
-      missing = await findMissing();
+      missing = await this.#missingInServers();
       return missing === '' || this.#findCrash() !== null || null;
     };
-    const { signal } = this.#options;
-    await waitUntil({ ask, everyMs: pollMs, timeoutMs: this.#plan.settleMs, signal });
+    await waitUntil({ ...this.#limit, ask, everyMs: pollMs });
     return missing;
   }
 
@@ -222,6 +252,7 @@ class FaultRun {
       const { node, request } = checks;
       const end = await this.#system.inject({ kind: 'isolate', node: nodeId(node), breaks: false });
       const failure = await checks.send().finally(end);
+      if (checks.isRateLimit(failure)) return rateLimitText(checks);
       if (failure === null)
         return `${request} also succeeds while ${node} is cut off from its servers, so it does not use them`;
     }
@@ -232,15 +263,31 @@ class FaultRun {
 
   async #watchLeaders(): Promise<void> {
     const { adapter } = this.#system;
-    let known: readonly string[] = [];
     for (; adapter !== undefined && !this.#over.signal.aborted; await pause(rolesMs)) {
-      const leaders = await adapter.leaders();
-      for (const node of leaders)
-        if (known.length > 0 && !known.includes(node))
-          this.#options.onEvent({ kind: 'leader', node });
-      if (leaders.length > 0) known = leaders;
+      const { leader } = this.#failovers;
+      this.#reportLeaders(leader === undefined ? await adapter.leaders() : [leader]);
     }
   }
+
+  #reportLeaders(leaders: readonly string[]): void {
+    const known = this.#leaders;
+    for (const node of leaders)
+      if (known.length > 0 && !known.includes(node))
+        this.#options.onEvent({ kind: 'leader', node });
+    if (leaders.length > 0) this.#leaders = leaders;
+  }
+}
+
+function assertWorks(checks: ApplicationChecks, failure: string | null): void {
+  if (failure === null) return;
+  const message = checks.isRateLimit(failure)
+    ? rateLimitText(checks)
+    : `${checks.node} does not work even without faults: ${failure}`;
+  throw new DsysError({ code: 'not-ready', message });
+}
+
+function rateLimitText({ node, request }: ApplicationChecks): string {
+  return `${node} limits the rate of ${request} (status 429); lift its limit, or use a lower --rate`;
 }
 
 function unknown(why: string): Finding {

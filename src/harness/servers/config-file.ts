@@ -5,6 +5,7 @@ import { existsSync } from 'node:fs';
 import { dirname, isAbsolute, resolve } from 'node:path';
 import { readGivenFile } from '../../foundation/atomic-files.ts';
 import { unknownChoice } from '../../foundation/did-you-mean.ts';
+import { DsysError } from '../../foundation/errors.ts';
 import { parseWhole, ranges } from '../../foundation/home/settings.ts';
 import { isExtension, readYaml, type YamlValue } from '../../foundation/home/yaml.ts';
 import { extendedPath } from '../../foundation/search-path.ts';
@@ -177,11 +178,7 @@ function readService(
   found.expectKeys(serviceKeys, 'a service with a `command`');
   if (found.maybe('upstream') !== null) return readUpstreamService(found, name);
   if (found.maybe('command') === null) found.fail(`the service ${name} has no \`command\``);
-  const values = Object.entries(settings).map(([key, value]) => [`settings.${key}`, value]);
-  const count = optional(found.maybe('count'), (each) => {
-    const text = fill(readArgument(each), Object.fromEntries(values));
-    return each.parsed(() => parseWhole(text, ranges.nodes));
-  });
+  const count = optional(found.maybe('count'), (each) => readCount(each, settings));
   const ready = readReady(found.maybe('ready'));
   return {
     name,
@@ -201,6 +198,23 @@ function readService(
     redirects: found.maybe('redirect')?.oneOf(['true', 'false']) === 'true' || undefined,
     url: optional(found.maybe('url'), readArgument),
   };
+}
+
+function readCount(found: YamlValue, settings: Texts): number {
+  const template = readArgument(found);
+  const values = Object.entries(settings).map(([key, value]) => [`settings.${key}`, value]);
+  const text = fill(template, Object.fromEntries(values));
+  const setting = Object.keys(settings).find((key) => template === `{settings.${key}}`);
+  try {
+    return parseWhole(text, ranges.nodes);
+  } catch (cause) {
+    if (!(cause instanceof DsysError)) throw cause;
+    if (setting === undefined) return found.fail(cause.message);
+    // The value has usually come from the command line, so the line of the file would mislead.
+    throw cause.with({
+      message: `the setting ${setting} is a number of nodes, and ${cause.message}`,
+    });
+  }
 }
 
 /** Servers that others have started. dsys only puts its proxy in front of them. */

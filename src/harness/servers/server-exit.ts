@@ -89,7 +89,7 @@ export interface Obstacle {
 /** The hint for a node that does not listen at the port that dsys has chosen. */
 export function usePort(cluster: Cluster, node: string): string {
   return serviceOf(cluster, node)?.isApplication
-    ? 'let the application listen at the port in $PORT'
+    ? `let the application listen at ${host} and $PORT`
     : `let the server listen at ${host} and {port} or $DSYS_PORT`;
 }
 

@@ -71,10 +71,11 @@ export async function testApplication(
 function resultLines(result: ApplicationResult, logs: string | null): readonly string[] {
   const { verdict, why, outcomes, faults, failovers, longestOutageMs, warnings } = result;
   const survived = `the application works again; its longest outage was ${secondsText(longestOutageMs)}`;
+  const streak = verdict === 'valid' ? `; the last ${result.finalSuccesses} were ok` : '';
   const wrapped = (line: string) =>
     wrapWords(oneLine(line).split(' '), { width: terminalWidth(), indent: '    ' });
   return [
-    `REQUESTS  ${outcomes.ok} ok, ${outcomes.fail} failed`,
+    `REQUESTS  ${outcomes.ok} ok, ${outcomes.fail} failed${streak}`,
     `FAULTS    ${countsText(faults.injected) || 'none'}`,
     ...(failovers === undefined ? [] : [`FAILOVERS ${failovers}`]),
     ...(logs === null ? [] : [`LOGS      ${logs}`]),
@@ -86,13 +87,18 @@ function resultLines(result: ApplicationResult, logs: string | null): readonly s
 }
 
 function createPrinter({ seed }: FaultPlan, output: Output): (event: FaultRunEvent) => void {
-  const beganMs = monotonicMs();
-  output.note(`Random faults, seed ${seed}:`);
-  return (event) =>
-    output.note(`${secondsText(monotonicMs() - beganMs).padStart(9)}  ${describeEvent(event)}`);
+  let beganMs = monotonicMs();
+  return (event) => {
+    if (event.kind === 'begin') {
+      beganMs = monotonicMs();
+      output.note(`Random faults, seed ${seed}:`);
+    } else {
+      output.note(`${secondsText(monotonicMs() - beganMs).padStart(9)}  ${describeEvent(event)}`);
+    }
+  };
 }
 
-function describeEvent(event: FaultRunEvent): string {
+function describeEvent(event: Exclude<FaultRunEvent, { kind: 'begin' }>): string {
   switch (event.kind) {
     case 'action':
       return `${event.action} ${event.node}`;

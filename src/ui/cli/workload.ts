@@ -35,12 +35,13 @@ export function faultsFlag(kinds: readonly string[], extra?: string) {
   return Flags.string({ description, helpValue: 'KINDS' });
 }
 
+export function rateFlag(otherDefault = '') {
+  const description = `operations per second (default ${defaults.rate}${otherDefault})`;
+  return numberFlag({ description, min: 1, max: 100_000 })();
+}
+
 export const workloadFlags = {
-  rate: numberFlag({
-    description: `operations per second (default ${defaults.rate})`,
-    min: 1,
-    max: 100_000,
-  })(),
+  rate: rateFlag(),
   clients: numberFlag({
     description: `number of clients (default ${defaults.clients})`,
     min: 1,

@@ -16,11 +16,12 @@ async function run(flags: string, flaw = 'none') {
   return { code, stdout: stdout.replaceAll(/\s+/g, ' '), stderr };
 }
 
-test('an application that recovers is valid, with its outage', async () => {
-  const { code, stdout, stderr } = await run(`${failover} --ready / --time 8s`);
+test.each(['none', 'slow'])('an application that recovers is valid (flaw %s)', async (flaw) => {
+  const { code, stdout, stderr } = await run(`${failover} --ready / --time 8s`, flaw);
   expect(stdout).toMatch(/FAILOVERS [1-9].* VALID .* longest outage was (?!0\.0)/);
-  expect(stderr).toMatch(/kill db1\n.*app1 is down: GET \/ answers 503.*app1 works again after/s);
-  expect(stderr).toMatch(/db[23] has become the leader/);
+  expect(stderr).toMatch(
+    /kill db1\n.*app1 is down: .*db[23] has become the leader.*app1 works again/s,
+  );
   expect(stderr).not.toContain('kill app1');
   expect(code).toBe(0);
 });
@@ -33,6 +34,8 @@ test.each([
     1,
     /INVALID app1 does not work 8 s after .* 503/,
   ],
+  ['fails-rarely', `${failover} --time 5s --settle 8s`, 1, /INVALID app1 does not work 8 s after/],
+  ['has-a-quota', `${failover} --time 5s --settle 8s`, 2, /UNKNOWN app1 limits the rate of GET/],
   [
     'flaky',
     `${failover} --time 1s --settle 1s`,
@@ -57,7 +60,7 @@ test.each([
   ['--faults kill --time 1s', 64, 'a request that checks it'],
   ['--target db', 64, '--target needs --faults'],
   ['--seed 1', 64, '--seed needs --workload or --faults'],
-  ['--faults kill --rate 5', 64, '--rate needs --workload'],
+  ['--faults kill --rate 5', 64, '--rate needs --workload, or an application'],
   ['--faults kill --target db9', 4, 'node "db9" does not exist'],
 ])('%s is refused', async (flags, exitCode, message) => {
   const { code, stderr } = await run(flags);

@@ -151,6 +151,12 @@ describe('settings', () => {
     });
   });
 
+  test('are named if they give a wrong number of nodes', async () => {
+    await expect(read(text, { size: '0' })).rejects.toThrow(
+      /^the setting size is a number of nodes/,
+    );
+  });
+
   test.each([
     [{ mode: 'save' }, 'did you mean safe?'],
     [{ sise: '1' }, 'did you mean size?'],

@@ -10,6 +10,9 @@ let requests = 0;
 async function write() {
   if (flaw === 'idle') return true;
   if (flaw === 'flaky' && requests++ % 2 === 1) return false;
+  if (flaw === 'fails-rarely' && hasFailed && requests++ % 60 === 59) return false;
+  // This is no flaw: the application serves one request at a time, and about 20 in a second.
+  if (flaw === 'slow') Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);
   if (flaw === 'gives-up' && hasFailed) return false;
   const request = { method: 'POST', body: '{"key":"k","value":"v"}' };
   const isOk = await fetch(DATABASE_URL, request).then(
@@ -21,5 +24,6 @@ async function write() {
 }
 
 createServer(async (_, response) => {
+  if (flaw === 'has-a-quota' && hasFailed) return response.writeHead(429).end();
   response.writeHead((await write()) ? 200 : 503).end(JSON.stringify({ DATABASE_URL }));
 }).listen(PORT, '127.0.0.1');
