@@ -203,7 +203,7 @@ class FaultRun {
         const { failure, streak } = await checks.waitForRecovery(this.#limit, hasCrashed);
         this.#finalSuccesses += streak;
         if (checks.isRateLimit(failure)) return unknown(rateLimitText(checks));
-        const late = `does not work ${settleMs / 1000} s after its servers have recovered`;
+        const late = `still fails requests ${settleMs / 1000} s after its servers have recovered`;
         const why = `${checks.node} ${late}: ${failure}`;
         return failure === null ? null : { verdict: 'invalid', why };
       }),

@@ -32,9 +32,9 @@ test.each([
     'gives-up',
     `${failover} --time 5s --settle 8s`,
     1,
-    /INVALID app1 does not work 8 s after .* 503/,
+    /INVALID app1 still fails requests 8 s after .* 503/,
   ],
-  ['fails-rarely', `${failover} --time 5s --settle 8s`, 1, /INVALID app1 does not work 8 s after/],
+  ['fails-rarely', `${failover} --time 5s --settle 8s`, 1, /INVALID app1 still fails requests 8 s after/],
   ['has-a-quota', `${failover} --time 5s --settle 8s`, 2, /UNKNOWN app1 limits the rate of GET/],
   [
     'flaky',
