@@ -1,6 +1,7 @@
 // A client of one quorum queue, with publisher confirms. Each element of a set is a message.
 
 import { randomUUID } from 'node:crypto';
+import { EventEmitter, on } from 'node:events';
 
 const queue = 'sets';
 /** The largest prefetch count of AMQP. A read cannot return more elements. */
@@ -14,6 +15,15 @@ function publish({ channel }, message) {
       error ? reject(error) : resolve(),
     );
   });
+}
+
+/** A client has only one consumer, because two would take messages from each other. */
+async function consume({ channel }) {
+  const events = new EventEmitter();
+  const deliveries = on(events, 'delivery');
+  await channel.prefetch(prefetchMax);
+  await channel.consume(queue, (delivery) => events.emit('delivery', delivery));
+  return deliveries;
 }
 
 /** @type {import('dsys/testing').AdapterModule<any>} */
@@ -36,18 +46,17 @@ export default ({ require }) => {
         async read(client, key) {
           const marker = randomUUID();
           const elements = [];
+          client.deliveries ??= await consume(client);
           await publish(client, { marker });
-          await client.channel.prefetch(prefetchMax);
-          return new Promise((resolve, reject) => {
-            const onDelivery = (delivery) => {
-              if (delivery === null)
-                return reject(new Error('the server has cancelled the consumer'));
-              const message = JSON.parse(delivery.content);
-              if (message.marker === marker) resolve([...elements]);
-              else if (message.key === key) elements.push(message.element);
-            };
-            client.channel.consume(queue, onDelivery).catch(reject);
-          });
+          for (;;) {
+            const {
+              value: [delivery],
+            } = await client.deliveries.next();
+            if (delivery === null) throw new Error('the server has cancelled the consumer');
+            const message = JSON.parse(delivery.content);
+            if (message.marker === marker) return elements;
+            if (message.key === key) elements.push(message.element);
+          }
         },
       },
     },
