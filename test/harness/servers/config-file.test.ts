@@ -274,9 +274,39 @@ services:
 `;
     const suggestion = await read(compose).then(String, suggestionIn);
     expect(suggestion).toMatch(
-      /db:\s+upstream: 127.0.0.1:5433\s+cache:\s+upstream: 127.0.0.1:6380$/,
+      /db:\s+upstream: 127.0.0.1:5433\s+cache:\s+upstream: 127.0.0.1:6380\s+# left out.*53\/udp/,
     );
     expect(serverNodes(await read(suggestion))).toEqual(['db1', 'cache1']);
+  });
+
+  test.each([
+    ['db', `"\${DSYS_TEST_UNSET:-5433}:5432"`, { db: '127.0.0.1:5433' }],
+    ['db', `"\${FROM_FILE}:5432"`, { db: '127.0.0.1:5434' }],
+    ['db', '"[::1]:5433:5432", "0.0.0.0:81:80"', { db: '[::1]:5433', 'db-80': '127.0.0.1:81' }],
+    ['db', '{ host_ip: 127.0.0.2, published: "5433", target: 1 }', { db: '127.0.0.2:5433' }],
+    ['Rabbit.MQ', '"70-71:80-81", "5672:5672"', { 'Rabbit-MQ': '127.0.0.1:5672' }],
+    ['leader', '"81:80"', { 'leader-2': '127.0.0.1:81' }],
+  ])('is valid for the container %s with the ports %s', async (name, ports, upstreams) => {
+    writeFileSync(join(directory, '.env'), 'FROM_FILE=5434\r\n');
+    const compose = `services:\n  ${name}: { image: any, ports: [${ports}] }`;
+    const { services } = await read(await read(compose).then(String, suggestionIn));
+    const found = services.map((each) => [each.name, each.upstreams?.join()]);
+    expect(Object.fromEntries(found)).toEqual(upstreams);
+  });
+
+  test('runs a line of a Procfile in a shell if it needs one, and `release` only once', async () => {
+    const file = join(directory, 'Procfile');
+    const scripts = [`node app.js -p \${PORT:-3000}`, 'A=1 node a.js', 'node a.js && node b.js'];
+    const lines = scripts.map((script, at) => `${'abc'[at]}: ${script}`);
+    writeFileSync(file, [...lines, 'release: node migrate.js'].join('\n'));
+    const { services, setup } = await read(
+      await readServerConfig(file, {}).then(String, suggestionIn),
+    );
+    expect(services.map(({ command }) => command)).toEqual(
+      scripts.map((each) => ['sh', '-c', each]),
+    );
+    expect(services.map(({ env }) => env)).toEqual([{ PORT: '{port}' }, {}, {}]);
+    expect(setup).toEqual([['sh', '-c', 'node migrate.js']]);
   });
 
   test('has a command for each line of a Procfile', async () => {
