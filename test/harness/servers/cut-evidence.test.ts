@@ -10,7 +10,13 @@ const services = [
 ] as Service[];
 
 function cut(node: string, loss: object = {}) {
-  const nothing = { droppedBytes: 0, mappedFiles: [], hasWritten: true, hasSynced: false };
+  const nothing = {
+    droppedBytes: 0,
+    mappedFiles: [],
+    renamedFiles: [],
+    hasWritten: true,
+    hasSynced: false,
+  };
   return { node, detail: { ...nothing, ...loss } };
 }
 
@@ -35,4 +41,9 @@ test('a service that never syncs is named, also if another one has been tested',
       expect.stringMatching(/^queue has synced no file/),
     ],
   });
+});
+
+test('files that only a rename has kept are named', () => {
+  const events = [cut('db1', { hasSynced: true, renamedFiles: ['data.json'] })];
+  expect(describePowerCuts(services, events).warnings[1]).toContain('without a sync: data.json;');
 });

@@ -64,6 +64,22 @@ test.each([
   expect(await machine.cutPower()).toMatchObject({ hasSynced });
 });
 
+test.each([
+  ['never', ['old']],
+  ['before', []],
+  ['after', []],
+])(
+  'a file that replaces another, and is synced %s, is reported: %j',
+  async (when, renamedFiles) => {
+    const { machine, file } = await withUnsyncedFile();
+    await machine.open('old', O_RDWR | O_CREAT);
+    if (when === 'before') await machine.call('fsync', file);
+    await machine.call('renameat2', currentDirectory, 's:f', currentDirectory, 's:old', 0);
+    if (when === 'after') await machine.call('fsync', file);
+    expect(await machine.cutPower()).toMatchObject({ droppedBytes: 0, renamedFiles });
+  },
+);
+
 test.each(['sync', 'syncfs'])('%s keeps all files, but not later writes', async (name) => {
   const { machine, write, afterCut } = await withUnsyncedFile();
   await machine.call(name, await machine.open('other', O_RDWR | O_CREAT));

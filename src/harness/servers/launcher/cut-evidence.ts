@@ -34,10 +34,11 @@ export function describePowerCuts(
   const unsynced = untested.map(
     ({ name }) => `${name} has synced no file in its {dir}, and ${outOfReach}`,
   );
-  const warning = describeLosses(losses);
-  if (untested.length < writers.length) return { warnings: [warning, ...unsynced], doubt: null };
+  const warnings = [describeLosses(losses), ...describeRenames(losses)];
+  if (untested.length < writers.length)
+    return { warnings: [...warnings, ...unsynced], doubt: null };
   const unwritten = 'no server wrote to its {dir} before a power cut, and other files lose nothing';
-  return { warnings: [warning], doubt: unsynced[0] ?? unwritten };
+  return { warnings, doubt: unsynced[0] ?? unwritten };
 }
 
 /** Without a sync, only a node that was never cut can have brought the dropped bytes back. */
@@ -49,13 +50,24 @@ function isTested(service: Service, losses: readonly NodeLoss[]): boolean {
 
 function describeLosses(losses: readonly Loss[]): string {
   const bytes = losses.reduce((sum, { droppedBytes }) => sum + droppedBytes, 0);
-  const mapped = [...new Set(losses.flatMap(({ mappedFiles }) => mappedFiles))];
-  const more = mapped.length > filesShownMax ? ` and ${mapped.length - filesShownMax} more` : '';
-  const examples =
-    mapped.length > 0 ? ` (${mapped.slice(0, filesShownMax).join(', ')}${more})` : '';
+  const mapped = losses.flatMap(({ mappedFiles }) => mappedFiles);
+  const examples = mapped.length > 0 ? ` (${listOf(mapped)})` : '';
   return (
     `power cuts dropped ${bytes} unsynced bytes; these count as durable without a sync: creating, ` +
     'renaming, truncating and deleting files, files outside {dir}, and files that are mapped for ' +
     `writing${examples}`
   );
+}
+
+function describeRenames(losses: readonly Loss[]): readonly string[] {
+  const files = losses.flatMap(({ renamedFiles }) => renamedFiles);
+  if (files.length === 0) return [];
+  const risk = 'dsys has kept them, but a real power cut can bring the old files back';
+  return [`these files replaced others without a sync: ${listOf(files)}; ${risk}`];
+}
+
+function listOf(files: readonly string[]): string {
+  const names = [...new Set(files)];
+  const more = names.length > filesShownMax ? ` and ${names.length - filesShownMax} more` : '';
+  return `${names.slice(0, filesShownMax).join(', ')}${more}`;
 }

@@ -173,17 +173,27 @@ static bool read_descriptor(const Call *call, int argument, long *position, unsi
   return false;
 }
 
+// Marks are empty files among the logs. They change nothing at a cut, but show what it has tested.
+
+static void mark(const char *name) {
+  if (mknodat(logs, name, S_IFREG | 0600, 0) != 0 && errno != EEXIST) give_up("create a mark");
+}
+
+static void mark_sync(void) { mark("synced"); }
+
+// This mark says that the file has unsynced bytes, which are kept only because it has replaced another.
+static const char *rename_mark(const File *file) {
+  static char name[sizeof(Key) + 8];
+  snprintf(name, sizeof name, "%s.renamed", file->key);
+  return name;
+}
+
 // Recording writes.
 
 static bool is_node_data(const File *file) {
   char name[PATH_MAX] = {0};
   return file->facts.stx_nlink > 0 && readlink(file->path, name, sizeof name - 1) > 0 &&
          starts_with(name, data_directory);
-}
-
-// Leaves a mark among the logs. A server that survives a power cut without any sync has not been tested.
-static void mark_sync(void) {
-  if (mknodat(logs, "synced", S_IFREG | 0600, 0) != 0 && errno != EEXIST) give_up("mark a sync");
 }
 
 // Returns the number of bytes that the call writes, or -1.
@@ -269,6 +279,7 @@ static void on_sync(const Call *call, int argument) {
   File file;
   if (!find_open_file(call, argument, &file)) return;
   keep(file.key);
+  unlinkat(logs, rename_mark(&file), 0);
   if (is_node_data(&file)) mark_sync();
 }
 
@@ -318,7 +329,9 @@ static void on_unknown_change(const Call *call, int argument) {
 // The log must not outlive the file, because a new file may get the same inode within one tick of the clock.
 static void on_unlink(const Call *call, int argument) {
   File file;
-  if (find_named_file(call, argument, argument == 1, AT_SYMLINK_NOFOLLOW, &file)) keep_during(call, file.key);
+  if (!find_named_file(call, argument, argument == 1, AT_SYMLINK_NOFOLLOW, &file)) return;
+  keep_during(call, file.key);
+  unlinkat(logs, rename_mark(&file), 0);
 }
 
 // ext4 and Btrfs write a file's data before a rename that replaces another file, and programs rely on that.
@@ -327,7 +340,10 @@ static void on_rename(const Call *call, int argument) {
   bool is_at = argument == 1;
   if (!find_named_file(call, is_at ? 3 : 1, is_at, AT_SYMLINK_NOFOLLOW, &file)) return;
   keep_during(call, file.key);
-  if (find_named_file(call, argument, is_at, AT_SYMLINK_NOFOLLOW, &file)) keep(file.key);
+  unlinkat(logs, rename_mark(&file), 0);
+  if (!find_named_file(call, argument, is_at, AT_SYMLINK_NOFOLLOW, &file)) return;
+  if (faccessat(logs, file.key, F_OK, 0) == 0) mark(rename_mark(&file));
+  keep(file.key);
 }
 
 #define ALWAYS(name) {.number = SYS_##name}

@@ -39,6 +39,8 @@ export interface Loss {
   readonly droppedByFile: Readonly<Record<string, number>>;
   /** The files that were kept because the server can write to them through memory. */
   readonly mappedFiles: readonly string[];
+  /** The files that were kept without a sync, because they have replaced others. */
+  readonly renamedFiles: readonly string[];
   /** False if the server has written no file of its directory since it started. */
   readonly hasWritten: boolean;
   /** False if it has synced none of them since it became ready. */
@@ -53,8 +55,9 @@ interface UndoRecord {
   readonly position: number;
 }
 
-/** The name of the file that `mark_sync` in undo-log.c creates among the logs. */
+/** The marks that undo-log.c leaves among the logs. */
 const syncMark = 'synced';
+const renameMarkEnd = '.renamed';
 const recordBytes = 24;
 const problemBytesMax = 200;
 /** A file is restored in blocks of this size, so that memory does not depend on the size of its log. */
@@ -96,10 +99,12 @@ export function applyUndoLogs(place: UndoPlace): Loss {
   const startedNs = lstatSync(place.problem, { bigint: true }).mtimeNs;
   const dropped: [name: string, bytes: number][] = [];
   const mappedFiles: string[] = [];
+  const renamedFiles: string[] = [];
   let hasWritten = false;
   for (const [key, { path, stats, names }] of findFiles(place.data)) {
     const name = String(path).slice(place.data.length + 1);
     hasWritten ||= stats.mtimeNs > startedNs;
+    if (logs.has(`${key}${renameMarkEnd}`)) renamedFiles.push(name);
     if (logs.get(key)?.isDirectory()) mappedFiles.push(name);
     else if (logs.has(key) && names === stats.nlink)
       dropped.push([name, restoreFile(path, Number(stats.mode), join(place.logs, key))]);
@@ -108,6 +113,7 @@ export function applyUndoLogs(place: UndoPlace): Loss {
     droppedBytes: dropped.reduce((sum, [, bytes]) => sum + bytes, 0),
     droppedByFile: Object.fromEntries(dropped.filter(([, bytes]) => bytes > 0)),
     mappedFiles,
+    renamedFiles,
     hasWritten,
     hasSynced: logs.has(syncMark),
   };
