@@ -39,6 +39,8 @@ export class ApplicationChecks {
   /** Such as `GET /health`. */
   readonly request: string;
   readonly outcomes = { ok: 0, fail: 0 };
+  /** Set by each failure and each outage. The owner may reset it. */
+  isDisturbed = false;
   readonly #url: string;
   readonly #everyMs: number;
   readonly #onEvent: (event: ApplicationEvent) => void;
@@ -76,13 +78,13 @@ export class ApplicationChecks {
   async warmUp(limit: WaitLimit): Promise<string | null> {
     let failure: string | null = null;
     const ask = async (): Promise<true | null> => {
-      failure = await this.send();
+      failure = await this.#send();
       let totalMs = 0;
       for (let sent = 0; sent < warmUpRequests && failure === null; sent++) {
         if (limit.signal?.aborted) return true;
         await pause(this.#everyMs);
         const sentAtMs = monotonicMs();
-        failure = await this.send();
+        failure = await this.#send();
         totalMs += monotonicMs() - sentAtMs;
       }
       this.#usualMs = totalMs / warmUpRequests;
@@ -118,9 +120,10 @@ export class ApplicationChecks {
   /** From now on, the outcomes are counted and the outages reported. */
   startCounting(): void {
     const silenceMsMin = Math.max(outageMsMin, 4 * this.#intervalMs);
-    this.#outages = new Outages(monotonicMs(), silenceMsMin, (event) =>
-      this.#onEvent({ ...event, node: this.node }),
-    );
+    this.#outages = new Outages(monotonicMs(), silenceMsMin, (event) => {
+      this.isDisturbed = true;
+      this.#onEvent({ ...event, node: this.node });
+    });
   }
 
   /**
@@ -132,9 +135,7 @@ export class ApplicationChecks {
     isHopeless: (failure: string | null) => boolean,
   ): Promise<Recovery> {
     const beganMs = monotonicMs();
-    const fitting = Math.round(streaks.ms / this.#intervalMs);
-    const lengthMin = Math.min(streaks.usual, Math.max(streaks.least, fitting));
-    const streak = new SuccessStreak(lengthMin, beganMs + timeoutMs);
+    const streak = new SuccessStreak(this.#streakMin, beganMs + timeoutMs);
     return new Promise((resolve) => {
       this.#listener = (outcome) => {
         const { sentAtMs, failure } = outcome;
@@ -146,8 +147,17 @@ export class ApplicationChecks {
     });
   }
 
+  /**
+   * Sends requests until one fails, because a cache may answer the first ones. It gives up after half the
+   * time of a streak, since a longer cache could have answered a whole streak. Returns the failure, or null.
+   */
+  findFailure(): Promise<string | null> {
+    const timeoutMs = (this.#streakMin * this.#intervalMs) / 2;
+    return waitUntil({ ask: () => this.#send(), everyMs: this.#everyMs, timeoutMs });
+  }
+
   /** Sends one request. Returns why it has failed, or null if it has succeeded. */
-  async send(): Promise<string | null> {
+  async #send(): Promise<string | null> {
     const signal = AbortSignal.timeout(responseMsMax);
     try {
       const response = await fetch(this.#url, { signal, redirect: 'manual' });
@@ -165,13 +175,19 @@ export class ApplicationChecks {
     return Math.max(this.#everyMs, this.#usualMs);
   }
 
+  get #streakMin(): number {
+    const fitting = Math.round(streaks.ms / this.#intervalMs);
+    return Math.min(streaks.usual, Math.max(streaks.least, fitting));
+  }
+
   #answers(status: number): string {
     return `${this.request} answers ${status}`;
   }
 
   async #check(sentAtMs: number): Promise<Outcome> {
-    const outcome = { sentAtMs, failure: await this.send() };
+    const outcome = { sentAtMs, failure: await this.#send() };
     if (this.#outages !== undefined) this.outcomes[outcome.failure === null ? 'ok' : 'fail'] += 1;
+    this.isDisturbed ||= outcome.failure !== null;
     this.#outages?.add(outcome, monotonicMs());
     return outcome;
   }

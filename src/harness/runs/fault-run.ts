@@ -7,7 +7,7 @@
 // shows that the application's check depends on the servers. Otherwise it proves nothing.
 
 import { nodeId } from '../../core/model/ids.ts';
-import { seededRandom } from '../../core/model/random.ts';
+import { type Random, seededRandom } from '../../core/model/random.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
@@ -25,6 +25,7 @@ import { serviceOf } from '../servers/layout.ts';
 import { endpointOf, serversOf } from '../servers/sites.ts';
 import { ApplicationChecks, type ApplicationEvent } from './application-checks.ts';
 import { Failovers } from './failovers.ts';
+import { phasesOf, sumOf, type Targets } from './fault-phases.ts';
 import { ServerSystem } from './server-system.ts';
 import type { ServerPlan } from './server-work.ts';
 import { describeCrash } from './workload-system.ts';
@@ -69,7 +70,7 @@ const pollMs = 100;
 
 /** Injects faults until the signal aborts. Rejects if one cannot be started or ended. */
 export function injectUntilAborted(cluster: Cluster, plan: FaultPlan, options: FaultRunOptions) {
-  return withRun(cluster, plan, options, (run) => run.inject(Number.POSITIVE_INFINITY));
+  return withRun(cluster, plan, options, (run) => run.injectUntilAborted());
 }
 
 /** Injects faults for the time of the plan, and checks that the application works afterwards. */
@@ -97,11 +98,14 @@ class FaultRun {
   readonly #system: ReportingSystem;
   readonly #checks: readonly ApplicationChecks[];
   readonly #failovers: Failovers;
+  readonly #random: Random;
+  /** The faults of each phase that has ended. */
+  readonly #phases: FaultCounts[] = [];
   readonly #over = new AbortController();
   #watching: Promise<unknown> | undefined;
   #leaders: readonly string[] = [];
   #finalSuccesses = 0;
-  #faults: FaultCounts = { injected: {}, effective: {} };
+  #crash: Finding | null = null;
 
   constructor(
     cluster: Cluster,
@@ -112,6 +116,7 @@ class FaultRun {
     this.#cluster = cluster;
     this.#plan = plan;
     this.#options = options;
+    this.#random = seededRandom(`${plan.seed}/faults`);
     this.#system = new ReportingSystem(cluster, adapter, options.onEvent);
     this.#failovers = new Failovers(cluster, plan, adapter?.failoverMs ?? 0);
     this.#checks = applicationNodes(serversOf(cluster)).flatMap((node) => {
@@ -126,21 +131,10 @@ class FaultRun {
     });
   }
 
-  /** Injects faults for `timeMs`, or until `isOver`. Rejects if the application fails without them. */
-  async inject(timeMs: number, isOver = () => false): Promise<void> {
-    const { faults: kinds, targets, seed } = this.#plan;
-    const { signal } = this.#options;
+  /** Rejects if the application fails without faults. */
+  async injectUntilAborted(): Promise<void> {
     await this.#startWatching();
-    const endMs = monotonicMs() + timeMs;
-    this.#faults = await injectRandomFaults({
-      system: this.#system,
-      random: seededRandom(`${seed}/faults`),
-      kinds,
-      targets,
-      isOver: () =>
-        signal.aborted || this.#system.failure !== null || monotonicMs() >= endMs || isOver(),
-    });
-    if (this.#system.failure !== null) throw this.#system.failure;
+    await this.#inject(this.#plan.targets, Number.POSITIVE_INFINITY, () => false);
   }
 
   async check(): Promise<ApplicationResult> {
@@ -155,7 +149,7 @@ class FaultRun {
       this.#checks.reduce((total, { outcomes }) => total + outcomes[outcome], 0);
     return {
       ...(finding ?? (doubt === null ? { verdict: 'valid' } : unknown(doubt))),
-      faults: this.#faults,
+      faults: sumOf(this.#phases),
       failovers: this.#failovers.count,
       outcomes: { ok: sum('ok'), fail: sum('fail') },
       longestOutageMs: Math.max(0, ...this.#checks.map((each) => each.longestOutageMs)),
@@ -187,28 +181,51 @@ class FaultRun {
     this.#options.onEvent({ kind: 'begin' });
   }
 
-  /** Returns null if the servers and the application work after the faults. */
+  async #inject(targets: Targets, timeMs: number, isOver: () => boolean): Promise<void> {
+    const { signal } = this.#options;
+    const endMs = monotonicMs() + timeMs;
+    const counts = await injectRandomFaults({
+      system: this.#system,
+      random: this.#random,
+      kinds: this.#plan.faults,
+      targets,
+      isOver: () =>
+        signal.aborted || this.#system.failure !== null || monotonicMs() >= endMs || isOver(),
+    });
+    this.#phases.push(counts);
+    if (this.#system.failure !== null) throw this.#system.failure;
+  }
+
+  /** Returns null if the servers and the application work after each phase of the faults. */
   async #injectAndRecover(): Promise<Finding | null> {
-    const { timeMs, settleMs } = this.#plan;
-    await this.inject(
-      timeMs,
-      throttled(() => this.#findCrash() !== null),
-    );
-    const missing = await this.#waitForServers();
-    if (missing !== '')
-      return this.#findCrash() ?? unknown(`the servers have not recovered: ${missing}`);
+    const { timeMs, targets } = this.#plan;
     const hasCrashed = throttled(() => this.#findCrash() !== null);
-    const findings = await Promise.all(
-      this.#checks.map(async (checks): Promise<Finding | null> => {
-        const { failure, streak } = await checks.waitForRecovery(this.#limit, hasCrashed);
-        this.#finalSuccesses += streak;
-        if (checks.isRateLimit(failure)) return unknown(rateLimitText(checks));
-        const late = `still fails requests ${settleMs / 1000} s after its servers have recovered`;
-        const why = `${checks.node} ${late}: ${failure}`;
-        return failure === null ? null : { verdict: 'invalid', why };
-      }),
-    );
-    return this.#findCrash() ?? findings.find((finding) => finding !== null) ?? null;
+    await this.#startWatching();
+    const phases = phasesOf(targets, backendNodes(serversOf(this.#cluster)));
+    for (const nodes of phases) {
+      for (const checks of this.#checks) checks.isDisturbed = false;
+      await this.#inject(nodes, timeMs / phases.length, hasCrashed);
+      const finding = await this.#recover(hasCrashed);
+      if (finding !== null || hasCrashed()) return this.#findCrash() ?? finding;
+    }
+    return this.#findCrash();
+  }
+
+  async #recover(hasCrashed: () => boolean): Promise<Finding | null> {
+    const missing = await this.#waitForServers();
+    if (missing !== '') return unknown(`the servers have not recovered: ${missing}`);
+    const late = `still fails requests ${this.#plan.settleMs / 1000} s after its servers have recovered`;
+    this.#finalSuccesses = 0;
+    const judge = async (checks: ApplicationChecks): Promise<Finding | null> => {
+      const { failure, streak } = await checks.waitForRecovery(this.#limit, hasCrashed);
+      this.#finalSuccesses += streak;
+      if (checks.isRateLimit(failure)) return unknown(rateLimitText(checks));
+      return failure === null
+        ? null
+        : { verdict: 'invalid', why: `${checks.node} ${late}: ${failure}` };
+    };
+    const findings = await Promise.all(this.#checks.map(judge));
+    return findings.find((finding) => finding !== null) ?? null;
   }
 
   /** Waits until the servers have recovered, or a node has crashed. Returns what is still missing. */
@@ -229,8 +246,12 @@ class FaultRun {
     return (await this.#system.adapter?.missing()) ?? '';
   }
 
-  /** The crash of an application is a violation. That of a server leaves the result open. */
+  /**
+   * The crash of an application is a violation. That of a server leaves the result open. It is remembered,
+   * because the end of a fault may start the node again.
+   */
   #findCrash(): Finding | null {
+    if (this.#crash !== null) return this.#crash;
     const applications = applicationNodes(serversOf(this.#cluster));
     // A node without an exit code may be one that a fault is just starting or killing.
     const crashed = crashedNodes(this.#cluster).filter(({ crash }) => crash?.exitCode !== null);
@@ -238,27 +259,31 @@ class FaultRun {
       crashed.find((each) => applications.includes(each.name)) ?? crashed[0] ?? {};
     if (!crash) return null;
     const why = `${name} has crashed: ${describeCrash(crash)}`;
-    return applications.includes(name) ? { verdict: 'invalid', why } : unknown(why);
+    this.#crash = applications.includes(name) ? { verdict: 'invalid', why } : unknown(why);
+    return this.#crash;
   }
 
   /** Returns why a run in which the application has recovered proves too little, or null. */
   async #findDoubt(): Promise<string | null> {
-    if (missedAllFaults({ requested: this.#plan.faults, ...this.#faults }))
+    const requested = this.#plan.faults;
+    if (missedAllFaults({ requested, ...sumOf(this.#phases) }))
       return 'none of the requested faults took effect';
+    if (missedAllFaults({ requested, ...sumOf(this.#phases.slice(-1)) }))
+      return 'no fault took effect after the last one at the application; use a longer --duration';
     const doubt = this.#system.bypass ?? this.#failovers.doubt;
     if (doubt !== null) return doubt;
     this.#system.isSilent = true;
     for (const checks of this.#checks) {
       const { node, request } = checks;
       const end = await this.#system.inject({ kind: 'isolate', node: nodeId(node), breaks: false });
-      const failure = await checks.send().finally(end);
+      const failure = await checks.findFailure().finally(end);
       if (checks.isRateLimit(failure)) return rateLimitText(checks);
+      const cause = 'so it does not use them, or has a cache';
       if (failure === null)
-        return `${request} also succeeds while ${node} is cut off from its servers, so it does not use them`;
+        return `${request} also succeeds while ${node} is cut off from its servers, ${cause}`;
     }
-    const isHit = ({ outcomes, longestOutageMs }: ApplicationChecks) =>
-      outcomes.fail > 0 || longestOutageMs > 0;
-    return this.#checks.some(isHit) ? null : 'the faults have not disturbed the application';
+    const isDisturbed = this.#checks.some((each) => each.isDisturbed);
+    return isDisturbed ? null : 'the faults have not disturbed the application';
   }
 
   async #watchLeaders(): Promise<void> {

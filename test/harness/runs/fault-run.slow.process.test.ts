@@ -16,14 +16,24 @@ async function run(flags: string, flaw = 'none') {
   return { code, stdout: stdout.replaceAll(/\s+/g, ' '), stderr };
 }
 
-test.each(['none', 'slow'])('an application that recovers is valid (flaw %s)', async (flaw) => {
-  const { code, stdout, stderr } = await run(`${failover} --ready / --time 8s`, flaw);
-  expect(stdout).toMatch(/FAILOVERS [1-9].* VALID .* longest outage was (?!0\.0)/);
-  expect(stderr).toMatch(
-    /kill db1\n.*app1 is down: .*db[23] has become the leader.*app1 works again/s,
-  );
-  expect(stderr).not.toContain('kill app1');
-  expect(code).toBe(0);
+test.each(['none', 'slow', 'caches'])(
+  'an application that recovers is valid (flaw %s)',
+  async (flaw) => {
+    const { code, stdout, stderr } = await run(`${failover} --ready / --time 8s`, flaw);
+    expect(stdout).toMatch(/FAILOVERS [1-9].* VALID .* longest outage was (?!0\.0)/);
+    expect(stderr).toMatch(
+      /kill db1\n.*app1 is down: .*db[23] has become the leader.*app1 works again/s,
+    );
+    expect(stderr).not.toContain('kill app1');
+    expect(code).toBe(0);
+  },
+);
+
+test('a restart of the application does not hide that it stays down', async () => {
+  const flags = `${failover} --ready / --time 12s --settle 8s --target app,db`;
+  const { code, stderr } = await run(flags, 'gives-up');
+  expect(stderr.match(/kill \w+/g)?.at(-1)).toMatch(/kill db/);
+  expect(code).toBe(1);
 });
 
 test.each([
@@ -34,7 +44,12 @@ test.each([
     1,
     /INVALID app1 still fails requests 8 s after .* 503/,
   ],
-  ['fails-rarely', `${failover} --time 5s --settle 8s`, 1, /INVALID app1 still fails requests 8 s after/],
+  [
+    'fails-rarely',
+    `${failover} --time 5s --settle 8s`,
+    1,
+    /INVALID app1 still fails requests 8 s after/,
+  ],
   ['has-a-quota', `${failover} --time 5s --settle 8s`, 2, /UNKNOWN app1 limits the rate of GET/],
   [
     'flaky',

@@ -6,6 +6,7 @@ const { PORT, DATABASE_URL } = process.env;
 const flaw = process.argv[2];
 let hasFailed = false;
 let requests = 0;
+let writtenAtMs = 0;
 
 async function write() {
   if (flaw === 'idle') return true;
@@ -13,6 +14,7 @@ async function write() {
   if (flaw === 'fails-rarely' && hasFailed && requests++ % 60 === 59) return false;
   // This is no flaw: the application serves one request at a time, and about 20 in a second.
   if (flaw === 'slow') Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 50);
+  if (flaw === 'caches' && Date.now() < writtenAtMs + 300) return true;
   if (flaw === 'gives-up' && hasFailed) return false;
   const request = { method: 'POST', body: '{"key":"k","value":"v"}' };
   const isOk = await fetch(DATABASE_URL, request).then(
@@ -20,6 +22,7 @@ async function write() {
     (error) => (flaw === 'crashes' ? Promise.reject(error) : false),
   );
   hasFailed ||= !isOk;
+  if (isOk) writtenAtMs = Date.now();
   return isOk;
 }
 
