@@ -30,6 +30,7 @@ static const struct {
     CALL(fdatasync), CALL(sync),     CALL(syncfs),    CALL(truncate),  CALL(sync_file_range),
     CALL(ftruncate), CALL(sendfile), CALL(fallocate), CALL(splice),    CALL(copy_file_range),
     CALL(mmap),      CALL(mprotect), CALL(msync),     CALL(unlinkat),  CALL(renameat2),
+    CALL(socket),
     CALL(linkat),    CALL(prctl),    CALL(io_setup),  CALL(getpid),    CALL(io_uring_setup),
     CALL(seccomp),   CALL(fchmod),   CALL(pidfd_getfd), CALL(process_vm_readv), {"store", STORE},
 };

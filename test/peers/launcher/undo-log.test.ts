@@ -80,6 +80,23 @@ test.each([
   },
 );
 
+test('a descriptor is not mistaken for an earlier one with its number', async () => {
+  const machine = new Machine(programs).start();
+  const unix = 1;
+  const stream = 1;
+  const number = await machine.call('socket', unix, stream, 0);
+  await machine.attempt('write', number, 's:text', 4);
+  for (const [name, flags] of [
+    ['plain', 0],
+    ['synchronous', O_DSYNC],
+  ] as const) {
+    await machine.call('close', number);
+    expect(await machine.open(name, O_RDWR | O_CREAT | flags)).toBe(number);
+    await machine.call('write', number, 's:text', 4);
+  }
+  expect((await machine.cutPower()).droppedByFile).toEqual({ plain: 4 });
+});
+
 test.each(['sync', 'syncfs'])('%s keeps all files, but not later writes', async (name) => {
   const { machine, write, afterCut } = await withUnsyncedFile();
   await machine.call(name, await machine.open('other', O_RDWR | O_CREAT));

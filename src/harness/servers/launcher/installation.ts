@@ -10,6 +10,7 @@ const launcher: NativeCode = {
   sources: [
     `${folder}/launcher.c`,
     `${folder}/launcher.h`,
+    `${folder}/descriptors.c`,
     `${folder}/redirect.c`,
     `${folder}/undo-log.c`,
   ],

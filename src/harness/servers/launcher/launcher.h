@@ -1,4 +1,4 @@
-// What the three parts of the launcher share. launcher.c starts the server and receives its system calls,
+// What the parts of the launcher share. launcher.c starts the server and receives its system calls,
 // redirect.c handles `connect`, and undo-log.c handles the calls that change or sync a file.
 
 #define _GNU_SOURCE
@@ -39,6 +39,20 @@ void select_calls(Selector selector);
 ssize_t read_memory(pid_t thread, uint64_t address, void *buffer, size_t size);
 // Reads the beginning of /proc/THREAD/NAME as a string. Returns false if that fails.
 bool read_proc(pid_t thread, const char *name, char *text, size_t size);
+
+// descriptors.c
+
+typedef struct {
+  long position;
+  unsigned flags;
+  int mount;
+} Descriptor;
+
+// Returns false, and sets errno, if it cannot be read.
+bool read_descriptor(pid_t thread, int number, Descriptor *descriptor);
+bool is_socket(const Descriptor *descriptor);
+// Must be called before `is_socket`.
+void find_mount_of_sockets(void);
 
 // redirect.c
 

@@ -163,12 +163,8 @@ static bool find_named_file(const Call *call, int argument, bool is_at, int flag
   return false;
 }
 
-static bool read_descriptor(const Call *call, int argument, long *position, unsigned *flags) {
-  char name[32];
-  char text[128];
-  snprintf(name, sizeof name, "fdinfo/%d", (int)call->data.args[argument]);
-  if (read_proc(call->pid, name, text, sizeof text))
-    return sscanf(text, "pos: %ld flags: %o", position, flags) == 2;
+static bool find_descriptor(const Call *call, int argument, Descriptor *descriptor) {
+  if (read_descriptor(call->pid, call->data.args[argument], descriptor)) return true;
   give_up_unless_call_fails();
   return false;
 }
@@ -257,15 +253,15 @@ static bool record_write(const File *file, int64_t offset, int64_t length) {
 
 static void on_write(const Call *call, int argument) {
   File file;
-  long position;
-  unsigned flags;
+  Descriptor descriptor;
+  if (!find_descriptor(call, argument, &descriptor) || is_socket(&descriptor)) return;
   if (!find_open_file(call, argument, &file)) return;
   // A file outside the directory may have another name inside, now or later.
-  if (!is_node_data(&file) || !read_descriptor(call, argument, &position, &flags))
-    return keep_during(call, file.key);
+  if (!is_node_data(&file)) return keep_during(call, file.key);
+  unsigned flags = descriptor.flags;
   int number = call->data.nr;
   int64_t given_offset = number == SYS_write || number == SYS_writev ? -1 : (int64_t)call->data.args[3];
-  int64_t offset = given_offset < 0 ? position : given_offset;
+  int64_t offset = given_offset < 0 ? descriptor.position : given_offset;
   if (flags & O_APPEND) offset = file.facts.stx_size;
   int64_t length = length_of_write(call);
   // O_SYNC includes the bit of O_DSYNC. The flags of pwritev2 can sync too, or move the write.
@@ -299,10 +295,9 @@ static void on_change(const Call *call, int argument) {
 // also covers msync and mprotect. A directory in the place of the log marks such a file.
 static void on_shared_mapping(const Call *call, int argument) {
   File file;
-  long position;
-  unsigned flags;
+  Descriptor descriptor;
   if (call->data.args[3] & MAP_ANONYMOUS || !find_open_file(call, argument, &file)) return;
-  if (read_descriptor(call, argument, &position, &flags) && (flags & O_ACCMODE) == O_RDONLY) return;
+  if (find_descriptor(call, argument, &descriptor) && (descriptor.flags & O_ACCMODE) == O_RDONLY) return;
   keep(file.key);
   if (mkdirat(logs, file.key, 0700) != 0 && errno != EEXIST) give_up("mark a mapped file");
 }
@@ -418,6 +413,7 @@ void on_file_call(const Call *call, Response *response) {
 
 void start_undo_logs(const char *data, const char *log_directory, const char *problem_file) {
   data_directory = data;
+  find_mount_of_sockets();
   if ((logs = open(log_directory, O_RDONLY | O_DIRECTORY | O_CLOEXEC)) < 0) fail(log_directory);
   if ((problem = open(problem_file, O_WRONLY | O_CLOEXEC)) < 0) fail(problem_file);
   for (int at = 0; at < HANDLER_COUNT; at++) select_calls(handlers[at].selector);
