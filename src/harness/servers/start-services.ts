@@ -7,6 +7,7 @@
 import { DsysError } from '../../foundation/errors.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import type { Cluster } from '../cluster/cluster.ts';
+import { hasFaults } from '../cluster/faults/faults.ts';
 import { limitDuringFaults } from '../cluster/faults/start-limits.ts';
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../cluster/wait-until.ts';
 import { type LoadedAdapter, withAdapter } from './adapters/adapter-thread.ts';
@@ -18,7 +19,7 @@ import { keepAllWrites } from './launcher/power-cuts.ts';
 import { nodesOfService, serviceOf, startOrder } from './layout.ts';
 import { usesLeaderAddress, waitForLeaderAddress } from './leader-address.ts';
 import { namesLeader } from './placeholders.ts';
-import { waitForServers, waitForServersDespiteFaults } from './readiness.ts';
+import { isServing, waitForServers, waitForServersDespiteFaults } from './readiness.ts';
 import { runSetup } from './server-program.ts';
 import { serversOf } from './sites.ts';
 
@@ -57,6 +58,17 @@ export async function setUpServers(cluster: Cluster, limit: WaitLimit): Promise<
   if (hasAdapter(cluster)) await formCluster(cluster, limit);
   // A real cluster is set up long before its power fails.
   keepAllWrites(cluster);
+}
+
+/**
+ * Gives the servers time to elect a leader before an application starts again, since many exit if their
+ * first query fails. It does not wait while a server is down or a fault is active.
+ */
+export async function waitForBackends(cluster: Cluster, limit: WaitLimit): Promise<void> {
+  const servers = serversOf(cluster);
+  const areUp = backendNodes(servers).every((node) => isServing(cluster, node));
+  if (!areUp || hasFaults(cluster) || !hasAdapter(cluster)) return;
+  await withAdapter(servers, (adapter) => waitUntilFormed(cluster, adapter, limit));
 }
 
 async function formCluster(cluster: Cluster, limit: WaitLimit): Promise<void> {

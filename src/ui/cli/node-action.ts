@@ -35,10 +35,14 @@ export abstract class NodeCommand extends DsysCommand<typeof NodeCommand> {
 
 export const waitingFlags = {
   ...targetFlags,
-  timeout: timeFlag({ description: 'how long to wait (default 10s)' }),
+  timeout: timeFlag({
+    description: 'how long to wait (default 10s; for a server of dsys run to start, 60s)',
+  }),
 };
 
 const defaultTimeoutMs = 10_000;
+/** A real server may have to recover its data, and is killed again if it is late. */
+const serverStartMs = 60_000;
 const doneWords: Readonly<Record<NodeAction, string>> = {
   kill: 'killed',
   stop: 'stopped',
@@ -59,7 +63,8 @@ export async function runAction(options: {
   const { action, words, flags, output, signal = 'SIGKILL', losesUnsynced = false } = options;
   const cluster = await openCluster(flags.name);
   const { actOnNodes } = await import('../../harness/cluster/processes/node-actions.ts');
-  const timeoutMs = flags.timeout ?? defaultTimeoutMs;
+  const startsServer = cluster.file.servers && (action === 'start' || action === 'restart');
+  const timeoutMs = flags.timeout ?? (startsServer ? serverStartMs : defaultTimeoutMs);
   const result = await actOnNodes(cluster, {
     action,
     words,

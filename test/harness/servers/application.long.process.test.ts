@@ -61,3 +61,10 @@ test('the address follows the leader, breaks its old connections, and gets the f
   await cluster.clients('refuse', 'leader');
   await expect(leads(url)).rejects.toThrow();
 });
+
+test('an application starts again only when its servers have a leader', async () => {
+  const cluster = await start({ config, settings, command: ['node', app, 'needs-its-server'] });
+  await cluster.kill('all');
+  await cluster.start();
+  expect((await fetch(cluster.urls.app1 ?? '')).status).toBe(200);
+});

@@ -7,6 +7,7 @@ import type { NodeStatus } from '../../../core/model/status.ts';
 import type { Db } from '../../../database/client/api.ts';
 import { type Advice, advice, DsysError, dsys, piecesOf } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
+import { backendNodes } from '../../servers/application.ts';
 import { forgetSyncs } from '../../servers/launcher/power-cuts.ts';
 import { upstreamOf } from '../../servers/layout.ts';
 import { isServing, waitForServersDespiteFaults } from '../../servers/readiness.ts';
@@ -296,7 +297,8 @@ async function waitUntilBack(
     await waitUntilListening(cluster, started, { timeoutMs });
     return waitUntilResponding(cluster, started, timeoutMs);
   }
-  const isWhole = !isDisturbed && nodes.every((node) => isServing(cluster, node));
+  const needed = file.servers === undefined ? nodes : backendNodes(file.servers);
+  const isWhole = !isDisturbed && needed.every((node) => isServing(cluster, node));
   const names = started.map(({ name }) => name);
   await waitForServersDespiteFaults(cluster, names, { timeoutMs }, isWhole ? 'ready' : 'listening');
   if (file.servers?.hasPowerCuts) forgetSyncs(cluster, names);

@@ -8,7 +8,8 @@ import { nodePaths } from '../../../foundation/home/home.ts';
 import { wallMs } from '../../../foundation/real-time.ts';
 import { cutPowerOfServers } from '../../servers/launcher/power-cuts.ts';
 import type { Loss } from '../../servers/launcher/undo-log.ts';
-import { upstreamOf } from '../../servers/layout.ts';
+import { serviceOf, upstreamOf } from '../../servers/layout.ts';
+import { waitForBackends } from '../../servers/start-services.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
 import { withRunningNodes } from '../connection.ts';
 import { recordEvent } from '../events.ts';
@@ -163,14 +164,20 @@ async function perform(
   return new Map(await Promise.all(nodes.map(async (node) => [node, await act(node)] as const)));
 }
 
-/** Starts the nodes and then the Redis gateway, which needs them. */
+/** Starts the nodes, and then what needs them: applications and the Redis gateway. */
 async function startAll(
   cluster: Cluster,
   names: readonly string[],
   timeoutMs: number,
 ): Promise<ReadonlyMap<string, number>> {
   const nodes = names.filter((name) => cluster.nodes.includes(name));
-  const pids = new Map(nodes.length === 0 ? [] : await bringUp(cluster, nodes, timeoutMs));
+  const applications = nodes.filter((node) => serviceOf(cluster, node)?.isApplication);
+  const others = nodes.filter((node) => !applications.includes(node));
+  const pids = new Map(others.length === 0 ? [] : await bringUp(cluster, others, timeoutMs));
+  if (applications.length > 0) {
+    await waitForBackends(cluster, { timeoutMs });
+    for (const [node, pid] of await bringUp(cluster, applications, timeoutMs)) pids.set(node, pid);
+  }
   for (const name of names.filter((each) => !nodes.includes(each))) {
     const gateway = await resumeGateway(cluster);
     if (gateway !== null) pids.set(name, gateway.pid);
