@@ -14,7 +14,14 @@ export default ({ require }) => {
     open: ({ url }) => connect({ servers: url, reconnect: false, ignoreClusterUpdates: true }),
     close: (client) => client.close(),
     async setUp(client) {
-      await (await streams(client)).add({ name: 'sets', subjects: ['sets.*'], num_replicas: 3 });
+      const stream = { name: 'sets', subjects: ['sets.*'], num_replicas: 3 };
+      // The response waits for an election, and can get lost. Adding the same stream again is harmless.
+      for (;;)
+        try {
+          return void (await (await streams(client)).add(stream));
+        } catch (error) {
+          if (error.code !== 'TIMEOUT') throw error;
+        }
     },
     isReady: async (client) => (await groupOf(client)).replicas.every(({ current }) => current),
     isLeader: async (client) => (await groupOf(client)).leader === client.info.server_name,
