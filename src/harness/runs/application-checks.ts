@@ -31,6 +31,12 @@ const tickMsMax = 10;
 const outageMsMin = 1000;
 /** How many requests must succeed in a row. A slow application needs only as many as fit into `ms`. */
 const streaks = { usual: 300, least: 20, ms: 10_000 };
+/**
+ * Now and then, several requests are sent at once. A pool then has more than one connection, so that a fault
+ * breaks idle ones too, and a later burst uses them. A burst must fit into `rateMs` at the highest rate, and
+ * an application that serves its requests one by one must be able to answer it within `workMs`.
+ */
+const bursts = { everyTurns: 20, size: 5, rateMs: 50, workMs: 1000 };
 const warmUpRequests = 10;
 const tooManyRequests = 429;
 
@@ -39,8 +45,6 @@ export class ApplicationChecks {
   /** Such as `GET /health`. */
   readonly request: string;
   readonly outcomes = { ok: 0, fail: 0 };
-  /** Set by each failure and each outage. The owner may reset it. */
-  isDisturbed = false;
   readonly #url: string;
   readonly #everyMs: number;
   readonly #onEvent: (event: ApplicationEvent) => void;
@@ -64,6 +68,10 @@ export class ApplicationChecks {
   /** The longest outage that has ended, or 0 if there was none. */
   get longestOutageMs(): number {
     return Math.round(this.#outages?.longestMs ?? 0);
+  }
+
+  get isDisturbed(): boolean {
+    return this.outcomes.fail > 0 || this.longestOutageMs > 0;
   }
 
   /** Has the application refused the request because dsys sends too many? That is not its fault. */
@@ -102,17 +110,21 @@ export class ApplicationChecks {
   async repeat(signal: AbortSignal): Promise<void> {
     let inOrder = Promise.resolve();
     let pending = 0;
-    let sentAtMs = Number.NEGATIVE_INFINITY;
-    for (; !signal.aborted; await pause(Math.min(tickMsMax, this.#everyMs))) {
+    let dueMs = 0;
+    let sentAtMs = 0;
+    for (let turn = 0; !signal.aborted; await pause(Math.min(tickMsMax, this.#everyMs))) {
       const nowMs = monotonicMs();
       this.#outages?.checkSilence(nowMs);
-      // A timer may fire up to a millisecond early.
-      const waitedMs = nowMs - sentAtMs + 1;
-      if (waitedMs < Math.max(this.#everyMs, 2 * this.#usualMs * pending)) continue;
+      if (nowMs < Math.max(dueMs, sentAtMs + 2 * this.#usualMs * pending)) continue;
+      const count = turn++ % bursts.everyTurns === 0 ? this.#burstSize : 1;
       sentAtMs = nowMs;
-      pending += 1;
-      const outcome = this.#check(nowMs).finally(() => (pending -= 1));
-      inOrder = inOrder.then(() => outcome).then((each) => this.#listener?.(each));
+      // A timer may fire up to a millisecond early.
+      dueMs = nowMs + count * this.#everyMs - 1;
+      for (let sent = 0; sent < count; sent++) {
+        pending += 1;
+        const outcome = this.#check(nowMs).finally(() => (pending -= 1));
+        inOrder = inOrder.then(() => outcome).then((each) => this.#listener?.(each));
+      }
     }
     await inOrder;
   }
@@ -120,10 +132,9 @@ export class ApplicationChecks {
   /** From now on, the outcomes are counted and the outages reported. */
   startCounting(): void {
     const silenceMsMin = Math.max(outageMsMin, 4 * this.#intervalMs);
-    this.#outages = new Outages(monotonicMs(), silenceMsMin, (event) => {
-      this.isDisturbed = true;
-      this.#onEvent({ ...event, node: this.node });
-    });
+    this.#outages = new Outages(monotonicMs(), silenceMsMin, (event) =>
+      this.#onEvent({ ...event, node: this.node }),
+    );
   }
 
   /**
@@ -175,6 +186,11 @@ export class ApplicationChecks {
     return Math.max(this.#everyMs, this.#usualMs);
   }
 
+  get #burstSize(): number {
+    const fitting = Math.min(bursts.rateMs / this.#everyMs, bursts.workMs / this.#usualMs);
+    return Math.max(1, Math.min(bursts.size, Math.floor(fitting)));
+  }
+
   get #streakMin(): number {
     const fitting = Math.round(streaks.ms / this.#intervalMs);
     return Math.min(streaks.usual, Math.max(streaks.least, fitting));
@@ -187,7 +203,6 @@ export class ApplicationChecks {
   async #check(sentAtMs: number): Promise<Outcome> {
     const outcome = { sentAtMs, failure: await this.#send() };
     if (this.#outages !== undefined) this.outcomes[outcome.failure === null ? 'ok' : 'fail'] += 1;
-    this.isDisturbed ||= outcome.failure !== null;
     this.#outages?.add(outcome, monotonicMs());
     return outcome;
   }

@@ -1,5 +1,5 @@
 // Divides the faults of a run with an application into phases. A fault that restarts the application also
-// repairs it, so the last phase hits only its servers.
+// repairs it, so it must recover from the faults at its servers before it is hit itself.
 
 import type { FaultCounts } from '../../verification/faults/inject-fault.ts';
 
@@ -7,10 +7,10 @@ import type { FaultCounts } from '../../verification/faults/inject-fault.ts';
 export type Targets = readonly string[] | undefined;
 
 export function phasesOf(targets: Targets, backends: readonly string[]): readonly Targets[] {
-  const servers = targets?.filter((node) => backends.includes(node)) ?? [];
-  return servers.length === 0 || servers.length === targets?.length
-    ? [targets]
-    : [targets, servers];
+  if (targets === undefined) return [targets];
+  const servers = targets.filter((node) => backends.includes(node));
+  const applications = targets.filter((node) => !backends.includes(node));
+  return [servers, applications].filter((nodes) => nodes.length > 0);
 }
 
 export function sumOf(phases: readonly FaultCounts[]): FaultCounts {

@@ -105,6 +105,7 @@ class FaultRun {
   #watching: Promise<unknown> | undefined;
   #leaders: readonly string[] = [];
   #finalSuccesses = 0;
+  #isDisturbed: boolean | undefined;
   #crash: Finding | null = null;
 
   constructor(
@@ -203,10 +204,11 @@ class FaultRun {
     await this.#startWatching();
     const phases = phasesOf(targets, backendNodes(serversOf(this.#cluster)));
     for (const nodes of phases) {
-      for (const checks of this.#checks) checks.isDisturbed = false;
       await this.#inject(nodes, timeMs / phases.length, hasCrashed);
       const finding = await this.#recover(hasCrashed);
       if (finding !== null || hasCrashed()) return this.#findCrash() ?? finding;
+      // The first phase decides, because a fault at the application itself always disturbs it.
+      this.#isDisturbed ??= this.#checks.some((each) => each.isDisturbed);
     }
     return this.#findCrash();
   }
@@ -268,8 +270,8 @@ class FaultRun {
     const requested = this.#plan.faults;
     if (missedAllFaults({ requested, ...sumOf(this.#phases) }))
       return 'none of the requested faults took effect';
-    if (missedAllFaults({ requested, ...sumOf(this.#phases.slice(-1)) }))
-      return 'no fault took effect after the last one at the application; use a longer --duration';
+    if (this.#phases.some((counts) => missedAllFaults({ requested, ...counts })))
+      return 'the faults have not hit both the servers and the application; use a longer --duration';
     const doubt = this.#system.bypass ?? this.#failovers.doubt;
     if (doubt !== null) return doubt;
     this.#system.isSilent = true;
@@ -282,8 +284,7 @@ class FaultRun {
       if (failure === null)
         return `${request} also succeeds while ${node} is cut off from its servers, ${cause}`;
     }
-    const isDisturbed = this.#checks.some((each) => each.isDisturbed);
-    return isDisturbed ? null : 'the faults have not disturbed the application';
+    return this.#isDisturbed ? null : 'the faults have not disturbed the application';
   }
 
   async #watchLeaders(): Promise<void> {

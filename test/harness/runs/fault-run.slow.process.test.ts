@@ -32,11 +32,18 @@ test.each(['none', 'slow', 'caches'])(
 test('a restart of the application does not hide that it stays down', async () => {
   const flags = `${failover} --ready / --time 12s --settle 8s --target app,db`;
   const { code, stderr } = await run(flags, 'gives-up');
-  expect(stderr.match(/kill \w+/g)?.at(-1)).toMatch(/kill db/);
+  expect(stderr).not.toContain('kill app1');
   expect(code).toBe(1);
 });
 
+test('a correct application is hit after its servers', async () => {
+  const { code, stderr } = await run(`${failover} --ready / --time 16s --target app,db1`);
+  expect(stderr).toMatch(/kill db1.*kill app1/s);
+  expect(code).toBe(0);
+});
+
 test.each([
+  ['crashes-when-idle', `${failover} --time 8s`, 1, /INVALID app1 has crashed/],
   ['crashes', `${failover} --time 8s`, 1, /INVALID app1 has crashed: .*fetch failed/],
   [
     'gives-up',

@@ -6,6 +6,8 @@ const { PORT, DATABASE_URL } = process.env;
 const flaw = process.argv[2];
 let hasFailed = false;
 let requests = 0;
+let running = 0;
+let hasIdleConnection = false;
 let writtenAtMs = 0;
 
 async function write() {
@@ -21,12 +23,19 @@ async function write() {
     (response) => response.text().then(() => response.ok),
     (error) => (flaw === 'crashes' ? Promise.reject(error) : false),
   );
+  if (flaw === 'crashes-when-idle' && hasIdleConnection && !isOk) process.exit(1);
   hasFailed ||= !isOk;
   if (isOk) writtenAtMs = Date.now();
   return isOk;
 }
 
+if (flaw === 'needs-its-server' && !(await write())) process.exit(1);
+
 createServer(async (_, response) => {
+  running += 1;
+  // Only a pool with several connections has an idle one that can break.
+  hasIdleConnection ||= running > 1;
+  response.on('close', () => (running -= 1));
   if (flaw === 'has-a-quota' && hasFailed) return response.writeHead(429).end();
   response.writeHead((await write()) ? 200 : 503).end(JSON.stringify({ DATABASE_URL }));
 }).listen(PORT, '127.0.0.1');
