@@ -1,7 +1,7 @@
 // A client of one JetStream stream with three replicas. Each element of a set is a message.
 
 const noResponders = '503';
-const notFound = '404';
+const noSuchMessage = 10_037;
 const readsAtOnce = 200;
 
 /** @type {import('dsys/testing').AdapterModule<any>} */
@@ -33,15 +33,17 @@ export default ({ require }) => {
         add: (client, key, element) => client.jetstream().publish(`sets.${key}`, `${element}`),
         async read(client, key) {
           const all = await streams(client);
-          const { last_seq: last } = (await all.info('sets')).state;
-          const get = (seq) =>
-            all.getMessage('sets', { seq }).catch((error) => {
-              if (error.code !== notFound) throw error;
+          const get = (query) =>
+            all.getMessage('sets', query).catch((error) => {
+              if (error.api_error?.err_code !== noSuchMessage) throw error;
             });
+          // Only the leader answers this. The stream's info can also come from a node that has just
+          // restarted, and is then out of date.
+          const last = (await get({ last_by_subj: `sets.${key}` }))?.seq ?? 0;
           const messages = [];
           while (messages.length < last) {
             const length = Math.min(readsAtOnce, last - messages.length);
-            const batch = Array.from({ length }, (_, at) => get(messages.length + at + 1));
+            const batch = Array.from({ length }, (_, at) => get({ seq: messages.length + at + 1 }));
             messages.push(...(await Promise.all(batch)));
           }
           return messages
