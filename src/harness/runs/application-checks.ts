@@ -36,7 +36,7 @@ const streaks = { usual: 300, least: 20, ms: 10_000 };
  * breaks idle ones too, and a later burst uses them. A burst must fit into `rateMs` at the highest rate, and
  * an application that serves its requests one by one must be able to answer it within `workMs`.
  */
-const bursts = { everyTurns: 20, size: 5, rateMs: 50, workMs: 1000 };
+const bursts = { everyTurns: 50, size: 10, rateMs: 100, workMs: 1000 };
 const warmUpRequests = 10;
 const tooManyRequests = 429;
 
