@@ -186,7 +186,8 @@ describe('init --recipe, in a directory with spaces and quotes', () => {
 
   test.for(recipes)('%s runs', async (recipe, { skip }) => {
     skip(isRoot && ['postgres', 'patroni'].includes(recipe));
-    const directory = await copy(recipe, recipe === 'mongodb' ? project : folder);
+    const needsDriver = ['mongodb', 'nats', 'rabbitmq'].includes(recipe);
+    const directory = await copy(recipe, needsDriver ? project : folder);
     const { stdout } = await dsys(directory, ...run);
     expect(JSON.parse(stdout), stdout).toMatchObject({ verdict: 'valid' });
   });
