@@ -206,13 +206,13 @@ function readCount(found: YamlValue, settings: Texts): number {
   const text = fill(template, Object.fromEntries(values));
   const setting = Object.keys(settings).find((key) => template === `{settings.${key}}`);
   try {
-    return parseWhole(text, ranges.nodes);
+    return found.parsed(() => parseWhole(text, ranges.nodes));
   } catch (cause) {
-    if (!(cause instanceof DsysError)) throw cause;
-    if (setting === undefined) return found.fail(cause.message);
+    if (!(cause instanceof DsysError) || setting === undefined) throw cause;
+    const { min, max } = ranges.nodes;
     // The value has usually come from the command line, so the line of the file would mislead.
     throw cause.with({
-      message: `the setting ${setting} is a number of nodes, and ${cause.message}`,
+      message: `the setting ${setting} is a number of nodes from ${min} to ${max}, not "${text}"`,
     });
   }
 }
