@@ -66,10 +66,12 @@ async function liveSource(name: string | undefined): Promise<ViewerSource> {
   const { followTimeline } = await import('../src/harness/cluster/status/timelines.ts');
   const { runDsys } = await import('../src/harness/cluster/processes/child-process.ts');
   const { ReplicaSampler } = await import('../src/timeline/replica-sampler.ts');
+  const { listKeys } = await import('../src/harness/cluster/status/replicas.ts');
   const sampler = new ReplicaSampler();
   return {
     events: (signal) => followTimeline(cluster, signal, { sampler }),
     select: (key) => sampler.select(key),
+    keys: (prefix, limit) => listKeys(cluster, prefix, limit),
     run: (words) => runDsys([...words, '--name', cluster.paths.name]),
   };
 }

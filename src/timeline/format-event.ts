@@ -97,7 +97,7 @@ function toStatement(event: TimelineEvent, before: ClusterState): Statement | nu
     case 'condition':
       return describeCondition(event, before);
     case 'role':
-      if (event.group > 0) return before.isPbft ? null : describePartitionRole(event);
+      if (event.group > 0) return before.isPbft ? null : describePartitionRole(event, before);
       return before.isPbft ? describeViewChange(event, before) : describeControlRole(event, before);
     case 'belief': {
       const { node, peer, belief } = event;
@@ -275,12 +275,20 @@ function causeOf(old: string, { nodes, faults }: ClusterState): string {
   return isCut ? `, because ${old} is cut off` : `, after ${old}`;
 }
 
-function describePartitionRole({ node, role, group }: RoleEvent): Statement | null {
+/** A node wins its partitions in several rounds, so the sentence also says how many it leads by then. */
+function describePartitionRole(
+  { node, role, group }: RoleEvent,
+  before: ClusterState,
+): Statement | null {
   if (role !== 'leader') return null;
+  const others = [...(before.nodes.get(node)?.replicas ?? [])].filter(
+    ([id, replica]) => id > 0 && id !== group && replica.role === 'leader',
+  );
+  const total = others.length + 1;
   const compose = (groups: readonly string[]): string => {
-    if (groups.length === 1) return `${node} leads partition ${groups[0]}`;
-    const few = groups.length <= 5;
-    return `${node} leads ${few ? `partitions ${listOf(groups)}` : `${groups.length} partitions`}`;
+    const noun = groups.length === 1 ? 'partition' : 'partitions';
+    const won = groups.length <= 5 ? `${noun} ${listOf(groups)}` : `${groups.length} ${noun}`;
+    return `${node} was elected in ${won}${total === groups.length ? '' : `, and now leads ${total}`}`;
   };
   return { topic: `leads ${node}`, state: 'leads', item: String(group), compose };
 }

@@ -1,5 +1,5 @@
 // Failures, from the command to its page: the first screen must say what went wrong, and which fault
-// caused it. With DSYS_WRITE_DOCS=1, one of them becomes the picture in the README.
+// caused it. With DSYS_WRITE_DOCS=1, one of them becomes the picture in docs/guide/viewer.md.
 
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';

@@ -133,7 +133,7 @@ describe('a running cluster', () => {
     while ((await page.evaluate('document.activeElement.textContent')) !== 'Keys')
       await keyboard.press('ArrowRight');
     await hint.waitFor();
-    await tabTo('[list=keys]');
+    await tabTo('#key');
     await keyboard.type('cart');
     // Nobody has used this key, so the page must ask for it.
     await expect.poll(values(page), patient).toEqual(Array(3).fill('(no value)'));

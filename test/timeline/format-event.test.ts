@@ -102,12 +102,15 @@ describe('sentences', () => {
         believes(4, 'node1'),
         believes(5, 'node2'),
         believes(5000, 'node4'),
+        role(5001, 'node1', { role: 'follower', term: 2, group: 4 }),
+        role(5002, 'node1', { role: 'leader', term: 1, group: 7 }),
       ),
     ).toEqual([
       'node1 and node2 started',
-      'node1 leads partitions 2 and 4',
+      'node1 was elected in partitions 2 and 4',
       'node1 and node2 believe that node3 may have failed',
       'node4 believes that node3 may have failed',
+      'node1 was elected in partition 7, and now leads 2',
     ]);
   });
 

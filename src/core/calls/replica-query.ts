@@ -18,7 +18,7 @@ import type { GroupStatus } from '../model/status.ts';
 import type { Replica } from '../replicas/replica.ts';
 
 type View = ReplicaView<Excerpt>;
-type Position = Pick<GroupStatus, 'role' | 'term' | 'commitIndex' | 'lastIndex'>;
+type Position = Pick<GroupStatus, 'role' | 'term' | 'commitIndex' | 'lastIndex' | 'voters'>;
 
 /** null: this node has no replica of the partition. */
 export function viewOfReplica(replica: Replica | undefined, query: ReplicaQuery): View | null {
@@ -27,10 +27,11 @@ export function viewOfReplica(replica: Replica | undefined, query: ReplicaQuery)
   const { ofKey: key } = query;
   const position = replica.raft.view();
   const { lastIndex } = position;
+  const { voters } = position.configuration;
   const from = logIndex(Math.max(1, lastIndex - listedMax + 1));
   const unmerged = journal.pendingOf(key);
   return {
-    ...viewOfRow(journal.read(key, partition), position, query),
+    ...viewOfRow(journal.read(key, partition), { ...position, voters }, query),
     unmerged: unmerged.slice(-listedMax).map(writeOf),
     unmergedCount: unmerged.length,
     log: replica.raft.entriesBetween(from, lastIndex).map((entry) => entryOf(entry, key)),
@@ -40,7 +41,7 @@ export function viewOfReplica(replica: Replica | undefined, query: ReplicaQuery)
 /** A view of only the stored row, without a log or unmerged writes. */
 export function viewOfRow(
   row: Pick<KeyRow, 'value' | 'version' | 'siblings'> | null,
-  { role, term, commitIndex, lastIndex }: Position,
+  { role, term, commitIndex, lastIndex, voters }: Position,
   { group, valueBytesMax }: ReplicaQuery,
 ): View {
   return {
@@ -55,6 +56,7 @@ export function viewOfRow(
     commitIndex,
     lastIndex,
     log: null,
+    voters,
   };
 }
 

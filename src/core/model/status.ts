@@ -20,6 +20,10 @@ export interface GroupStatus {
   readonly voters: readonly NodeId[];
   readonly learners: readonly NodeId[];
   readonly keys: number;
+  /** etcd and older nodes report neither this nor `bytes`. */
+  readonly conflicts?: number;
+  /** The approximate size of the keys and values. After a restart, it is absent until they are loaded. */
+  readonly bytes?: number;
 }
 
 /**

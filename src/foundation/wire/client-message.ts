@@ -192,6 +192,8 @@ const groupStatus = struct<GroupStatus>({
   voters: nodes,
   learners: nodes,
   keys: count,
+  conflicts: optional(count),
+  bytes: optional(count),
 });
 
 const peerStatus = struct<PeerStatus>({
@@ -311,6 +313,7 @@ const replicaView = struct<ReplicaView<Excerpt>>({
   log: nullable(
     list(struct<LoggedEntry<Excerpt>>({ ...write, ...position, key: nullable(key) }), listMax),
   ),
+  voters: optional(list(text(64), membersMax)),
 });
 
 export const result = union<Result>({

@@ -5,6 +5,7 @@
 //   source.run ◄── POST /run
 //   source.reply ◄── POST /reply
 //   source.select ◄── POST /select
+//   source.keys ◄── POST /keys
 
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
@@ -34,6 +35,8 @@ export interface ViewerSource {
   readonly reply?: (clicked: unknown) => Promise<void>;
   /** Receives the key that the page shows, so that its replicas become part of the events. */
   readonly select?: (key: string) => void;
+  /** Lists the first stored keys with this prefix. Returns null if the cluster cannot list them now. */
+  readonly keys?: (prefix: string, limit: number) => Promise<readonly string[] | null>;
 }
 
 export interface Viewer {
@@ -53,6 +56,7 @@ interface Context {
 }
 
 const bodyBytesMax = 64 << 10;
+const listedKeysMax = 30;
 
 /** Resolves when it listens. Without a port it takes a free one. */
 export async function openViewer(options: {
@@ -131,6 +135,8 @@ async function answer(
     source.select?.(key);
     return sendResult(response, { exitCode: 0, json: {} });
   }
+  if (request.method === 'POST' && url.pathname === '/keys')
+    return sendKeys(request, response, source);
   refuse(response, 404, 'not found');
 }
 
@@ -141,6 +147,20 @@ async function runAction(
 ): Promise<void> {
   if (run === null) return refuse(response, 409, 'this run is over and cannot be changed');
   sendResult(response, await run(expectAction(await readJson(request, bodyBytesMax))));
+}
+
+async function sendKeys(
+  request: IncomingMessage,
+  response: ServerResponse,
+  source: ViewerSource,
+): Promise<void> {
+  const prefix = await readJson(request, bodyBytesMax);
+  if (typeof prefix !== 'string') throw refused('expected a prefix');
+  const keys = await source.keys?.(prefix, listedKeysMax + 1);
+  sendResult(
+    response,
+    keys ? { keys: keys.slice(0, listedKeysMax), hasMore: keys.length > listedKeysMax } : {},
+  );
 }
 
 function sendResult(response: ServerResponse, result: object): void {

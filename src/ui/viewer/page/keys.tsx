@@ -1,16 +1,17 @@
-// The panel for one key: where it is stored, and what was done with it.
+// The Keys tab: a list of keys, where the selected key is stored, and what was done with it.
 
 import { consistencies } from '../../../core/model/operation.ts';
 import type { EntryEvent, OperationEvent } from '../../../database/events/node-events.ts';
 import type { ClusterState } from '../../../timeline/cluster-state.ts';
 import { activityOf } from '../../../timeline/format-event.ts';
 import { shortText } from '../../../timeline/replica-event.ts';
-import { CommandRow, type RunCommand } from './commands.tsx';
+import { CommandRow, fetchKeys, type RunCommand, type StoredKeys } from './commands.tsx';
 import { timeText } from './descriptions.ts';
 import type { EventStore } from './event-store.ts';
 import { partitionOfKey } from './key-partition.ts';
-import { useMemo, useState } from './preact.ts';
-import { shownKey } from './replicas.tsx';
+import { useEffect, useMemo, useState } from './preact.ts';
+import { votersOf } from './replica-history.ts';
+import { shownKey, typingMs } from './replicas.tsx';
 import type { State } from './shown-state.ts';
 
 const shownMax = 30;
@@ -29,7 +30,10 @@ export function KeysPanel(props: {
   const key = shownKey(state);
   // Rounded, so that the search does not run in every frame.
   const t = Math.ceil(state.playhead.t / 500) * 500;
-  const used = useMemo(() => keysBefore(eventStore, t), [eventStore, t]);
+  // Only typing narrows the list, so that it stays as it is when one of its keys is clicked.
+  const [prefix, setPrefix] = useState('');
+  const [stored, refresh] = useStoredKeys(state, prefix);
+  const used = useMemo(() => keysBefore(eventStore, t, prefix), [eventStore, t, prefix]);
   const found = useMemo(
     () => activityBefore(clusterState, eventStore, t, key),
     [eventStore, t, key],
@@ -40,25 +44,32 @@ export function KeysPanel(props: {
         <span>Key</span>
         <input
           value={state.key}
-          list="keys"
+          id="key"
           placeholder={key === '' ? 'user:1001' : shortText(key, keyLengthMax)}
           autocomplete="off"
           spellcheck={false}
           onInput={({ currentTarget }) => {
             state.key = currentTarget.value;
+            setPrefix(currentTarget.value);
           }}
         />
-        <datalist id="keys">
-          {used.map((each) => (
-            <option key={each} value={each} />
-          ))}
-        </datalist>
       </label>
-      {run !== null && <Requests clusterState={clusterState} keyText={key} run={run} />}
+      <KeyList state={state} stored={stored} used={used} refresh={refresh} />
+      {run !== null && (
+        <Requests
+          clusterState={clusterState}
+          keyText={key}
+          run={(words) => run(words).then(refresh)}
+        />
+      )}
       {key === '' ? (
         <p class="hint">Enter a key to see where it is stored and what was done with it.</p>
       ) : (
-        <Place clusterState={clusterState} keyText={key} />
+        <Place
+          clusterState={clusterState}
+          keyText={key}
+          voters={votersOf(state.replicas.at(key, state.playhead.t))}
+        />
       )}
       <ol class="events">
         {found.map(({ event, text, times }, index) => (
@@ -72,6 +83,68 @@ export function KeysPanel(props: {
         ))}
       </ol>
     </>
+  );
+}
+
+/**
+ * Returns the stored keys, which are null unless the page shows the present, and a function that reads them
+ * again. They are not polled, because a scan sends a request to every partition.
+ */
+function useStoredKeys({ isLive, connection, playhead }: State, prefix: string) {
+  const isPresent = isLive && connection === 'open' && playhead.isFollowing;
+  const [stored, setStored] = useState<StoredKeys>({});
+  const [round, setRound] = useState(0);
+  useEffect(() => {
+    if (!isPresent) return;
+    let isWanted = true;
+    const read = () => void fetchKeys(prefix).then((found) => isWanted && setStored(found));
+    const timer = setTimeout(read, typingMs);
+    return () => {
+      isWanted = false;
+      clearTimeout(timer);
+    };
+  }, [isPresent, prefix, round]);
+  return [isPresent ? stored : null, () => setRound((last) => last + 1)] as const;
+}
+
+/** Lists the stored keys if they are known, and otherwise those that the events mention. */
+function KeyList(props: {
+  readonly state: State;
+  readonly stored: StoredKeys | null;
+  readonly used: readonly string[];
+  readonly refresh: () => void;
+}) {
+  const { state, stored, used, refresh } = props;
+  const keys = stored?.keys ?? used;
+  const selected = shownKey(state);
+  const title = stored?.keys === undefined ? 'Recently used keys' : 'Stored keys';
+  return (
+    <section class="key-list" aria-label={title}>
+      <p class="hint">
+        {stored?.hasMore ? `The first ${keys.length} keys; type a prefix for others` : title}
+        {keys.length === 0 && ': none found'}
+        {stored !== null && (
+          <button type="button" class="copy" onClick={refresh}>
+            refresh
+          </button>
+        )}
+      </p>
+      <ul>
+        {keys.map((key) => (
+          <li key={key}>
+            <button
+              type="button"
+              aria-pressed={key === selected}
+              onClick={() => {
+                state.key = key;
+              }}
+            >
+              {shortText(key, keyLengthMax)}
+            </button>
+          </li>
+        ))}
+      </ul>
+    </section>
   );
 }
 
@@ -138,13 +211,17 @@ function Requests(props: {
 function Place({
   clusterState,
   keyText,
+  voters,
 }: {
   readonly clusterState: ClusterState;
   readonly keyText: string;
+  readonly voters: readonly string[];
 }) {
   const group = partitionOfKey(keyText, clusterState.opening?.partitions ?? 1);
   const leader = clusterState.leaderOf(group)?.node;
-  const replicas = clusterState.sortedNodes.filter(({ replicas }) => replicas.has(group));
+  const replicas = clusterState.sortedNodes.filter(
+    ({ name, replicas }) => replicas.has(group) || voters.includes(name),
+  );
   return (
     <ol class="path">
       <li>
@@ -162,8 +239,10 @@ function Place({
         <span>
           {leader !== undefined && <b>{`${leader} (${clusterState.words.leader}) `}</b>}
           {replicas
-            .map(({ name }) => name)
-            .filter((name) => name !== leader)
+            .filter(({ name }) => name !== leader)
+            .map(({ name, condition }) =>
+              condition === 'up' ? name : `${name}\u00a0(${condition})`,
+            )
             .join(' ')}
         </span>
       </li>
@@ -216,12 +295,12 @@ function lineText(event: Activity, clusterState: ClusterState): string {
   return activityOf({ ...event, keys, ...client }, clusterState);
 }
 
-/** Returns recently used keys, as suggestions for the input. */
-function keysBefore(eventStore: EventStore, t: number): readonly string[] {
+/** Returns recently used keys with this prefix. */
+function keysBefore(eventStore: EventStore, t: number, prefix: string): readonly string[] {
   const keys = new Set<string>();
   for (const event of recent(eventStore, t)) {
-    for (const key of event.keys) keys.add(key);
+    for (const key of event.keys) if (key.startsWith(prefix)) keys.add(key);
     if (keys.size >= shownMax) break;
   }
-  return [...keys].sort();
+  return [...keys].slice(0, shownMax).sort();
 }

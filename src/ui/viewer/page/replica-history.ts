@@ -114,6 +114,12 @@ function lastUpTo(events: readonly ReplicaEvent[], t: number): number {
   return low - 1;
 }
 
+/** The voters according to the most advanced replica. They include nodes that were never sampled. */
+export function votersOf(samples: readonly Sample[]): readonly string[] {
+  const [newest] = samples.toSorted((a, b) => b.state.commitIndex - a.state.commitIndex);
+  return newest?.state.voters ?? [];
+}
+
 /**
  * Returns the log indexes to draw as columns, in ascending order. Each replica gets columns for its latest
  * entries, even if it is far behind, and gets as many of them as `columnsMax` allows.

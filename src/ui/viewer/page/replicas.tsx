@@ -14,7 +14,7 @@ import {
 import { selectKey } from './commands.tsx';
 import { timeText } from './descriptions.ts';
 import { useEffect, useRef, useState } from './preact.ts';
-import { logColumns, type Sample } from './replica-history.ts';
+import { logColumns, type Sample, votersOf } from './replica-history.ts';
 import type { State } from './shown-state.ts';
 
 interface ReplicasProps {
@@ -23,7 +23,7 @@ interface ReplicasProps {
 }
 
 /** Waits this long after a keystroke, so that the server is not asked for every prefix of a key. */
-const typingMs = 300;
+export const typingMs = 300;
 /** The width of a log entry in pixels. It must match keys.css. */
 const entryWidth = 68;
 const headWidth = 250;
@@ -72,6 +72,7 @@ function Table(props: {
   const columns = logColumns(states, Math.floor(room / entryWidth));
   const key = shortText(samples[0]?.key ?? '', 40);
   const hasLog = states.some(({ log }) => log !== null);
+  const voters = votersOf(samples);
   const changedAt = Math.max(...samples.map(({ t }) => t));
   return (
     <section class="replicas" aria-label={`Replicas of ${key}`} ref={frame}>
@@ -91,11 +92,14 @@ function Table(props: {
         )}
       </div>
       <ul>
-        {samples
-          .filter(({ node }) => clusterState.nodes.has(node))
-          .map((sample) => (
-            <Row key={sample.node} sample={sample} columns={columns} clusterState={clusterState} />
-          ))}
+        {clusterState.sortedNodes.map(({ name, condition }) => {
+          const sample = samples.find(({ node }) => node === name);
+          if (sample !== undefined)
+            return <Row key={name} sample={sample} columns={columns} clusterState={clusterState} />;
+          return (
+            voters.includes(name) && <SilentRow key={name} node={name} condition={condition} />
+          );
+        })}
       </ul>
     </section>
   );
@@ -110,6 +114,21 @@ function useWidth() {
     return () => observer.disconnect();
   }, []);
   return [frame, width] as const;
+}
+
+/** A replica without a sample, such as one whose node was killed before the page was opened. */
+function SilentRow({ node, condition }: { readonly node: string; readonly condition: string }) {
+  return (
+    <li class="replica is-old" aria-label={`Replica on ${node}`}>
+      <div class="holder">
+        <b>{node}</b>
+        <small>{condition}</small>
+      </div>
+      <div class="held">
+        <small>no response</small>
+      </div>
+    </li>
+  );
 }
 
 function Row(props: {
