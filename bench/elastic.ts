@@ -5,7 +5,7 @@
 
 import type { Db } from '../src/database/client/api.ts';
 import { groupViews } from '../src/harness/cluster/membership/pending-moves.ts';
-import { type Balance, balanceOf, sharesOf } from '../src/harness/cluster/status/report.ts';
+import { type Balance, balanceOf, sharesOf } from '../src/harness/cluster/status/balance.ts';
 import { waitUntil } from '../src/harness/cluster/wait-until.ts';
 import { divergences, isSettled, type ReplicaState } from './checks.ts';
 import { BenchCluster } from './cluster.ts';

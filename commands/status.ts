@@ -10,6 +10,9 @@ import { showTop } from '../src/ui/cli/top.ts';
 
 export default class Status extends DsysCommand<typeof Status> {
   static override summary = 'show the state of every node';
+  static override description =
+    'Three views fit one screen each: cluster (members and health), consensus (leaders, terms, commit ' +
+    'indexes and lag) and data (keys, bytes, replication and conflicts).';
   static override group = 'look';
   static override args = {
     node: Args.string({ ignoreStdin: true, description: 'only this node' }),
@@ -25,7 +28,11 @@ export default class Status extends DsysCommand<typeof Status> {
     'exit-code': Flags.boolean({ description: 'exit with 1 if the cluster is degraded' }),
   };
   static override completions = { node: 'nodes' } as const;
-  static override examples = ['<%= config.bin %> status', '<%= config.bin %> status --watch'];
+  static override examples = [
+    '<%= config.bin %> status',
+    '<%= config.bin %> status --view consensus',
+    '<%= config.bin %> status --watch',
+  ];
 
   async execute({ args, flags, output }: Input<typeof Status>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);

@@ -45,7 +45,7 @@ describe('a new cluster', () => {
     expect(json.value).toMatchObject({
       schema: 1,
       cluster: { name: 'lab', nodes: 3, replicationFactor: 3, partitions: 64 },
-      data: { underReplicated: 0, unavailable: 0, pendingOneWrites: 0, conflicts: 0 },
+      data: { bytes: 0, underReplicated: 0, unavailable: 0, pendingOneWrites: 0, conflicts: 0 },
       faults: [],
     });
     expect(json.at('nodes')).toHaveLength(3);

@@ -139,7 +139,10 @@ export class PbftStatusQueries {
       node,
       incarnation,
       uptimeMs: this.#ticks * limits.tickMs,
-      groups: [{ ...group, group: controlGroup, keys: 0 }, group],
+      groups: [
+        { ...group, group: controlGroup, keys: 0 },
+        { ...group, conflicts: 0, ...partition.knownSize },
+      ],
       peers: this.#peerStatus(),
       keys: partition.keys,
       leads: group.role === 'leader' ? 1 : 0,

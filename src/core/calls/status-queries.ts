@@ -168,6 +168,8 @@ function statusOf(replica: Replica): GroupStatus {
     voters: view.configuration.voters,
     learners: view.configuration.learners,
     keys: replica.machine.kind === 'data' ? replica.machine.partition.keys : 0,
+    conflicts: conflictsOf(replica),
+    ...(replica.machine.kind === 'data' && replica.machine.partition.knownSize),
   };
 }
 

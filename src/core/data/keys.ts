@@ -226,6 +226,11 @@ export class Items implements LiveKeys {
     return this.#bytes + (this.#stored?.live ?? 0) * storedBytes;
   }
 
+  /** False while `bytes` includes an estimate for rows that are not loaded. */
+  get isLoaded(): boolean {
+    return (this.#stored?.live ?? 0) === 0;
+  }
+
   get changed(): number {
     return this.#changed.size;
   }

@@ -149,6 +149,11 @@ export class Partition {
     return this.#keys.items.bytes;
   }
 
+  /** The size for a status. It is left out until all keys are loaded, because the estimate can be far off. */
+  get knownSize(): { readonly bytes?: number } {
+    return this.#keys.items.isLoaded ? { bytes: this.bytes } : {};
+  }
+
   /** The number of keys that have a value. */
   get keys(): number {
     return this.#keys.items.liveCount;

@@ -5,7 +5,7 @@ import { formatAdvice } from '../../foundation/invocation.ts';
 import { deleteRun, type ListedRun, listRuns, runsNamed } from '../../harness/runs/run-list.ts';
 import { columns } from '../terminal/columns.ts';
 import { confirmOrRefuse } from '../terminal/prompts.ts';
-import { count, printable, uptimeText } from '../terminal/text.ts';
+import { count, printable, sizeText, uptimeText } from '../terminal/text.ts';
 import type { CommandResult, Output } from './output.ts';
 
 export function presentRuns(): CommandResult {
@@ -74,9 +74,4 @@ function ageMsOf({ changedAt }: ListedRun): number {
 function amountOf(runs: readonly ListedRun[]): string {
   const bytes = runs.reduce((sum, run) => sum + run.bytes, 0);
   return `${count(runs.length, 'run')} (${sizeText(bytes)})`;
-}
-
-function sizeText(bytes: number): string {
-  if (bytes < 1e6) return `${Math.ceil(bytes / 1e3)} kB`;
-  return bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` : `${(bytes / 1e9).toFixed(1)} GB`;
 }

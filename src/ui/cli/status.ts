@@ -1,14 +1,24 @@
 // Output of `dsys status`: the report as JSON, or one of the text views.
 
 import { expectCapability } from '../../database/client/capabilities.ts';
-import { formatAdvice, formatAdviceForProgram } from '../../foundation/invocation.ts';
+import { commandWords, formatAdviceForProgram } from '../../foundation/invocation.ts';
 import { type Cluster, kindOf, readCluster } from '../../harness/cluster/cluster.ts';
 import type { ClusterReport } from '../../harness/cluster/status/report.ts';
 import { brief } from '../../verification/checkers/evidence.ts';
+import { terminalWidth, wrapWords } from '../terminal/columns.ts';
 import type { Palette } from '../terminal/text.ts';
 import { type CommandResult, noOutput, type Output } from './output.ts';
 
-export const views = ['nodes', 'raft', 'ring', 'links', 'beliefs'] as const;
+export const views = [
+  'nodes',
+  'cluster',
+  'consensus',
+  'data',
+  'raft',
+  'ring',
+  'links',
+  'beliefs',
+] as const;
 type View = (typeof views)[number];
 
 interface StatusRequest {
@@ -32,7 +42,8 @@ export async function presentStatus(
 }
 
 function expectView(cluster: Cluster, { view = 'nodes', verbose }: StatusRequest): void {
-  if (view !== 'nodes' || verbose) expectCapability(kindOf(cluster), 'store');
+  const isAboutProcesses = view === 'nodes' || view === 'cluster';
+  if (!isAboutProcesses || verbose) expectCapability(kindOf(cluster), 'store');
 }
 
 async function presentReport(
@@ -52,7 +63,9 @@ async function presentReport(
     text: async () => [
       ...(await chosenLines(shown, request, paletteFor(process.stdout))),
       ...faultLines,
-      ...others.map((step) => hintLine(formatAdvice(step))),
+      ...others.map((step) =>
+        hintLine(wrapWords(commandWords(step), { width: terminalWidth() - 4, indent: '    ' })),
+      ),
     ],
     names: shown.nodes.map((node) => node.name),
     exitCode: request.exitCode && degraded ? 1 : 0,
@@ -70,10 +83,13 @@ async function chosenLines(
 }
 
 async function viewLines(report: ClusterReport, view: View, palette: Palette): Promise<string[]> {
-  const { statusLines } = await import('../terminal/status-view.ts');
-  if (view === 'nodes') return statusLines(report, palette);
   const others = await import('../terminal/status-view.ts');
+  const summaries = await import('../terminal/summary-views.ts');
   const lines = {
+    nodes: others.statusLines,
+    cluster: summaries.clusterLines,
+    consensus: summaries.consensusLines,
+    data: summaries.dataSummaryLines,
     raft: others.raftLines,
     ring: others.ringLines,
     links: others.linksLines,
@@ -126,8 +142,9 @@ export async function watchStatus(
 /** Cuts the output to the height of the terminal. */
 function onScreen(shown: CommandResult): CommandResult {
   const text = async (): Promise<readonly string[]> => {
-    const lines = await shown.text(brief);
-    if (lines instanceof Uint8Array) return [];
+    const printed = await shown.text(brief);
+    if (printed instanceof Uint8Array) return [];
+    const lines = printed.flatMap((line) => line.split('\n'));
     const room = Math.max(2, process.stdout.rows - 1);
     const [first = '', ...rest] = lines.length <= room ? lines : lines.slice(0, room - 1);
     const hidden = lines.length - rest.length - 1;

@@ -30,11 +30,9 @@ type Row = NodeReport & { readonly control: ControlNodeReport | undefined };
 
 export async function statusLines(report: ClusterReport, palette: Palette): Promise<string[]> {
   if (report.cluster.command !== undefined) return serverLines(report, palette);
-  const control = new Map(report.consensus.control.nodes.map((node) => [node.name, node]));
-  const rows = report.nodes.map((node) => ({ ...node, control: control.get(node.name) }));
   return [
     headLine(report, palette),
-    ...(await columns(rows, nodeColumns(report, palette))),
+    ...(await columns(nodeRows(report), Object.values(nodeColumns(report, palette)))),
     ...cutOffLines(report, palette),
     ...dataLines(report),
     ...(report.cluster.endpoints ? [`ETCD   ${report.cluster.endpoints.join(',')}`] : []),
@@ -87,23 +85,26 @@ async function serverLines(report: ClusterReport, palette: Palette): Promise<str
 }
 
 /** For example `CLUSTER lab  3 nodes  leader node2 (term 4)  quorum OK 2/3`. */
-function headLine(report: ClusterReport, palette: Palette): string {
+export function headLine(report: ClusterReport, palette: Palette): string {
   const { bold, red } = palette;
   const words = vocabularyOf(report.consensus.algorithm);
-  const { leader, term } = report.consensus.control;
+  const { leader, term, voters, nodes } = report.consensus.control;
+  // The quorum counts only voters, so their number is shown if some nodes do not vote.
+  const voting = voters.length < nodes.length ? ` (${count(voters.length, 'voter')})` : '';
   const leading =
     leader === null
       ? red(`no ${words.leader}`)
       : `${words.leader} ${leader} (${words.term} ${term})`;
-  return [
+  const facts = [
     `CLUSTER ${bold(report.cluster.name)}`,
-    count(report.cluster.nodes, 'node'),
+    count(report.cluster.nodes, 'node') + voting,
     ...(report.consensus.algorithm === 'pbft' ? ['PBFT'] : []),
     leading,
     quorumText(report, palette),
     ...(report.faults.length === 0 ? [] : [`faults ${report.faults.length}`]),
     ...(report.cluster.bug === null ? [] : [red(`bug ${report.cluster.bug}`)]),
-  ].join('  ');
+  ];
+  return wrapWords(facts, { width: terminalWidth(), indent: '        ', between: '  ' });
 }
 
 /** Describes the quorum. It may be unknown if running nodes do not respond. */
@@ -151,29 +152,40 @@ function connectedVoters({ consensus, membership }: ClusterReport): number {
   return Math.max(0, ...answering.map(reachedBy));
 }
 
-function nodeColumns(report: ClusterReport, palette: Palette): Column<Row>[] {
+export function nodeRows({ nodes, consensus }: ClusterReport): Row[] {
+  const control = new Map(consensus.control.nodes.map((node) => [node.name, node]));
+  return nodes.map((node) => ({ ...node, control: control.get(node.name) }));
+}
+
+/** The columns of the default view, in order. Other views pick some of them. */
+export function nodeColumns(report: ClusterReport, palette: Palette) {
   const right = 'right' as const;
   const words = vocabularyOf(report.consensus.algorithm);
   const roleOf = (role: string) => (role in words ? words[role as keyof typeof words] : role);
-  return [
-    { title: 'NODE', cell: (row) => row.name },
-    { title: 'STATE', cell: (row) => statePaint(row.state, palette)(row.state) },
-    { title: 'ROLE', cell: (row) => roleOf(row.control?.role ?? '-') },
-    { title: words.term.toUpperCase(), align: right, cell: (row) => cell(row.control?.term) },
-    { title: 'COMMIT', align: right, dropOrder: 2, cell: (row) => cell(row.control?.commitIndex) },
-    {
+  return {
+    name: { title: 'NODE', cell: (row) => row.name },
+    state: { title: 'STATE', cell: (row) => statePaint(row.state, palette)(row.state) },
+    role: { title: 'ROLE', cell: (row) => roleOf(row.control?.role ?? '-') },
+    term: { title: words.term.toUpperCase(), align: right, cell: (row) => cell(row.control?.term) },
+    commit: {
+      title: 'COMMIT',
+      align: right,
+      dropOrder: 2,
+      cell: (row) => cell(row.control?.commitIndex),
+    },
+    applied: {
       title: 'APPLIED',
       align: right,
       dropOrder: 3,
       cell: (row) => cell(row.control?.appliedIndex),
     },
-    { title: 'LAG', align: right, cell: (row) => cell(row.control?.lag) },
-    { title: 'LEADS', align: right, cell: (row) => cell(row.leads) },
-    { title: 'KEYS', align: right, cell: (row) => cell(row.keys) },
-    { title: 'NETWORK', cell: networkCell },
-    { title: 'PID', align: right, dropOrder: 1, cell: (row) => cell(row.pid) },
-    { title: 'UPTIME', align: right, cell: (row) => uptimeText(row.uptimeMs) },
-  ];
+    lag: { title: 'LAG', align: right, cell: (row) => cell(row.control?.lag) },
+    leads: { title: 'LEADS', align: right, cell: (row) => cell(row.leads) },
+    keys: { title: 'KEYS', align: right, cell: (row) => cell(row.keys) },
+    network: { title: 'NETWORK', cell: networkCell },
+    pid: { title: 'PID', align: right, dropOrder: 1, cell: (row) => cell(row.pid) },
+    uptime: { title: 'UPTIME', align: right, cell: (row) => uptimeText(row.uptimeMs) },
+  } satisfies Record<string, Column<Row>>;
 }
 
 function networkCell(row: Row): string {
@@ -182,14 +194,14 @@ function networkCell(row: Row): string {
   return row.silentPeers.length === 0 ? 'ok' : `lost ${row.silentPeers.join(',')}`;
 }
 
-function cutOffLines({ consensus }: ClusterReport, { yellow }: Palette): string[] {
+export function cutOffLines({ consensus }: ClusterReport, { yellow }: Palette): string[] {
   const { cutOff, leader } = consensus.control;
   const { leader: role } = vocabularyOf(consensus.algorithm);
   if (cutOff.length === 0) return [];
   return [yellow(`CUT OFF from the ${role} ${leader}: ${cutOff.join(' ')}`)];
 }
 
-function dataLines(report: ClusterReport): string[] {
+export function dataLines(report: ClusterReport): string[] {
   const { data, cluster } = report;
   const { pbft, algorithm } = report.consensus;
   const known = report.consensus.control.nodes.some((node) => node.role !== null);
@@ -218,7 +230,7 @@ function dataLines(report: ClusterReport): string[] {
  * Shown only while replicas move or members change, for example `MOVES 3 of 192 replicas, node4
  * joining`.
  */
-function membershipLines({ data, membership }: ClusterReport): string[] {
+export function membershipLines({ data, membership }: ClusterReport): string[] {
   const { joining, departures } = membership;
   const { moving, replicas } = data;
   const going = departures.map(
@@ -250,14 +262,14 @@ export function hintLine(hint: string): string {
   return `  → ${hint}`;
 }
 
-function gatewayLines({ redis }: ClusterReport, palette: Palette): string[] {
+export function gatewayLines({ redis }: ClusterReport, palette: Palette): string[] {
   if (redis === null) return [];
   const { name, address, state, pid } = redis;
   const process = pid === null ? name : `${name} (pid ${pid})`;
   return [`REDIS  ${address}  ${statePaint(state, palette)(state)}  ${process}`];
 }
 
-function faultLines(
+export function faultLines(
   { faults, faultsProblem, warnings }: ClusterReport,
   { yellow }: Palette,
 ): string[] {
@@ -288,11 +300,11 @@ function statePaint(state: string, { green, yellow, red }: Palette): Paint {
   return ['starting', 'paused', 'suspect', 'stopped'].includes(state) ? yellow : red;
 }
 
-function cell(number: number | null | undefined): string {
+export function cell(number: number | null | undefined): string {
   return number === null || number === undefined ? '-' : String(number);
 }
 
-type View = (report: ClusterReport, palette: Palette) => Promise<string[]>;
+export type View = (report: ClusterReport, palette: Palette) => Promise<string[]>;
 
 /** One line per group. */
 export const raftLines: View = async (report, palette) => {
@@ -361,7 +373,7 @@ type Share = ClusterReport['data']['shares'][number];
 const barWidth = 8;
 
 /** Returns the ZONE column, or none if no node has a zone. */
-function zoneColumns({ nodes }: ClusterReport): Column<Share>[] {
+export function zoneColumns({ nodes }: ClusterReport): Column<{ readonly name: string }>[] {
   const zones = new Map(nodes.map(({ name, zone }) => [name, zone]));
   if ([...zones.values()].every((zone) => zone === '')) return [];
   return [{ title: 'ZONE', cell: ({ name }) => oneLine(zones.get(name) || '-') }];
@@ -460,7 +472,7 @@ async function matrix(
 }
 
 /** Formats ascending numbers as ranges, such as `1-4 7 9-10`. */
-function ranges(numbers: readonly number[]): string {
+export function ranges(numbers: readonly number[]): string {
   const parts: [number, number][] = [];
   for (const number of numbers) {
     const last = parts.at(-1);

@@ -33,6 +33,12 @@ export function uptimeText(ms: number | null): string {
   return ms < 60_000 ? `${Math.floor(ms / 1000)}s` : longDuration(ms);
 }
 
+/** For example `12 kB` or `3.4 MB`. */
+export function sizeText(bytes: number): string {
+  if (bytes < 1e6) return `${Math.ceil(bytes / 1e3)} kB`;
+  return bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` : `${(bytes / 1e9).toFixed(1)} GB`;
+}
+
 /** `1 node`, `3 nodes`. */
 export function count(number: number, word: string): string {
   return `${number} ${word}${number === 1 ? '' : 's'}`;

@@ -131,6 +131,10 @@ class Pair {
     else {
       this.#counter += 1;
       expect(this.#answer(this.#lazy, step)).toEqual(this.#answer(this.#whole, step));
+      // The size may lack the keys of stored tombstones, but never includes an estimate.
+      expect(this.#lazy.partition.knownSize.bytes ?? 0).toBeLessThanOrEqual(
+        this.#whole.partition.bytes,
+      );
       if (step.kind !== 'changes') this.#isUntouched = false;
     }
     expect(this.#seen(this.#lazy.partition)).toEqual(this.#seen(this.#whole.partition));

@@ -55,6 +55,7 @@ import {
   type NodeState,
   nodeState,
   type StateFacts,
+  totalBytes,
 } from './report.ts';
 
 /** The timeout of the first query. An idle node responds within a few milliseconds. */
@@ -267,6 +268,7 @@ function nodeReport(
     zone: member?.zone ?? '',
     uptimeMs: gone || facts.record === null ? null : facts.ageMs,
     keys: (answer as EtcdStatus | undefined)?.hidesKeys ? null : (answer?.keys ?? null),
+    bytes: answer ? totalBytes(answer.groups.filter(({ group }) => group > 0)) : null,
     leads: answer?.leads ?? null,
     incarnation: answer?.incarnation ?? null,
     silentPeers: silentPeersOf(cluster, answer),

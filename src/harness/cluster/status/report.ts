@@ -32,6 +32,7 @@ import type {
   PidRecord,
   ProcessCondition,
 } from '../processes/processes.ts';
+import { type Balance, balanceOf, type NodeShare, sharesOf } from './balance.ts';
 
 export interface NodeReport {
   readonly name: string;
@@ -44,6 +45,8 @@ export interface NodeReport {
   readonly zone: string;
   readonly uptimeMs: number | null;
   readonly keys: number | null;
+  /** The approximate size of the keys and values in its replicas, or null if it is unknown. */
+  readonly bytes: number | null;
   readonly leads: number | null;
   readonly incarnation: number | null;
   /** Running peers to which the node has no connection. */
@@ -94,6 +97,12 @@ interface PartitionReport {
   readonly commitIndex: number;
   readonly replicas: readonly string[];
   readonly available: boolean;
+  /** The number of voters that respond, reach the leader and are up to date. */
+  readonly copies: number;
+  /** The largest lag of a replica that responds, or null if none responds. */
+  readonly lag: number | null;
+  /** A replica with that lag. */
+  readonly slowest: string | null;
 }
 
 /** The state of a PBFT cluster, as reported by enough nodes that at least one of them is honest. */
@@ -153,6 +162,8 @@ export interface ClusterReport {
   };
   readonly data: {
     readonly keys: number;
+    /** The approximate size of one copy of all keys and values, or null if it is unknown. */
+    readonly bytes: number | null;
     readonly underReplicated: number;
     readonly unavailable: number;
     readonly pendingOneWrites: number;
@@ -231,6 +242,8 @@ export function clusterReport(input: ReportInput): ClusterReport {
     const cutOff = cutOffFrom(leader, input);
     return voters.filter((voter) => live.has(voter) && !cutOff.includes(voter));
   };
+  const copies = (view: GroupView): number =>
+    connected(view).filter((node) => isUpToDate(view, node)).length;
   const moves = row === null ? null : movesOf(row, views);
   /** A group is available if it has a leader and a quorum of its voters responds. */
   const isAvailable = (view: GroupView): boolean =>
@@ -244,9 +257,11 @@ export function clusterReport(input: ReportInput): ClusterReport {
       pbft: pbftReport(answers, { view: control.term, nodes: names.length }),
       quorum: quorumOf(algorithm, control.voters.length || names.length),
       control: controlReport(control, names, cutOffFrom(control.leader, input)),
-      partitions: partitions.map((view, index) => partitionReport(view, index + 1, isAvailable)),
+      partitions: partitions.map((view, index) =>
+        partitionReport(view, index + 1, isAvailable(view), copies(view)),
+      ),
     },
-    data: dataReport({ partitions, answers, connected, cluster, names, moves, isAvailable }),
+    data: dataReport({ partitions, answers, copies, cluster, names, moves, isAvailable }),
     membership: { ...membershipReport(answers), ...membershipChanges(names, row, moves) },
     locks: input.locks ?? [],
     transactions: answers.flatMap(({ transactions }) => transactions),
@@ -325,39 +340,60 @@ function controlNode(name: string, view: GroupView): ControlNodeReport {
 function partitionReport(
   view: GroupView,
   id: number,
-  isAvailable: (view: GroupView) => boolean,
+  available: boolean,
+  copies: number,
 ): PartitionReport {
   const { leader, term, commitIndex } = view;
-  const available = isAvailable(view);
-  return { id, leader, term, commitIndex, replicas: replicasOf(view), available };
+  const replicas = replicasOf(view);
+  const [last] = replicas
+    .map((name) => controlNode(name, view))
+    .sort((a, b) => (b.lag ?? -1) - (a.lag ?? -1));
+  const lag = last?.lag ?? null;
+  const slowest = lag === null ? null : (last?.name ?? null);
+  return { id, leader, term, commitIndex, replicas, available, copies, lag, slowest };
 }
 
 function dataReport(options: {
   readonly partitions: readonly GroupView[];
   readonly answers: readonly NodeStatus[];
-  readonly connected: (view: GroupView) => readonly string[];
+  readonly copies: (view: GroupView) => number;
   readonly cluster: ClusterReport['cluster'];
   readonly names: readonly string[];
   readonly moves: Moves | null;
   readonly isAvailable: (view: GroupView) => boolean;
 }): ClusterReport['data'] {
-  const { partitions, answers, connected, cluster, names, moves, isAvailable } = options;
+  const { partitions, answers, copies, cluster, names, moves, isAvailable } = options;
   const staying = cluster.nodes - (moves?.departures.length ?? 0);
   const wanted = Math.max(1, Math.min(cluster.replicationFactor, staying));
   const shares = sharesOf(names, partitions);
-  const liveReplicas = (view: GroupView): number =>
-    connected(view).filter((node) => isUpToDate(view, node)).length;
+  const newest = partitions.map(newestFirst).filter((reports) => reports.length > 0);
+  const sized = newest.map((reports) => reports.find(({ bytes }) => bytes !== undefined));
   return {
     keys: sum(partitions.map((view) => view.keys)),
-    underReplicated: partitions.filter((view) => liveReplicas(view) < wanted).length,
+    bytes: sized.length === 0 ? null : totalBytes(sized),
+    underReplicated: partitions.filter((view) => copies(view) < wanted).length,
     unavailable: partitions.filter((view) => !isAvailable(view)).length,
     pendingOneWrites: sum(answers.map((answer) => answer.pendingOneWrites)),
-    conflicts: Math.max(0, ...answers.map((answer) => answer.conflicts)),
+    // Older nodes report only their own total, which is a lower bound.
+    conflicts: Math.max(
+      sum(newest.map(([report]) => report?.conflicts ?? 0)),
+      ...answers.map((answer) => answer.conflicts),
+    ),
     replicas: moves?.replicas ?? null,
     moving: moves?.remaining ?? null,
     balance: balanceOf(shares),
     shares,
   };
+}
+
+function newestFirst({ reports }: GroupView): GroupStatus[] {
+  return [...reports.values()].sort((a, b) => b.appliedIndex - a.appliedIndex);
+}
+
+/** Returns null unless every size is known. */
+export function totalBytes(groups: readonly (GroupStatus | undefined)[]): number | null {
+  const known = groups.flatMap((group) => group?.bytes ?? []);
+  return known.length < groups.length ? null : sum(known);
 }
 
 /** True if the replica's log is almost up to date. */
@@ -512,55 +548,6 @@ function disputedIn(beliefs: Matrix<Belief>): string[] {
     }
   }
   return [...said].flatMap(([peer, words]) => (words.size > 1 ? [peer] : [])).sort();
-}
-
-// How evenly replicas, leaders and keys are distributed over the nodes.
-
-interface NodeShare {
-  readonly name: string;
-  /** Partitions in which the node votes. */
-  readonly replicas: number;
-  readonly leads: number;
-  /** Keys in its replicas; a key counts once for every replica. */
-  readonly keys: number;
-}
-
-/** Largest share divided by the mean; 1 is perfectly even. */
-export interface Balance {
-  readonly replicas: number;
-  readonly leads: number;
-  readonly keys: number;
-}
-
-/** `partitions` does not include the control group. */
-export function sharesOf(
-  names: readonly string[],
-  partitions: readonly Pick<GroupView, 'voters' | 'leader' | 'keys'>[],
-): NodeShare[] {
-  return names.map((name) => {
-    const held = partitions.filter(({ voters }) => voters.includes(name));
-    return {
-      name,
-      replicas: held.length,
-      leads: partitions.filter(({ leader }) => leader === name).length,
-      keys: held.reduce((sum, { keys }) => sum + keys, 0),
-    };
-  });
-}
-
-export function balanceOf(shares: readonly NodeShare[]): Balance {
-  const ratio = (of: (share: NodeShare) => number): number => maxOverMean(shares.map(of));
-  return {
-    replicas: ratio(({ replicas }) => replicas),
-    leads: ratio(({ leads }) => leads),
-    keys: ratio(({ keys }) => keys),
-  };
-}
-
-function maxOverMean(numbers: readonly number[]): number {
-  const sum = numbers.reduce((total, number) => total + number, 0);
-  if (sum === 0) return 1;
-  return Math.round((100 * Math.max(...numbers) * numbers.length) / sum) / 100;
 }
 
 /** The Redis gateway as it appears in `dsys status --json`. */

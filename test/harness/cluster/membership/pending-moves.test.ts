@@ -10,7 +10,7 @@ import {
   movesOf,
   nodeMoves,
 } from '../../../../src/harness/cluster/membership/pending-moves.ts';
-import { balanceOf, sharesOf } from '../../../../src/harness/cluster/status/report.ts';
+import { balanceOf, sharesOf } from '../../../../src/harness/cluster/status/balance.ts';
 import { controlRow } from '../status/report-facts.ts';
 
 function view(voters: readonly string[], changes: Partial<GroupView> = {}): GroupView {

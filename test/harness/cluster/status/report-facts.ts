@@ -79,6 +79,7 @@ export function nodeReport(name: string, changes: Partial<NodeReport> = {}): Nod
     metrics: 'http://127.0.0.1:7430',
     uptimeMs: 130_000,
     keys: 40,
+    bytes: 4000,
     leads: 1,
     zone: '',
     incarnation: 2,
