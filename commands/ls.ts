@@ -43,6 +43,6 @@ async function clusterLines(clusters: readonly ListedCluster[]): Promise<string[
     { title: 'RUNNING', align: 'right', cell: (row) => `${row.running ?? '-'}/${row.nodes}` },
     { title: 'PORTS FROM', align: 'right', cell: (row) => String(row.basePort) },
     { title: 'CREATED', cell: (row) => row.createdAt.slice(0, 19).replace('T', ' ') },
-    { title: 'DIRECTORY', cell: (row) => row.directory },
+    { title: 'DIRECTORY', dropOrder: 1, cell: (row) => row.directory },
   ]);
 }

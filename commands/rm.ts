@@ -3,6 +3,7 @@
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { resolveCluster } from '../src/foundation/home/home.ts';
 import { millisecondsIn } from '../src/foundation/home/settings.ts';
+import { allClusters, kindOf } from '../src/harness/cluster/cluster.ts';
 import { assertStopped, deleteCluster } from '../src/harness/cluster/lifecycle/down.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
@@ -44,18 +45,30 @@ export default class Rm extends DsysCommand<typeof Rm> {
         message: 'missing argument: NAME',
         hint: advice`${dsys`ls`} shows the clusters`,
       });
-    const paths = await resolveCluster(args.name);
-    const { name, root } = paths;
-    assertStopped(paths);
-    const question = `delete cluster ${name} and all its data (${root})?`;
-    if (!flags.yes) await confirmOrRefuse(question, dsys`rm ${name} --yes`);
-    deleteCluster(paths);
-    return {
-      json: { cluster: { name }, removed: true },
-      text: () => [`deleted ${name}`],
-      names: [name],
-    };
+    return removeCluster(args.name, flags.yes);
   }
+}
+
+async function removeCluster(word: string, isConfirmed: boolean): Promise<CommandResult> {
+  const paths = await resolveCluster(word);
+  const { name, root } = paths;
+  assertStopped(paths);
+  // A cluster with a damaged cluster.json is not in this list, and can still be deleted.
+  const isAttached = allClusters().some(
+    (each) => each.paths.name === name && kindOf(each) === 'attached',
+  );
+  const question = isAttached
+    ? `detach ${name}? Its etcd servers keep their data.`
+    : `delete cluster ${name} and all its data (${root})?`;
+  if (!isConfirmed) await confirmOrRefuse(question, dsys`rm ${name} --yes`);
+  deleteCluster(paths);
+  return {
+    json: { cluster: { name }, removed: true },
+    text: () => [
+      isAttached ? `detached ${name}; its etcd servers keep their data` : `deleted ${name}`,
+    ],
+    names: [name],
+  };
 }
 
 /**

@@ -71,7 +71,7 @@ async function dispatch(argv: readonly string[]): Promise<void> {
   if (command === undefined && !json) return print(firstScreen);
   if (command === undefined || helpFlags.includes(command)) return showRootHelp(argv);
   if (command === '--version') return showVersion(json);
-  if (load === undefined) throw unknownCommand(command, Object.keys(commands));
+  if (load === undefined) throw unknownCommand([command, ...rest], Object.keys(commands));
   if (asksForHelp(rest)) return showHelp(command, json);
   const { default: CommandClass } = await load();
   CommandClass.id = command;

@@ -2,23 +2,14 @@
 
 import { DsysError } from './errors.ts';
 
-/** Names that other tools use for the commands of dsys. */
+/** Names that other tools use for operations and flags. Those for commands are in ui/cli/suggestions.ts. */
 const synonyms: Readonly<Record<string, string>> = {
   set: 'put',
   write: 'put',
   read: 'get',
   delete: 'del',
-  remove: 'rm',
-  destroy: 'rm',
-  list: 'ls',
-  ps: 'status',
-  create: 'up',
-  shutdown: 'down',
   unpause: 'resume',
   add: 'join',
-  reset: 'rm',
-  lesson: 'learn',
-  tutorial: 'learn',
   node: 'via',
   'node-count': 'nodes',
   'time-limit': 'time',

@@ -2,8 +2,10 @@
 // the error as text or JSON, and sets the exit code.
 
 import { didYouMean } from '../../foundation/did-you-mean.ts';
-import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { type Advice, advice, DsysError, dsys, piecesOf } from '../../foundation/errors.ts';
+import { clusterNames } from '../../foundation/home/home.ts';
 import { asDsysError, failureJson, failureText } from '../terminal/error-text.ts';
+import { askIfMeant, suggestByMeaning, suggestBySpelling } from './suggestions.ts';
 
 /** What suggestions need to know about a command. */
 interface CommandFacts {
@@ -23,19 +25,21 @@ export function reportFailure(
   process.exitCode = error.exitCode;
 }
 
-export function unknownCommand(command: string, commands: readonly string[]): DsysError {
-  const similar = didYouMean(command, commands);
+export function unknownCommand(words: readonly string[], commands: readonly string[]): DsysError {
+  const [command = '', ...rest] = words;
+  const similar = suggestBySpelling(command, commands);
+  const hint =
+    suggestByMeaning(command, rest.find((word) => !word.startsWith('-')) ?? '') ??
+    (similar === null ? null : askIfMeant(similar));
+  const suggested = piecesOf(hint ?? '').find((piece) => typeof piece !== 'string');
   const what = command.startsWith('-')
     ? `unknown flag ${command}; flags follow the command`
     : `unknown command "${command}"`;
   return new DsysError({
     code: 'usage',
     message: what,
-    hint:
-      similar === null
-        ? advice`${dsys`--help --all`} lists all commands`
-        : advice`did you mean ${dsys`${similar}`}?`,
-    details: { verb: command, suggestion: similar },
+    hint: hint ?? advice`${dsys`--help --all`} lists all commands`,
+    details: { verb: command, suggestion: suggested?.dsys[0] ?? null },
   });
 }
 
@@ -58,7 +62,20 @@ function isParseError(cause: unknown): cause is ParseError {
 function expectedError(cause: unknown, command: CommandFacts): DsysError {
   if (isParseError(cause)) return usageError(cause, command);
   const error = asDsysError(cause);
-  return error.code === 'usage' ? withPlainMessage(error) : error;
+  if (error.code === 'usage') return withPlainMessage(error);
+  const hint = suggestForName(error, command.id ?? '');
+  return hint === null ? error : error.with({ hint });
+}
+
+/** A name that was not found may be the name of something else, as in `rm node2` and `down lab`. */
+function suggestForName({ code, details }: DsysError, id: string): Advice | null {
+  if (code === 'cluster-not-found' && id === 'rm')
+    return suggestByMeaning(id, String(details.cluster));
+  if (code !== 'node-not-found' || !['down', 'status', 'logs'].includes(id)) return null;
+  const name = String(details.node);
+  return clusterNames().includes(name)
+    ? askIfMeant(id, '--name', name)
+    : suggestByMeaning(id, name);
 }
 
 /** Removes the text that oclif adds to errors from flag parsers. */
@@ -73,10 +90,12 @@ function usageError(cause: ParseError, command: CommandFacts): DsysError {
   if (flag !== undefined) return unknownFlag(flag, command);
   const message = rephrased(cause.message);
   const suggestion = nearestValue(cause.message);
+  const [, argument = ''] = wrongArgument.exec(cause.message) ?? [];
+  const help = suggestByMeaning(id, argument) ?? advice`see ${dsys`${id} --help`}`;
   return new DsysError({
     code: 'usage',
     message,
-    hint: suggestion === null ? advice`see ${dsys`${id} --help`}` : `did you mean ${suggestion}?`,
+    hint: suggestion === null ? help : `did you mean ${suggestion}?`,
     details: suggestion === null ? { verb: id } : { verb: id, suggestion },
   });
 }
@@ -92,18 +111,21 @@ function nearestValue(message: string): string | null {
 function unknownFlag(flag: string, command: CommandFacts): DsysError {
   const id = command.id ?? '';
   const names = [...Object.keys({ ...command.baseFlags, ...command.flags }), 'help'];
-  const similar = didYouMean(flag.replace(/^-+/, '').replace(/=.*$/, ''), names);
+  const meant = suggestByMeaning(id, flag);
+  const name = flag.replace(/^-+/, '').replace(/=.*$/, '');
+  const similar = meant === null ? suggestBySpelling(name, names) : null;
   const help = String(command.usage).includes(' -- ')
     ? 'if it is a flag of your program, write -- before the program'
     : advice`see ${dsys`${id} --help`}`;
   return new DsysError({
     code: 'usage',
     message: `dsys ${id}: unknown flag ${flag}`,
-    hint: similar === null ? help : `did you mean --${similar}?`,
+    hint: similar === null ? (meant ?? help) : `did you mean --${similar}?`,
     details: { verb: id, flag, suggestion: similar === null ? null : `--${similar}` },
   });
 }
 
+const wrongArgument = /^(?:Unexpected arguments?:|Expected) ([^\s,]+)/;
 const wrongValue = /^\s*Expected --(\S+?)=(.*) to be one of: (.*)/;
 
 function withoutBoilerplate(message: string): string {

@@ -40,12 +40,7 @@ describe('suggestions', () => {
 
   it('know the terms of other tools', () => {
     const commands = ['get', 'put', 'del', 'rm', 'ls'];
-    expect(['set', 'delete', 'remove', 'list'].map((word) => didYouMean(word, commands))).toEqual([
-      'put',
-      'del',
-      'rm',
-      'ls',
-    ]);
+    expect(['set', 'delete'].map((word) => didYouMean(word, commands))).toEqual(['put', 'del']);
     expect(didYouMean('constructor', commands)).toBeNull();
   });
 });

@@ -1,0 +1,81 @@
+// Suggests a command for words that dsys rejects. A table covers the words that people know from other
+// tools. Any other word is matched by its spelling, but never to something destructive.
+
+import { didYouMean } from '../../foundation/did-you-mean.ts';
+import { type Advice, advice, dsys } from '../../foundation/errors.ts';
+
+const leave = (node = 'NODE') =>
+  advice`remove a node after moving its data: ${dsys`leave ${node}`}`;
+const join = advice`add a node: ${dsys`join`}`;
+const members = advice`list the members: ${dsys`status --view cluster`}`;
+const deleteKey = advice`delete a key: ${dsys`del KEY`}`;
+const scan = advice`list keys and values: ${dsys`scan --prefix PREFIX`}`;
+const save = advice`save the data: ${dsys`snapshot save data.jsonl`}`;
+const load = [
+  advice`create a cluster from a snapshot: ${dsys`snapshot restore SNAPSHOT --name NAME`}; `,
+  advice`or load one into a running cluster: ${dsys`copy SNAPSHOT CLUSTER`}`,
+];
+const stop = advice`stop a cluster: ${dsys`down --name NAME`}; to delete it, see ${dsys`rm --help`}`;
+
+export const askIfMeant = (...words: string[]): Advice => advice`did you mean ${dsys`${words}`}?`;
+
+/**
+ * Each pattern is matched against `COMMAND WORD`, and the first match counts. WORD is the rejected argument
+ * or flag, or the word after an unknown command. A function receives the group that the pattern captures.
+ */
+const meanings: readonly (readonly [RegExp, Advice | ((word: string) => Advice)])[] = [
+  [/^(?:remove|delete|destroy|decommission|rm) (node\d+)$/, leave],
+  [/^(?:destroy |(?:remove|delete) cluster$)/, stop],
+  [/^(?:remove|remove-node|decommission|shrink) |^(?:member|node)s? (?:remove|rm)$/, leave()],
+  [/^(?:add|add-node|grow) |^(?:member|node)s? add$/, join],
+  [/^(?:scale|resize) /, advice`${join}; ${leave()}`],
+  [/^(?:members?|nodes?|cluster|health|endpoint) /, members],
+  [/^delete /, advice`${deleteKey}; ${leave()}`],
+  [/^rm [^-]/, advice`list the clusters: ${dsys`ls`}; ${leave()}; ${deleteKey}`],
+  [/^(?:backup|dump|save) /, save],
+  [
+    /^export (?:data$|keys$|json|.*[./])/,
+    advice`${save}; for deployment files, see ${dsys`export --help`}`,
+  ],
+  [/^(?:restore|import|load) /, load],
+  [/^keys |^get --prefix\b/, scan],
+  [/^del --prefix\b/, advice`del takes one key; list the keys: ${dsys`scan --prefix PREFIX -q`}`],
+  [/^put [^-]/, advice`put quotes around a value with spaces: ${dsys`put KEY 'hello world'`}`],
+  [/^down --all$/, advice`list the clusters: ${dsys`ls`}; stop each: ${dsys`down --name NAME`}`],
+  [
+    /^status (?:--)?(cluster|consensus|data|nodes|raft|ring|links|beliefs)$/,
+    (view) => askIfMeant('status', '--view', view),
+  ],
+  [/^(?:set|write) /, askIfMeant('put')],
+  [/^read /, askIfMeant('get')],
+  [/^list /, askIfMeant('ls')],
+  [/^ps /, askIfMeant('status')],
+  [/^create /, askIfMeant('up')],
+  [/^shutdown /, askIfMeant('down')],
+  [/^unpause /, askIfMeant('resume')],
+  [/^(?:lesson|tutorial) /, askIfMeant('learn')],
+];
+
+/** Returns null if the table does not have these words. */
+export function suggestByMeaning(command: string, word: string): Advice | null {
+  for (const [pattern, hint] of meanings) {
+    const match = pattern.exec(`${command} ${word}`);
+    if (match !== null) return typeof hint === 'function' ? hint(match[1] ?? '') : hint;
+  }
+  return null;
+}
+
+/** The commands and flags that delete data, take nodes out of service, or skip a safety check. */
+const destructive = [
+  ...['rm', 'reset', 'del', 'copy', 'leave', 'replace', 'kill', 'corrupt', 'stop', 'down'],
+  ...['force', 'yes', 'lose-unsynced'],
+];
+
+/**
+ * Returns the command or flag with the closest spelling, unless it is destructive. The guess may be wrong,
+ * and people run a suggestion without looking it up.
+ */
+export function suggestBySpelling(word: string, names: readonly string[]): string | null {
+  const similar = didYouMean(word, names);
+  return similar !== null && destructive.includes(similar) ? null : similar;
+}
