@@ -88,20 +88,41 @@ stage_package() {
   DSYS_HOME=$work/home-demo "$work/prefix/bin/dsys" demo
 }
 
-# What the README promises first: a value survives the loss of the leader. The arguments are the dsys command.
+# Runs the first commands of the README; test/commands/help.test.ts keeps the two equal. The arguments are the dsys
+# command.
 main_job() {
-  "$@" up --nodes 3
-  "$@" put user:1001 '{"name":"Alice"}'
-  "$@" kill leader
-  "$@" status
-  "$@" status --json | node -e '
+  local dsys=("$@")
+  step 'up --nodes 3' 'is ready'
+  expect_nodes 'node1=up node2=up node3=up'
+  step 'put user:1001 Alice --consistency all' 'all acks 3/3'
+  step 'kill leader' 'killed node[1-3] .*leader'
+  step 'get user:1001' '^Alice$'
+  step 'status' 'quorum OK 2/3.*node[1-3] +killed'
+  step 'start all' 'started node[1-3]'
+  step 'join' 'node4 joined'
+  expect_nodes 'node1=up node2=up node3=up node4=up'
+  step 'leave node1' 'removed node1'
+  expect_nodes 'node2=up node3=up node4=up'
+  [ "$("${dsys[@]}" get user:1001 --consistency all --timeout 1m)" = Alice ]
+  step 'down' 'stopped node4'
+  expect_nodes 'node2=stopped node3=stopped node4=stopped'
+}
+
+# `step ARGUMENTS PATTERN` runs the dsys of `main_job`, which must succeed and print something that matches.
+step() {
+  local words output
+  read -ra words <<<"$1"
+  echo "\$ dsys $1"
+  output=$("${dsys[@]}" "${words[@]}")
+  echo "$output"
+  [[ $output =~ $2 ]] || { echo "the output does not match: $2" >&2; return 1; }
+}
+
+expect_nodes() {
+  "${dsys[@]}" status --json | node -e '
     const { nodes } = JSON.parse(require("node:fs").readFileSync(0, "utf8"));
-    require("node:assert").equal(nodes.filter(({ state }) => state === "up").length, 2);
-  '
-  local value
-  value=$("$@" get user:1001 --timeout 1m)
-  diff <(echo '{"name":"Alice"}') - <<<"$value"
-  "$@" down
+    require("node:assert").equal(nodes.map(({ name, state }) => name + "=" + state).join(" "), process.argv[1]);
+  ' "$1"
 }
 
 redis_tests=(test/peers/redis/lua-numbers.test.ts)
@@ -111,7 +132,7 @@ stage_redis() {
   vitest test/peers/vitest.config.ts "${redis_tests[@]}"
 }
 
-page_tests=(test/browser/{failures,replicas,live}.test.ts)
+page_tests=(test/browser/{failures,keys,replicas,live}.test.ts)
 
 stage_page() {
   need chromium

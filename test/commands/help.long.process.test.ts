@@ -31,7 +31,7 @@ describe('help', () => {
 
   it('lists all commands with --all or --json, and otherwise the main ones', async () => {
     const short = await asked('--help');
-    expect(short.stdout).toMatch(/^ {2}up /m);
+    expect(short.stdout).toMatch(/^ {2}dsys up /m);
     expect(short.stdout).not.toMatch(/^ {2}attach /m);
     for (const help of ['--help', '-h', 'help'])
       expect((await asked(help, '--all')).stdout).toMatch(/^ {2}attach /m);

@@ -1,5 +1,6 @@
 // Tests that the help fits a terminal, and says what each command takes. Requires a build.
 
+import { readFileSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
 import {
   allCommandsHelp,
@@ -20,6 +21,26 @@ it('the first screen fits 24 lines of 80 columns, with a prompt before and after
   expect(tooWide(firstScreen)).toEqual([]);
 });
 
+describe('the first 24 lines', () => {
+  const read = (path: string) => readFileSync(new URL(`../../${path}`, import.meta.url), 'utf8');
+  const job = /^main_job\(\) \{$.*?^\}$/ms.exec(read('.ci/stages.sh'))?.[0] ?? '';
+  const tested = job.match(/(?<=^ {2}step ').*?(?=')/gm) ?? [];
+
+  it.each([
+    ['README.md', read('README.md')],
+    ['dsys', firstScreen],
+    ['dsys --help', mainCommandsHelp(manifest)],
+  ])('of %s say what the cluster is, and show the commands that CI runs', (_, text) => {
+    const screen = text.split('\n').slice(0, 24).join('\n');
+    expect(tooWide(screen)).toEqual([]);
+    for (const word of ['ZeroMQ', 'Raft', 'PBFT', 'consistent-hash', 'replicated', 'quorum'])
+      expect(screen).toContain(word);
+    const shown: string[] = screen.match(/(?<=^ +(?:npx )?dsys ).*?(?= {2}| #)/gm) ?? [];
+    expect(shown.slice(0, shown.indexOf('down') + 1)).toEqual(tested);
+    expect(tested).toEqual(expect.arrayContaining(['status', 'join', 'leave node1']));
+  });
+});
+
 describe('the list of the main commands', () => {
   const text = mainCommandsHelp(manifest);
 
@@ -31,7 +52,8 @@ describe('the list of the main commands', () => {
   it('has a section for each use, and says how to list the other commands', () => {
     const [, ...sections] = text.split('\n\n').map((section) => section.split('\n')[0]);
     expect(sections).toEqual([
-      'Run and learn',
+      'Run a cluster',
+      'Explore and learn',
       'Test real processes',
       'Simulate your code',
       expect.stringContaining('dsys --help --all'),

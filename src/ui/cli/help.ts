@@ -10,35 +10,41 @@ import {
   visibleFlags,
 } from '../terminal/manifest.ts';
 
-const title = 'dsys: run a real cluster on one machine, break it, and check what happens';
+const title = 'dsys: run a replicated key-value cluster on one machine, break it, and check it';
+
+const introduction = `${title}
+Nodes are processes that talk over ZeroMQ and agree by Raft or PBFT. Keys are
+replicated on a consistent-hash ring, with consistency one, quorum or all.`;
+
+/** These are the first commands of the README, in the same order. */
+const firstCommands = `Run a cluster
+  dsys up --nodes 3                           start three nodes
+  dsys put user:1001 Alice --consistency all  write to all replicas
+  dsys kill leader                            the others elect a new leader
+  dsys get user:1001                          the value is still there
+  dsys status                                 also --view cluster|consensus|data
+  dsys start all                              restart the killed node
+  dsys join                                   add a node
+  dsys leave node1                            move its data away and remove it
+  dsys down                                   stop the cluster and keep its data`;
 
 /** Output of `dsys`. It fits a terminal of 24 lines, together with the prompts before and after it. */
-export const firstScreen = `${title}
+export const firstScreen = `${introduction}
 
-Run and learn
-  dsys up --nodes 3                       start a cluster of three nodes
-  dsys put user:1001 '{"name":"Alice"}'   write a value; dsys get reads it
-  dsys kill leader                        inject a fault
-  dsys status                             see how the cluster recovers
-  dsys down                               stop it and keep its data
-  dsys learn                              short lessons on how clusters work
+${firstCommands}
 
-Test your code
-  dsys test --new python                  write a first node; also js, go, ...
-  dsys test echo -- python3 node.py       test it; --faults all injects faults
-  dsys test echo --simulate -- node x.js  test it in deterministic simulation
-  dsys run -- ./server --port {port}      run your servers, and inject faults
+Learn, and test your code
+  dsys learn                                  short lessons on how clusters work
+  dsys test --new python                      write and test a node of your own
+  dsys run -- ./server --port {port}          run your servers under faults
   Node.js tests can import dsys/testing (real nodes) or dsys/sim (simulated).
 
-Help
-  dsys --help                             the main commands; --all lists all
-  dsys COMMAND --help                     flags and examples of one command
-  dsys completion --help                  set up Tab completion
+More: dsys --help, dsys COMMAND --help, and dsys completion --help for Tab.
 `;
 
 interface Use {
   readonly heading: string;
-  /** The name of a command, which is shown with its summary, or a row for one of its modes. */
+  /** The name of a command, which is shown with its summary, or a row with a text of its own. */
   readonly commands: readonly (string | Row)[];
   /** A note about the library for this use of dsys, which a list of commands would not mention. */
   readonly note?: string;
@@ -47,27 +53,18 @@ interface Use {
 /** The three uses of dsys. Their commands are in the order in which a new user needs them. */
 const uses: readonly Use[] = [
   {
-    heading: 'Run and learn',
+    heading: 'Explore and learn',
     commands: [
       'demo',
       'learn',
-      'up',
-      'status',
-      'put',
-      'get',
+      'ui',
       'scan',
-      'kill',
-      'start',
-      'pause',
-      'resume',
-      'split',
-      'slow',
-      'faults',
-      'heal',
+      'snapshot',
+      ['pause, resume', 'pause and resume nodes (SIGSTOP, SIGCONT)'],
+      ['split, slow', 'cut or delay the network between nodes'],
+      ['faults, heal', 'list or end the active faults'],
       'explain',
       'logs',
-      'ui',
-      'down',
       'ls',
       'rm',
     ],
@@ -110,7 +107,12 @@ export function mainCommandsHelp({ commands }: Manifest): string {
   });
   const count = commands.filter(({ hidden }) => !hidden).length;
   const ending = [`dsys --help --all lists all ${count} commands.`, helpOfOneCommand];
-  return page([wrapped(title), ...sections, ending.map((line) => wrapped(line)).join('\n')]);
+  return page([
+    introduction,
+    firstCommands,
+    ...sections,
+    ending.map((line) => wrapped(line)).join('\n'),
+  ]);
 }
 
 const headings: Readonly<Record<string, string>> = {
