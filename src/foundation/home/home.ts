@@ -221,7 +221,7 @@ function clusterNotFound(
   const there = names.length === 0 ? '' : `; existing clusters: ${names.join(', ')}`;
   const by = choice?.by ? `, selected by ${choice.by},` : '';
   const none =
-    there === '' ? `no cluster exists in ${home}` : `several clusters exist${there.slice(1)}`;
+    there === '' ? `no cluster exists in ${home}` : `several clusters exist: ${names.join(', ')}`;
   return new DsysError({
     code: 'cluster-not-found',
     message:
