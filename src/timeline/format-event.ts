@@ -275,22 +275,25 @@ function causeOf(old: string, { nodes, faults }: ClusterState): string {
   return isCut ? `, because ${old} is cut off` : `, after ${old}`;
 }
 
-/** A node wins its partitions in several rounds, so the sentence also says how many it leads by then. */
+/** Leadership moves in several rounds, so the sentence also says how many partitions the node leads. */
 function describePartitionRole(
   { node, role, group }: RoleEvent,
   before: ClusterState,
 ): Statement | null {
-  if (role !== 'leader') return null;
-  const others = [...(before.nodes.get(node)?.replicas ?? [])].filter(
+  const replicas = before.nodes.get(node)?.replicas;
+  const leads = role === 'leader';
+  if (!leads && replicas?.get(group)?.role !== 'leader') return null;
+  const change = `${node} ${leads ? 'was elected' : 'stepped down'}`;
+  const others = [...(replicas ?? [])].filter(
     ([id, replica]) => id > 0 && id !== group && replica.role === 'leader',
   );
-  const total = others.length + 1;
+  const total = others.length + (leads ? 1 : 0);
   const compose = (groups: readonly string[]): string => {
     const noun = groups.length === 1 ? 'partition' : 'partitions';
-    const won = groups.length <= 5 ? `${noun} ${listOf(groups)}` : `${groups.length} ${noun}`;
-    return `${node} was elected in ${won}${total === groups.length ? '' : `, and now leads ${total}`}`;
+    const where = groups.length <= 5 ? `${noun} ${listOf(groups)}` : `${groups.length} ${noun}`;
+    return `${change} in ${where}${leads && total === groups.length ? '' : `, and now leads ${total}`}`;
   };
-  return { topic: `leads ${node}`, state: 'leads', item: String(group), compose };
+  return { topic: change, state: 'leads', item: String(group), compose };
 }
 
 function describeFaultEvent(event: FaultEvent): Statement | null {

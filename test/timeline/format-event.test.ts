@@ -110,6 +110,7 @@ describe('sentences', () => {
       'node1 was elected in partitions 2 and 4',
       'node1 and node2 believe that node3 may have failed',
       'node4 believes that node3 may have failed',
+      'node1 stepped down in partition 4, and now leads 1',
       'node1 was elected in partition 7, and now leads 2',
     ]);
   });
