@@ -59,6 +59,7 @@ class EtcdEngine implements Engine {
         ...newCall(options, { resolve, reject }, monotonicMs()),
         hasEnded: false,
         revisionBefore: logIndex(0),
+        unanswered: 0,
       };
       if (this.#isClosed) return reject(closed(call));
       if (options.signal?.aborted) return reject(aborted(call));

@@ -138,5 +138,5 @@ function newContact(timeoutMs: number, via: NodeId | null = null): EtcdCall {
   const options = { operation, consistency: 'one', group: null, via, timeoutMs } as const;
   const settle = { resolve: () => undefined, reject: () => undefined };
   const call = newCall(options, settle, monotonicMs());
-  return { ...call, hasEnded: false, revisionBefore: logIndex(0) };
+  return { ...call, hasEnded: false, revisionBefore: logIndex(0), unanswered: 0 };
 }

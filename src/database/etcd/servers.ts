@@ -2,8 +2,9 @@
 //
 //   a change, on a new connection               first ask which cluster answers there
 //   not sent, or refused for lack of a leader   ask again until the time is over
-//   a read without a response                    ask another server
-//   a write without a response                   its outcome is unknown
+//   no server can be reached                    fail after a short time
+//   a read without a response                   ask another server
+//   a write without a response                  its outcome is unknown
 
 import { type LogIndex, logIndex, type NodeId, nodeId } from '../../core/model/ids.ts';
 import { DsysError } from '../../foundation/errors.ts';
@@ -25,10 +26,15 @@ import {
 import { type Method, RpcConnection, RpcError, type Stream } from './rpc-connection.ts';
 import { failureOf, isFull } from './rpc-failures.ts';
 
-/** How long to wait for a server, which may be paused, before trying another. Doubles with each attempt. */
+/** How long to wait for a server, which may be paused, before trying another. Doubles with each timeout. */
 const attemptTimeoutMs = 500;
 /** The pause after all servers have been tried once. */
 const retryMs = 50;
+/**
+ * A call is not repeated with less time left than this. The refusal of a write might not arrive before the
+ * deadline, and its outcome would then be unknown.
+ */
+const responseMsMin = 50;
 /** How long to keep trying while all servers refuse connections. */
 const failoverMs = 1500;
 
@@ -49,6 +55,8 @@ export interface EtcdCall extends Call {
   hasEnded: boolean;
   /** The newest revision that was known before the last write was sent. */
   revisionBefore: LogIndex;
+  /** The number of attempts that got no response. */
+  unanswered: number;
 }
 
 interface SendOptions {
@@ -150,24 +158,40 @@ export class Servers {
     work: (server: Server) => Promise<Result>,
   ): Promise<Result> {
     let said: unknown = null;
+    const unusable = new Set<Server>();
     for (;;) {
       const server = this.#choose(call);
       try {
         return await work(server);
       } catch (error) {
-        const isOver = !this.#mayRepeat(error, call, how);
+        if (!(error instanceof RpcError)) throw error;
+        if (isUnusable(error)) unusable.add(server);
+        else unusable.delete(server);
+        const isOver = !this.#mayRepeat(error, call, how) || this.#isOutOfTime(call, unusable);
         const failure = this.#failureOf(error, call, server);
         // Prefer an earlier refusal as the error, because it explains more than the silence of another
         // server.
-        const isOneOf = (...kinds: RpcError['kind'][]) =>
-          error instanceof RpcError && kinds.includes(error.kind);
+        const isOneOf = (...kinds: RpcError['kind'][]) => kinds.includes(error.kind);
         if (isOver) throw isOneOf('unreachable', 'silent') ? (said ?? failure) : failure;
         if (isOneOf('refused', 'foreign')) said = failure;
+        if (isOneOf('silent', 'lost')) call.unanswered += 1;
+        const pauseMs = this.#pauseMs(call);
         call.tries += 1;
-        const isRoundOver = call.tries % this.#candidates(call).length === 0;
-        if (isRoundOver) await new Promise((resolve) => setTimeout(resolve, retryMs));
+        if (pauseMs > 0) await new Promise((resolve) => setTimeout(resolve, pauseMs));
       }
     }
+  }
+
+  /** The pause between the current attempt and the next one. */
+  #pauseMs(call: Call): number {
+    return (call.tries + 1) % this.#candidates(call).length === 0 ? retryMs : 0;
+  }
+
+  /** A call gets its whole timeout while any server is usable, because that server may find a leader. */
+  #isOutOfTime(call: Call, unusable: ReadonlySet<Server>): boolean {
+    if (leftMsOf(call) <= this.#pauseMs(call) + responseMsMin) return true;
+    const hasNoServer = unusable.size === this.#candidates(call).length;
+    return hasNoServer && monotonicMs() - call.startedAt >= failoverMs;
   }
 
   /** The servers that this call may be sent to. */
@@ -189,7 +213,7 @@ export class Servers {
   #timeoutFor(call: EtcdCall): number {
     const leftMs = leftMsOf(call);
     if (this.#candidates(call).length === 1) return leftMs;
-    return Math.min(attemptTimeoutMs * 2 ** call.tries, leftMs);
+    return Math.min(attemptTimeoutMs * 2 ** call.unanswered, leftMs);
   }
 
   async #send<Request, Response extends Signed>(
@@ -284,15 +308,11 @@ export class Servers {
     throw new RpcError('foreign', message);
   }
 
-  #mayRepeat(error: unknown, call: EtcdCall, { isWrite, isOptional }: SendOptions): boolean {
-    const now = monotonicMs();
-    if (!(error instanceof RpcError) || isOptional) return false;
-    if (call.hasEnded || now + retryMs >= call.deadline) return false;
-    const mayFailOver = now - call.startedAt < failoverMs;
+  #mayRepeat(error: RpcError, call: EtcdCall, { isWrite, isOptional }: SendOptions): boolean {
+    if (isOptional || call.hasEnded) return false;
     switch (error.kind) {
       case 'unreachable':
       case 'foreign':
-        return mayFailOver;
       case 'silent':
         return true;
       case 'lost':
@@ -300,7 +320,7 @@ export class Servers {
       case 'oversized':
         return false;
       case 'refused':
-        if (isForVoters(error)) return mayFailOver && this.#candidates(call).length > 1;
+        if (isForVoters(error)) return this.#candidates(call).length > 1;
         if (isAboutToken(error)) return this.#login.hasUser || /auth store/.test(error.message);
         return /^no leader/.test(error.message);
     }
@@ -365,6 +385,11 @@ function hasNoEffect(error: unknown): boolean {
 function isAboutToken(error: unknown): boolean {
   const stale = /auth token|revision of auth store|user name is empty/;
   return error instanceof RpcError && error.kind === 'refused' && stale.test(error.message);
+}
+
+/** True if the server could not serve the request even if the cluster had a leader. */
+function isUnusable(error: RpcError): boolean {
+  return error.kind === 'unreachable' || error.kind === 'foreign' || isForVoters(error);
 }
 
 /** True if the request was refused because the server is a learner, which serves only a few requests. */
