@@ -116,9 +116,10 @@ export class Rebalancer {
   /**
    * True if no leader has been heard for so long that the cluster file should be read again. The leader may
    * be a node that joined while this one was cut off, and this node refuses connections from unknown nodes.
+   * The file is also needed to forget old removals.
    */
   get wantsMembers(): boolean {
-    return this.#leaderlessTicks >= leaderlessTicksMax;
+    return this.#leaderlessTicks >= leaderlessTicksMax || this.#addressBook.isFull;
   }
 
   onListed(listed: ListedMembers): void {

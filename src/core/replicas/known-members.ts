@@ -9,7 +9,8 @@
 import type { ListedMembers, MemberLists } from '../contract.ts';
 import type { AddressBook } from '../messages.ts';
 import type { ControlRow, Member } from '../model/control-row.ts';
-import { compareIds, type LogIndex, logIndex, type NodeId } from '../model/ids.ts';
+import { compareIds, type LogIndex, logIndex, type NodeId, type StorageId } from '../model/ids.ts';
+import { limits } from '../model/limits.ts';
 
 interface KnownMembersOptions {
   readonly self: NodeId;
@@ -27,6 +28,11 @@ export class KnownMembers {
   #listed: ListedMembers;
   /** The newest state of the control group that this node has heard of. */
   #committed: Omit<AddressBook, 'kind'> = { index: logIndex(0), members: [], removed: [] };
+  /**
+   * Removed disks that the cluster file may still list as members. The control group remembers only its
+   * latest removals, and a member that it removes as lost stays in the file.
+   */
+  readonly #gone = new Set<StorageId>();
   #lists: MemberLists;
   #isNew = false;
 
@@ -46,8 +52,16 @@ export class KnownMembers {
     return this.#isNew;
   }
 
+  /** True when the cluster file must be read again, to find out which removals can be forgotten. */
+  get isFull(): boolean {
+    return this.#gone.size > this.#listed.members.length + 2 * limits.removedMembersMax;
+  }
+
+  /** Leaves out members that only the file lists, because the receiver treats the list as committed. */
   get news(): AddressBook {
-    return { kind: 'address-book', index: this.#committed.index, ...this.#lists };
+    const { index, removed } = this.#committed;
+    const members = withKnownAddresses(this.#committed.members, this.#listed.members);
+    return { kind: 'address-book', index, members, removed };
   }
 
   /** Returns the member lists for the host, or null if they have not changed since the last call. */
@@ -64,6 +78,11 @@ export class KnownMembers {
 
   onNews(news: Omit<AddressBook, 'kind'>): readonly NodeId[] {
     if (news.index <= this.#committed.index) return [];
+    // A full list may already lack members that were removed while this node was cut off.
+    if (news.removed.length >= limits.removedMembersMax) {
+      for (const { storageId } of this.#committed.members)
+        if (!hasDisk(news.members, storageId)) this.#gone.add(storageId);
+    }
     this.#committed = news;
     return this.#update();
   }
@@ -76,13 +95,16 @@ export class KnownMembers {
     const own = this.#listed.members.filter(({ node }) => node === this.#self);
     const others = members.filter(({ node }) => node !== this.#self);
     this.#listed = { members: [...own, ...others], removed };
+    for (const disk of this.#gone)
+      if (!hasDisk(this.#listed.members, disk)) this.#gone.delete(disk);
     return this.#update();
   }
 
   #update(): readonly NodeId[] {
     const before = this.#lists;
-    const members = combine(this.#committed, this.#listed);
     const { removed } = this.#committed;
+    for (const { storageId } of removed) this.#gone.add(storageId);
+    const members = combine(this.#committed, this.#listed, this.#gone);
     if (isSame(members, before.members) && isSame(removed, before.removed)) return [];
     this.#lists = { members, removed };
     this.#isNew = true;
@@ -94,10 +116,13 @@ export class KnownMembers {
  * Combines the members from the control group with those from the cluster file. If they name different data
  * directories for a member, the file wins only if it lists the other directory as removed.
  */
-function combine(committed: MemberLists, listed: ListedMembers): readonly Member[] {
+function combine(
+  committed: MemberLists,
+  listed: ListedMembers,
+  gone: ReadonlySet<StorageId>,
+): readonly Member[] {
   const known = withKnownAddresses(committed.members, listed.members);
   const byName = new Map(known.map((member) => [member.node, member]));
-  const gone = new Set(committed.removed.map(({ storageId }) => storageId));
   for (const member of listed.members) {
     if (gone.has(member.storageId)) continue;
     const other = byName.get(member.node);
@@ -120,6 +145,10 @@ export function withKnownAddresses(
     const addresses = addressesOf.get(member.storageId);
     return addresses === undefined ? member : { ...member, addresses };
   });
+}
+
+function hasDisk(members: readonly Member[], disk: StorageId): boolean {
+  return members.some(({ storageId }) => storageId === disk);
 }
 
 function isSame(some: readonly Member[], others: readonly Member[]): boolean {

@@ -36,6 +36,7 @@ export const invariantNames = [
   'siblings',
   'tombstone-purge',
   'foreign-frame',
+  'known-members',
   'start-refused',
   'request-limit',
   'linearizability',

@@ -3,6 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import type { Member } from '../../../src/core/model/control-row.ts';
 import { logIndex, nodeId, storageId } from '../../../src/core/model/ids.ts';
+import { limits } from '../../../src/core/model/limits.ts';
 import { KnownMembers } from '../../../src/core/replicas/known-members.ts';
 import { memberOf } from '../node/world.ts';
 
@@ -71,6 +72,7 @@ describe('an address book', () => {
       members: [memberOf(node1, 'successor'), first[1] as Member],
       removed: [storageId('one')],
     });
+    expect(book.take()).toBeNull();
     expect(book.news.members).toEqual(first);
   });
 
@@ -106,4 +108,41 @@ describe('an address book', () => {
     book.onNews(news(6, first));
     expect(book.news).toEqual(news(6, first));
   });
+});
+
+describe('a removed member that the cluster file still lists', () => {
+  const old = memberOf(node3, 'old');
+  const file = { members: [...first, old], removed: [] };
+  const laterRemovals = (index: number) =>
+    Array.from({ length: limits.removedMembersMax }, (_, i) =>
+      memberOf(nodeId('node4'), `${index}.${i}`),
+    );
+
+  it('is not passed on', () => {
+    const book = bookOf(file.members);
+    book.onNews(news(500, first, laterRemovals(500)));
+    expect(book.news.members).toEqual(first);
+  });
+
+  it('is dropped by a node that was cut off until the control group forgot the removal', () => {
+    const book = bookOf(file.members);
+    book.onNews(news(5, file.members));
+    book.onNews(news(500, first, laterRemovals(500)));
+    expect(book.peers).toEqual([node2]);
+  });
+
+  it.each([
+    ['before', file.members],
+    ['after', first],
+  ])(
+    'stays removed while others are forgotten, if it joined %s this node started',
+    (_, atStart) => {
+      const book = bookOf(atStart);
+      book.onNews(news(10, first, [old]));
+      for (const index of [500, 1000, 1500]) book.onNews(news(index, first, laterRemovals(index)));
+      expect([book.peers, book.isFull]).toEqual([[node2], true]);
+      book.onListed(file);
+      expect([book.peers, book.isFull]).toEqual([[node2], false]);
+    },
+  );
 });

@@ -35,6 +35,7 @@ import {
   ForeignFrames,
   ReleaseReports,
   Removals,
+  RemovalsAreFinal,
   ReplacedDisks,
   ReplicaDrops,
 } from './member-rules.ts';
@@ -141,6 +142,7 @@ export function createInvariants(plan: Plan, others: OtherObservers): Invariants
     new ForeignFrames(),
     new RequestLimit(plan.limits),
     ...protocolRules(commits, configurations),
+    new RemovalsAreFinal(),
     books,
     ...others(configurations),
   ];

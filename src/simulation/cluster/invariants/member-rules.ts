@@ -303,6 +303,50 @@ export class AddressBooks implements Invariant {
   }
 }
 
+/**
+ * A removed member never returns (docs/internals/decisions/008). A process does not connect to a disk again
+ * after it has learned of its removal. It also sends its peers only the members that the control group had at
+ * the stated index, so that an outdated cluster file cannot spread.
+ */
+export class RemovalsAreFinal implements Invariant {
+  /** The removals that the current process of each machine has learned of. */
+  readonly #removed = new DefaultMap<StorageId, Set<StorageId>>(() => new Set());
+  /** The disks of the members, by index of the control group. */
+  readonly #disksAt = new Map<number, string>();
+
+  onStart({ storageId }: MachineView): void {
+    this.#removed.delete(storageId);
+  }
+
+  onView({ name }: MachineView, { machine: state, appliedIndex }: ReplicaView): void {
+    if (state.kind === 'control') this.#compare(name, appliedIndex, state.control.row.members);
+  }
+
+  onReady({ name, storageId }: MachineView, { addressBook, messages }: Ready): void {
+    for (const { message } of messages) {
+      if (message.kind === 'address-book') this.#compare(name, message.index, message.members);
+    }
+    if (addressBook === null) return;
+    const removed = this.#removed.get(storageId);
+    for (const member of addressBook.removed) removed.add(member.storageId);
+    const returned = addressBook.members.find((member) => removed.has(member.storageId));
+    if (returned === undefined) return;
+    const facts = `${name} treats ${returned.node} as a member again, after it learned of its removal`;
+    throw new Violation('known-members', facts);
+  }
+
+  #compare(name: NodeId, index: number, members: Members): void {
+    // Nothing is committed at index 0, and receivers ignore such an address book.
+    if (index === 0) return;
+    const disks = members.map(({ node, storageId }) => `${node} (${storageId})`).join(', ');
+    const expected = this.#disksAt.get(index) ?? disks;
+    this.#disksAt.set(index, expected);
+    if (disks === expected) return;
+    const facts = `according to ${name}, the members at index ${index} are ${disks}, not ${expected}`;
+    throw new Violation('known-members', facts);
+  }
+}
+
 /** Forged frames use terms from here on, which no real run reaches. */
 export const foreignTermMin = 1_000_000;
 
