@@ -5,7 +5,7 @@ import type { Entry } from '../src/database/client/api.ts';
 import { scanVisible } from '../src/redis/storage/effect-log.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { type DataFlags, jsonValue, runOperation } from '../src/ui/cli/data.ts';
-import { dataFlags, numberFlag } from '../src/ui/cli/flags.ts';
+import { dataFlags, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
 import { oneLine, printable } from '../src/ui/terminal/text.ts';
 
@@ -14,6 +14,7 @@ export default class Scan extends DsysCommand<typeof Scan> {
   static override group = 'data';
   static override flags = {
     ...dataFlags,
+    timeout: timeFlag({ description: 'timeout of a page (default: 1s, or 10s at level one)' }),
     prefix: Flags.string({ char: 'p', description: 'only keys with this prefix', helpValue: 'P' }),
     limit: numberFlag({ description: 'maximum number of entries', min: 1, max: 1_000_000_000 })(),
   };

@@ -283,6 +283,13 @@ export class Route {
     if (this.#held === null) this.#learned = leader;
   }
 
+  /** Starts with a replica on another node that is reachable. Returns false if there is none. */
+  chooseReachable(liveness: Liveness): boolean {
+    const node = this.reach(liveness).reachable.find((each) => each !== liveness.self);
+    if (node !== undefined) this.learn(node);
+    return node !== undefined;
+  }
+
   /** Moves on to the next node, because this one is down, or is not the leader and knows none. */
   skip(node: NodeId): void {
     if (this.#held !== null || node !== this.leader) return;

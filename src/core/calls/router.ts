@@ -2,7 +2,7 @@
 // for, or else the leader of the group.
 //
 //   status, topology and the other queries      this node, always
-//   get, put and delete at `one`, watch         any replica of the partition
+//   get, scan, put and delete at `one`, watch   any replica of the partition
 //   everything else                             the leader of the partition or of the control group
 
 import { assert } from '../model/assert.ts';
@@ -90,7 +90,9 @@ export class Router {
       operation.kind === 'watch' ||
       (call.request.consistency === 'one' && isOf(operation, 'read', 'write'));
     // A replica that is still catching up has old state, or none.
-    const isUseless = isAtOne && !replica?.isCopy(liveness.self);
+    const { self } = liveness;
+    const isUseless =
+      isAtOne && !(isOf(operation, 'read') ? replica?.isReadable(self) : replica?.isCopy(self));
     if (replica === undefined || replica.hasLeftGroup || isUseless) {
       this.#passOn(call, new Route(group, replicas));
       return;
@@ -104,9 +106,14 @@ export class Router {
   /** Forwards the call if the client wants that, or tells the client which node to ask. */
   #passOn(call: Call, route: Route): void {
     const { forwarding, liveness, calls } = this.#options;
+    const { operation, consistency } = call.request;
+    // A scan at `one` must not wait for dead replicas on each of its pages. If no replica is reachable, it is
+    // refused at once, so that the client learns the reason before its timeout.
+    const isScanAtOne = operation.kind === 'scan' && consistency === 'one';
+    const hasTarget = !isScanAtOne || route.chooseReachable(liveness);
     // If the route leads to this node itself, refuse instead of forwarding. This happens on a leader that is
     // about to leave the group, and so may no longer answer reads or writes at `one`.
-    if (call.request.forward && !route.isHere) {
+    if (call.request.forward && !route.isHere && hasTarget) {
       forwarding.start(call, route);
       return;
     }
@@ -143,6 +150,10 @@ export class Router {
     if (isOf(operation, 'write')) {
       if (session)
         tentativeWrites.accept({ call, replica, partition, journal, operation, session });
+      return;
+    }
+    if (operation.kind === 'scan') {
+      calls.answer(call, { kind: 'scanned', ...journal.scan(operation, partition) });
       return;
     }
     assert(operation.kind === 'get', 'other reads at `one` are refused earlier');
@@ -243,7 +254,8 @@ function validateKeys(
   }
   if (ttlMs !== undefined && ttlMs > limits.ttlMsMax) return 'the TTL is over a year';
   if ('group' in operation) {
-    if (consistency === 'one') return `${operation.kind} needs consistency quorum or all`;
+    if (consistency === 'one' && operation.kind !== 'scan')
+      return `${operation.kind} needs consistency quorum or all`;
     return validateGroup(operation.group, partitioning);
   }
   const keyBytes = utf8Length(operation.key);

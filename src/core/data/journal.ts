@@ -23,6 +23,7 @@ import {
 import { utf8Length } from '../model/limits.ts';
 import type { TentativeWrite } from '../model/operation.ts';
 import { ownBytes } from './hash.ts';
+import type { ScanPage, ScanRange } from './keys.ts';
 import { decideMerge } from './merges.ts';
 import type { Partition } from './partition.ts';
 
@@ -169,6 +170,12 @@ export class Journal {
       for (const write of overlay.writes) overlay.item = onTop(overlay.item, write, replica);
     }
     return overlay.item;
+  }
+
+  /** One page of the replica's keys, each as `read` returns it. */
+  scan(range: ScanRange, replica: Partition): ScanPage {
+    const keys = [...this.#byKey.keys()];
+    return replica.scan(range, { keys, get: (key) => this.read(key, replica) });
   }
 
   /** Removes the writes that the replica has merged, and returns their dots. */

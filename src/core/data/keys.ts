@@ -447,6 +447,13 @@ export interface ScanPage {
 
 export type ScanBounds = Pick<Bounds, 'scanEntriesMax' | 'scanBytesMax'>;
 
+/** The unmerged writes of a node, which a scan at `one` shows in place of the replica's rows. */
+export interface PendingRows {
+  readonly keys: readonly string[];
+  /** Returns the row of any key, with its unmerged writes applied. */
+  readonly get: (key: string) => KeyRow | null;
+}
+
 /**
  * One page of a partition's keys, in order, limited by entries and bytes. It has at least one entry
  * if there is any, and `next` is null exactly when nothing follows.
@@ -455,14 +462,25 @@ export function scanPage(
   source: Pick<Keys, 'items' | 'get' | 'stored'>,
   { prefix, after, limit }: ScanRange,
   bounds: ScanBounds,
+  pending?: PendingRows,
 ): ScanPage {
-  const keys = source.items.sortedKeys();
   const entriesMax = Math.max(1, Math.min(limit, bounds.scanEntriesMax));
+  const isInRange = (key: string) => key.startsWith(prefix) && (after === null || key > after);
+  const changed = pending?.keys.filter(isInRange).sort() ?? [];
+  const keys = source.items.sortedKeys();
+  const first = firstPosition(keys, prefix, after);
+  // Each unmerged write may delete a key, and one more key shows whether another page follows.
+  const candidates = keys.slice(first, first + entriesMax + changed.length + 1);
   const entries: ScanEntry[] = [];
   let bytes = 0;
-  for (let at = firstPosition(keys, prefix, after); at < keys.length; at++) {
-    const entry = entryOf(source, keys[at] ?? '');
-    if (!entry.key.startsWith(prefix)) break;
+  for (const key of mergeUnique(candidates, changed)) {
+    if (!key.startsWith(prefix)) break;
+    const row = (pending ?? source).get(key);
+    if (row === null || row.value === null) {
+      assert(changed[lowerBound(changed, key)] === key, 'a sorted key is live');
+      continue;
+    }
+    const entry = { ...source.stored(row), key, value: row.value };
     bytes += utf8Length(entry.key) + entry.value.length;
     const isFull = entries.length === entriesMax || bytes > bounds.scanBytesMax;
     if (isFull && entries.length > 0) return { entries, next: entries.at(-1)?.key ?? null };
@@ -475,10 +493,4 @@ function firstPosition(keys: readonly string[], prefix: string, after: string | 
   if (after === null || after < prefix) return lowerBound(keys, prefix);
   const at = lowerBound(keys, after);
   return keys[at] === after ? at + 1 : at;
-}
-
-function entryOf(source: Pick<Keys, 'get' | 'stored'>, key: string): ScanEntry {
-  const row = source.get(key);
-  assert(row !== null && row.value !== null, 'a sorted key is live');
-  return { ...source.stored(row), key, value: row.value };
 }

@@ -48,6 +48,7 @@ import {
   expiryOf,
   Keys,
   type KeysOptions,
+  type PendingRows,
   type ScanBounds,
   type ScanPage,
   type ScanRange,
@@ -280,9 +281,9 @@ export class Partition {
     return this.#keys.stored(row);
   }
 
-  scan(range: ScanRange): ScanPage {
+  scan(range: ScanRange, pending?: PendingRows): ScanPage {
     this.#touch();
-    return scanPage(this.#keys, range, this.#bounds);
+    return scanPage(this.#keys, range, this.#bounds, pending);
   }
 
   /** The latest conflicts, oldest first. */

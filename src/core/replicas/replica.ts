@@ -128,6 +128,16 @@ export class Replica {
   }
 
   /**
+   * True when this replica may serve reads at `one`. A voter that has heard no leader since its start may do
+   * so without proof, because such reads may be stale, and it may hold the last copy of the data.
+   */
+  isReadable(self: NodeId): boolean {
+    if (this.isCopy(self)) return true;
+    const isWaiting = this.retiredTo === null && this.provenAt === null;
+    return isWaiting && votersOf(this.#point.configuration).includes(self);
+  }
+
+  /**
    * True once the replica has applied the log up to `provenAt`. A leader has no other leader to name that
    * index, so it qualifies as soon as it has applied an entry of its own term.
    */

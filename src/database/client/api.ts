@@ -315,7 +315,10 @@ export interface Db extends AsyncDisposable {
   del(key: string, options?: DeleteOptions): Promise<WriteResult>;
   /** Adds to an integer. A key without a value counts as 0. */
   incr(key: string, delta?: number, options?: IncrementOptions): Promise<IncrementResult>;
-  /** All partitions, in key order. Pages are read at different times. */
+  /**
+   * All partitions, in key order. Pages are read at different times, and the timeout applies to each. At
+   * `one`, every partition needs one reachable replica, and the default timeout is 10 seconds.
+   */
   scan(options?: ScanOptions): AsyncIterable<Entry>;
   /**
    * Runs the callback and commits its writes atomically, provided that nothing it has read has changed.

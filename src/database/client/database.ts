@@ -83,6 +83,7 @@ import {
   type Page,
   type PageQuery,
   readMs,
+  scanAtOneMs,
 } from './operations/monotonic-reads.ts';
 import { OptimisticTransactions } from './operations/optimistic-transactions.ts';
 import { Watch } from './operations/watch.ts';
@@ -335,7 +336,8 @@ export class Database implements Db {
   async #fetchPage({ group, after, limit }: PageQuery, options: ScanOptions): Promise<Page> {
     const prefix = options.prefix ?? '';
     const operation: Operation = { kind: 'scan', group, prefix, after, limit };
-    return expectKind(await this.#requests.run(operation, options, readMs), 'scanned');
+    const msDefault = options.consistency === 'one' ? scanAtOneMs : readMs;
+    return expectKind(await this.#requests.run(operation, options, msDefault), 'scanned');
   }
 
   async #fetchConflicts(group: GroupId, options: ConflictOptions): Promise<Conflict[]> {

@@ -114,9 +114,14 @@ export class KeyOperations {
     range: Pick<RangeRequest, 'key' | 'rangeEnd'>,
     limit: number,
   ): Promise<RangeResponse> {
-    const request = RangeRequest.fromPartial({ ...range, limit: BigInt(limit) });
+    const isLocal = call.consistency === 'one';
+    const request = RangeRequest.fromPartial({
+      ...range,
+      limit: BigInt(limit),
+      serializable: isLocal,
+    });
     try {
-      return (await this.#servers.ask(call, [KVService.range, request])).response;
+      return (await this.#servers.ask(call, [KVService.range, request], { isLocal })).response;
     } catch (error) {
       if (limit === 1 || !hasReason(error, /^oversized$/)) throw error;
       return this.#page(call, range, Math.ceil(limit / 8));

@@ -1,5 +1,6 @@
 // Tests the journal of tentative writes: dots, contexts, what the owner reads, and watermarks.
 
+import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { Journal, tentativeVersion } from '../../../src/core/data/journal.ts';
 import { lastWriteWins } from '../../../src/core/data/merges.ts';
@@ -43,6 +44,30 @@ const setup = (journal = newJournal(), script = new Script()) => ({
 });
 
 describe('a journal', () => {
+  it('shows in a scan what it shows in reads, whatever the size of the pages', () => {
+    const keys = ['a', 'b', 'ba', 'bb', 'bc', 'c'];
+    const writes = fc.array(fc.tuple(fc.constantFrom(...keys), fc.constantFrom('new', null)));
+    const ranges = fc.record({
+      prefix: fc.constantFrom('', 'b'),
+      limit: fc.integer({ min: 1, max: 4 }),
+    });
+    fc.assert(
+      fc.property(fc.subarray(keys), writes, ranges, (merged, unmerged, range) => {
+        const { journal, script, accept, see } = setup();
+        for (const key of merged) script.write(put(key, 'old'));
+        for (const [key, value] of unmerged) accept(key, value);
+        const scanAfter = (after: string | null): unknown[] => {
+          const { entries, next } = journal.scan({ ...range, after }, script.partition);
+          expect(entries.length).toBeLessThanOrEqual(range.limit);
+          const page = entries.map(({ key, value }) => [key, text(value)]);
+          return next === null ? page : [...page, ...scanAfter(next)];
+        };
+        const live = keys.filter((key) => key.startsWith(range.prefix) && see(key));
+        expect(scanAfter(null)).toEqual(live.map((key) => [key, see(key)]));
+      }),
+    );
+  });
+
   it('gives each write the next dot of its incarnation, whatever the key', () => {
     const { accept } = setup(newJournal(7));
     expect(accept('a', 'x').dot).toEqual({ origin: 'node1#7', counter: 1 });

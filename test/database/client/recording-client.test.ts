@@ -246,3 +246,16 @@ it('asks again whether it is on before a recording counts as started', () => {
   nowMs += noticeMsMax;
   expect(ask()).toBe(true);
 });
+
+it.each([
+  ['one', 'valid'],
+  ['quorum', 'invalid'],
+] as const)('checks an old value in a scan at %s as %s', async (consistency, expected) => {
+  const { store, db } = recordedStore();
+  await db.put('a', '1');
+  await db.put('a', '2');
+  await db.get('a');
+  store.set('a', '1');
+  for await (const { text } of db.scan({ consistency })) expect(text).toBe('1');
+  expect(verdict().result.verdict).toBe(expected);
+});

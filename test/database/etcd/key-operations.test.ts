@@ -1,7 +1,8 @@
 // Keys of etcd are bytes, those of dsys are text. What cannot be shown unchanged is refused.
 
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { RangeResponse } from '../../../src/database/etcd/rpc.ts';
+import { RpcConnection } from '../../../src/database/etcd/rpc-connection.ts';
 import { endAll, startFakes } from './fake-cluster.ts';
 
 afterEach(endAll);
@@ -64,3 +65,18 @@ test('a user who may not count the keys still sees the servers', async () => {
   const [response] = await db.status();
   expect(response).toMatchObject({ ok: true, answer: { hidesKeys: true } });
 });
+
+test.each(['one', 'quorum'] as const)(
+  'a scan needs a leader unless it is at one: %s',
+  async (consistency) => {
+    const { db } = await startFakes(1);
+    const call = vi.spyOn(RpcConnection.prototype, 'call');
+    await db.scan({ consistency, timeoutMs: 30_000 })[Symbol.asyncIterator]().next();
+    const serializable = consistency === 'one';
+    expect(call.mock.lastCall).toMatchObject([
+      {},
+      { serializable },
+      { needsLeader: !serializable },
+    ]);
+  },
+);

@@ -64,14 +64,18 @@ export function unavailable(call: Call, refusal: Refusal): DsysError {
   const { replicas, reachable } = refusal;
   const needed = neededOf(call, replicas.length);
   const missing = replicas.find((node) => !reachable.includes(node)) ?? 'NODE';
-  const found = reachable.length === 1 ? 'only 1 is' : `only ${reachable.length} are`;
+  const count = reachable.length === 1 ? 'only 1 is' : `only ${reachable.length} are`;
+  const found =
+    reachable.length === 0
+      ? `none of ${replicas.join(', ')} is reachable`
+      : `${count} reachable (${reachable.join(', ')})`;
   // This hint is a guess. faults/diagnosis.ts corrects it if the cluster's active faults can be read.
   const orHeal = advice` or end a split (${dsys`heal`})`;
   return failureIn(call, (notation) => ({
     code: 'unavailable',
     message:
       `${verbOf(call)} ${notation.consistency(call.consistency)} needs ${needed} of ${replicas.length} ` +
-      `replicas of ${partitionOf(call)}, but ${found} reachable (${reachable.join(', ') || 'none'})`,
+      `replicas of ${partitionOf(call)}, but ${found}`,
     hint: [
       advice`start a node (${dsys`start ${missing}`})${notation === flags ? '' : orHeal}`,
       alternativeTo(call, refusal, notation),
@@ -330,11 +334,12 @@ function partitionOf({ group }: Call): string {
 
 /** Suggests a weaker consistency level that would succeed now, if the operation supports one. */
 function alternativeTo(call: Call, { replicas, reachable }: Refusal, notation: Notation): string {
-  if ('group' in call.operation || isAdministration(call)) return '';
+  if (call.operation.kind !== 'scan' && 'group' in call.operation) return '';
+  if (isAdministration(call)) return '';
   if ('ifVersion' in call.operation && call.operation.ifVersion !== null) return '';
   if (call.consistency === 'all' && reachable.length >= majority(replicas.length))
     return `, or use ${notation.consistency('quorum')}`;
-  const worksAtOne = ['put', 'get', 'delete'].includes(call.operation.kind);
+  const worksAtOne = ['put', 'get', 'delete', 'scan'].includes(call.operation.kind);
   if (reachable.length === 0 || !worksAtOne) return '';
   return `, or ${isWrite(call) ? 'write' : 'read'} with ${notation.consistency('one')}`;
 }

@@ -302,12 +302,7 @@ export function checkDelta(delta: number): void {
 }
 
 /** The maximum number of entries of a scan. */
-export function checkLimit({
-  limit = Number.POSITIVE_INFINITY,
-  consistency,
-}: ReadOptions & { limit?: number }): number {
-  if (consistency === 'one')
-    throw invalid('scan needs quorum or all: a single node may not have all partitions');
+export function checkLimit({ limit = Number.POSITIVE_INFINITY }: { limit?: number }): number {
   if (limit >= 1 && (Number.isSafeInteger(limit) || limit === Number.POSITIVE_INFINITY))
     return limit;
   throw invalid(`limit must be an integer of at least 1, not ${limit}`);

@@ -9,6 +9,8 @@ import type { ReadOptions } from '../api.ts';
 import { expectKind, type Requests, type ResultOf } from '../dispatch/requests.ts';
 
 export const readMs = 1000;
+/** One node may have to serve all partitions, and after a restart it must first load and sort their keys. */
+export const scanAtOneMs = 10_000;
 
 type Read = ResultOf<'read'>;
 

@@ -201,7 +201,7 @@ export class OperationRun {
       : { consistency, timeoutMs, via };
   }
 
-  /** The level to use. Scans, and increments of most keys, go through the log and cannot use `one`. */
+  /** The level to use. Increments of most keys cannot use `one`, and scans are checked as linearizable. */
   get #consistency(): Consistency {
     const { kind, key, consistency } = this.#planned;
     if (isCart(key) && (kind === 'write' || kind === 'delete')) return 'one';

@@ -207,7 +207,7 @@ export class Observations implements Observer {
       request,
       group,
       asLeader: replica?.raft.view().role === 'leader',
-      asCopy: replica !== undefined && !replica.hasLeftGroup && replica.isCopy(machine.name),
+      asCopy: replica !== undefined && !replica.hasLeftGroup && replica.isReadable(machine.name),
       committed: group === null ? 0 : committed(group),
     });
   }

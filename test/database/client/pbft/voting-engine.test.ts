@@ -185,6 +185,7 @@ test('what PBFT does not support is refused before anything is sent', async () =
   const held = { name: 'lock', token: 1 };
   const calls: Record<string, () => Promise<unknown>> = {
     'consistency one': () => db.get('k', { consistency: 'one' }),
+    'support consistency one': () => db.scan({ consistency: 'one' })[Symbol.asyncIterator]().next(),
     'consistency all': () => db.put('k', 'v', { consistency: 'all' }),
     'a single node': () => db.get('k', { via: 'node1' }),
     expire: () => db.put('k', 'v', { ttlMs: 1000 }),

@@ -38,7 +38,6 @@ test.each<[string, () => Promise<unknown>]>([
   ['a timeout that is no number', () => db.get('k', { timeoutMs: Number.NaN })],
   ['a context that no read returned', () => db.put('k', 'v', JSON.parse('{"context":{"foo":1}}'))],
   ['a context of too many origins', () => db.put('k', 'v', { context: wideContext })],
-  ['a scan at one', async () => db.scan({ consistency: 'one' })[Symbol.asyncIterator]().next()],
   ['a scan of no entries', async () => db.scan({ limit: 0 })[Symbol.asyncIterator]().next()],
 ])('%s is an invalid argument', async (_what, attempt) => {
   await expect(attempt()).rejects.toMatchObject({ code: 'invalid-argument', outcome: 'failed' });
