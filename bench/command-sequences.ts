@@ -1,8 +1,9 @@
 // `node dist/bench/command-sequences.js --seed 1 --rounds 100 --jobs 3`: a model-based test of the command
 // line. Each round runs a random sequence of lifecycle, fault, membership and data commands on real
 // processes. No command may crash or hang, and the printed hints alone must lead back to a healthy cluster
-// with every acknowledged key. The seed selects the commands, but real processes have real timing, so a
-// sequence may take another course when it is repeated.
+// with every acknowledged key. After the loss of disks, they must lead to one with all that a rescue promises.
+// The seed selects the commands, but real processes have real timing, so a sequence may
+// take another course when it is repeated.
 
 import { mkdtemp, realpath } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
@@ -11,6 +12,7 @@ import { reapOnExit } from '../src/harness/cluster/lifecycle/temporary-cluster.t
 import { type PortBlock, randomBlock } from '../src/harness/cluster/ports/port-blocks.ts';
 import { dsysProgram } from './processes.ts';
 import { type Cleanup, type Outcome, runProgram } from './program.ts';
+import { changesMembers } from './sequences/rescue-model.ts';
 import { Sequence } from './sequences/sequence.ts';
 import { type Ran, Terminal, Violation } from './sequences/terminal.ts';
 
@@ -21,6 +23,8 @@ interface Round {
   readonly keys: number;
   /** Successful joins, removals and replacements. */
   readonly changes: number;
+  readonly lostDisks: number;
+  readonly rescue: Sequence['rescue'];
   readonly seconds: number;
   readonly violation: string | null;
 }
@@ -45,9 +49,9 @@ async function runRound(
   const block = { basePort: await randomBlock(undefined, [...usedBlocks]), nodes: 1 };
   usedBlocks.add(block);
   const terminal = new Terminal(program, home);
-  const sequence = new Sequence(terminal);
+  const sequence = new Sequence(terminal, block.basePort);
   const startedAt = performance.now();
-  const violation = await sequence.run(seed, block.basePort).then(
+  const violation = await sequence.run(seed).then(
     () => null,
     (cause: Error) => (cause instanceof Violation ? cause.message : (cause.stack ?? `${cause}`)),
   );
@@ -55,14 +59,14 @@ async function runRound(
   usedBlocks.delete(block);
   const seconds = Math.round((performance.now() - startedAt) / 1000);
   const commands = terminal.history.length;
-  const { hintsFollowed: hints, model } = sequence;
+  const { hintsFollowed: hints, model, rescue, destroyed } = sequence;
   if (violation === null) say(`seed ${seed}: ${commands} commands, ${hints} hints, ${seconds} s`);
   else say(failureText(seed, violation, terminal.history));
   const changes = terminal.history.filter(
-    ({ words, exitCode }) =>
-      exitCode === 0 && ['join', 'leave', 'replace'].includes(words[0] ?? ''),
+    (ran) => ran.exitCode === 0 && changesMembers(ran),
   ).length;
-  return { seed, commands, hints, changes, keys: model.acknowledgedCount, seconds, violation };
+  const counts = { commands, hints, changes, keys: model.acknowledgedCount };
+  return { seed, ...counts, lostDisks: destroyed.length, rescue, seconds, violation };
 }
 
 function failureText(seed: string, violation: string, history: readonly Ran[]): string {
@@ -87,14 +91,19 @@ await runProgram({
     };
     await Promise.all(Array.from({ length: jobs }, work));
     const failed = rounds.filter(({ violation }) => violation !== null);
-    const total = (what: 'commands' | 'hints' | 'keys' | 'changes'): number =>
+    const total = (what: 'commands' | 'hints' | 'keys' | 'changes' | 'lostDisks'): number =>
       rounds.reduce((sum, round) => sum + round[what], 0);
+    const rescues = rounds.flatMap(({ rescue }) => rescue ?? []);
+    const survived = rescues.reduce((sum, rescue) => sum + rescue.survived, 0);
+    const partial = rescues.flatMap(({ partialTransactions }) => partialTransactions).length;
     return {
       json: { seed, rounds },
       text:
         `${rounds.length - failed.length} of ${rounds.length} sequences passed: ` +
         `${total('commands')} commands, ${total('hints')} hints followed, ` +
-        `${total('changes')} changes of the members, ${total('keys')} keys`,
+        `${total('changes')} changes of the members, ${total('keys')} keys, ` +
+        `${total('lostDisks')} lost disks, ${rescues.length} rescues with ` +
+        `${survived} writes at all and ${partial} partial transactions`,
       broken: failed.map((round) => `seed ${round.seed}: ${round.violation}`),
       missed: [],
     };

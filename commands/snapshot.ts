@@ -1,11 +1,14 @@
 // `dsys snapshot save|restore|ls|rm NAME|FILE`: saves and restores the keys and settings of a cluster.
 
+import { readDiskLoss } from '../src/database/faults/lost-disks.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
-import { formatAdvice } from '../src/foundation/invocation.ts';
+import { clusterNames } from '../src/foundation/home/home.ts';
+import { ranges } from '../src/foundation/home/settings.ts';
+import { formatAdvice, formatAdviceForProgram } from '../src/foundation/invocation.ts';
 import { openStore } from '../src/harness/cluster/cluster.ts';
 import type { Snapshot } from '../src/harness/cluster/data/snapshot.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import type { CommandResult, Output } from '../src/ui/cli/output.ts';
 import { columns } from '../src/ui/terminal/columns.ts';
@@ -19,7 +22,8 @@ export default class SnapshotCommand extends DsysCommand<typeof SnapshotCommand>
   static override summary = 'save and restore the data of a cluster';
   static override description =
     'restore makes a new cluster with new ids and keys, and starts it. A stopped cluster with the same ' +
-    'name is replaced.';
+    'name is replaced. After the loss of a majority, save --from rescues the data from the disks that ' +
+    'are left, without changing them.';
   static override group = 'data';
   static override args = {
     action: Args.string({
@@ -37,22 +41,29 @@ export default class SnapshotCommand extends DsysCommand<typeof SnapshotCommand>
   };
   static override flags = {
     ...clusterFlag,
+    from: Flags.string({
+      description: 'save: read the disks of these nodes, or of all; needs no quorum',
+      helpValue: 'NODE[,NODE]',
+    }),
+    'base-port': numberFlag({ description: 'restore: first port', ...ranges.basePort })(),
     yes: Flags.boolean({ char: 'y', description: 'restore: replace a cluster without asking' }),
     timeout: timeFlag({ description: 'restore: how long to wait for the start (default 30s)' }),
   };
-  static override completions = { snapshot: 'files' } as const;
+  static override completions = { snapshot: 'files', from: 'nodes' } as const;
   static override examples = [
     '<%= config.bin %> snapshot save prepared',
     '<%= config.bin %> snapshot restore prepared --name copy',
     '<%= config.bin %> snapshot save exercise.jsonl',
     '<%= config.bin %> snapshot restore exercise.jsonl',
+    '<%= config.bin %> snapshot save rescued --from node1',
   ];
 
   async execute({ args, flags, output }: Input<typeof SnapshotCommand>): Promise<CommandResult> {
+    if (flags.from !== undefined && args.action !== 'save') throw misplacedFrom(flags.from);
     if (args.action === 'ls') return list();
     const name = expectName(args.action, args.snapshot);
     if (args.action === 'rm') return remove(name);
-    if (args.action === 'save') return save(name, flags.name);
+    if (args.action === 'save') return save(name, flags);
     return restore(name, { ...flags, output });
   }
 }
@@ -63,6 +74,14 @@ function expectName(action: string, name: string | undefined): string {
     code: 'usage',
     message: 'missing argument: SNAPSHOT',
     hint: advice`for example: ${dsys`snapshot ${action} prepared`}`,
+  });
+}
+
+function misplacedFrom(from: string): DsysError {
+  return new DsysError({
+    code: 'usage',
+    message: '--from works only with save',
+    hint: advice`for example: ${dsys`snapshot save rescued --from ${from}`}`,
   });
 }
 
@@ -86,14 +105,25 @@ async function remove(name: string): Promise<CommandResult> {
   };
 }
 
-async function save(name: string, cluster: string | undefined): Promise<CommandResult> {
-  const { saveSnapshot } = await import('../src/harness/cluster/data/snapshot.ts');
-  const snapshot = await saveSnapshot(await openStore(cluster), name);
+async function save(
+  name: string,
+  flags: { readonly name?: string | undefined; readonly from?: string | undefined },
+): Promise<CommandResult> {
+  const { saveSnapshot, unusedName } = await import('../src/harness/cluster/data/snapshot.ts');
+  const { rescueLines } = await import('../src/ui/terminal/rescue-view.ts');
+  const cluster = await openStore(flags.name);
+  const { snapshot, rescue } = await saveSnapshot(cluster, name, flags.from);
+  // Under its old name, the new cluster would replace the disks that have survived.
+  const keepsDisks = rescue !== undefined || readDiskLoss(cluster.paths, cluster.file) !== null;
+  const renamed = keepsDisks ? ['--name', unusedName('recovered', clusterNames())] : [];
+  const commands = advice`${dsys`down`} && ${dsys`snapshot restore ${name} ${renamed}`}`;
   return {
-    json: { snapshot },
+    json: { snapshot, ...(rescue && { rescue, hints: [formatAdviceForProgram(commands)] }) },
     text: () => [
       `saved ${count(snapshot.keys, 'key')} of cluster ${snapshot.cluster} as ${name}`,
-      formatAdvice(advice`  get them back   ${dsys`down`} && ${dsys`snapshot restore ${name}`}`),
+      ...(rescue === undefined
+        ? [`  get them back   ${formatAdvice(commands)}`]
+        : [...rescueLines(rescue), 'Make a new cluster of it:', `  ${formatAdvice(commands)}`]),
     ],
     names: [name],
   };
@@ -103,6 +133,7 @@ async function restore(
   snapshot: string,
   flags: {
     readonly name?: string | undefined;
+    readonly 'base-port'?: number | undefined;
     readonly yes: boolean;
     readonly timeout?: number | undefined;
     readonly output: Output;
@@ -120,7 +151,7 @@ async function restore(
   try {
     const keys = await interruptible((signal) => {
       const limit = { timeoutMs: flags.timeout ?? defaultTimeoutMs, signal };
-      return restoreSnapshot(plan, { limit, progress });
+      return restoreSnapshot(plan, { limit, progress, basePort: flags['base-port'] });
     });
     const selection = await selectCluster(name);
     const elapsedMs = Math.round(performance.now() - startedAt);

@@ -2,6 +2,8 @@
 
 import { pick, type Random, shuffled } from '../../src/core/model/random.ts';
 
+export const partitions = 3;
+
 export interface Shape {
   readonly consensus: 'raft' | 'pbft';
   readonly nodes: number;
@@ -102,6 +104,17 @@ const membership: readonly Generator[] = [
   (c) => `replace ${target(c, ['one'])} --seed ${c.value} ${moveTimeout}`,
 ];
 
+/** A transaction with keys of its own, so that they show how much of it has survived. */
+export function transactionOf(value: string): string {
+  return `txn ${['a', 'b', 'c'].map((part) => `--put txn-${value}-${part}=${value}`).join(' ')}`;
+}
+
+/** The nodes that lose their disks: at least one, and at most all but one. */
+export function generateDiskLoss(random: Random, members: readonly string[]): readonly string[] {
+  const survivors = random.chance(0.4) ? 1 : random.between(1, Math.max(1, members.length - 1));
+  return shuffled(random, members).slice(survivors);
+}
+
 const data: readonly Generator[] = [
   (c) => `put ${key(c)} ${c.value}`,
   (c) => `put ${key(c)} ${c.value}`,
@@ -112,6 +125,7 @@ const data: readonly Generator[] = [
   (c) => `del ${key(c)}`,
   (c) => `get ${key(c)} -q`,
   (c) => `txn --put k0=${c.value} --put k1=${c.value}`,
+  (c) => transactionOf(c.value),
   () => 'scan',
 ];
 

@@ -3,7 +3,7 @@
 import { exitCodes } from '../../src/foundation/errors.ts';
 
 /** null: the key does not exist. */
-type Value = string | null;
+export type Value = string | null;
 
 export class KeyModel {
   readonly #acknowledged = new Map<string, Value>();
@@ -31,8 +31,18 @@ export class KeyModel {
       else if (exitCode === exitCodes.unknown || mayBeCommitted) this.#allow(key, value);
     }
     // `--force` accepts the loss of writes that only this node has.
-    if (words[0] === 'leave' && words.includes('--force'))
-      for (const key of this.keys) if (key.startsWith('one-')) this.#allow(key, null);
+    if (words[0] === 'leave' && words.includes('--force')) this.onDiskLost();
+  }
+
+  onDiskLost(): void {
+    for (const key of this.keys) if (key.startsWith('one-')) this.#allow(key, null);
+  }
+
+  /** Continues with the keys of a new cluster. */
+  reset(values: ReadonlyMap<string, string>): void {
+    this.#acknowledged.clear();
+    this.#possible.clear();
+    for (const [key, value] of values) this.#acknowledged.set(key, value);
   }
 
   #allow(key: string, value: Value): void {
@@ -40,7 +50,7 @@ export class KeyModel {
   }
 }
 
-function writesOf(words: readonly string[]): (readonly [key: string, value: Value])[] {
+export function writesOf(words: readonly string[]): (readonly [key: string, value: Value])[] {
   const [command, key = '', value = ''] = words;
   if (command === 'put') return [[key, value]];
   if (command === 'del') return [[key, null]];

@@ -1,16 +1,30 @@
 // One sequence: random commands on a new cluster, then a recovery that follows only the printed hints, then
-// a comparison of the keys with the model.
+// a comparison of the keys with the model. A Raft cluster then loses disks, and must recover in the same way.
 
-import { seededRandom } from '../../src/core/model/random.ts';
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { type Random, seededRandom } from '../../src/core/model/random.ts';
 import { exitCodes } from '../../src/foundation/errors.ts';
+import type { RescueReport } from '../../src/harness/cluster/data/rescue.ts';
 import { activeFaults } from '../../src/harness/cluster/faults/faults.ts';
 import type { ClusterReport } from '../../src/harness/cluster/status/report.ts';
 import { waitUntil } from '../../src/harness/cluster/wait-until.ts';
-import { generateShape, generateStep, patient } from './generator.ts';
+import {
+  generateDiskLoss,
+  generateShape,
+  generateStep,
+  partitions,
+  patient,
+  type Shape,
+  transactionOf,
+} from './generator.ts';
 import { KeyModel } from './key-model.ts';
+import { checkRescue } from './rescue-model.ts';
 import { hintsIn, type Ran, type Terminal, Violation } from './terminal.ts';
 
 const steps = 12;
+const stepsBeforeLoss = 4;
+const stepsAfterLoss = 2;
 /** Without repairs in between, most commands of a sequence would only be refused. */
 const repairChance = 0.08;
 /** A node may need two hints, one for its fault and one for its start. Beyond that, they go in circles. */
@@ -20,30 +34,66 @@ const settleMsMax = 60_000;
 export class Sequence {
   readonly model = new KeyModel();
   hintsFollowed = 0;
+  /** The nodes whose disks were destroyed. */
+  destroyed: readonly string[] = [];
+  /** Set if the hints have led to a rescue. `survived` counts the writes at `all` that it had to keep. */
+  rescue: (RescueReport & { readonly survived: number }) | null = null;
   readonly #terminal: Terminal;
+  readonly #basePort: number;
+  #steps = 0;
   /** A node of a Raft cluster that returns wrong values is believed. */
   #mayReadWrongValues = false;
 
-  constructor(terminal: Terminal) {
+  constructor(terminal: Terminal, basePort: number) {
+    this.#basePort = basePort;
     this.#terminal = terminal;
   }
 
   /** Rejects with a `Violation`. */
-  async run(seed: string, basePort: number): Promise<void> {
+  async run(seed: string): Promise<void> {
     const random = seededRandom(`command-sequences/${seed}`);
     const { consensus, nodes } = generateShape(random.stream('shape'));
-    const kind = consensus === 'raft' ? '--partitions 3' : '--consensus pbft';
-    await this.#succeed(`up --nodes ${nodes} ${kind} --base-port ${basePort} ${patient}`);
+    const kind = consensus === 'raft' ? `--partitions ${partitions}` : '--consensus pbft';
+    await this.#succeed(`up --nodes ${nodes} ${kind} --base-port ${this.#basePort} ${patient}`);
     await this.#succeed(`put first v0 ${patient}`);
-    for (let step = 1; step <= steps; step++) {
-      const { members } = this.#terminal;
-      const choices = { random: random.stream(`${step}`), consensus, members, value: `v${step}` };
-      for (const line of generateStep(choices)) {
-        if (consensus === 'raft' && line.includes('wrong-value')) this.#mayReadWrongValues = true;
-        await this.#run(line);
-      }
-      if (choices.random.chance(repairChance)) await this.#followHints();
+    for (let step = 0; step < steps; step++) {
+      const stream = await this.#step(random, consensus);
+      if (stream.chance(repairChance)) await this.#followHints();
     }
+    await this.#recover();
+    if (consensus === 'pbft') return;
+    await this.#loseDisks(random);
+    await this.#recover();
+  }
+
+  /** Returns the random stream of the step. */
+  async #step(parent: Random, consensus: Shape['consensus']): Promise<Random> {
+    const step = ++this.#steps;
+    const random = parent.stream(`${step}`);
+    const { members } = this.#terminal;
+    for (const line of generateStep({ random, consensus, members, value: `v${step}` })) {
+      if (consensus === 'raft' && line.includes('wrong-value')) this.#mayReadWrongValues = true;
+      await this.#run(line);
+    }
+    return random;
+  }
+
+  async #loseDisks(random: Random): Promise<void> {
+    for (const key of ['k0', 'k1', 'k2', 'k3'])
+      await this.#run(`put ${key} everywhere --consistency all ${patient}`);
+    await this.#succeed(`${transactionOf('before')} ${patient}`);
+    for (let step = 0; step < stepsBeforeLoss; step++) await this.#step(random, 'raft');
+    const stream = random.stream('disks');
+    this.destroyed = generateDiskLoss(stream, this.#terminal.members);
+    for (const node of this.destroyed) {
+      await this.#run(`kill ${node}`);
+      this.#terminal.destroyDisk(node, stream.chance(0.85) ? 'root' : 'wal');
+    }
+    this.model.onDiskLost();
+    for (let step = 0; step < stepsAfterLoss; step++) await this.#step(random, 'raft');
+  }
+
+  async #recover(): Promise<void> {
     await this.#followHints();
     await this.#expectHealthy();
     await this.#succeed(`put last v0 ${patient}`);
@@ -56,9 +106,15 @@ export class Sequence {
     this.model.record(ran.words, ran.exitCode);
     const [command] = ran.words;
     const isDone = ran.exitCode === exitCodes.done;
+    const mustStart = this.destroyed.length === 0;
     // `up` neither resumes paused nodes nor waits for them.
-    if (command === 'up' && paused.length === 0 && !isDone) throw new Violation('dsys up failed');
-    if (['start', 'restart'].includes(command ?? '') && /did not (start|answer)/.test(ran.output))
+    if (mustStart && command === 'up' && paused.length === 0 && !isDone)
+      throw new Violation('dsys up failed');
+    if (
+      mustStart &&
+      ['start', 'restart'].includes(command ?? '') &&
+      /did not (start|answer)/.test(ran.output)
+    )
       throw new Violation(`dsys ${line} failed`);
     if (isDone && (command === 'up' || line === 'down')) this.#expectFaultsNamed(ran);
     if (command === 'get' && !this.#mayReadWrongValues) this.#checkRead(ran);
@@ -97,9 +153,32 @@ export class Sequence {
         throw new Violation('the hints go in circles');
       this.hintsFollowed += 1;
       const { exitCode, output } = await this.#run(hint);
+      if (hint.startsWith('snapshot save') && exitCode === exitCodes.done)
+        await this.#restore(output);
       const [next] = exitCode === exitCodes.done ? [] : hintsIn(output);
       hint = next ?? hintsIn((await this.#run('status')).output)[0];
     }
+  }
+
+  /** Types the commands that a rescue has printed, and checks the keys of the new cluster. */
+  async #restore(printed: string): Promise<void> {
+    const { members, paths } = this.#terminal;
+    const history = [...this.#terminal.history];
+    const intact = members.filter((node) => !this.destroyed.includes(node));
+    if (this.destroyed.length === 0)
+      throw new Violation('the hints rescue a cluster with all its disks');
+    // Other sequences run at the same time, so the new cluster must stay on the ports of this one.
+    const ports = `--base-port ${this.#basePort} ${patient}`;
+    for (const hint of hintsIn(printed))
+      await this.#succeed(hint.startsWith('snapshot') ? `${hint} ${ports}` : hint);
+    const [header = ''] = readFileSync(
+      join(paths.root, '../snapshots/rescued.jsonl'),
+      'utf8',
+    ).split('\n');
+    const report: RescueReport = JSON.parse(header).rescue;
+    const found = await this.#scan();
+    this.rescue = { ...report, survived: checkRescue({ history, intact, report, found }) };
+    this.model.reset(found);
   }
 
   /** Only looks and waits, so it repairs nothing that the hints have missed. */
@@ -119,11 +198,15 @@ export class Sequence {
     await this.#succeed(`wait --for converged ${patient}`);
   }
 
-  async #expectKeys(): Promise<void> {
+  async #scan(): Promise<ReadonlyMap<string, string>> {
     const { exitCode, stdout } = await this.#run(`scan --json ${patient}`);
     if (exitCode !== exitCodes.done) throw new Violation('dsys scan failed');
     const { entries } = JSON.parse(stdout) as { entries: { key: string; value: string }[] };
-    const found = new Map(entries.map(({ key, value }) => [key, value]));
+    return new Map(entries.map(({ key, value }) => [key, value]));
+  }
+
+  async #expectKeys(): Promise<void> {
+    const found = await this.#scan();
     for (const key of new Set([...this.model.keys, ...found.keys()]))
       this.#checkValue(key, found.get(key) ?? null);
   }

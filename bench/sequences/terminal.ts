@@ -2,9 +2,9 @@
 // it neither crashes nor hangs, and its hints fit the state of the cluster.
 
 import { execFile } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { exitCodes } from '../../src/foundation/errors.ts';
-import { type ClusterPaths, clusterPaths } from '../../src/foundation/home/home.ts';
+import { type ClusterPaths, clusterPaths, nodePaths } from '../../src/foundation/home/home.ts';
 import { readCluster } from '../../src/harness/cluster/cluster.ts';
 import { isRunning, liveProcess } from '../../src/harness/cluster/processes/node-process.ts';
 
@@ -25,7 +25,8 @@ export class Violation extends Error {}
 
 export class Terminal {
   readonly history: Ran[] = [];
-  readonly paths: ClusterPaths;
+  /** The cluster that commands use. Restoring a snapshot changes it. */
+  paths: ClusterPaths;
   readonly #program: string;
   readonly #home: string;
 
@@ -44,6 +45,14 @@ export class Terminal {
     return this.members.filter((node) => liveProcess(paths, node) && !isRunning(paths, node));
   }
 
+  /** Deletes a part of the directory of a node that is not running, or all of it. */
+  destroyDisk(node: string, part: 'root' | 'wal'): void {
+    const path = nodePaths(this.paths, node)[part];
+    rmSync(path, { recursive: true, force: true });
+    const words = ['#', 'rm', '-r', path];
+    this.history.push({ words, exitCode: 0, stdout: '', output: '', durationMs: 0 });
+  }
+
   async run(line: string): Promise<Ran> {
     const removed = this.#removed();
     const ran = await this.#execute(line.split(' '));
@@ -58,6 +67,8 @@ export class Terminal {
     const named = gone.find((node) => new RegExp(`\\b${node}\\b`).test(advice));
     if (named !== undefined) throw new Violation(`dsys ${line} names the removed ${named}`);
     this.#checkStartHints(ran);
+    if (line.startsWith('snapshot restore') && exitCode === exitCodes.done)
+      this.paths = clusterPaths(words[words.indexOf('--name') + 1] ?? '', this.#home);
     return ran;
   }
 

@@ -3,8 +3,15 @@
 
 import { execFileSync } from 'node:child_process';
 import { Redis } from 'ioredis';
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
+import {
+  collectionKeys,
+  connectOnce,
+  contents,
+  numbers,
+  patiently as retried,
+} from '../redis/large-collections.ts';
 import { Lab } from './lab.ts';
 
 let lab: Lab;
@@ -16,43 +23,64 @@ afterEach(() => lab.close());
 const patiently = ['--name', 'kept', '--timeout', '1m'];
 const stored = { 'user:1': 'v1', 'user:2': 'v2', 'user:3': 'v3', visits: '5', weak: 'one' };
 
-async function open(commit: string, ...flags: string[]): Promise<void> {
+const ways = ['started', 'rescued'] as const;
+
+async function open(commit: string, way: (typeof ways)[number], ...flags: string[]): Promise<void> {
   const archive = new URL(`../released/${commit}.tar.gz`, import.meta.url).pathname;
   execFileSync('tar', ['-xzf', archive, '-C', lab.home]);
+  if (way === 'rescued') {
+    const port = ['--base-port', String(lab.basePort)];
+    await lab.succeed(['snapshot', 'save', 'rescued', '--from', 'node2', '--name', 'kept']);
+    await lab.succeed(['snapshot', 'restore', 'rescued', '--yes', ...port, ...patiently]);
+    await lab.succeed(['down', '--name', 'kept']);
+  }
   expect(await lab.up('--name', 'kept', ...flags)).toMatchObject({ code: 0 });
 }
 
-test.each([
-  ['8ca4e33', stored],
-  ['ccc88ff', { ...stored, a: '1', b: '2' }],
-])('the cluster of %s', async (commit, values) => {
-  await open(commit);
-  const { stdout } = await lab.run(['scan', ...patiently]);
-  expect(
-    Object.fromEntries(
-      stdout
-        .trim()
-        .split('\n')
-        .map((line) => line.split('\t')),
-    ),
-  ).toEqual(values);
-  expect((await lab.run(['put', 'user:1', 'new', ...patiently])).code).toBe(0);
-  expect((await lab.run(['wait', '--for', 'converged', ...patiently])).code).toBe(0);
-});
+describe.each(ways)('%s', (way) => {
+  test.each([
+    ['8ca4e33', stored],
+    ['ccc88ff', { ...stored, a: '1', b: '2' }],
+  ])('the cluster of %s', async (commit, values) => {
+    await open(commit, way);
+    const { stdout } = await lab.run(['scan', ...patiently]);
+    expect(
+      Object.fromEntries(
+        stdout
+          .trim()
+          .split('\n')
+          .map((line) => line.split('\t')),
+      ),
+    ).toEqual(values);
+    expect((await lab.run(['put', 'user:1', 'new', ...patiently])).code).toBe(0);
+    expect((await lab.run(['wait', '--for', 'converged', ...patiently])).code).toBe(0);
+  });
 
-test('the cluster of d06040a, with a Redis collection of each type', async () => {
-  const port = await randomBlock();
-  await open('d06040a', '--redis', String(port));
-  const redis = new Redis(port, '127.0.0.1');
-  try {
-    expect(await redis.mget(Object.keys(stored))).toEqual(Object.values(stored));
-    expect(await redis.hgetall('h')).toEqual({ f: '1', g: '2' });
-    expect(await redis.lrange('l', 0, -1)).toEqual(['a', 'b']);
-    expect(await redis.smembers('s')).toEqual(['x']);
-    expect(await redis.zrange('z', 0, '-1')).toEqual(['one', 'two']);
-    expect(await redis.xrange('st', '-', '+')).toEqual([['1-1', ['k', 'v']]]);
-    expect(await redis.dbsize()).toBe(10);
-  } finally {
-    redis.disconnect();
-  }
+  test('the cluster of d06040a, with a Redis collection of each type', async () => {
+    const port = await randomBlock();
+    await open('d06040a', way, '--redis', String(port));
+    const redis = new Redis(port, '127.0.0.1');
+    try {
+      expect(await redis.mget(Object.keys(stored))).toEqual(Object.values(stored));
+      expect(await redis.hgetall('h')).toEqual({ f: '1', g: '2' });
+      expect(await redis.lrange('l', 0, -1)).toEqual(['a', 'b']);
+      expect(await redis.smembers('s')).toEqual(['x']);
+      expect(await redis.zrange('z', 0, '-1')).toEqual(['one', 'two']);
+      expect(await redis.xrange('st', '-', '+')).toEqual([['1-1', ['k', 'v']]]);
+      expect(await redis.dbsize()).toBe(10);
+    } finally {
+      redis.disconnect();
+    }
+  });
+
+  test.each(['d06040a-collections', 'fee9e0d-collection-logs'])(
+    'the large Redis collections of %s',
+    async (archive) => {
+      const port = await randomBlock();
+      await open(archive, way, '--redis', String(port));
+      using redis = connectOnce(`127.0.0.1:${port}`);
+      const found = await vi.waitFor(() => contents(redis), retried);
+      expect(found).toEqual(collectionKeys.map(() => numbers(3000)));
+    },
+  );
 });

@@ -111,7 +111,7 @@ export class Applier {
 }
 
 /** Applies an entry to a partition. Returns null if the entry is not a command. */
-function applyToPartition(
+export function applyToPartition(
   partition: Partition,
   { index, term, payload }: Entry,
 ): ApplyResult | null {

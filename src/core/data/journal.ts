@@ -317,7 +317,7 @@ function divide(writes: TentativeWrite[], { merged }: MergedState): Division {
 }
 
 /** By incarnation as a number, then by counter. All writes are of the same node. */
-function compareDots({ dot: a }: TentativeWrite, { dot: b }: TentativeWrite): number {
+export function compareDots({ dot: a }: TentativeWrite, { dot: b }: TentativeWrite): number {
   const byIncarnation = incarnationOf(a.origin) - incarnationOf(b.origin);
   return byIncarnation || compareIds(a.origin, b.origin) || a.counter - b.counter;
 }

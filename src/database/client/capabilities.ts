@@ -87,6 +87,19 @@ const missing = {
     pbft: mayLie,
     etcd: ['changes of its members with dsys', 'use etcdctl member'],
   },
+  rescue: {
+    pbft: [
+      'a rescue from single disks, because any one node may have lied',
+      [
+        'while a quorum is running, leave out --from; ',
+        advice`otherwise restore an earlier snapshot, which ${dsys`snapshot ls`} lists`,
+      ],
+    ],
+    etcd: [
+      'a rescue from single disks, because only etcd can read its files',
+      'start etcd with --force-new-cluster on a copy of one data directory (docs/guide/recovery.md)',
+    ],
+  },
   redis: { pbft: 'Redis clients, because their commands need transactions' },
   'network faults': {
     attached: [

@@ -14,6 +14,7 @@ import { wallMs } from '../../foundation/real-time.ts';
 import type { ClusterFile, EtcdFacts } from '../../foundation/wire/cluster-file.ts';
 import { parseKeyFile } from '../../foundation/wire/json-file.ts';
 import type { ClusterFacts } from '../faults/blame.ts';
+import { readDiskLoss } from '../faults/lost-disks.ts';
 import type { ConnectOptions, KeyPair, NodeAddress } from './api.ts';
 import { expectCapability } from './capabilities.ts';
 import { invalid } from './dispatch/requests.ts';
@@ -71,7 +72,7 @@ async function accessFromHome(options: ConnectOptions): Promise<ClusterAccess> {
     nodes: addressesIn(cluster),
     keys: options.keys ?? readKeys(join(paths.keys, 'client.json')),
     partitions: cluster.settings.partitions,
-    readNodes: () => nodesIn(paths, cluster.clusterId),
+    readNodes: () => addressesIn(fileIn(paths, cluster.clusterId) ?? { members: [] }),
     readFacts: factsReader(paths, cluster.clusterId),
     pbft: cluster.birth.pbft !== undefined,
     ...(cluster.etcd === undefined ? {} : { etcd: cluster.etcd }),
@@ -80,7 +81,7 @@ async function accessFromHome(options: ConnectOptions): Promise<ClusterAccess> {
   };
 }
 
-function addressesIn({ members }: ClusterFile): readonly NodeAddress[] {
+function addressesIn({ members }: Pick<ClusterFile, 'members'>): readonly NodeAddress[] {
   return members.map(({ node, addresses, publicKey }) => ({
     node,
     address: addresses.client,
@@ -88,13 +89,13 @@ function addressesIn({ members }: ClusterFile): readonly NodeAddress[] {
   }));
 }
 
-/** The nodes in cluster.json. Empty if the file is missing, damaged, or belongs to another cluster. */
-function nodesIn(paths: ClusterPaths, id: ClusterId): readonly NodeAddress[] {
+/** Reads cluster.json again. Null if the file is missing, damaged, or belongs to another cluster. */
+function fileIn(paths: ClusterPaths, id: ClusterId): ClusterFile | null {
   try {
     const cluster = readClusterFile(paths);
-    return cluster.clusterId === id ? addressesIn(cluster) : [];
+    return cluster.clusterId === id ? cluster : null;
   } catch (error) {
-    if (error instanceof DsysError) return [];
+    if (error instanceof DsysError) return null;
     throw error;
   }
 }
@@ -107,8 +108,9 @@ function factsReader(paths: ClusterPaths, id: ClusterId): () => ClusterFacts {
     queueMicrotask(() => {
       facts = null;
     });
-    const nodes = new Map(nodesIn(paths, id).map(({ node }) => [node, 'unknown'] as const));
-    facts = { faults: faultsIn(paths), nodes };
+    const file = fileIn(paths, id);
+    const nodes = new Map(file?.members.map(({ node }) => [node, 'unknown'] as const));
+    facts = { faults: faultsIn(paths), nodes, diskLoss: file && readDiskLoss(paths, file) };
     return facts;
   };
 }

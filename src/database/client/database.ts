@@ -387,7 +387,7 @@ export class Database implements Db {
 }
 
 /** The optional fields of a read result, which most keys do not have. */
-function optionalReadFields(
+export function optionalReadFields(
   stored: Pick<Stored, 'value' | 'siblings' | 'expiresAt'>,
 ): Pick<ReadResult, 'siblings' | 'expiresAt'> {
   const { value, siblings = [] } = stored;

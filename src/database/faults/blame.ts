@@ -10,6 +10,7 @@ import { delayOf, harmfulDelayMs } from '../../foundation/faults/impact.ts';
 import { isNetworkEffect, type LiveEffect } from '../../foundation/faults/kinds.ts';
 import { healthyLink, linkState } from '../../foundation/faults/links.ts';
 import { bytesOf, patternOf } from '../../foundation/wire/key-pattern.ts';
+import type { DiskLoss } from './lost-disks.ts';
 
 /**
  * `disk-full`: it has exited because it could not write. `removed`: it has exited because it is no longer a
@@ -21,6 +22,7 @@ export interface ClusterFacts {
   readonly faults: readonly ActiveFault[];
   /** The nodes in cluster.json. */
   readonly nodes: ReadonlyMap<string, ProcessState>;
+  readonly diskLoss?: DiskLoss | null;
   /** Set if commands find the cluster only with --name. */
   readonly name?: string | undefined;
 }
@@ -86,7 +88,7 @@ export function symptomOf({ code, details }: DsysError): Symptom | null {
 }
 
 /** Converts an error detail to a list of node names, or null if it contains none. */
-function namesIn(detail: unknown): readonly string[] | null {
+export function namesIn(detail: unknown): readonly string[] | null {
   const names = [detail].flat().filter((each) => typeof each === 'string');
   return names.length === 0 ? null : names;
 }

@@ -1,25 +1,32 @@
 // Corrects the hint of an error with what is known about the cluster. The code that fails sees only that a
 // node does not respond, and suggests starting it. This file adds the faults that can be the cause, and
-// removes suggestions to start a node that is running or was removed.
+// removes suggestions to start a node that is running, was removed or has lost its disk.
 
 import { type Advice, advice, type Command, DsysError, dsys } from '../../foundation/errors.ts';
 import { describeEffect } from '../../foundation/faults/description.ts';
 import type { ActiveFault } from '../../foundation/faults/file.ts';
-import { type ClusterFacts, faultsBehind, type ProcessState, symptomOf } from './blame.ts';
+import { type ClusterFacts, faultsBehind, namesIn, type ProcessState, symptomOf } from './blame.ts';
+import { lostQuorumAdvice, replacementSteps } from './lost-disks.ts';
 
 const namedMax = 5;
 
 /**
  * Returns the error with a corrected hint, or `cause` itself. Calls `readFacts` only for errors that a
- * fault can cause.
+ * fault or a lost disk can cause.
  */
 export function diagnose(cause: unknown, readFacts: () => ClusterFacts): unknown {
   if (!(cause instanceof DsysError) || 'faults' in cause.details) return cause;
   const symptom = symptomOf(cause);
-  if (symptom === null) return cause;
+  const suggestsReplacing = contains(cause.advice, ({ dsys: [verb] }) => verb === 'replace');
+  if (symptom === null && !suggestsReplacing) return cause;
   const facts = readFacts();
+  const lostQuorum =
+    facts.diskLoss && lostQuorumAdvice(facts.diskLoss, namesIn(cause.details.replicas));
+  if (lostQuorum) return withHint(cause, () => lostQuorum);
+  if (suggestsReplacing && facts.diskLoss?.algorithm === 'pbft')
+    return withHint(cause, () => inOrder(nodeSteps(facts)));
   // An empty list of nodes means that cluster.json could not be read.
-  if (facts.nodes.size === 0) return cause;
+  if (symptom === null || facts.nodes.size === 0) return cause;
   const faults = faultsBehind(cause, facts);
   const isWrong = (command: Command) => isWrongStart(command, facts, faults.length > 0);
   if (faults.length === 0 && !contains(cause.advice, isWrong)) return cause;
@@ -34,6 +41,14 @@ export function diagnose(cause: unknown, readFacts: () => ClusterFacts): unknown
     const fallback = advice`see ${onCluster(dsys`status`, facts)}`;
     return replaceClause(hint, isWrong, remedies.length > 0 ? inOrder(remedies) : fallback);
   };
+  return withHint(cause, correct, faults);
+}
+
+function withHint(
+  cause: DsysError,
+  correct: (hint: Advice) => Advice,
+  faults: readonly ActiveFault[] = [],
+): DsysError {
   const { libraryWording, details } = cause;
   const { hint: libraryHint } = libraryWording;
   return cause.with({
@@ -66,8 +81,20 @@ export function healAdvice(ids: readonly string[], facts: Pick<ClusterFacts, 'na
 
 /** How to bring back those of the nodes that are paused or down. */
 export function nodeSteps(
-  facts: Pick<ClusterFacts, 'nodes' | 'name'>,
+  facts: Omit<ClusterFacts, 'faults'>,
   among: readonly string[] = [...facts.nodes.keys()],
+): Advice[] {
+  const { diskLoss } = facts;
+  if (!diskLoss) return processSteps(facts, among);
+  const lostQuorum = lostQuorumAdvice(diskLoss, null);
+  if (lostQuorum !== null) return [lostQuorum];
+  const intact = among.filter((node) => !diskLoss.lost.includes(node));
+  return [...processSteps(facts, intact), ...replacementSteps(diskLoss)];
+}
+
+function processSteps(
+  facts: Pick<ClusterFacts, 'nodes' | 'name'>,
+  among: readonly string[],
 ): Advice[] {
   const nodesThatAre = (...states: readonly ProcessState[]): readonly string[] =>
     among.filter((node) => states.some((state) => state === facts.nodes.get(node)));
@@ -92,8 +119,8 @@ export function onCluster(command: Command, { name }: Pick<ClusterFacts, 'name'>
 }
 
 /**
- * True if the command would start a node that is not down. If a fault explains the error (`isExplained`), a
- * node in an unknown state is assumed to be running.
+ * True if the command would start a node that is not down, or that has lost its disk. If a fault explains the
+ * error (`isExplained`), a node in an unknown state is assumed to be running.
  */
 function isWrongStart(
   { dsys: words }: Command,
@@ -104,11 +131,14 @@ function isWrongStart(
   const mayBeDown = (state: ProcessState | undefined): boolean =>
     state === 'stopped' || state === 'disk-full' || (state === 'unknown' && !isExplained);
   const states = [...facts.nodes.values()];
+  const lost = facts.diskLoss?.lost ?? [];
   if (verb === 'up' && target === undefined)
-    return !states.every((state) => mayBeDown(state) || state === 'removed');
+    return lost.length > 0 || !states.every((state) => mayBeDown(state) || state === 'removed');
   if (verb !== 'start' || target === undefined) return false;
-  if (target === 'all') return !states.some(mayBeDown);
-  return !target.split(',').every((node) => mayBeDown(facts.nodes.get(node)));
+  if (target === 'all') return lost.length > 0 || !states.some(mayBeDown);
+  return !target
+    .split(',')
+    .every((node) => mayBeDown(facts.nodes.get(node)) && !lost.includes(node));
 }
 
 function isCommand(piece: Advice): piece is Command {

@@ -6,6 +6,7 @@
 import { type ChainedBatch, ClassicLevel } from 'classic-level';
 import type {
   AppliedPoint,
+  ItemRow,
   RemovedRow,
   StateRow,
   StoredItems,
@@ -70,6 +71,8 @@ interface EngineOptions {
   readonly location: string;
   readonly failure: DiskFailure;
   readonly logMark: () => LogMark;
+  /** If set, `load` checks the items with a value but leaves them to `item` and `items`. Only for reading. */
+  readonly isLazy?: boolean;
 }
 
 type Level = ClassicLevel<Buffer, Buffer>;
@@ -108,9 +111,11 @@ export class StorageEngine {
 
   /** Rejects with `storage-locked` or `storage-corrupt`. The directory must exist. */
   static async open(options: EngineOptions): Promise<StorageEngine> {
-    const tables = await Tables.check(options.location).catch((cause: unknown) => {
-      throw engineError(options, cause);
-    });
+    const tables = await Tables.check(options.location, { caches: !options.isLazy }).catch(
+      (cause: unknown) => {
+        throw engineError(options, cause);
+      },
+    );
     // Create `ClassicLevel` only after the tables are checked, because its constructor starts opening them.
     const level: Level = new ClassicLevel(options.location, { ...binary, ...tuning });
     try {
@@ -126,7 +131,8 @@ export class StorageEngine {
   async load(): Promise<EngineRows> {
     try {
       await this.#checkFormat();
-      const rows = (await this.#readTables()) ?? (await this.#readRows());
+      const fromTables = this.#options.isLazy ? null : await this.#readTables();
+      const rows = fromTables ?? (await this.#readRows());
       for (const [group, { point }] of rows.groups) {
         if (point !== null) this.#saved.set(group, point.index);
       }
@@ -136,6 +142,19 @@ export class StorageEngine {
       await this.#tables.restore();
       throw engineError(this.#options, cause, this.#tables.finding);
     }
+  }
+
+  /** The row of a key, or null if it has no value. */
+  item(group: GroupId, key: string): ItemRow | null {
+    const bytes = this.#level.getSync(engineKey(group, rowKey({ kind: 'item', key })));
+    return bytes === undefined ? null : liveItemIn(bytes);
+  }
+
+  /** The rows of the group's keys that have a value, in batches. */
+  async *items(group: GroupId): AsyncGenerator<readonly ItemRow[]> {
+    const range = { gte: pointKey(group), lt: pointKey(groupId(group + 1)), keyEncoding: 'buffer' };
+    for await (const values of this.#values(range))
+      yield values.flatMap((bytes) => liveItemIn(bytes) ?? []);
   }
 
   /** The applied index of the group's rows on the disk, or 0. */
@@ -212,16 +231,20 @@ export class StorageEngine {
 
   async #readRows(): Promise<EngineRows> {
     const load = this.#newLoad();
-    const iterator = this.#level.values(valuesOnly);
+    for await (const values of this.#values()) for (const value of values) load.add(place(value));
+    return load.finish();
+  }
+
+  async *#values(range: { gte?: Buffer; lt?: Buffer } = {}): AsyncGenerator<Buffer[]> {
+    const iterator = this.#level.values({ ...valuesOnly, ...range });
     try {
       for (let values = await iterator.nextv(rowsPerRead); values.length > 0; ) {
-        for (const value of values) load.add(place(value));
+        yield values;
         values = await iterator.nextv(rowsPerRead);
       }
     } finally {
       await iterator.close();
     }
-    return load.finish();
   }
 
   #newLoad(): EngineLoad {
@@ -320,6 +343,12 @@ function kindOf(row: StateRow): 'row' | 'item' | 'tombstone' {
   return row.value === null ? 'tombstone' : 'item';
 }
 
+function liveItemIn(bytes: Buffer): ItemRow | null {
+  const value = decodeValue(bytes);
+  const row = value?.kind === 'item' ? decodeRow(value.content) : null;
+  return row?.kind === 'item' ? row : null;
+}
+
 const nextTurn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 
 interface EngineGroup {
@@ -353,16 +382,13 @@ interface Loading {
  * every group.
  */
 class EngineLoad {
-  readonly #place: { readonly directory: string; readonly location: string };
+  readonly #options: EngineOptions;
   readonly #digest: (group: GroupId) => GroupDigest;
   readonly #groups = new Map<GroupId, Loading>();
   #mark: LogMark = { segment: 0, sequence: 0 };
 
-  constructor(
-    place: { readonly directory: string; readonly location: string },
-    digest: (group: GroupId) => GroupDigest,
-  ) {
-    this.#place = place;
+  constructor(options: EngineOptions, digest: (group: GroupId) => GroupDigest) {
+    this.#options = options;
     this.#digest = digest;
   }
 
@@ -375,6 +401,7 @@ class EngineLoad {
       else if (kind === 'point') this.#addPoint(value);
       else if (kind === 'row') this.#addRow(value);
       else if (kind === 'drop') this.#addDrop(value);
+      else if (kind === 'item' && this.#options.isLazy) this.#countItem(value);
       else this.#loading(groupOf(value)).items.add(value);
     } catch (cause) {
       throw this.#corrupt(messageOf(cause), cause);
@@ -393,6 +420,13 @@ class EngineLoad {
       groups.set(group, { point, drop, rows, items });
     }
     return { groups, mark: this.#mark };
+  }
+
+  #countItem(value: Span): void {
+    const group = groupOf(value);
+    // This makes `finish` check the group even if all its other rows are missing.
+    this.#loading(group);
+    this.#digest(group).addWithoutKey(checksumOf(value));
   }
 
   #addPoint(value: Span): void {
@@ -424,7 +458,7 @@ class EngineLoad {
   }
 
   #corrupt(why: string, cause?: unknown): DsysError {
-    const { directory, location } = this.#place;
+    const { directory, location } = this.#options;
     return corrupt(directory, `${location} is damaged: ${why}`, cause);
   }
 }

@@ -240,10 +240,10 @@ export class Tables {
     this.#location = location;
   }
 
-  /** Checks every table in `location`, and renames the damaged ones. */
-  static async check(location: string): Promise<Tables> {
+  /** Checks every table in `location`, and renames the damaged ones. `caches` speeds up `inUse`. */
+  static async check(location: string, { caches = true } = {}): Promise<Tables> {
     const tables = new Tables(location);
-    for (const name of await tables.#names()) await tables.#check(name);
+    for (const name of await tables.#names()) await tables.#check(name, caches);
     return tables;
   }
 
@@ -307,14 +307,14 @@ export class Tables {
     return `${name} ${file?.ino} ${file?.size} ${file?.ctimeMs}`;
   }
 
-  async #check(name: string): Promise<void> {
+  async #check(name: string, caches: boolean): Promise<void> {
     const path = join(this.#location, name);
     const version = await this.#versionOf(name);
     const table = await this.#read(name);
     if (table === null) return;
     const offset = table.damage();
     if (offset === null) {
-      this.#intact.set(version, table);
+      if (caches) this.#intact.set(version, table);
       return;
     }
     const moved = await rename(path, `${path}${suffix}`).then(() => true, nullIfMissing);

@@ -8,13 +8,15 @@ import {
   chainOf,
   encodeSegment,
   isInternal,
+  logOfKey,
   newName,
   registrationKey,
+  type Segment,
   scanSegments,
   scanVisible,
   segmentKey,
 } from './effect-log.ts';
-import { decodeHead, encodeHead } from './encoding.ts';
+import { decodeHead, encodeHead, type LogHead } from './encoding.ts';
 import { bulkTimeoutMs as timeoutMs } from './log-cache.ts';
 
 export type ExportedEntry = Pick<Entry, 'key' | 'value' | 'text' | 'expiresAt' | 'siblings'>;
@@ -36,14 +38,24 @@ async function withLog(db: Pick<Db, 'get' | 'scan'>, entry: Entry): Promise<Expo
   const head = decodeHead(entry.value);
   if (head === null) return [entry];
   const stored = await scanSegments(db, head.log, timeoutMs);
-  const chain = await chainOf(head, 0, (name) => stored.get(name));
-  if (chain === null) {
-    // A checkpoint may have replaced the log meanwhile.
-    const { value, version, expiresAt, text } = await db.get(key, { timeoutMs });
-    if (value === null || version === null) return [];
-    if (version.index === entry.version.index) throw damaged(key);
-    return withLog(db, { key, value, text, version, ...(expiresAt && { expiresAt }) });
-  }
+  const entries = await exportCollection(entry, head, (name) => stored.get(name));
+  if (entries !== null) return entries;
+  // A checkpoint may have replaced the log meanwhile.
+  const { value, version, expiresAt, text } = await db.get(key, { timeoutMs });
+  if (value === null || version === null) return [];
+  if (version.index === entry.version.index) throw damaged(key);
+  return withLog(db, { key, value, text, version, ...(expiresAt && { expiresAt }) });
+}
+
+/** The entries of the collection whose head is in `entry`, or null if `find` lacks one of its segments. */
+export async function exportCollection(
+  entry: ExportedEntry,
+  head: LogHead,
+  find: (name: string) => Segment | undefined,
+): Promise<ExportedEntry[] | null> {
+  const { key } = entry;
+  const chain = await chainOf(head, 0, find);
+  if (chain === null) return null;
   // Give the copied log a new name. A gateway of the destination cluster may have cached a later state under
   // the old name, and would use that instead of the copy.
   const log = newName();
@@ -56,6 +68,33 @@ async function withLog(db: Pick<Db, 'get' | 'scan'>, entry: Entry): Promise<Expo
     { ...entry, value: encodeHead({ ...head, log }) },
     { key: registrationKey(log), value: Buffer.from(key), text: key },
   ];
+}
+
+/**
+ * Selects the keys with this prefix from entries that were exported earlier. Their logs get new names once
+ * more, because the destination may have received the same entries before.
+ */
+export async function* exportSaved<Saved extends Pick<Entry, 'key' | 'value'>>(
+  read: () => AsyncIterable<Saved>,
+  prefix: string,
+): AsyncGenerator<Saved> {
+  const names = new Map<string, string>();
+  const isWanted = (key: string) => key.startsWith(prefix) && !isInternal(key);
+  for await (const { key, value } of read()) {
+    const head = isWanted(key) ? decodeHead(value) : null;
+    if (head !== null) names.set(head.log, newName());
+  }
+  for await (const entry of read()) {
+    const { key, value } = entry;
+    if (isInternal(key)) {
+      const log = names.get(logOfKey(key));
+      if (log !== undefined) yield { ...entry, key: key.replace(logOfKey(key), log) };
+    } else if (isWanted(key)) {
+      const head = decodeHead(value);
+      const log = head && names.get(head.log);
+      yield head && log ? { ...entry, value: encodeHead({ ...head, log }) } : entry;
+    }
+  }
 }
 
 function damaged(key: string): DsysError {

@@ -71,10 +71,15 @@ export function unavailable(call: Call, refusal: Refusal): DsysError {
       : `${count} reachable (${reachable.join(', ')})`;
   // This hint is a guess. faults/diagnosis.ts corrects it if the cluster's active faults can be read.
   const orHeal = advice` or end a split (${dsys`heal`})`;
+  // A change of the cluster has no level, and may be a step of another command, as `leave` is of `replace`.
+  const subject = (notation: Notation): string =>
+    isAdministration(call)
+      ? 'changing the cluster'
+      : `${verbOf(call)} ${notation.consistency(call.consistency)}`;
   return failureIn(call, (notation) => ({
     code: 'unavailable',
     message:
-      `${verbOf(call)} ${notation.consistency(call.consistency)} needs ${needed} of ${replicas.length} ` +
+      `${subject(notation)} needs ${needed} of ${replicas.length} ` +
       `replicas of ${partitionOf(call)}, but ${found}`,
     hint: [
       advice`start a node (${dsys`start ${missing}`})${notation === flags ? '' : orHeal}`,

@@ -1,173 +1,110 @@
-// Writes keys of one store to another. Keys of the same partition are written together, which is about
-// twice as fast as one by one.
+// `dsys copy`: copies keys from a cluster or a snapshot to a cluster, whatever their engines are.
 
-import type { BatchOperation, Db, Entry } from '../../../database/client/api.ts';
-import { can } from '../../../database/client/capabilities.ts';
+import type { Db } from '../../../database/client/api.ts';
+import { can, expectCapability } from '../../../database/client/capabilities.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
-import { readJump } from '../../../foundation/home/clock-file.ts';
-import { wallMs } from '../../../foundation/real-time.ts';
-import type { ClusterFile } from '../../../foundation/wire/cluster-file.ts';
-import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
-import { isInternal, registrationPrefix } from '../../../redis/storage/effect-log.ts';
-import { decodeHead } from '../../../redis/storage/encoding.ts';
-import { type ExportedEntry, exportEntries } from '../../../redis/storage/export.ts';
-import { type Cluster, kindOf } from '../cluster.ts';
+import { clusterNames } from '../../../foundation/home/home.ts';
+import { isInternal } from '../../../redis/storage/effect-log.ts';
+import { exportEntries, exportSaved } from '../../../redis/storage/export.ts';
+import { type Cluster, kindOf, openCluster } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
+import { expectSnapshot, isSnapshot } from './snapshot.ts';
+import { readEntries, validateSnapshot } from './snapshot-file.ts';
+import { type CopiedEntry, hasExpired, onMachineTime, writeEntries } from './write-entries.ts';
 
-export type CopiedEntry = Pick<Entry, 'key' | 'value' | 'expiresAt' | 'siblings'>;
+interface CopyOptions {
+  readonly prefix: string;
+  readonly dryRun: boolean;
+}
 
-const batchKeysMax = 100;
-const batchesMax = 64;
-/** A value larger than this is written on its own and not in a batch, because a batch has a size limit. */
-const batchedBytesMax = 8 << 10;
+interface Copied {
+  readonly source: 'cluster' | 'snapshot';
+  readonly keys: number;
+  /** How many of these keys the destination had before the copy, with any value. */
+  readonly overwritten: number;
+}
+
+const lookupsMax = 256;
 /** A generous timeout, because the nodes may be busy for a while. */
 const timeoutMs = 30_000;
 
-type Put = Extract<BatchOperation, { put: string }>;
-
-interface Destination {
-  readonly db: Db;
-  /** The cluster.json of the destination. */
-  readonly file: ClusterFile;
-}
-
-/** Writes the entries and returns the number of keys. Values that have already expired are skipped. */
-export async function copyEntries(
-  entries: AsyncIterable<CopiedEntry>,
-  destination: Destination,
-): Promise<number> {
-  const copy = new Copy(destination);
-  let count = 0;
-  const registrations: CopiedEntry[] = [];
-  for await (const entry of entries) {
-    // Before writing the head of a large Redis collection, finish all queued writes. The parts of a
-    // collection must be written in the order in which they were exported (redis/storage/export.ts).
-    if (decodeHead(entry.value) !== null) await copy.flush();
-    if (entry.key.startsWith(registrationPrefix)) registrations.push(entry);
-    else if ((await copy.add(entry)) && !isInternal(entry.key)) count += 1;
+/** `from` names a snapshot only if no cluster has this name. */
+export async function copyKeys(from: string, to: Cluster, options: CopyOptions): Promise<Copied> {
+  const { prefix } = options;
+  if (!clusterNames().includes(from) && isSnapshot(from)) {
+    const path = expectSnapshot(from);
+    const header = await validateSnapshot(path);
+    const read = () => exportSaved(() => readEntries(path, header), prefix);
+    return { source: 'snapshot', ...(await copyEntries(read, to, options)) };
   }
-  await copy.flush();
-  for (const entry of registrations) await copy.add(entry);
-  await copy.flush();
-  return count;
-}
-
-class Copy {
-  readonly #destination: Destination;
-  readonly #batches = new Map<number, Put[]>();
-  readonly #open = new Set<Promise<void>>();
-  #failure: { readonly cause: unknown } | null = null;
-
-  constructor(destination: Destination) {
-    this.#destination = destination;
-  }
-
-  /** Queues an entry. Returns false if it has already expired, and rejects if an earlier write has failed. */
-  async add(entry: CopiedEntry): Promise<boolean> {
-    const { db, file } = this.#destination;
-    const put = putOf(entry);
-    if (put === null) return false;
-    const isLarge = entry.value.length > batchedBytesMax;
-    const hasBatches = can(kindOf({ file }), 'transactions');
-    if (entry.siblings !== undefined || isLarge || !hasBatches) {
-      await this.#start(putAlone(db, put, entry));
-      return true;
-    }
-    const partition = groupOfKey(entry.key, file.settings.partitions);
-    const batch = this.#batches.get(partition) ?? [];
-    this.#batches.set(partition, batch);
-    if (batch.push(put) < batchKeysMax) return true;
-    this.#batches.delete(partition);
-    await this.#start(db.batch(batch, { timeoutMs }));
-    return true;
-  }
-
-  async flush(): Promise<void> {
-    const { db } = this.#destination;
-    for (const batch of this.#batches.values()) await this.#start(db.batch(batch, { timeoutMs }));
-    this.#batches.clear();
-    await Promise.all(this.#open);
-    if (this.#failure !== null) throw this.#failure.cause;
-  }
-
-  async #start(write: Promise<unknown>): Promise<void> {
-    const ended: Promise<void> = write.then(
-      () => void this.#open.delete(ended),
-      (cause) => {
-        this.#failure ??= { cause };
-        this.#open.delete(ended);
-      },
-    );
-    this.#open.add(ended);
-    if (this.#open.size >= batchesMax) await Promise.race(this.#open);
-    if (this.#failure !== null) throw this.#failure.cause;
-  }
-}
-
-/** Converts an entry to a put, or returns null if it has already expired. */
-function putOf({ key, value, expiresAt }: CopiedEntry): Put | null {
-  if (expiresAt === undefined) return { put: key, value };
-  const ttlMs = expiresAt.getTime() - wallMs();
-  return ttlMs < 1 ? null : { put: key, value, ttlMs };
-}
-
-async function putAlone(db: Db, { put: key, ...first }: Put, entry: CopiedEntry): Promise<void> {
-  const { value, ...ttl } = first;
-  await db.put(key, value, { timeoutMs, ...ttl });
-  for (const sibling of entry.siblings?.slice(1) ?? []) {
-    // Write with an empty context, so that the value becomes a sibling instead of replacing the others.
-    if (sibling.value !== null)
-      await db.put(key, sibling.value, { timeoutMs, consistency: 'one', context: {} });
-  }
-}
-
-// `dsys copy`: copies keys between clusters, whatever their engines are.
-
-/** Copies all keys with this prefix, and returns how many were copied. */
-export async function copyKeys(from: Cluster, to: Cluster, prefix: string): Promise<number> {
-  if (from.paths.root === to.paths.root)
+  const cluster = await openCluster(from).catch((cause: unknown) => {
+    if (!(cause instanceof DsysError) || cause.code !== 'cluster-not-found') throw cause;
+    throw cause.with({
+      hint: advice`name a cluster, a file, or a snapshot from ${dsys`snapshot ls`}`,
+    });
+  });
+  if (cluster.paths.root === to.paths.root)
     throw new DsysError({
       code: 'invalid-argument',
-      message: `${from.paths.name} cannot be copied to itself`,
+      message: `${cluster.paths.name} cannot be copied to itself`,
       hint: advice`name two clusters; ${dsys`ls`} lists them`,
     });
-  const { file } = to;
-  const hasSiblings = can(kindOf(to), 'siblings');
-  const copy = (source: Db) => (db: Db) => {
-    const entries = onMachineTime(from, exportEntries(source, prefix));
-    return copyEntries(hasSiblings ? entries : withoutSiblings(entries), { db, file });
+  return withConnection(cluster, async (db) => {
+    const read = () => onMachineTime(cluster, exportEntries(db, prefix));
+    return { source: 'cluster', ...(await copyEntries(read, to, options)) };
+  });
+}
+
+/** Reads the source twice, so that a key that the destination cannot store is refused before any write. */
+function copyEntries(
+  read: () => AsyncIterable<CopiedEntry>,
+  to: Cluster,
+  { prefix, dryRun }: CopyOptions,
+): Promise<Omit<Copied, 'source'>> {
+  return withConnection(to, async (db) => {
+    const counts = await countKeys(storable(read(), to), db, prefix);
+    if (dryRun) return counts;
+    return { ...counts, keys: await writeEntries(storable(read(), to), { db, file: to.file }) };
+  });
+}
+
+async function countKeys(
+  entries: AsyncIterable<CopiedEntry>,
+  db: Db,
+  prefix: string,
+): Promise<Omit<Copied, 'source'>> {
+  // The usual destination is new, and then no key needs to be looked up.
+  let isEmpty = true;
+  for await (const _ of db.scan({ prefix, limit: 1, timeoutMs })) isEmpty = false;
+  const counts = { keys: 0, overwritten: 0 };
+  const waiting: string[] = [];
+  const lookUp = async (): Promise<void> => {
+    const reads = await Promise.all(waiting.splice(0).map((key) => db.get(key, { timeoutMs })));
+    counts.overwritten += reads.filter(({ found }) => found).length;
   };
-  return withConnection(from, (source) => withConnection(to, copy(source)));
-}
-
-/**
- * Converts expiry times from the cluster's clock to this machine's. The cluster's clock may be ahead after
- * `dsys advance`, and each value must keep its remaining TTL.
- */
-export async function* onMachineTime(
-  { paths }: Cluster,
-  entries: AsyncIterable<ExportedEntry>,
-): AsyncGenerator<ExportedEntry> {
-  const { aheadMs } = readJump(paths.root);
   for await (const entry of entries) {
-    const { expiresAt } = entry;
-    yield expiresAt === undefined
-      ? entry
-      : { ...entry, expiresAt: new Date(expiresAt.getTime() - aheadMs) };
+    if (isInternal(entry.key) || hasExpired(entry)) continue;
+    counts.keys += 1;
+    if (!isEmpty && waiting.push(entry.key) === lookupsMax) await lookUp();
   }
+  await lookUp();
+  return counts;
 }
 
-async function* withoutSiblings(
-  entries: AsyncIterable<ExportedEntry>,
-): AsyncGenerator<ExportedEntry> {
+async function* storable(
+  entries: AsyncIterable<CopiedEntry>,
+  to: Cluster,
+): AsyncGenerator<CopiedEntry> {
   for await (const entry of entries) {
-    if (entry.siblings !== undefined)
+    const { key, siblings, expiresAt } = entry;
+    if (expiresAt !== undefined && !hasExpired(entry)) expectCapability(kindOf(to), 'expiry');
+    if (siblings !== undefined && !can(kindOf(to), 'siblings'))
       throw new DsysError({
         code: 'unsupported',
-        message: `${entry.key} has ${entry.siblings.length} values, but the other cluster can store only one`,
+        message: `${key} has ${siblings.length} values, but the other cluster can store only one`,
         hint: [
-          advice`decide for one, then copy again: ${dsys`get ${entry.key}`}; `,
-          advice`${dsys`put ${entry.key} VALUE`}`,
+          advice`decide for one, then copy again: ${dsys`get ${key}`}; `,
+          advice`${dsys`put ${key} VALUE`}`,
         ],
       });
     yield entry;

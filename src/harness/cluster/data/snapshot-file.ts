@@ -23,7 +23,7 @@ import { decodeText, jsonLinePieces } from '../../../foundation/input/text-file.
 import { wallMs } from '../../../foundation/real-time.ts';
 import { isInternal } from '../../../redis/storage/effect-log.ts';
 import { yieldToEventLoop } from '../wait-until.ts';
-import type { CopiedEntry } from './copy.ts';
+import type { CopiedEntry } from './write-entries.ts';
 
 /** The version of the file format. Increase it when the meaning of the lines changes. */
 const format = 1;
@@ -41,8 +41,9 @@ export interface Header {
 
 type Fields = Readonly<Record<string, unknown>>;
 
-export function formatHeader(header: Header): string {
-  return JSON.stringify({ format, ...header });
+/** `rescue` records what a rescued snapshot may lack. It is only there for people to read. */
+export function formatHeader(header: Header, rescue?: object): string {
+  return JSON.stringify({ format, ...header, rescue });
 }
 
 export function formatEntry({

@@ -1,9 +1,8 @@
 // `dsys snapshot`: the settings and keys of a cluster in one file (snapshot-file.ts), from which a new
 // cluster is made. A snapshot has a name in DSYS_HOME, or is a file anywhere else.
 
-import { existsSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { Db } from '../../../database/client/api.ts';
 import { expectCapability } from '../../../database/client/capabilities.ts';
 import { didYouMean } from '../../../foundation/did-you-mean.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
@@ -15,8 +14,7 @@ import {
 } from '../../../foundation/home/home.ts';
 import type { ClusterConfig } from '../../../foundation/home/settings.ts';
 import { wallMs } from '../../../foundation/real-time.ts';
-import { isInternal } from '../../../redis/storage/effect-log.ts';
-import { exportEntries } from '../../../redis/storage/export.ts';
+import { type ExportedEntry, exportEntries } from '../../../redis/storage/export.ts';
 import { allClusters, type Cluster, kindOf, knownBlocks, readCluster } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
 import { makeHome } from '../lifecycle/create.ts';
@@ -25,17 +23,17 @@ import { executePlan } from '../lifecycle/up.ts';
 import { nodesOf, planCreate, type UpOptions } from '../lifecycle/up-plan.ts';
 import { withUpLock } from '../lock-files.ts';
 import { blockPorts, blocksOverlap, busyPorts } from '../ports/port-blocks.ts';
-import { LineFile } from '../processes/line-file.ts';
 import type { WaitLimit, WaitProgress } from '../wait-until.ts';
-import { copyEntries, onMachineTime } from './copy.ts';
+import { type RescueReport, rescueEntries, selectSurvivors } from './rescue.ts';
+import { SnapshotDraft } from './snapshot-draft.ts';
 import {
-  formatEntry,
   formatHeader,
   type Header,
   readEntries,
   readHeader,
   validateSnapshot,
 } from './snapshot-file.ts';
+import { onMachineTime, writeEntries } from './write-entries.ts';
 
 const extension = '.jsonl';
 const stopMsMax = 10_000;
@@ -49,42 +47,44 @@ export interface Snapshot {
   readonly bytes: number;
 }
 
-/** Saves a snapshot. It is not atomic: keys are read one by one, so programs should not write meanwhile. */
-export async function saveSnapshot(cluster: Cluster, name: string): Promise<Snapshot> {
+/**
+ * Saves a snapshot. It is not atomic: keys are read one by one, so programs should not write meanwhile.
+ * With `from`, the keys are read from the disks of these nodes (rescue.ts).
+ */
+export async function saveSnapshot(
+  cluster: Cluster,
+  name: string,
+  from?: string,
+): Promise<{ readonly snapshot: Snapshot; readonly rescue: RescueReport | undefined }> {
   const path = pathOf(name);
-  if (existsSync(path)) throw exists(name);
+  const survivors = from === undefined ? null : selectSurvivors(cluster, from, name);
+  if (existsSync(path)) throw exists(name, from);
   if (!isPath(name)) mkdirSync(snapshotDirectory(), { recursive: true, mode: 0o700 });
   else if (name.endsWith('/') || !existsSync(`${dirname(path)}/`))
     throw unusable(`cannot write ${path}`, 'name a file in a directory that exists');
-  const draft = `${path}.${process.pid}.tmp`;
+  const draft = new SnapshotDraft(path);
   try {
-    const { lines, keys } = await withConnection(cluster, (db) => linesOf(cluster, db));
-    const header: Header = {
-      cluster: cluster.paths.name,
-      keys,
-      savedAt: new Date(wallMs()).toISOString(),
-      settings: settingsOf(cluster),
-      basePort: cluster.file.basePort,
-    };
-    const file = new LineFile(draft);
-    for (const line of [formatHeader(header), ...lines]) file.write(line);
-    file.close();
-    renameSync(draft, path);
-  } catch (cause) {
-    rmSync(draft, { force: true });
-    throw cause;
+    const write = (entries: AsyncIterable<ExportedEntry>) =>
+      draft.writeEntries(onMachineTime(cluster, entries));
+    let rescue: RescueReport | undefined;
+    if (survivors === null) await withConnection(cluster, (db) => write(exportEntries(db)));
+    else
+      rescue = await rescueEntries(cluster, { from: survivors, scratch: draft.directory }, write);
+    await draft.finish(formatHeader(headerOf(cluster, draft.keys), rescue));
+    return { snapshot: await describe(name), rescue };
+  } finally {
+    draft.remove();
   }
-  return describe(name);
 }
 
-async function linesOf(cluster: Cluster, db: Db): Promise<{ lines: string[]; keys: number }> {
-  const lines: string[] = [];
-  let keys = 0;
-  for await (const entry of onMachineTime(cluster, exportEntries(db))) {
-    lines.push(formatEntry(entry));
-    if (!isInternal(entry.key)) keys += 1;
-  }
-  return { lines, keys };
+function headerOf(cluster: Cluster, keys: number): Header {
+  return {
+    cluster: cluster.paths.name,
+    keys,
+    savedAt: new Date(wallMs()).toISOString(),
+    settings: settingsOf(cluster),
+    basePort: cluster.file.basePort,
+  };
 }
 
 /** Returns the settings that create a cluster with the same shape as this one has now. */
@@ -96,7 +96,8 @@ function settingsOf({ file, nodes }: Cluster): ClusterConfig {
   const zones = file.members.map(({ zone }) => zone).filter((zone) => zone !== '');
   return {
     nodes: nodes.length,
-    replication: replicationFactor,
+    // `dsys leave --force` can leave fewer nodes than replicas, which a new cluster must not have.
+    replication: Math.min(replicationFactor, nodes.length),
     partitions,
     deadNodeTimeout: deadNodeTimeoutMs,
     ...(leaders && { leaders }),
@@ -139,14 +140,15 @@ export async function planRestore(
  */
 export async function restoreSnapshot(
   { path, header, name }: RestorePlan,
-  { limit, progress }: Restoration,
+  { limit, progress, basePort: chosenPort }: Restoration,
 ): Promise<number> {
-  const { settings, basePort } = header;
+  const { basePort } = header;
+  const settings = { ...header.settings, ...(chosenPort && { basePort: chosenPort }) };
   const paths = clusterPaths(name);
   makeHome(paths);
   return withUpLock(paths, limit, async () => {
     const ports = [portOf(paths), basePort];
-    const options: UpOptions = { wait: 'ready', limit };
+    const options: UpOptions = { wait: 'ready', limit, basePort: chosenPort };
     if (clusterNames().includes(name)) {
       // Check the settings before deleting anything: they may conflict, or need an etcd that is not
       // installed.
@@ -154,7 +156,7 @@ export async function restoreSnapshot(
       deleteCluster(paths);
     }
     const again = async () => {
-      const same = await firstFree(ports, nodesOf(settings));
+      const same = chosenPort ?? (await firstFree(ports, nodesOf(settings)));
       return planCreate(name, { ...settings, ...(same && { basePort: same }) }, options);
     };
     await executePlan(await again(), { options, progress, again });
@@ -162,7 +164,7 @@ export async function restoreSnapshot(
     try {
       progress.begin('writing the keys');
       const keys = await withConnection(cluster, (db) =>
-        copyEntries(readEntries(path, header), { db, file: cluster.file }),
+        writeEntries(readEntries(path, header), { db, file: cluster.file }),
       );
       progress.done(`keys written: ${keys}`);
       return keys;
@@ -196,6 +198,7 @@ async function firstFree(
 }
 
 interface Restoration {
+  readonly basePort: number | undefined;
   readonly limit: WaitLimit;
   readonly progress: WaitProgress;
 }
@@ -242,7 +245,19 @@ function pathOf(name: string): string {
   });
 }
 
-function expectSnapshot(name: string): string {
+/** True if the word is a path, or the name of a snapshot that exists. */
+export function isSnapshot(word: string): boolean {
+  return isPath(word) || snapshotNames().includes(word);
+}
+
+/** The name itself if it is not taken, or else the name with a number. */
+export function unusedName(name: string, taken: readonly string[]): string {
+  let unused = name;
+  for (let number = 2; taken.includes(unused); number++) unused = `${name}-${number}`;
+  return unused;
+}
+
+export function expectSnapshot(name: string): string {
   const path = pathOf(name);
   // The snapshot is read twice, so it must be a regular file and not a pipe.
   if (existsSync(path) && statSync(path).isFile()) return path;
@@ -265,13 +280,15 @@ function expectSnapshot(name: string): string {
   });
 }
 
-function exists(name: string): DsysError {
+function exists(name: string, from: string | undefined): DsysError {
+  const flags = from === undefined ? [] : ['--from', from];
+  const again = dsys`snapshot save ${unusedName(name, snapshotNames())} ${flags}`;
   return new DsysError({
     code: 'already-exists',
     message: `snapshot ${name} already exists`,
     hint: isPath(name)
       ? 'delete the file first, or use another name'
-      : advice`delete it first: ${dsys`snapshot rm ${name}`}; or use another name`,
+      : advice`use another name: ${again}; or delete it first: ${dsys`snapshot rm ${name}`}`,
   });
 }
 

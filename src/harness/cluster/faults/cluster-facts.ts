@@ -4,6 +4,7 @@
 import { can } from '../../../database/client/capabilities.ts';
 import type { ClusterFacts, ProcessState } from '../../../database/faults/blame.ts';
 import { diagnose } from '../../../database/faults/diagnosis.ts';
+import { readDiskLoss } from '../../../database/faults/lost-disks.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import { upstreamOf } from '../../servers/layout.ts';
@@ -15,6 +16,7 @@ export function clusterFacts(cluster: Cluster): ClusterFacts {
   return {
     faults: faultsIfReadable(cluster),
     nodes: new Map(cluster.nodes.map((node) => [node, processStateOf(cluster, node)])),
+    diskLoss: readDiskLoss(cluster.paths, cluster.file),
     // Hints for a cluster of `dsys run` must include its name, because `dsys run` does not make it the
     // default cluster.
     name: cluster.file.servers && cluster.paths.name,

@@ -54,6 +54,7 @@ import {
   portsOfAddresses,
 } from '../ports/port-blocks.ts';
 import { liveProcess } from '../processes/node-process.ts';
+import { assertRepairable } from '../status/probe.ts';
 import type { WaitLimit, WaitProgress } from '../wait-until.ts';
 import {
   isInPlace,
@@ -97,6 +98,7 @@ export async function joinNode(
 ): Promise<JoinResult> {
   const startedAt = monotonicMs();
   expectCapability(kindOf(cluster), 'members');
+  await assertRepairable(cluster, 'add a node');
   const draft = await draftJoin(cluster.paths, options.name, options.zone);
   try {
     const joined = await withConnection(cluster, (db) =>

@@ -26,7 +26,7 @@ import { runProgram } from '../processes/child-process.ts';
 import { liveProcess, signalProcess, waitForCondition } from '../processes/node-process.ts';
 import { nodeArguments, recordedProcess } from '../processes/processes.ts';
 import { exitReason } from '../status/failed-operations.ts';
-import { probeCluster } from '../status/probe.ts';
+import { assertRepairable, probeCluster } from '../status/probe.ts';
 import type { ClusterReport } from '../status/report.ts';
 import { type WaitLimit, type WaitProgress, waitUntil } from '../wait-until.ts';
 import {
@@ -83,6 +83,7 @@ export async function leaveCluster(
   const { node } = selected;
   const release = lockMember(cluster.paths, node);
   try {
+    await assertRepairable(cluster, `remove ${node}`);
     const left = await withConnection(cluster, async (db) => {
       const how = await howToLeave(cluster, db, { node, force });
       const done = await depart({ ...options, cluster, db, node, how, progress });
@@ -361,6 +362,7 @@ export async function replaceNode(
   const { node } = selected;
   const release = lockMember(cluster.paths, node);
   try {
+    await assertRepairable(cluster, `replace ${node}`);
     const old = memberOf(cluster, node);
     // An interrupted command had already added the new member to cluster.json.
     const isListed = () => joiningMember(cluster.paths, node)?.storageId === old.storageId;

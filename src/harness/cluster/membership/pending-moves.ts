@@ -63,7 +63,7 @@ export function movesOf(row: ControlRow, views: readonly GroupView[]): Moves {
  * removal, which would bring back removed nodes and make new ones look removed.
  */
 export function isOutdated(
-  row: ControlRow,
+  row: Pick<ControlRow, 'members' | 'removed'>,
   file: Pick<ClusterFile, 'members' | 'removed'>,
 ): boolean {
   const isIn = (list: readonly { readonly storageId: string }[], id: string): boolean =>

@@ -14,7 +14,9 @@ import { release } from 'node:os';
 import { basename, dirname, join } from 'node:path';
 import type { OpenTransaction } from '../../../core/model/status.ts';
 import type { LockInfo } from '../../../database/client/api.ts';
-import { type Advice, advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { onCluster } from '../../../database/faults/diagnosis.ts';
+import { readDiskLoss } from '../../../database/faults/lost-disks.ts';
+import { type Advice, advice, DsysError, dsys, piecesOf } from '../../../foundation/errors.ts';
 import { clusterPaths, homeDirectory } from '../../../foundation/home/home.ts';
 import { compilerCommand, compilerHint } from '../../../foundation/native-code.ts';
 import { packageRoot } from '../../../foundation/package.ts';
@@ -22,13 +24,14 @@ import { monotonicMs } from '../../../foundation/real-time.ts';
 import { findProgram } from '../../../foundation/search-path.ts';
 import { findInstallation } from '../../../simulation/postgres/installation.ts';
 import { buildLauncher } from '../../servers/launcher/installation.ts';
-import { damagedClusters, readCluster } from '../cluster.ts';
+import { allClusters, type Cluster, damagedClusters, readCluster } from '../cluster.ts';
 import { blockPorts, busyPorts, defaultBasePort } from '../ports/port-blocks.ts';
 import { occupantText, portOccupant } from '../ports/port-occupant.ts';
 import { runProgram } from '../processes/child-process.ts';
 import { isNodeVersionSupported, liveProcess, nodeVersionFix } from '../processes/node-process.ts';
 import { nodeOfCommand, type RunningProgram, runningPrograms } from '../processes/processes.ts';
 import { clusterList, probeOnce } from './probe.ts';
+import { recoverySteps } from './recovery.ts';
 import type { ClusterReport } from './report.ts';
 
 type Verdict = 'ok' | 'warn' | 'fail';
@@ -204,26 +207,39 @@ export function addonFix(
   return `macOS blocks downloaded addons; if you trust these, run ${command}; otherwise ${reinstall}`;
 }
 
-function clusters(): CheckResult {
+async function clusters(): Promise<CheckResult> {
   const [damaged] = damagedClusters();
   if (damaged !== undefined) {
     const { message, advice: fix } = damaged.error;
     return { name: 'clusters', verdict: 'fail', found: message, fix };
   }
+  const withLoss = allClusters().filter(({ paths, file }) => readDiskLoss(paths, file) !== null);
+  const repairs = new Map<string, Advice>();
+  for (const cluster of withLoss) repairs.set(cluster.paths.name, await firstRepair(cluster));
   const list = clusterList(null);
   const partly = list.filter(
-    ({ running, nodes }) => running !== null && running > 0 && running < nodes,
+    ({ name, running, nodes }) =>
+      !repairs.has(name) && running !== null && running > 0 && running < nodes,
   );
   const found = list
     .map(({ name, running, nodes }) => `${name} ${running ?? '-'}/${nodes}`)
     .join(', ');
   const fix = partly.flatMap(({ name }) => ['; ', dsys`up --name ${name}`]).slice(1);
+  const starts = partly.length === 0 ? [] : [advice`start the stopped nodes: ${fix}`];
+  const fixes = [...repairs.values(), ...starts].flatMap((step) => ['; ', step]).slice(1);
   return {
     name: 'clusters',
-    verdict: partly.length === 0 ? 'ok' : 'warn',
+    verdict: fixes.length === 0 ? 'ok' : 'warn',
     found: found || 'none',
-    fix: partly.length === 0 ? '' : advice`start the stopped nodes: ${fix}`,
+    fix: fixes.length === 0 ? '' : fixes,
   };
+}
+
+async function firstRepair(cluster: Cluster): Promise<Advice> {
+  const [step = ''] = recoverySteps(await probeOnce(cluster));
+  return piecesOf(step).map((piece) =>
+    typeof piece === 'string' ? piece : onCluster(piece, cluster.paths),
+  );
 }
 
 /**

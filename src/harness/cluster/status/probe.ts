@@ -5,6 +5,7 @@ import type { ControlState, Db, NodeAnswer } from '../../../database/client/api.
 import { can, expectCapability } from '../../../database/client/capabilities.ts';
 import { disagreement } from '../../../database/client/pbft/reply-quorum.ts';
 import type { EtcdStatus } from '../../../database/etcd/statuses.ts';
+import { readDiskLoss, rescueAdvice } from '../../../database/faults/lost-disks.ts';
 import { readTextIfAny } from '../../../foundation/atomic-files.ts';
 import {
   type Advice,
@@ -46,6 +47,7 @@ import { hasLostProxy, processOf } from '../processes/proxy-process.ts';
 import { gatewayReport } from '../processes/redis-gateway.ts';
 import { waitUntil } from '../wait-until.ts';
 import { exitReason, readableLines, reasonLines } from './failed-operations.ts';
+import { withDiskLoss } from './recovery.ts';
 import {
   type ClusterReport,
   type CrashReport,
@@ -91,6 +93,19 @@ export async function probeCluster(cluster: Cluster, db: Db | null): Promise<Clu
     control ?? askControl(cluster, db, retryMs),
   ]);
   return reportFrom(cluster, new Map([...answers, ...later]), laterControl);
+}
+
+/** Refuses a change of the members that could never finish. `change` completes "cannot". */
+export async function assertRepairable(cluster: Cluster, change: string): Promise<void> {
+  if (readDiskLoss(cluster.paths, cluster.file) === null) return;
+  const { diskLoss } = await probeOnce(cluster);
+  if (!diskLoss?.needsRescue) return;
+  throw new DsysError({
+    code: 'unavailable',
+    message: `cannot ${change}: moving replicas needs a majority of each group`,
+    hint: rescueAdvice(diskLoss),
+    details: { lost: diskLoss.lost },
+  });
 }
 
 /** Returns the running nodes that did not respond. */
@@ -194,7 +209,7 @@ function reportFrom(
   // whose member ids differ from those in cluster.json.
   const isOld = control !== null && etcd === undefined && isOutdated(control.row, cluster.file);
   const row = isOld ? null : (control?.row ?? null);
-  return clusterReport({
+  const report = clusterReport({
     cluster: facts,
     algorithm: consensusOf(cluster),
     nodes,
@@ -210,6 +225,7 @@ function reportFrom(
     areCut: etcd && ((one, other) => areCut(effects, one, other)),
     redis: gatewayReport(cluster.paths),
   });
+  return withDiskLoss(report, readDiskLoss(cluster.paths, cluster.file), [...answers.values()]);
 }
 
 function endpointOf(address: string): string {

@@ -1,20 +1,30 @@
 // The steps that lead from the state of a cluster back to health, in the order in which they work: faults
 // and stopped nodes come first, because an unfinished change of the members needs a working cluster.
 
+import type { NodeStatus } from '../../../core/model/status.ts';
 import type { ProcessState } from '../../../database/faults/blame.ts';
 import { healAdvice, nodeSteps, onCluster } from '../../../database/faults/diagnosis.ts';
+import {
+  type DiskLoss,
+  hasLostQuorum,
+  replacementSteps,
+  rescueAdvice,
+} from '../../../database/faults/lost-disks.ts';
 import { type Advice, advice, dsys } from '../../../foundation/errors.ts';
+import { groupViews } from '../membership/pending-moves.ts';
 import type { ClusterReport, NodeReport } from './report.ts';
 
 /** Returns the steps, or none for a healthy cluster. A crash that a restart cannot fix has its own hint. */
 export function recoverySteps(report: ClusterReport): readonly Advice[] {
-  const { cluster, faults, membership } = report;
+  const { cluster, faults, membership, diskLoss } = report;
+  if (diskLoss?.needsRescue) return [rescueAdvice(diskLoss)];
   const name = cluster.command && cluster.name;
   const nodes = new Map(report.nodes.map((node) => [node.name, processStateOf(node, report)]));
   const ids = faults.map(({ id }) => id);
   const steps = [
     ...(ids.length === 0 ? [] : [healAdvice(ids, { name })]),
     ...nodeSteps({ nodes, name }),
+    ...(diskLoss === undefined ? [] : replacementSteps(diskLoss)),
     ...gatewaySteps(report),
     ...membership.unlisted.map(
       (node) => advice`${node} has not finished joining; continue with: ${dsys`join ${node}`}`,
@@ -23,6 +33,30 @@ export function recoverySteps(report: ClusterReport): readonly Advice[] {
   ];
   const isExplained = steps.length > 0 || report.nodes.some(({ crash }) => crash !== null);
   return isExplained ? steps : stepsWhileAllRun(report, name);
+}
+
+/** Adds the lost disks to the report, and decides whether the cluster can still be repaired. */
+export function withDiskLoss(
+  report: ClusterReport,
+  loss: DiskLoss | null,
+  answers: readonly NodeStatus[],
+): ClusterReport {
+  if (loss === null) return report;
+  const out = [...loss.lost, ...report.membership.removed];
+  const haveAllResponded = loss.members.every(
+    (member) => out.includes(member) || answers.some(({ node }) => node === member),
+  );
+  // A node that is down may know newer voters, so until it responds, only the number of members counts.
+  const groups = haveAllResponded
+    ? groupViews(answers, report.cluster.partitions + 1).map(({ voters }) => voters)
+    : [loss.members];
+  const needsRescue = groups.some((voters) => hasLostQuorum(loss, voters));
+  // A node that refuses its disk suggests `dsys replace`, because it knows nothing of the other disks.
+  const isReplaceable = !needsRescue && loss.algorithm === 'raft';
+  const nodes = report.nodes.map((node) =>
+    isReplaceable || node.crash === null ? node : { ...node, crash: { ...node.crash, hint: '' } },
+  );
+  return { ...report, nodes, diskLoss: { ...loss, needsRescue } };
 }
 
 /**
@@ -47,11 +81,11 @@ export function removedAdvice(node: string): Advice {
  * Returns the node's state for deciding whether to suggest `dsys resume` or `dsys start`. If neither would
  * help, the node is reported as `running`, so that neither is suggested.
  */
-function processStateOf(node: NodeReport, { membership }: ClusterReport): ProcessState {
+function processStateOf(node: NodeReport, { membership, diskLoss }: ClusterReport): ProcessState {
   const { name, state, crash, upstream } = node;
   if (membership.removed.includes(name)) return 'removed';
   if (state === 'paused') return state;
-  if (upstream !== undefined) return 'running';
+  if (upstream !== undefined || diskLoss?.lost.includes(name)) return 'running';
   const mayStartAgain = crash !== null && (crash.code === null || crash.code === 'disk-full');
   return state === 'stopped' || state === 'killed' || mayStartAgain ? 'stopped' : 'running';
 }

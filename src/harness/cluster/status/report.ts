@@ -13,6 +13,7 @@ import type {
   PeerStatus,
 } from '../../../core/model/status.ts';
 import type { LockInfo } from '../../../database/client/api.ts';
+import type { DiskLoss } from '../../../database/faults/lost-disks.ts';
 import type { FaultWarning } from '../../../foundation/faults/warning.ts';
 import type { NodeCondition } from '../../../timeline/event.ts';
 import type { FaultReport } from '../faults/faults.ts';
@@ -190,6 +191,8 @@ export interface ClusterReport {
   readonly faultsProblem: string | null;
   /** Why faults do not have, or would not have, their effect. */
   readonly warnings: readonly FaultWarning[];
+  /** Only if a node has lost its disk. `needsRescue`: some group can never have a quorum again. */
+  readonly diskLoss?: DiskLoss & { readonly needsRescue: boolean };
 }
 
 interface MembershipChanges {

@@ -1,0 +1,91 @@
+// Finds the nodes that cannot start because their data is gone or damaged, and says how to go on. Such a node
+// can be replaced while its groups have a majority. Otherwise the data must be rescued into a new cluster.
+
+import { existsSync } from 'node:fs';
+import { type ConsensusName, quorumOf } from '../../core/model/configuration.ts';
+import { readJsonObjectIfAny } from '../../foundation/atomic-files.ts';
+import { type Advice, advice, dsys } from '../../foundation/errors.ts';
+import { type ClusterPaths, type NodePaths, nodePaths } from '../../foundation/home/home.ts';
+import type { ClusterFile } from '../../foundation/wire/cluster-file.ts';
+
+/** A cluster that has lost at least one disk. */
+export interface DiskLoss {
+  /** The nodes that cannot start with their disks. */
+  readonly lost: readonly string[];
+  /** The nodes that have any data of this cluster, even if it is damaged. */
+  readonly readable: readonly string[];
+  readonly algorithm: ConsensusName;
+  readonly members: readonly string[];
+  readonly replicationFactor: number;
+}
+
+const refusals = ['storage-wiped', 'storage-corrupt', 'storage-foreign', 'storage-restored'];
+
+export const earlierSnapshotAdvice = advice`restore an earlier snapshot; ${dsys`snapshot ls`} lists them`;
+
+/** Null if no disk is lost. Damage is only known once the node has refused to start. */
+export function readDiskLoss(paths: ClusterPaths, file: ClusterFile): DiskLoss | null {
+  if (file.etcd !== undefined || file.servers !== undefined) return null;
+  const members = file.members.map(({ node }) => node);
+  const lost = members.filter((node) => isLost(nodePaths(paths, node)));
+  if (lost.length === 0) return null;
+  const algorithm = file.birth.pbft === undefined ? 'raft' : 'pbft';
+  const { replicationFactor } = file.settings;
+  return { lost, readable: readableDisks(paths, file), algorithm, members, replicationFactor };
+}
+
+function isLost({ identity, exit }: NodePaths): boolean {
+  return !existsSync(identity) || refusals.includes(String(readJsonObjectIfAny(exit)?.code));
+}
+
+export function readableDisks(paths: ClusterPaths, { members, clusterId }: ClusterFile): string[] {
+  return members.flatMap(({ node }) => {
+    const { identity, wal, state } = nodePaths(paths, node);
+    const owner = readJsonObjectIfAny(identity)?.clusterId ?? clusterId;
+    return owner === clusterId && [wal, state].some(existsSync) ? [node] : [];
+  });
+}
+
+/** True if these voters can never form a quorum again. */
+export function hasLostQuorum({ lost, algorithm }: DiskLoss, voters: readonly string[]): boolean {
+  const left = voters.filter((node) => !lost.includes(node));
+  return left.length < quorumOf(algorithm, voters.length);
+}
+
+/**
+ * The hint for a failure after so many disks were lost that a group may have no quorum, or else null.
+ * `voters` are those of the group that has failed, if they are known.
+ */
+export function lostQuorumAdvice(loss: DiskLoss, voters: readonly string[] | null): Advice | null {
+  if (hasLostQuorum(loss, loss.members) || (voters && hasLostQuorum(loss, voters)))
+    return rescueAdvice(loss);
+  const replicas = Math.min(loss.replicationFactor, loss.members.length);
+  if (replicas - loss.lost.length >= quorumOf(loss.algorithm, replicas)) return null;
+  return [
+    advice`${lostText(loss)}; ${dsys`status`} shows whether the cluster can be repaired; `,
+    advice`if not, ${saveAdvice(loss)}`,
+  ];
+}
+
+export function rescueAdvice(loss: DiskLoss): Advice {
+  return advice`${lostText(loss)}, which leaves no quorum; ${saveAdvice(loss)}`;
+}
+
+/** The steps for a cluster that still has its quorums. */
+export function replacementSteps(loss: DiskLoss): Advice[] {
+  if (loss.algorithm === 'raft')
+    return loss.lost.map(
+      (node) => advice`${node} has lost its disk; give it a new one: ${dsys`replace ${node}`}`,
+    );
+  const save = advice`save the data for a new cluster: ${dsys`snapshot save rescued`}`;
+  return [advice`${lostText(loss)}, and PBFT cannot replace a node; ${save}`];
+}
+
+function saveAdvice({ readable, algorithm }: DiskLoss): Advice {
+  if (readable.length === 0 || algorithm === 'pbft') return earlierSnapshotAdvice;
+  return advice`rescue the data: ${dsys`snapshot save rescued --from ${readable.join(',')}`}`;
+}
+
+function lostText({ lost }: DiskLoss): string {
+  return `${lost.join(', ')} ${lost.length === 1 ? 'has lost its disk' : 'have lost their disks'}`;
+}

@@ -1,0 +1,56 @@
+// Writes the file of a snapshot without keeping its keys in memory. The first line has their number, so they go
+// to a temporary file first. The snapshot appears only when it is complete and durable, because the user may
+// delete the cluster right afterwards.
+
+import type { ChildProcess } from 'node:child_process';
+import { createReadStream, mkdtempSync, rmSync } from 'node:fs';
+import { rename, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { syncAll } from '../../../foundation/atomic-files.ts';
+import { spawnCleaner } from '../../../foundation/cleaner.ts';
+import { isInternal } from '../../../redis/storage/effect-log.ts';
+import type { ExportedEntry } from '../../../redis/storage/export.ts';
+import { LineFile } from '../processes/line-file.ts';
+import { formatEntry } from './snapshot-file.ts';
+
+export class SnapshotDraft {
+  /** For temporary files. It is next to the snapshot, because a rename cannot cross file systems. */
+  readonly directory: string;
+  keys = 0;
+  readonly #path: string;
+  readonly #entries: string;
+  readonly #cleaner: ChildProcess;
+
+  constructor(path: string) {
+    this.directory = mkdtempSync(`${path}.tmp-`);
+    this.#path = path;
+    this.#entries = join(this.directory, 'entries');
+    this.#cleaner = spawnCleaner(this.directory);
+  }
+
+  async writeEntries(entries: AsyncIterable<ExportedEntry>): Promise<void> {
+    const file = new LineFile(this.#entries);
+    try {
+      for await (const entry of entries) {
+        file.write(formatEntry(entry));
+        if (!isInternal(entry.key)) this.keys += 1;
+      }
+    } finally {
+      file.close();
+    }
+  }
+
+  async finish(header: string): Promise<void> {
+    const whole = join(this.directory, 'whole');
+    await writeFile(whole, `${header}\n`, { mode: 0o644 });
+    await writeFile(whole, createReadStream(this.#entries), { flag: 'a' });
+    await syncAll([whole]);
+    await rename(whole, this.#path);
+    await syncAll([dirname(this.#path)]);
+  }
+
+  remove(): void {
+    rmSync(this.directory, { recursive: true, force: true });
+    this.#cleaner.stdin?.end();
+  }
+}

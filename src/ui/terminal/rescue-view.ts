@@ -1,0 +1,54 @@
+// Says what a rescued snapshot may lack. Long lists are shortened; --json has all of them.
+
+import type { DoubtfulTransaction } from '../../core/rescue/transactions.ts';
+import type { RescueReport } from '../../harness/cluster/data/rescue.ts';
+import { terminalWidth, wrapWords } from './columns.ts';
+import { count, printable } from './text.ts';
+
+const listedMax = 5;
+
+export function rescueLines(report: RescueReport): string[] {
+  const width = terminalWidth() - 2;
+  const item = (text: string) =>
+    `  ${wrapWords(['-', ...text.split(' ')], { width, indent: '    ' })}`;
+  return [
+    'It may contain writes that were never acknowledged, and it may lack:',
+    ...[...missingData(report), ...missingTransactions(report)].map(printable).map(item),
+  ];
+}
+
+function* missingData(report: RescueReport): Generator<string> {
+  const { from, unread, lostPartitions, incompletePartitions, lostCollections } = report;
+  const share = (groups: readonly number[]) =>
+    `${groups.length} of ${count(report.partitions, 'partition')} (${list(groups)})`;
+  yield `recent writes that ${from.join(', ')} had not received`;
+  if (unread.length > 0) yield `what is only on ${unread.join(', ')}; --from all reads every disk`;
+  if (lostPartitions.length > 0) yield `all keys of ${share(lostPartitions)}: no surviving replica`;
+  if (incompletePartitions.length > 0)
+    yield `even writes at level all in ${share(incompletePartitions)}: replicas were being moved`;
+  if (lostCollections.length > 0)
+    yield `Redis collections that have lost a part, and were left out: ${list(lostCollections)}`;
+  for (const damage of report.damage) yield `what could not be read: ${damage}`;
+}
+
+function* missingTransactions(report: RescueReport): Generator<string> {
+  const { partialTransactions: partial, undecidedTransactions: undecided } = report;
+  const where = ({ missing }: DoubtfulTransaction) =>
+    `${missing.length === 1 ? 'partition' : 'partitions'} ${list(missing)}`;
+  for (const each of partial.slice(0, listedMax)) {
+    const saved = each.keys.length === 0 ? '' : `; it also wrote ${list(each.keys)}`;
+    yield `the writes of the partial transaction ${each.name} in ${where(each)}${saved}`;
+  }
+  for (const { name, keys } of undecided.slice(0, listedMax))
+    yield `the writes of the undecided transaction ${name} to ${list(keys)}`;
+  const more = partial.slice(listedMax).length + undecided.slice(listedMax).length;
+  if (more > 0)
+    yield `writes of ${count(more, 'more transaction')}, listed in the first line of the snapshot's file`;
+  if (!report.hasWholeLogs && report.partitions > 1)
+    yield 'parts of older transactions, which cannot be checked because the logs were compacted';
+}
+
+function list(items: readonly (string | number)[]): string {
+  const more = items.length > listedMax ? ` and ${items.length - listedMax} more` : '';
+  return `${items.slice(0, listedMax).join(', ')}${more}`;
+}

@@ -1,0 +1,66 @@
+// Tests `dsys copy` with a snapshot as its source, and what it says about the keys that it overwrites.
+
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
+import { connectOnce, numbers } from '../redis/large-collections.ts';
+import { Lab } from './lab.ts';
+
+let lab: Lab;
+const dsys = async (line: string) => (await lab.succeed(line.split(' '))).stdout;
+const scan = (cluster: string) => dsys(`scan --prefix user --name ${cluster} --timeout 2m`);
+
+beforeAll(async () => {
+  lab = await Lab.open();
+  await dsys(`up --name pbft --consensus pbft --base-port ${await randomBlock()} --timeout 2m`);
+  const flags = `--name lab --nodes 1 --partitions 4 --redis ${lab.basePort + 29}`;
+  expect((await lab.up(...flags.split(' '))).code).toBe(0);
+});
+afterAll(() => lab.close());
+
+function saveFile(...entries: object[]): string {
+  const header = {
+    format: 1,
+    cluster: 'x',
+    savedAt: new Date(),
+    settings: {},
+    keys: entries.length,
+  };
+  const path = join(lab.home, 'keys.jsonl');
+  writeFileSync(path, [header, ...entries].map((line) => JSON.stringify(line)).join('\n'));
+  return path;
+}
+
+test('a dry run gives the counts of the copy, and writes nothing', async () => {
+  const entries = ['user1', 'user2', 'other'].map((key) => ({ key, text: 'saved' }));
+  const path = saveFile(...entries, { key: 'user3', text: 'expired', expiresAt: new Date(0) });
+  await dsys('put user1 newer --timeout 2m');
+  expect(await dsys(`copy ${path} lab --prefix user --dry-run`)).toMatch(
+    /^would copy 2 keys .* overwrite 1$/m,
+  );
+  expect(await scan('lab')).toBe('user1\tnewer\n');
+  expect(await dsys(`copy ${path} lab --prefix user`)).toMatch(/^copied 2 keys .* overwrote 1$/m);
+  expect(await scan('lab')).toBe('user1\tsaved\nuser2\tsaved\n');
+  for (const overwritten of [0, 2])
+    expect(JSON.parse(await dsys('copy lab pbft --json'))).toMatchObject({ keys: 2, overwritten });
+});
+
+test('a key that the destination cannot store is refused before any is written', async () => {
+  const before = await scan('pbft');
+  const many = numbers(200).map((at) => ({ key: `user${at}`, text: 'x' }));
+  const path = saveFile(...many, { key: 'z', text: 'x', expiresAt: new Date(Date.now() + 1e7) });
+  expect((await lab.json(['copy', path, 'pbft'])).json.at('error', 'code')).toBe('unsupported');
+  expect(await scan('pbft')).toBe(before);
+});
+
+test('a large Redis collection returns to its saved state each time', async () => {
+  using redis = connectOnce(`127.0.0.1:${lab.basePort + 29}`);
+  await redis.rpush('list', ...numbers(3000));
+  await dsys('snapshot save prepared');
+  for (let round = 0; round < 2; round++) {
+    await redis.rpush('list', 'later');
+    expect(await dsys('copy prepared lab --prefix list')).toContain('1 key from snapshot prepared');
+    expect(await redis.lrange('list', 0, -1)).toEqual(numbers(3000));
+  }
+});
