@@ -1,6 +1,5 @@
 // `dsys copy FROM TO`: copies keys from a cluster or a snapshot to a cluster.
 
-import { openCluster } from '../src/harness/cluster/cluster.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { count, durationText } from '../src/ui/terminal/text.ts';
@@ -37,7 +36,7 @@ export default class Copy extends DsysCommand<typeof Copy> {
     const { from, to } = args;
     const { prefix = '', 'dry-run': dryRun } = flags;
     const startedAt = performance.now();
-    const copied = await copyKeys(from, await openCluster(to), { prefix, dryRun });
+    const copied = await copyKeys(from, to, { prefix, dryRun });
     const elapsedMs = Math.round(performance.now() - startedAt);
     const { keys, overwritten } = copied;
     const source = copied.source === 'snapshot' ? `snapshot ${from}` : from;

@@ -152,9 +152,8 @@ export class Sequence {
       if (followed >= hintsMax(this.#terminal.members.length))
         throw new Violation('the hints go in circles');
       this.hintsFollowed += 1;
-      const { exitCode, output } = await this.#run(hint);
-      if (hint.startsWith('snapshot save') && exitCode === exitCodes.done)
-        await this.#restore(output);
+      const { exitCode, output, words } = await this.#run(hint);
+      if (words.includes('save') && exitCode === exitCodes.done) await this.#restore(output);
       const [next] = exitCode === exitCodes.done ? [] : hintsIn(output);
       hint = next ?? hintsIn((await this.#run('status')).output)[0];
     }
@@ -169,8 +168,8 @@ export class Sequence {
       throw new Violation('the hints rescue a cluster with all its disks');
     // Other sequences run at the same time, so the new cluster must stay on the ports of this one.
     const ports = `--base-port ${this.#basePort} ${patient}`;
-    for (const hint of hintsIn(printed))
-      await this.#succeed(hint.startsWith('snapshot') ? `${hint} ${ports}` : hint);
+    for (const command of hintsIn(printed))
+      await this.#succeed(command === 'down' ? command : `${command} ${ports}`);
     const [header = ''] = readFileSync(
       join(paths.root, '../snapshots/rescued.jsonl'),
       'utf8',

@@ -29,10 +29,15 @@ const lookupsMax = 256;
 const timeoutMs = 30_000;
 
 /** `from` names a snapshot only if no cluster has this name. */
-export async function copyKeys(from: string, to: Cluster, options: CopyOptions): Promise<Copied> {
+export async function copyKeys(
+  from: string,
+  target: string,
+  options: CopyOptions,
+): Promise<Copied> {
   const { prefix } = options;
   if (!clusterNames().includes(from) && isSnapshot(from)) {
     const path = expectSnapshot(from);
+    const to = await openCluster(target);
     const header = await validateSnapshot(path);
     const read = () => exportSaved(() => readEntries(path, header), prefix);
     return { source: 'snapshot', ...(await copyEntries(read, to, options)) };
@@ -43,6 +48,7 @@ export async function copyKeys(from: string, to: Cluster, options: CopyOptions):
       hint: advice`name a cluster, a file, or a snapshot from ${dsys`snapshot ls`}`,
     });
   });
+  const to = await openCluster(target);
   if (cluster.paths.root === to.paths.root)
     throw new DsysError({
       code: 'invalid-argument',

@@ -114,7 +114,7 @@ function findMoved(
   });
 }
 
-/** A running node replaces files while they are read, which looks like damage, so it gets several attempts. */
+/** A running node replaces files while they are read, which looks like damage, so this retries. */
 async function openSurvivor({ paths }: Cluster, node: string, scratch: string): Promise<Survivor> {
   for (let attempt = 1; attempt <= attemptsMax; attempt++) {
     const isLive = liveProcess(paths, node) !== null;

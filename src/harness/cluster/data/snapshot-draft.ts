@@ -1,6 +1,6 @@
-// Writes the file of a snapshot without keeping its keys in memory. The first line has their number, so they go
-// to a temporary file first. The snapshot appears only when it is complete and durable, because the user may
-// delete the cluster right afterwards.
+// Writes the file of a snapshot without keeping its keys in memory. The first line has their number, so they
+// go to a temporary file first. The snapshot appears only when it is complete and durable, because the user
+// may delete the cluster right afterwards.
 
 import type { ChildProcess } from 'node:child_process';
 import { createReadStream, mkdtempSync, rmSync } from 'node:fs';
