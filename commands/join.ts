@@ -36,14 +36,14 @@ export default class Join extends DsysCommand<typeof Join> {
   async execute({ args, flags, output }: Input<typeof Join>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);
     const { joinNode } = await import('../src/harness/cluster/membership/join.ts');
-    const joined = await withProgress(
-      output,
-      flags.timeout ?? defaultTimeoutMs,
-      (limit, progress) => {
-        const { label: zone = '', wait } = flags;
-        return joinNode(cluster, { name: args.name ?? null, zone, wait, limit }, progress);
-      },
-    );
+    const { forgetOldRemovals } = await import('../src/harness/cluster/membership/leave.ts');
+    const { label: zone = '', wait, timeout = defaultTimeoutMs } = flags;
+    const joined = await withProgress(output, timeout, async (limit, progress) => {
+      const name = args.name ?? null;
+      const result = await joinNode(cluster, { name, zone, wait, limit }, progress);
+      await forgetOldRemovals(cluster, progress.warn);
+      return result;
+    });
     const { node, moved, durationMs, kept } = joined;
     const shares = flags.wait === 'none' ? 'its replicas are moving' : `${moved} replicas moved`;
     return {

@@ -1,9 +1,17 @@
 // Tests the recovery of writes at `one` that exist only on the disk of a lost node. Every command
 // that gives up the disk merges them first. If that fails, a command with other work continues.
 
+import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, expect, it } from 'vitest';
+import { afterEach, assert, beforeEach, expect, it } from 'vitest';
+import { nodeId, storageId } from '../../src/core/model/ids.ts';
+import { limits } from '../../src/core/model/limits.ts';
+import { newKeyPair } from '../../src/database/client/platform/real-platform.ts';
+import { clusterPaths } from '../../src/foundation/home/home.ts';
+import { readCluster } from '../../src/harness/cluster/cluster.ts';
+import { withConnection } from '../../src/harness/cluster/connection.ts';
+import { waitForControl } from '../../src/harness/cluster/membership/pending-moves.ts';
 import { waitUntil } from '../../src/harness/cluster/wait-until.ts';
 import { Lab } from './lab.ts';
 
@@ -84,6 +92,37 @@ it('leave recovers writes from the disk of the removed node', async () => {
   expect((await lab.run(['leave', 'node4'])).code).toBe(0);
   expect((await lab.run(['get', key])).stdout).toBe('acknowledged');
 });
+
+const cluster = () => readCluster(clusterPaths('lab', lab.home));
+
+/** Adds and removes members that have no process, on the ports of the lost node4. */
+function addRemovals(count: number): Promise<void> {
+  const lost = cluster().file.members.find(({ node }) => node === 'node4');
+  assert(lost);
+  const limit = { timeoutMs: 200_000 };
+  return withConnection(cluster(), async (db) => {
+    for (let i = 0; i < count; i++) {
+      const node = nodeId(`spare${i}`);
+      const { publicKey } = await newKeyPair();
+      await db.join({ ...lost, node, publicKey, storageId: storageId(randomUUID()) }, limit);
+      await db.leave(node, { how: 'leaving', force: true, ...limit });
+      await waitForControl(db, limit, ({ row }) => row.removed.at(-1)?.node === node);
+    }
+  });
+}
+
+it.each(['join', 'leave node3 --force', 'replace node3'])(
+  '%s drops an old removal from cluster.json',
+  async (line) => {
+    const key = await loseNode4('kill');
+    await addRemovals(limits.removedMembersMax / 2);
+    if (line === 'replace node3') await lab.succeed(['kill', 'node3']);
+    const changed = await lab.run(line.split(' '));
+    expect(changed).toMatchObject({ code: 0, stderr: expect.stringContaining('node4.left-') });
+    expect(cluster().nodes).not.toContain('node4');
+    expect((await lab.run(['get', key])).stdout).toBe('acknowledged');
+  },
+);
 
 it('start continues while the removed node is still running, and recovers its writes when it has exited', async () => {
   const key = await loseNode4('pause');

@@ -5,6 +5,7 @@
 
 import type { ControlRow, Member } from '../../../core/model/control-row.ts';
 import { nodeId } from '../../../core/model/ids.ts';
+import { limits } from '../../../core/model/limits.ts';
 import type { TentativeWrite } from '../../../core/model/operation.ts';
 import type { ControlState, Db } from '../../../database/client/api.ts';
 import { expectCapability } from '../../../database/client/capabilities.ts';
@@ -40,6 +41,7 @@ import {
   setAside,
 } from './join.ts';
 import { isOutdated, waitFailed, waitForControl } from './pending-moves.ts';
+import { sendRecovered } from './recovered-writes.ts';
 
 interface LeaveOptions {
   /** A TARGET that selects one node. */
@@ -97,6 +99,7 @@ export async function leaveCluster(
       return { ...done, how, kept };
     });
     recordEvent(cluster.paths, { kind: 'left', node, detail: left });
+    await forgetOldRemovals(cluster, progress.warn);
     return { ...selected, ...left, durationMs: Math.round(monotonicMs() - startedAt) };
   } finally {
     release();
@@ -384,6 +387,7 @@ export async function replaceNode(
       return admit(admission, (file, member) => withMember(withoutMember(file, removed), member));
     });
     recordEvent(cluster.paths, { kind: 'replaced', node, detail: { kept: joined.kept } });
+    await forgetOldRemovals(cluster, progress.warn);
     const durationMs = Math.round(monotonicMs() - startedAt);
     return { ...selected, ...joined, replaced: old.storageId, durationMs };
   } finally {
@@ -427,28 +431,50 @@ function memberOf({ file }: Cluster, node: string): Member {
 
 // Nodes that the control group removed while they were down, either because they were considered
 // lost or because a `leave` was interrupted. They stay in cluster.json until the user replaces or
-// removes them. Writes that only their disks have are recovered.
+// removes them, or the removal is old. Writes that only their disks have are recovered.
 
 const askMs = 500;
 const readMs = 60_000;
-/** Limits for writes that are recovered in parallel. */
-const batchWrites = 2048;
-const batchBytes = 1 << 20;
-const mergeMs = 30_000;
 
 export type Warn = (text: string) => void;
 
-/** Returns the names of removed nodes. Empty if no running node responds. */
-export async function removedNodes(cluster: Cluster): Promise<string[]> {
+/** Returns the names of removed nodes, except for the latest removals. Empty if no running node responds. */
+export async function removedNodes(cluster: Cluster, latestSkipped = 0): Promise<string[]> {
   if (cluster.nodes.every((node) => liveProcess(cluster.paths, node) === null)) return [];
   const ask = () => withRunningNodes(cluster, (db) => db.control({ timeoutMs: askMs }));
   const state = await ask().catch((cause: unknown) => {
     if (cause instanceof DsysError) return null;
     throw cause;
   });
-  const removed = new Set(state?.row.removed.map(({ storageId }) => storageId));
+  const removals = [...(state?.row.removed ?? [])].reverse().slice(latestSkipped);
+  const removed = new Set(removals.map(({ storageId }) => storageId));
   const { members } = cluster.file;
   return members.filter(({ storageId }) => removed.has(storageId)).map(({ node }) => node);
+}
+
+/**
+ * Drops removed nodes from cluster.json well before the control group forgets their removal. After that, a
+ * starting node would take them for new members. If this fails, the next change of the members tries again.
+ */
+export async function forgetOldRemovals({ paths }: Cluster, warn: Warn): Promise<void> {
+  const cluster = readCluster(paths);
+  for (const node of await removedNodes(cluster, limits.removedMembersMax / 2)) {
+    let release: (() => void) | undefined;
+    try {
+      release = lockMember(paths, node);
+      if (storageOf(readCluster(paths), node) !== storageOf(cluster, node)) continue;
+      await rescueWrites(cluster, node, warn);
+      const kept = await forget(cluster, node, true);
+      const where = kept === null ? '' : `; its directory was moved to ${kept}`;
+      warn(`${node} was removed long ago, and is no longer listed${where}`);
+      await endFaultsOf(readCluster(paths), node);
+    } catch (cause) {
+      if (!(cause instanceof DsysError)) throw cause;
+      warn(`cannot clean up after the removal of ${node}: ${cause.message}`);
+    } finally {
+      release?.();
+    }
+  }
 }
 
 /**
@@ -492,23 +518,6 @@ async function rescueWrites(cluster: Cluster, node: string, warn: Warn): Promise
     if (!(cause instanceof DsysError) || cause.code !== 'storage-corrupt') throw cause;
     warn(notRecovered(node, cause));
     return false;
-  }
-}
-
-/** Sends writes in parallel batches, bounded by size so that leaders are not overloaded. */
-export async function sendRecovered(
-  db: Pick<Db, 'handIn'>,
-  writes: readonly TentativeWrite[],
-): Promise<void> {
-  for (let next = 0; next < writes.length; ) {
-    const batch: Promise<void>[] = [];
-    for (let bytes = 0; batch.length < batchWrites && bytes < batchBytes; next++) {
-      const write = writes[next];
-      if (write === undefined) break;
-      bytes += write.value?.length ?? 0;
-      batch.push(db.handIn(write, { timeoutMs: mergeMs }));
-    }
-    await Promise.all(batch);
   }
 }
 
