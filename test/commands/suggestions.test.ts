@@ -3,7 +3,7 @@
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished, vi } from 'vitest';
 import { commands } from '../../commands/entry/commands.ts';
 import { clusterPaths } from '../../src/foundation/home/home.ts';
 import { changeCluster } from '../../src/harness/cluster/cluster.ts';
@@ -95,4 +95,15 @@ it('rm says that an attached etcd keeps its data', async () => {
   await changeCluster(paths, (file) => ({ ...file, etcd }));
   const { stdout } = await runCommand('rm', ['prod', '--yes']);
   expect(stdout).toBe('detached prod; its etcd servers keep their data\n');
+});
+
+it('suggests --name also if there are several clusters and no default', async () => {
+  await create('other');
+  vi.stubEnv('DSYS_CLUSTER', '');
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(await hintFor('down lab')).toContain('dsys down --name lab');
+  expect(await hintFor('down lab node1')).toContain('dsys down --name lab node1');
+  expect(await hintFor('logs other')).toContain('dsys logs --name other');
+  for (const line of ['down node1', 'down lab --name missing', 'get lab'])
+    expect(await hintFor(line)).toContain('dsys use NAME');
 });

@@ -19,7 +19,7 @@ export function reportFailure(
   cause: unknown,
   context: { readonly argv: readonly string[]; readonly command: CommandFacts },
 ): void {
-  const error = expectedError(cause, context.command);
+  const error = expectedError(cause, context.command, context.argv);
   if (wantsJson(context.argv)) process.stdout.write(`${JSON.stringify(failureJson(error))}\n`);
   else process.stderr.write(failureText(error));
   process.exitCode = error.exitCode;
@@ -59,19 +59,31 @@ function isParseError(cause: unknown): cause is ParseError {
   return cause instanceof Error && !(cause instanceof DsysError) && 'oclif' in cause;
 }
 
-function expectedError(cause: unknown, command: CommandFacts): DsysError {
+function expectedError(cause: unknown, command: CommandFacts, argv: readonly string[]): DsysError {
   if (isParseError(cause)) return usageError(cause, command);
   const error = asDsysError(cause);
   if (error.code === 'usage') return withPlainMessage(error);
-  const hint = suggestForName(error, command.id ?? '');
+  const hint = suggestForName(error, command.id ?? '', argv);
   return hint === null ? error : error.with({ hint });
 }
 
 /** A name that was not found may be the name of something else, as in `rm node2` and `down lab`. */
-function suggestForName({ code, details }: DsysError, id: string): Advice | null {
+function suggestForName(
+  { code, details }: DsysError,
+  id: string,
+  argv: readonly string[],
+): Advice | null {
   if (code === 'cluster-not-found' && id === 'rm')
     return suggestByMeaning(id, String(details.cluster));
-  if (code !== 'node-not-found' || !['down', 'status', 'logs'].includes(id)) return null;
+  if (!['down', 'status', 'logs'].includes(id)) return null;
+  // Without a default cluster, the command fails before it looks for the node.
+  if (code === 'cluster-not-found' && details.cluster === null) {
+    const name = clusterNames().find((each) => argv.includes(each));
+    return name
+      ? askIfMeant(id, ...argv.flatMap((word) => (word === name ? ['--name', name] : word)))
+      : null;
+  }
+  if (code !== 'node-not-found') return null;
   const name = String(details.node);
   return clusterNames().includes(name)
     ? askIfMeant(id, '--name', name)
