@@ -91,4 +91,8 @@ it('the data view says what it does not know', async () => {
   expect(await textOf(dataSummaryLines, reportWith(names))).toContain('keys unknown');
   expect(reportWith([], ['node1']).data.bytes).toBe(64_000);
   expect(reportWith([], names.slice(2)).data.bytes).toBeNull();
+  const nodes = names.map((name) => nodeReport(name, { bytes: null }));
+  const restarted = await textOf(dataSummaryLines, { ...reportWith([], names), nodes });
+  expect(restarted).toContain('unknown until a restarted node loads its keys');
+  expect(restarted).not.toMatch(/\d k?B/);
 });
