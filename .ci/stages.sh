@@ -16,7 +16,7 @@ programs     commit   bugs in users' programs are found, and correct ones pass
 postgres     commit   PostgreSQL in the simulator, with its bugs and their fixes
 launcher     commit   power cuts and redirection, through real system calls
 seeds        commit   the simulator, with seeds that are new for each commit
-mutants      commit   the simulator finds every mutant
+mutants      commit   the simulator or a test finds every mutant
 recipe       commit   one anomaly of a real server, and its control
 torture      commit   real clusters under load, faults and random commands
 slow         nightly  the slowest of our own tests, and the large benchmarks

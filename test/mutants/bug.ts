@@ -7,6 +7,12 @@ import { join } from 'node:path';
 import type { InvariantName } from '../../src/simulation/cluster/outcome.ts';
 import type { GeneratorOptions } from '../../src/simulation/cluster/plans/generate-plan.ts';
 
+export interface CatchingTest {
+  readonly file: string;
+  /** A regular expression, as for `vitest -t`. */
+  readonly name: string;
+}
+
 /** The content of the file. Source text is a list of lines. */
 interface BugFile {
   readonly story: string;
@@ -17,10 +23,11 @@ interface BugFile {
   readonly consensus?: GeneratorOptions['consensus'];
   readonly firstSeed?: number;
   readonly plan?: string;
+  readonly test?: CatchingTest;
   readonly file: string;
   readonly replace: readonly string[];
   readonly by: readonly string[];
-  readonly expect: readonly InvariantName[];
+  readonly expect?: readonly InvariantName[];
   readonly symptoms?: readonly InvariantName[];
 }
 
@@ -34,6 +41,8 @@ export interface Bug {
   readonly firstSeed?: number;
   /** A plan in test/simulation/cluster/regressions, for a bug that generated plans almost never meet. */
   readonly plan?: string;
+  /** The test that must fail, for code that no plan runs. It replaces `expect`. */
+  readonly test?: CatchingTest;
   /** Relative to the root of the repository. */
   readonly file: string;
   /** Occurs exactly once in the file. */
@@ -56,7 +65,7 @@ export function readBugs(root: string): readonly Bug[] {
     const file: BugFile = JSON.parse(readFileSync(join(folder, name), 'utf8'));
     const replace = file.replace.join('\n');
     const by = file.by.join('\n');
-    return { ...file, id: name.slice(0, -'.json'.length), replace, by };
+    return { expect: [], ...file, id: name.slice(0, -'.json'.length), replace, by };
   });
 }
 

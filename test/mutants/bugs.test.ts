@@ -32,7 +32,9 @@ describe.each(bugs.map((bug) => [bug.id, bug] as const))('%s', (_id, bug) => {
   it('has a story, a source and existing checks', () => {
     expect(bug.story).toMatch(/\w{3}.*\.$/);
     expect(bug.source.length).toBeGreaterThan(8);
-    expect(bug.expect.length).toBeGreaterThan(0);
+    if (bug.test)
+      expect(readFileSync(join(root, bug.test.file), 'utf8')).toMatch(new RegExp(bug.test.name));
+    else expect(bug.expect.length).toBeGreaterThan(0);
     for (const name of bug.expect) expect(invariantNames).toContain(name);
     for (const name of bug.symptoms ?? []) {
       expect(invariantNames).toContain(name);

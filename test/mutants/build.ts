@@ -1,4 +1,4 @@
-// Builds the simulator with or without a bug. The source files are not changed: the text is
+// Builds the simulator or a test with or without a bug. The source files are not changed: the text is
 // replaced while the bundler reads them.
 
 import { readFile } from 'node:fs/promises';
@@ -18,8 +18,17 @@ export async function buildSimulator(
   bug: Bug | null,
 ): Promise<string> {
   const outfile = join(folder, `${bug?.id ?? 'without-bug'}.js`);
+  return bundle(root, 'test/mutants/simulator-worker.ts', outfile, bug);
+}
+
+export async function bundle(
+  root: string,
+  entry: string,
+  outfile: string,
+  bug: Bug | null,
+): Promise<string> {
   await build({
-    entryPoints: [join(root, 'test/mutants/simulator-worker.ts')],
+    entryPoints: [join(root, entry)],
     outfile,
     bundle: true,
     platform: 'node',
@@ -44,7 +53,7 @@ function insertBug(root: string, bug: Bug): Plugin {
         return { contents: withBug(await readFile(path, 'utf8'), bug), loader: 'ts' };
       });
       onEnd(() => {
-        if (!isInserted) throw new Error(`${bug.id}: the simulator does not use ${bug.file}`);
+        if (!isInserted) throw new Error(`${bug.id}: the bundle does not use ${bug.file}`);
       });
     },
   };

@@ -14,6 +14,7 @@ import { parseArgs } from 'node:util';
 import { limitInlining } from '../../src/simulation/search/process-worker.ts';
 import { type Bug, pinSeed, readBugs } from './bug.ts';
 import { type BuildPaths, buildSimulator } from './build.ts';
+import { runCatchingTests } from './catching-tests.ts';
 import { type FoundFailure, findFailure } from './find-failure.ts';
 import { type BugResult, detectionLines, lineOf, problemOf } from './result.ts';
 import type { PlanOptions } from './simulator-worker.ts';
@@ -95,7 +96,7 @@ async function testBug(
 
 async function findAll(paths: BuildPaths, bugs: readonly Bug[]): Promise<readonly BugResult[]> {
   const runsWithoutBug = new RunsWithoutBug(await buildSimulator(paths, null));
-  const queue = [...bugs];
+  const queue = bugs.filter(({ test }) => test === undefined);
   const results: BugResult[] = [];
   const lane = async () => {
     for (let bug = queue.shift(); bug !== undefined; bug = queue.shift()) {
@@ -134,9 +135,10 @@ function selectBugs(all: readonly Bug[]): readonly Bug[] {
   return all.filter(({ id }) => wanted.length === 0 || wanted.includes(id));
 }
 
-function reportProblems(results: readonly BugResult[]): void {
+function reportProblems(results: readonly BugResult[], missedByTests: readonly string[]): void {
   const missed = results.filter((result) => problemOf(result) !== null).map(({ bug }) => bug.id);
-  console.log(`found ${results.length - missed.length} of ${results.length} mutants`);
+  missed.push(...missedByTests);
+  console.log(`found ${bugs.length - missed.length} of ${bugs.length} mutants`);
   if (missed.length === 0) return;
   const search = `--seeds ${seedCount}${start === null ? '' : ` --from ${start} --pin`}`;
   console.log(`repeat it: npm run test:mutants -- ${search} ${missed.join(' ')}`);
@@ -154,4 +156,5 @@ if (isMeasurement) {
   console.log(detectionLines(results, { start, seedCount }).join('\n'));
   // A miss is part of the measurement. A failure without a mutant is not.
   if (results.some(({ withoutBug }) => withoutBug !== null)) process.exitCode = 1;
-} else reportProblems(results);
+} else
+  reportProblems(results, await withBuildFolder(root, (paths) => runCatchingTests(paths, bugs)));

@@ -51,7 +51,7 @@ export interface ObservedRequest {
   readonly group: GroupId | null;
   /** Did the node lead the group when the request arrived? If so, it responds from its own state. */
   readonly asLeader: boolean;
-  /** Did the node have a replica of the partition? If not, it forwards even requests at `one`. */
+  /** Could the node's own replica serve reads? If not, it forwards even reads at `one`. */
   readonly asCopy: boolean;
   /** The highest index of the group that any node had committed when the request arrived. */
   readonly committed: number;

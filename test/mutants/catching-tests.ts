@@ -1,0 +1,45 @@
+// Runs the mutants that name a test. That test must fail with the bug, and pass without it. All builds
+// share one run of vitest, because its start takes longer than most tests.
+
+import { join } from 'node:path';
+import { startVitest } from 'vitest/node';
+import type { Bug } from './bug.ts';
+import { type BuildPaths, bundle } from './build.ts';
+
+/** Prints a line for each mutant that names a test, and returns the ids of those that were not found. */
+export async function runCatchingTests(
+  { root, folder }: BuildPaths,
+  bugs: readonly Bug[],
+): Promise<string[]> {
+  const cases = bugs.flatMap((bug) => (bug.test ? [{ bug, ...bug.test }] : []));
+  if (cases.length === 0) return [];
+  const pathOf = (id: string) => join(folder, `${id.replaceAll('/', '-')}.test.mjs`);
+  for (const file of new Set(cases.map(({ file }) => file)))
+    await bundle(root, file, pathOf(file), null);
+  for (const { file, bug } of cases) await bundle(root, file, pathOf(bug.id), bug);
+  const { exitCode } = process;
+  const vitest = await startVitest('test', [], {
+    root: folder,
+    config: false,
+    watch: false,
+    isolate: false,
+    reporters: [{}],
+    testTimeout: 300_000,
+    testNamePattern: cases.map(({ name }) => name).join('|'),
+    server: { deps: { external: [/\.test\.mjs$/] } },
+  });
+  // vitest sets the exit code when tests fail, but these failures are expected.
+  process.exitCode = exitCode;
+  const tests = vitest.state.getTestModules().flatMap(({ children }) => [...children.allTests()]);
+  return cases.flatMap(({ bug, file, name }) => {
+    const stateIn = (id: string) =>
+      tests.find((test) => test.module.moduleId === pathOf(id) && test.name.match(name))?.result()
+        .state;
+    const problems = [
+      ...(stateIn(bug.id) === 'failed' ? [] : ['NOT FOUND']),
+      ...(stateIn(file) === 'passed' ? [] : ['NO PROOF: it does not pass without the bug']),
+    ];
+    console.log([bug.id.padEnd(38), `test "${name}"`, ...problems].join('  '));
+    return problems.length === 0 ? [] : [bug.id];
+  });
+}
