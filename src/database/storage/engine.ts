@@ -76,6 +76,7 @@ interface EngineOptions {
 }
 
 type Level = ClassicLevel<Buffer, Buffer>;
+type Range = Partial<ReturnType<typeof rangeOf>>;
 type Batch = ChainedBatch<Level, Buffer, Buffer>;
 
 const binary = { keyEncoding: 'buffer', valueEncoding: 'buffer' } as const;
@@ -152,8 +153,7 @@ export class StorageEngine {
 
   /** The rows of the group's keys that have a value, in batches. */
   async *items(group: GroupId): AsyncGenerator<readonly ItemRow[]> {
-    const range = { gte: pointKey(group), lt: pointKey(groupId(group + 1)), keyEncoding: 'buffer' };
-    for await (const values of this.#values(range))
+    for await (const values of this.#values(rangeOf(group)))
       yield values.flatMap((bytes) => liveItemIn(bytes) ?? []);
   }
 
@@ -231,11 +231,24 @@ export class StorageEngine {
 
   async #readRows(): Promise<EngineRows> {
     const load = this.#newLoad();
-    for await (const values of this.#values()) for (const value of values) load.add(place(value));
+    for await (const range of this.#options.isLazy ? this.#groupRanges() : [{}])
+      for await (const values of this.#values(range))
+        for (const value of values) load.add(place(value));
     return load.finish();
   }
 
-  async *#values(range: { gte?: Buffer; lt?: Buffer } = {}): AsyncGenerator<Buffer[]> {
+  async *#groupRanges(): AsyncGenerator<Range> {
+    for (let gte = pointKey(controlGroup); ; ) {
+      const [key] = await this.#level.keys({ gte, lt: logMarkKey, limit: 1 }).all();
+      if (key === undefined) break;
+      const range = rangeOf(groupId(key.readUInt32BE(0)));
+      yield range;
+      gte = range.lt;
+    }
+    yield { gte: logMarkKey, keyEncoding: 'buffer' };
+  }
+
+  async *#values(range: Range): AsyncGenerator<Buffer[]> {
     const iterator = this.#level.values({ ...valuesOnly, ...range });
     try {
       for (let values = await iterator.nextv(rowsPerRead); values.length > 0; ) {
@@ -245,6 +258,10 @@ export class StorageEngine {
     } finally {
       await iterator.close();
     }
+    if (!this.#options.isLazy) return;
+    // LevelDB keeps the tables that it has read mapped into memory until it is closed.
+    await this.#level.close();
+    await this.#level.open();
   }
 
   #newLoad(): EngineLoad {
@@ -341,6 +358,10 @@ class GroupBatch {
 function kindOf(row: StateRow): 'row' | 'item' | 'tombstone' {
   if (row.kind !== 'item') return 'row';
   return row.value === null ? 'tombstone' : 'item';
+}
+
+function rangeOf(group: GroupId) {
+  return { gte: pointKey(group), lt: pointKey(groupId(group + 1)), keyEncoding: 'buffer' };
 }
 
 function liveItemIn(bytes: Buffer): ItemRow | null {

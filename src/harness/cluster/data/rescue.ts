@@ -2,6 +2,7 @@
 // any process. core/rescue/ decides what the data is; this file opens the disks and exports the result.
 
 import { join } from 'node:path';
+import { setFlagsFromString } from 'node:v8';
 import type { GroupId } from '../../../core/model/ids.ts';
 import type { ScanEntry } from '../../../core/model/operation.ts';
 import type { SurvivingReplica } from '../../../core/rescue/partition.ts';
@@ -67,6 +68,8 @@ export async function rescueEntries(
   { from, scratch }: { readonly from: readonly string[]; readonly scratch: string },
   write: (entries: AsyncIterable<ExportedEntry>) => Promise<void>,
 ): Promise<RescueReport> {
+  // By default, V8 lets garbage grow to three times the live heap. This is the limit that nodes have.
+  setFlagsFromString('--heap-growing-percent=30');
   const { partitions } = cluster.file.settings;
   const disks = new Map<string, Survivor>();
   try {
