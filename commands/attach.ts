@@ -28,7 +28,7 @@ export default class Attach extends DsysCommand<typeof Attach> {
       text: () => [
         `attached ${paths.name}: ${nodes.join(' ')}`,
         formatAdvice('  try it    dsys status'),
-        formatAdvice(`  copy      dsys copy lab ${paths.name}`),
+        formatAdvice(`  copy      dsys copy ${paths.name} lab --dry-run`),
         ...selection,
       ],
       names: [paths.name],

@@ -38,7 +38,8 @@ export default class Copy extends DsysCommand<typeof Copy> {
     const startedAt = performance.now();
     const copied = await copyKeys(from, to, { prefix, dryRun });
     const elapsedMs = Math.round(performance.now() - startedAt);
-    const { keys, overwritten } = copied;
+    const overwritten = copied.overwritten ?? 'an unknown number';
+    const { keys } = copied;
     const source = copied.source === 'snapshot' ? `snapshot ${from}` : from;
     const what = `${count(keys, 'key')} from ${source} to ${to}`;
     return {

@@ -132,6 +132,7 @@ describe('a server with TLS and passwords', () => {
       name: 'app',
       perm: { permType: 'READWRITE', key: first, range_end: end },
     });
+    await post('auth/role/grant', { name: 'app', perm: { permType: 'WRITE', key: btoa('inbox') } });
     await post('auth/user/grant', { user: 'app', role: 'app' });
     await post('auth/enable');
   });
@@ -166,7 +167,7 @@ describe('a server with TLS and passwords', () => {
     expect(await lab.run(['attach', 'prod', url])).toMatchObject({ code: 0 });
     expect(await lab.run(['copy', 'lab', 'prod', '-p', 'user:'])).toMatchObject({
       code: 0,
-      stdout: expect.stringContaining('copied 1 keys'),
+      stdout: expect.stringContaining('copied 1 key '),
     });
     expect((await lab.run(['reset', '--yes', '--name', 'prod'])).code).toBe(64);
     expect((await lab.run(['get', 'user:1', '--name', 'prod'])).stdout).toBe('Alice');
@@ -182,6 +183,15 @@ describe('a server with TLS and passwords', () => {
     expect(await lab.run(['attach', 'app', url])).toMatchObject({ code: 0 });
     expect((await lab.run(['get', 'app/1'])).stdout).toBe('Alice');
     expect((await lab.run(['use', 'lab'])).code).toBe(0);
+  });
+
+  test.each([
+    ['app/1', 1],
+    ['inbox', null],
+  ])('gets a copy of %s from a user who may not scan', async (key, overwritten) => {
+    await lab.succeed(['put', key, 'Bob']);
+    const { stdout } = await lab.succeed(['copy', 'lab', 'app', '-p', key.slice(0, 3), '--json']);
+    expect(JSON.parse(stdout)).toMatchObject({ keys: 1, overwritten });
   });
 
   test.each([

@@ -20,8 +20,8 @@ interface CopyOptions {
 interface Copied {
   readonly source: 'cluster' | 'snapshot';
   readonly keys: number;
-  /** How many of these keys the destination had before the copy, with any value. */
-  readonly overwritten: number;
+  /** How many of these keys the destination had before the copy. Null if the user may not read them. */
+  readonly overwritten: number | null;
 }
 
 const lookupsMax = 256;
@@ -80,21 +80,32 @@ async function countKeys(
   prefix: string,
 ): Promise<Omit<Copied, 'source'>> {
   // The usual destination is new, and then no key needs to be looked up.
-  let isEmpty = true;
-  for await (const _ of db.scan({ prefix, limit: 1, timeoutMs })) isEmpty = false;
-  const counts = { keys: 0, overwritten: 0 };
+  const scan = db.scan({ prefix, limit: 1, timeoutMs })[Symbol.asyncIterator]();
+  const isEmpty = (await ifPermitted(scan.next()))?.done === true;
+  let keys = 0;
+  let overwritten: number | null = 0;
   const waiting: string[] = [];
   const lookUp = async (): Promise<void> => {
-    const reads = await Promise.all(waiting.splice(0).map((key) => db.get(key, { timeoutMs })));
-    counts.overwritten += reads.filter(({ found }) => found).length;
+    const batch = waiting.splice(0);
+    if (overwritten === null) return;
+    const reads = await ifPermitted(Promise.all(batch.map((key) => db.get(key, { timeoutMs }))));
+    overwritten = reads && overwritten + reads.filter(({ found }) => found).length;
   };
   for await (const entry of entries) {
     if (isInternal(entry.key) || hasExpired(entry)) continue;
-    counts.keys += 1;
+    keys += 1;
     if (!isEmpty && waiting.push(entry.key) === lookupsMax) await lookUp();
   }
   await lookUp();
-  return counts;
+  return { keys, overwritten };
+}
+
+/** A user of etcd may be allowed to write keys, but not to read them or to scan. */
+function ifPermitted<Value>(read: Promise<Value>): Promise<Value | null> {
+  return read.catch((cause: unknown) => {
+    if (cause instanceof DsysError && cause.code === 'unauthorized') return null;
+    throw cause;
+  });
 }
 
 async function* storable(
