@@ -1,7 +1,15 @@
 // Tests `dsys snapshot save --from`, and the hints that lead to it, on clusters whose disks are destroyed.
 
 import { createHash } from 'node:crypto';
-import { cpSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  cpSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { connect } from '../../src/database/client/connect.ts';
@@ -52,6 +60,19 @@ function fingerprint(node: string): string[] {
     return `${name} ${stat.mtimeMs} ${createHash('sha1').update(bytes).digest('hex')}`;
   });
 }
+
+test('nodes whose directories are deleted while they run can still be saved and stopped', async () => {
+  await up('--partitions 4');
+  await dsys('wait --for converged --timeout 2m');
+  const pidsOf = async () =>
+    JSON.parse((await dsys('status --json')).stdout).nodes.map(({ pid }: { pid: number }) => pid);
+  const pids = await pidsOf();
+  for (const node of ['node2', 'node3']) renameSync(pathOf(node), join(lab.home, `.${node}`));
+  expect(await pidsOf()).toEqual(pids);
+  await expect.poll(() => outputOf('status'), { timeout: timeoutMs }).toMatch(/save rescued$/m);
+  expect((await dsys('down')).stdout).toContain('stopped node3');
+  expect(await outputOf('status')).toContain('dsys snapshot save rescued --from node1');
+});
 
 test('every hint leads to the rescue, and the last disk gives a new cluster', async () => {
   await up('--partitions 4 --conflicts siblings');

@@ -71,6 +71,11 @@ export function rescueAdvice(loss: DiskLoss): Advice {
   return advice`${lostText(loss)}, which leaves no quorum; ${saveAdvice(loss)}`;
 }
 
+/** A node whose directory was deleted goes on with its open files, so an ordinary snapshot works. */
+export function lastSnapshotAdvice(loss: DiskLoss): Advice {
+  return advice`${lostText(loss)}; save the data before they stop: ${dsys`snapshot save rescued`}`;
+}
+
 /** The steps for a cluster that still has its quorums. */
 export function replacementSteps(loss: DiskLoss): Advice[] {
   if (loss.algorithm === 'raft')

@@ -3,15 +3,10 @@
 // with the same pid and start time.
 
 import { execFileSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { uptime } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import {
-  hasCode,
-  readJsonObjectIfAny,
-  readTextIfAny,
-  writeFileWhole,
-} from '../../../foundation/atomic-files.ts';
+import { hasCode, readJsonObjectIfAny, writeFileWhole } from '../../../foundation/atomic-files.ts';
 import type { Advice } from '../../../foundation/errors.ts';
 import type { NodePaths } from '../../../foundation/home/home.ts';
 import { wallMs } from '../../../foundation/real-time.ts';
@@ -69,18 +64,16 @@ export function writePidRecord(paths: NodePaths, record: PidRecord): void {
   writeFileWhole(paths.pid, `${JSON.stringify(record)}\n`);
 }
 
-/** Reads the node's pid file. Returns null if it has no process and was probably never started. */
+/**
+ * Reads the node's pid file, or else finds its process by the command line. The file may be damaged or
+ * deleted with the node's directory, or the command that started the node was killed before it wrote it.
+ */
 export function readPidRecord(paths: NodePaths): PidRecord | null {
   try {
-    const text = readTextIfAny(paths.pid);
-    if (text !== null) return parsePidRecord(text);
+    return parsePidRecord(readFileSync(paths.pid, 'utf8'));
   } catch {
-    // If the file is damaged, the command line still identifies the process.
     return findProcess(paths);
   }
-  // A log without a pid file may mean that a command started the node and was killed before it could write
-  // the pid file.
-  return existsSync(paths.log) ? findProcess(paths) : null;
 }
 
 function parsePidRecord(text: string): PidRecord {

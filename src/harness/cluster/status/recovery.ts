@@ -7,6 +7,7 @@ import { healAdvice, nodeSteps, onCluster } from '../../../database/faults/diagn
 import {
   type DiskLoss,
   hasLostQuorum,
+  lastSnapshotAdvice,
   replacementSteps,
   rescueAdvice,
 } from '../../../database/faults/lost-disks.ts';
@@ -17,7 +18,8 @@ import type { ClusterReport, NodeReport } from './report.ts';
 /** Returns the steps, or none for a healthy cluster. A crash that a restart cannot fix has its own hint. */
 export function recoverySteps(report: ClusterReport): readonly Advice[] {
   const { cluster, faults, membership, diskLoss } = report;
-  if (diskLoss?.needsRescue) return [rescueAdvice(diskLoss)];
+  if (diskLoss?.needsRescue)
+    return [report.data.unavailable > 0 ? rescueAdvice(diskLoss) : lastSnapshotAdvice(diskLoss)];
   const name = cluster.command && cluster.name;
   const nodes = new Map(report.nodes.map((node) => [node.name, processStateOf(node, report)]));
   const ids = faults.map(({ id }) => id);
