@@ -4,8 +4,8 @@
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { outside } from '../runtime/guest.ts';
 import type { Step } from '../trace/steps.ts';
+import { loopIn } from './execution/watchdog.ts';
 import type { Settings } from './settings.ts';
-import { loopIn } from './watchdog.ts';
 
 const firstLineMs = 1000;
 const lineMs = 200;

@@ -5,9 +5,9 @@ import { DsysError } from '../../foundation/errors.ts';
 import { namesIn } from '../../foundation/faults/kinds.ts';
 import { expectAmong, wrongArgument } from '../../foundation/input/arguments.ts';
 import { nodesRange } from '../cluster/plans/plan-file.ts';
+import type { ServiceInstance } from './execution/services/service.ts';
+import { type ServiceName, serviceNames, services } from './execution/services/services.ts';
 import { resolveGivenFile } from './given-file.ts';
-import type { ServiceInstance } from './services/service.ts';
-import { type ServiceName, serviceNames, services } from './services/services.ts';
 import type { FaultName, Program, ProgramFile, SimulateOptions } from './types.ts';
 
 const faultNames: readonly FaultName[] = namesIn('simulate', [

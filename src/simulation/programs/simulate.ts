@@ -25,15 +25,9 @@ import { inRuntime, installRuntime } from '../runtime/runtime.ts';
 import { formatProgramReplay, saveReplay, type TestCall } from '../search/replay-file.ts';
 import { hashOf } from '../search/search.ts';
 import { decodePlan } from '../search/stored-plan.ts';
-import {
-  createFailureError,
-  expectEvidence,
-  expectSimulated,
-  expectSituations,
-} from './failure-error.ts';
-import type { ProgramPlan } from './faults/fault-source.ts';
-import { formatPass } from './outcome.ts';
-import { type ProgramRunResult, runProgramPlan } from './program-simulation.ts';
+import { currentWorld, sometimes } from './execution/current-world.ts';
+import { type ProgramRunResult, runProgramPlan } from './execution/execution.ts';
+import type { ProgramPlan } from './plans/search-run.ts';
 import {
   baselinePlan,
   explain,
@@ -44,10 +38,16 @@ import {
 import { parseSettings, type Settings } from './settings.ts';
 import { type NotedCall, noteCall, replayRequest, roleInReplay } from './test-runner.ts';
 import type { Program, SimulateOptions, SimulateResult } from './types.ts';
+import { formatPass } from './verdicts/excuse-counts.ts';
+import {
+  createFailureError,
+  expectEvidence,
+  expectSimulated,
+  expectSituations,
+} from './verdicts/failure-error.ts';
 import { keyOf, remembered } from './workers/earlier-calls.ts';
 import { serve, workerRequest } from './workers/worker.ts';
 import { Workers } from './workers/workers.ts';
-import { currentWorld, sometimes } from './world.ts';
 
 export type {
   Evidence,

@@ -1,7 +1,7 @@
 // Which fault an excuse names when several have happened.
 
 import { expect, test } from 'vitest';
-import { FaultHistory } from '../../../src/simulation/programs/excuses/fault-history.ts';
+import { FaultHistory } from '../../../src/simulation/programs/execution/excuses/fault-history.ts';
 import type { FaultName } from '../../../src/simulation/programs/types.ts';
 import type { Scheduler } from '../../../src/simulation/runtime/scheduler.ts';
 

@@ -1,7 +1,7 @@
 // What a failover leaves of the keys of the simulated Redis.
 
 import { expect, test } from 'vitest';
-import { RedisData } from '../../../src/simulation/programs/services/redis-data.ts';
+import { RedisData } from '../../../src/simulation/programs/execution/services/redis-data.ts';
 
 function createData() {
   const scheduler = { nowMs: 0 };

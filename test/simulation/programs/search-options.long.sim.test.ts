@@ -4,13 +4,13 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import net from 'node:net';
 import { afterEach, expect, test, vi } from 'vitest';
-import { CoverageCounts } from '../../../src/simulation/programs/coverage.ts';
 import {
   type Program,
   type SimulateFailure,
   simulate,
   type World,
 } from '../../../src/simulation/programs/simulate.ts';
+import { CoverageCounts } from '../../../src/simulation/programs/verdicts/coverage.ts';
 import { failure, out } from './outcomes.ts';
 
 afterEach(() => void vi.restoreAllMocks());

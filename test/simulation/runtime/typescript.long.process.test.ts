@@ -5,7 +5,7 @@ import { mkdirSync, readdirSync, symlinkSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 import { packageRoot } from '../../../src/foundation/package.ts';
-import { callSiteOf } from '../../../src/simulation/programs/excuses/call-sites.ts';
+import { callSiteOf } from '../../../src/simulation/programs/execution/excuses/call-sites.ts';
 import { framesIn, locationIn } from '../../../src/simulation/runtime/source-locations.ts';
 import { type Files, run, save } from './scripts.ts';
 

@@ -6,7 +6,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { stripVTControlCharacters } from 'node:util';
 import { DsysError, quoted } from '../../../foundation/errors.ts';
 import { clearInterval, setInterval } from '../../../foundation/real-time.ts';
-import type { ProgramPlan } from '../faults/fault-source.ts';
+import type { ProgramPlan } from '../plans/search-run.ts';
 import {
   heartbeatMs,
   onMessages,

@@ -1,0 +1,125 @@
+// The systematic part of the search: consecutive seeds try each injection point with each fault that can
+// happen there. When they have tried all pairs, they begin again with the next visit, moment or byte.
+//
+// A seed must mean the same wherever a search begins, so the sweep is a cycle over all seeds, and any long
+// enough range of seeds covers it.
+
+import { seededRandom, shuffled } from '../../../core/model/random.ts';
+import type { Observations, ReachedPoint } from '../execution/injection/injection-points.ts';
+import type { FaultName } from '../types.ts';
+import { clockReadBy } from './behavior.ts';
+import { breakingKinds, shortMessageBytes } from './fault-weights.ts';
+
+/** A fault that a run injects when it reaches a point of the run without faults. */
+export interface Target {
+  readonly group: string;
+  /** At which visit of the group, from 1. */
+  readonly count: number;
+  readonly kind: FaultName;
+  /** Enumerates the moments and bytes at which the fault can hit. Without it, they are random. */
+  readonly turn?: number;
+}
+
+interface Slot {
+  readonly group: string;
+  readonly point: ReachedPoint;
+  readonly kind: FaultName;
+  /** A pair that can hit in many ways has several slots in the cycle. */
+  readonly copy: number;
+  readonly copies: number;
+}
+
+/**
+ * The faults whose effect depends much on their moment, byte or duration get more than one slot in a cycle.
+ */
+const slotsByKind: Partial<Record<FaultName, number>> = {
+  crash: 3,
+  'power-cut': 3,
+  reset: 2,
+  terminate: 2,
+  failover: 2,
+  pause: 2,
+  delay: 2,
+  'slow-commit': 2,
+};
+/** A point that is visited often gets more slots, but few enough to leave room for the rare ones. */
+const visitsPerCycleMax = 3;
+/** One seed in this many is left to chance, which finds the combinations that no sweep can enumerate. */
+const randomEvery = 4;
+
+/** Returns the position of a seed in the sweep, or null if the seed is not part of it. */
+export function positionOf(seed: string): number | null {
+  const number = Number(seed);
+  return number % randomEvery === 0 ? null : number - 1 - Math.floor(number / randomEvery);
+}
+
+/**
+ * Faults that only change the timing rarely end a run, so they have a cycle of their own, and share their
+ * runs with the faults that break something.
+ */
+export class Sweep {
+  readonly #breaking: readonly Slot[];
+  readonly #timing: readonly Slot[];
+
+  constructor({ points, behaviors }: Observations, allowed: readonly FaultName[]) {
+    const slots = Object.entries(points).flatMap(([group, point]) =>
+      point.kinds
+        .filter((kind) => allowed.includes(kind))
+        // Another clock cannot change a program that never reads it.
+        .filter(
+          (kind) =>
+            kind !== 'skew' || behaviors.includes(clockReadBy(group.slice(0, group.indexOf(': ')))),
+        )
+        .flatMap((kind) => slotsOf(group, point, kind)),
+    );
+    // Shuffle the cycles, so that a search that ends early has still tried all programs and kinds of faults.
+    // Each pair comes once before any comes again.
+    const order = shuffled(seededRandom('sweep'), slots).toSorted(
+      (a, b) => a.copy / a.copies - b.copy / b.copies,
+    );
+    this.#breaking = order.filter(({ kind }) => breakingKinds.includes(kind));
+    this.#timing = order.filter(({ kind }) => !breakingKinds.includes(kind));
+  }
+
+  /** How many consecutive seeds cover both cycles. */
+  get seeds(): number {
+    const positions = Math.max(this.#breaking.length, this.#timing.length);
+    return Math.ceil((positions * randomEvery) / (randomEvery - 1));
+  }
+
+  targetsAt(position: number): readonly Target[] {
+    return [this.#breaking, this.#timing].flatMap((cycle) => targetIn(cycle, position) ?? []);
+  }
+}
+
+function slotsOf(group: string, point: ReachedPoint, kind: FaultName): readonly Slot[] {
+  const isCut = kind === 'reset' && point.bytesMin !== null && point.bytesMin <= shortMessageBytes;
+  const visits = Math.min(visitsPerCycleMax, Math.round(Math.sqrt(point.count)));
+  const copies = point.weight * visits * (slotsByKind[kind] ?? 1) * (isCut ? 2 : 1);
+  return Array.from({ length: copies }, (_, copy) => ({ group, point, kind, copy, copies }));
+}
+
+function targetIn(cycle: readonly Slot[], position: number): Target | null {
+  const slot = cycle[position % cycle.length];
+  if (slot === undefined) return null;
+  const { group, point, kind, copy, copies } = slot;
+  const attempt = Math.floor(position / cycle.length) * copies + copy;
+  // Vary the visit and the turn together. Each visit still gets every turn, one after the other.
+  const visit = attempt % point.count;
+  const turn = Math.floor(attempt / point.count) + visit;
+  return { group, kind, count: 1 + spread(visit, point.count), turn };
+}
+
+/**
+ * Maps consecutive turns to all numbers below `count`, such that a few turns already cover the whole range
+ * evenly. It steps by the golden ratio, or the next step that visits every number.
+ */
+export function spread(turn: number, count: number): number {
+  let step = Math.max(1, Math.round(0.618 * count));
+  while (greatestCommonDivisor(step, count) > 1) step += 1;
+  return ((turn % count) * step) % count;
+}
+
+function greatestCommonDivisor(a: number, b: number): number {
+  return b === 0 ? a : greatestCommonDivisor(b, a % b);
+}
