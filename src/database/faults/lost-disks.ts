@@ -1,8 +1,9 @@
 // Finds the nodes that cannot start because their data is gone or damaged, and says how to go on. Such a node
 // can be replaced while its groups have a majority. Otherwise the data must be rescued into a new cluster.
 
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { type ConsensusName, quorumOf } from '../../core/model/configuration.ts';
+import { byNumber } from '../../core/model/ids.ts';
 import { readJsonObjectIfAny } from '../../foundation/atomic-files.ts';
 import { type Advice, advice, dsys } from '../../foundation/errors.ts';
 import { type ClusterPaths, type NodePaths, nodePaths } from '../../foundation/home/home.ts';
@@ -26,7 +27,7 @@ export const earlierSnapshotAdvice = advice`restore an earlier snapshot; ${dsys`
 /** Null if no disk is lost. Damage is only known once the node has refused to start. */
 export function readDiskLoss(paths: ClusterPaths, file: ClusterFile): DiskLoss | null {
   if (file.etcd !== undefined || file.servers !== undefined) return null;
-  const members = file.members.map(({ node }) => node);
+  const members = file.members.map(({ node }) => node).sort(byNumber);
   const lost = members.filter((node) => isLost(nodePaths(paths, node)));
   if (lost.length === 0) return null;
   const algorithm = file.birth.pbft === undefined ? 'raft' : 'pbft';
@@ -34,15 +35,29 @@ export function readDiskLoss(paths: ClusterPaths, file: ClusterFile): DiskLoss |
   return { lost, readable: readableDisks(paths, file), algorithm, members, replicationFactor };
 }
 
-function isLost({ identity, exit }: NodePaths): boolean {
-  return !existsSync(identity) || refusals.includes(String(readJsonObjectIfAny(exit)?.code));
+function isLost(paths: NodePaths): boolean {
+  return !existsSync(paths.identity) || readRefusal(paths) === 'current';
+}
+
+/** Null unless the node has refused its disk. That is `outdated` if files were put back since. */
+export function readRefusal({
+  identity,
+  wal,
+  state,
+  exit,
+}: NodePaths): 'current' | 'outdated' | null {
+  if (!refusals.includes(String(readJsonObjectIfAny(exit)?.code))) return null;
+  const stat = (path: string) => statSync(path, { throwIfNoEntry: false });
+  const changedAt = Math.max(...[identity, wal, state].map((path) => stat(path)?.ctimeMs ?? 0));
+  return changedAt > (stat(exit)?.mtimeMs ?? 0) ? 'outdated' : 'current';
 }
 
 export function readableDisks(paths: ClusterPaths, { members, clusterId }: ClusterFile): string[] {
-  return members.flatMap(({ node }) => {
+  const names = members.map(({ node }) => node).sort(byNumber);
+  return names.filter((node) => {
     const { identity, wal, state } = nodePaths(paths, node);
     const owner = readJsonObjectIfAny(identity)?.clusterId ?? clusterId;
-    return owner === clusterId && [wal, state].some(existsSync) ? [node] : [];
+    return owner === clusterId && [wal, state].some(existsSync);
   });
 }
 
@@ -52,6 +67,12 @@ export function hasLostQuorum({ lost, algorithm }: DiskLoss, voters: readonly st
   return left.length < quorumOf(algorithm, voters.length);
 }
 
+/** True if a group that had replicas on all the lost disks has no quorum. */
+export function mayHaveLostQuorum(loss: DiskLoss): boolean {
+  const replicas = Math.min(loss.replicationFactor, loss.members.length);
+  return replicas - loss.lost.length < quorumOf(loss.algorithm, replicas);
+}
+
 /**
  * The hint for a failure after so many disks were lost that a group may have no quorum, or else null.
  * `voters` are those of the group that has failed, if they are known.
@@ -59,8 +80,7 @@ export function hasLostQuorum({ lost, algorithm }: DiskLoss, voters: readonly st
 export function lostQuorumAdvice(loss: DiskLoss, voters: readonly string[] | null): Advice | null {
   if (hasLostQuorum(loss, loss.members) || (voters && hasLostQuorum(loss, voters)))
     return rescueAdvice(loss);
-  const replicas = Math.min(loss.replicationFactor, loss.members.length);
-  if (replicas - loss.lost.length >= quorumOf(loss.algorithm, replicas)) return null;
+  if (!mayHaveLostQuorum(loss)) return null;
   return [
     advice`${lostText(loss)}; ${dsys`status`} shows whether the cluster can be repaired; `,
     advice`if not, ${saveAdvice(loss)}`,
@@ -68,7 +88,10 @@ export function lostQuorumAdvice(loss: DiskLoss, voters: readonly string[] | nul
 }
 
 export function rescueAdvice(loss: DiskLoss): Advice {
-  return advice`${lostText(loss)}, which leaves no quorum; ${saveAdvice(loss)}`;
+  const result = hasLostQuorum(loss, loss.members)
+    ? 'no quorum'
+    : 'some partitions without a quorum';
+  return advice`${lostText(loss)}, which leaves ${result}; ${saveAdvice(loss)}`;
 }
 
 /** A node whose directory was deleted goes on with its open files, so an ordinary snapshot works. */

@@ -5,7 +5,7 @@ import type { ControlState, Db, NodeAnswer } from '../../../database/client/api.
 import { can, expectCapability } from '../../../database/client/capabilities.ts';
 import { disagreement } from '../../../database/client/pbft/reply-quorum.ts';
 import type { EtcdStatus } from '../../../database/etcd/statuses.ts';
-import { readDiskLoss, rescueAdvice } from '../../../database/faults/lost-disks.ts';
+import { readDiskLoss, readRefusal, rescueAdvice } from '../../../database/faults/lost-disks.ts';
 import { readTextIfAny } from '../../../foundation/atomic-files.ts';
 import {
   type Advice,
@@ -353,6 +353,8 @@ function crashHint(
   node: string,
   reason: { readonly code: string | null; readonly message: string; readonly hint: Advice } | null,
 ): Advice {
+  if (readRefusal(nodePaths(cluster.paths, node)) === 'outdated')
+    return advice`its files have changed since; start it again: ${dsys`start ${node}`}`;
   const restart = advice`restart it: ${dsys`start ${node}`}`;
   const isInjected = piecesOf(reason?.hint ?? '').some(
     (piece) => typeof piece !== 'string' && piece.dsys[0] === 'heal',

@@ -8,6 +8,7 @@ import {
   type DiskLoss,
   hasLostQuorum,
   lastSnapshotAdvice,
+  mayHaveLostQuorum,
   replacementSteps,
   rescueAdvice,
 } from '../../../database/faults/lost-disks.ts';
@@ -23,10 +24,15 @@ export function recoverySteps(report: ClusterReport): readonly Advice[] {
   const name = cluster.command && cluster.name;
   const nodes = new Map(report.nodes.map((node) => [node.name, processStateOf(node, report)]));
   const ids = faults.map(({ id }) => id);
-  const steps = [
+  const first = [
     ...(ids.length === 0 ? [] : [healAdvice(ids, { name })]),
     ...nodeSteps({ nodes, name }),
-    ...(diskLoss === undefined ? [] : replacementSteps(diskLoss)),
+  ];
+  // After the loss of several disks, only the running nodes can tell whether a replacement will work.
+  const canReplace = diskLoss && (first.length === 0 || !mayHaveLostQuorum(diskLoss));
+  const steps = [
+    ...first,
+    ...(canReplace ? replacementSteps(diskLoss) : []),
     ...gatewaySteps(report),
     ...membership.unlisted.map(
       (node) => advice`${node} has not finished joining; continue with: ${dsys`join ${node}`}`,
@@ -54,9 +60,11 @@ export function withDiskLoss(
     : [loss.members];
   const needsRescue = groups.some((voters) => hasLostQuorum(loss, voters));
   // A node that refuses its disk suggests `dsys replace`, because it knows nothing of the other disks.
-  const isReplaceable = !needsRescue && loss.algorithm === 'raft';
+  const isReplaceable = !needsRescue && !mayHaveLostQuorum(loss) && loss.algorithm === 'raft';
   const nodes = report.nodes.map((node) =>
-    isReplaceable || node.crash === null ? node : { ...node, crash: { ...node.crash, hint: '' } },
+    isReplaceable || node.crash === null || !out.includes(node.name)
+      ? node
+      : { ...node, crash: { ...node.crash, hint: '' } },
   );
   return { ...report, nodes, diskLoss: { ...loss, needsRescue } };
 }
