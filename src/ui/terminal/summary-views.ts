@@ -3,8 +3,12 @@
 
 import { byNumber } from '../../core/model/ids.ts';
 import { advice, dsys } from '../../foundation/errors.ts';
+import type { Corrupt } from '../../foundation/faults/fault.ts';
 import { commandWords, formatAdvice } from '../../foundation/invocation.ts';
+import { warningFor } from '../../harness/cluster/faults/fault-effects.ts';
+import type { FaultReport } from '../../harness/cluster/faults/faults.ts';
 import type { ClusterReport, NodeReport } from '../../harness/cluster/status/report.ts';
+import { vocabularyOf } from '../../timeline/cluster-state.ts';
 import { type Column, columns, terminalWidth, wrapWords } from './columns.ts';
 import {
   cell,
@@ -65,14 +69,31 @@ function membershipOf({ name }: NodeReport, { membership, consensus }: ClusterRe
   return departure?.how ?? (consensus.control.voters.includes(name) ? 'voter' : 'learner');
 }
 
-function healthText({ data, cluster }: ClusterReport): string {
+/** The status only asks the nodes about themselves, so it cannot tell whether requests succeed. */
+function healthText(report: ClusterReport): string {
+  const { faults, cluster, consensus } = report;
+  if (faults.length === 0) return replicasText(report);
+  const corrupt = faults.filter(isCorruption).map(({ how }) => how);
+  const warning =
+    warningFor({ consensus: consensus.algorithm, nodes: cluster.nodes, corrupt }) ??
+    `${count(faults.length, 'active fault')} may affect requests`;
+  return `${warning}; ${replicasText(report)}`;
+}
+
+/** A report has all the fields of its fault. */
+function isCorruption(fault: FaultReport): fault is FaultReport & Corrupt {
+  return fault.kind === 'corrupt';
+}
+
+function replicasText({ data, cluster, consensus }: ClusterReport): string {
   const some = (number: number): string =>
     cluster.partitions === 1 ? 'data' : `${number} of ${cluster.partitions} partitions`;
   const problems = [
     ...(data.unavailable > 0 ? [`${some(data.unavailable)} unavailable`] : []),
     ...(data.underReplicated > 0 ? [`${some(data.underReplicated)} under-replicated`] : []),
   ];
-  return problems.join(', ') || 'all data is available and fully replicated';
+  const { leader } = vocabularyOf(consensus.algorithm);
+  return problems.join(', ') || `all replicas are up and have a ${leader}`;
 }
 
 function quorumText({ consensus: { quorum, control } }: ClusterReport): string {

@@ -2,6 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { logIndex, nodeId, term } from '../../../src/core/model/ids.ts';
+import { faultReport } from '../../../src/harness/cluster/faults/faults.ts';
 import { type ClusterReport, clusterReport } from '../../../src/harness/cluster/status/report.ts';
 import type { View } from '../../../src/ui/terminal/status-view.ts';
 import {
@@ -95,4 +96,22 @@ it('the data view says what it does not know', async () => {
   const restarted = await textOf(dataSummaryLines, { ...reportWith([], names), nodes });
   expect(restarted).toContain('unknown until a restarted node loads its keys');
   expect(restarted).not.toMatch(/\d k?B/);
+});
+
+it.each([clusterLines, dataSummaryLines])('HEALTH promises nothing under faults', async (view) => {
+  const report = reportWith();
+  const healthWith = (liars: number) => {
+    const faults = names.slice(0, liars).map((node) => {
+      const effect = { kind: 'corrupt', node, how: 'wrong-value' } as const;
+      return faultReport({ id: 'f1', since: 0, expires: null, effect });
+    });
+    return textOf(view, {
+      ...report,
+      faults,
+      consensus: { ...report.consensus, algorithm: 'pbft' },
+    });
+  };
+  expect(await healthWith(0)).toMatch(/^HEALTH all replicas are up and have a primary$/m);
+  expect(await healthWith(1)).toMatch(/^HEALTH 1 active fault may affect requests; all replicas/m);
+  expect(await healthWith(2)).toMatch(/^HEALTH clients can get wrong values.* PBFT survives 1/m);
 });
