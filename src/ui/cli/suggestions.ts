@@ -15,6 +15,10 @@ const load = [
   advice`create a cluster from a snapshot: ${dsys`snapshot restore SNAPSHOT --name NAME`}; `,
   advice`or load one into a running cluster: ${dsys`copy SNAPSHOT CLUSTER`}`,
 ];
+const recover = [
+  advice`${dsys`status`} shows how to repair a cluster; `,
+  advice`if most disks are lost, rescue the data: ${dsys`snapshot save rescued --from all`}`,
+];
 const stop = advice`stop a cluster: ${dsys`down --name NAME`}; to delete it, see ${dsys`rm --help`}`;
 
 export const askIfMeant = (...words: string[]): Advice => advice`did you mean ${dsys`${words}`}?`;
@@ -26,11 +30,13 @@ export const askIfMeant = (...words: string[]): Advice => advice`did you mean ${
 const meanings: readonly (readonly [RegExp, Advice | ((word: string) => Advice)])[] = [
   [/^(?:remove|delete|destroy|decommission|rm) (node\d+)$/, leave],
   [/^(?:destroy |(?:remove|delete) cluster$)/, stop],
+  [/^delete |^remove (?!node$|member$)./, advice`${deleteKey}; ${leave()}`],
+  [/^add (?!node\d*$|member$)./, advice`write a key: ${dsys`put KEY VALUE`}; ${join}`],
   [/^(?:remove|remove-node|decommission|shrink) |^(?:member|node)s? (?:remove|rm)$/, leave()],
   [/^(?:add|add-node|grow) |^(?:member|node)s? add$/, join],
   [/^(?:scale|resize) /, advice`${join}; ${leave()}`],
   [/^(?:members?|nodes?|cluster|health|endpoint) /, members],
-  [/^delete /, advice`${deleteKey}; ${leave()}`],
+  [/^(?:recover|recovery|repair|rescue) /, recover],
   [/^rm [^-]/, advice`list the clusters: ${dsys`ls`}; ${leave()}; ${deleteKey}`],
   [/^(?:backup|dump|save) /, save],
   [
@@ -49,7 +55,7 @@ const meanings: readonly (readonly [RegExp, Advice | ((word: string) => Advice)]
   [/^(?:set|write) /, askIfMeant('put')],
   [/^read /, askIfMeant('get')],
   [/^list /, askIfMeant('ls')],
-  [/^ps /, askIfMeant('status')],
+  [/^(?:ps|leader) /, askIfMeant('status')],
   [/^create /, askIfMeant('up')],
   [/^shutdown /, askIfMeant('down')],
   [/^unpause /, askIfMeant('resume')],

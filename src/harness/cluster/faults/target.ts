@@ -20,6 +20,8 @@ export interface TargetFacts {
   readonly nodes: readonly string[];
   /** Targets that can only be selected by name, namely the Redis gateway. */
   readonly others?: readonly string[];
+  /** The names of former members. */
+  readonly removed?: readonly string[];
   /** Nodes to which the action applies; quantities select from these. */
   readonly candidates: readonly string[];
   /** Leader of the control group, or null. */
@@ -71,6 +73,7 @@ export async function targetFacts(
   const asksStore = namesRole && roles === null;
   return {
     nodes,
+    removed: file.removed.map(({ node }) => node),
     leader: asksStore ? await findLeader(cluster) : (roles?.leaders[0] ?? null),
     followers: roles?.nodes.filter((node) => !roles.leaders.includes(node)),
     quorum: quorumOf(consensusOf(cluster), nodes.length),
@@ -129,6 +132,12 @@ function resolveWord(word: string, facts: TargetFacts, random: Random): Part {
     const nodes = selectQuantity(word, facts, random);
     return { nodes, named: false, isRandom: word !== 'all' };
   }
+  const removed = nodeNamed(word, facts.removed ?? []);
+  if (removed !== null)
+    throw nodeNotFound(word, facts.nodes, []).with({
+      message: `${removed} has left the cluster; the nodes are ${facts.nodes.join(', ')}`,
+      hint: advice`add a new node with this name: ${dsys`join ${removed}`}`,
+    });
   throw nodeNotFound(word, facts.nodes, [
     ...names,
     ...(facts.services?.keys() ?? []),
