@@ -142,7 +142,7 @@ async function restore(
   const { planRestore, restoreSnapshot } = await import('../src/harness/cluster/data/snapshot.ts');
   const { selectCluster } = await import('../src/ui/cli/selection.ts');
   const plan = await planRestore(snapshot, flags.name);
-  const { name, exists } = plan;
+  const { name, exists, redisPort } = plan;
   const question = `replace cluster ${name} and all its data by snapshot ${snapshot}?`;
   const confirmed = dsys`snapshot restore ${snapshot} --name ${name} --yes`;
   if (exists && !flags.yes) await confirmOrRefuse(question, confirmed);
@@ -155,11 +155,17 @@ async function restore(
     });
     const selection = await selectCluster(name);
     const elapsedMs = Math.round(performance.now() - startedAt);
+    const steps =
+      redisPort === null
+        ? []
+        : [advice`start its Redis gateway: ${dsys`redis --port ${redisPort} --name ${name}`}`];
+    const hints = steps.map(formatAdviceForProgram);
     return {
-      json: { cluster: { name }, snapshot: { name: snapshot }, keys, elapsedMs },
+      json: { cluster: { name }, snapshot: { name: snapshot }, keys, elapsedMs, hints },
       text: () => [
         `Cluster ${name} is ready with ${count(keys, 'key')} in ${durationText(elapsedMs)}`,
         ...selection,
+        ...steps.map((step) => `  → ${formatAdvice(step)}`),
       ],
       names: [name],
     };

@@ -4,7 +4,7 @@
 
 import { accessSync, constants } from 'node:fs';
 import { basename, delimiter, dirname, isAbsolute, join, relative, sep } from 'node:path';
-import { type Advice, adviceText, type Command, quoted } from './errors.ts';
+import { type Advice, adviceText, type Command, piecesOf, quoted } from './errors.ts';
 
 /** The folders that npx and npm add to the PATH of what they start. */
 const isOfNpm = (folder: string) => folder.endsWith(join(sep, 'node_modules', '.bin'));
@@ -56,14 +56,20 @@ const withoutName = [
   'use',
 ];
 
-function withCluster({ dsys: words }: Command): readonly string[] {
+function withCluster({ dsys: words }: Command, name = givenName(process.argv)): readonly string[] {
   const [verb = '', ...others] = words;
-  const name = givenName(process.argv);
   if (name === null || withoutName.includes(verb)) return words;
   if (words.includes('--name') || words.includes('--help')) return words;
   return verb === 'snapshot'
     ? [verb, ...others.slice(0, 1), '--name', name, ...others.slice(1)]
     : [verb, '--name', name, ...others];
+}
+
+/** Makes the commands of a hint act on this cluster instead of the default one. */
+export function adviceForCluster(advice: Advice, name: string): Advice {
+  return piecesOf(advice).map((piece) =>
+    typeof piece === 'string' ? piece : { dsys: withCluster(piece, name) },
+  );
 }
 
 /** The value of --name among the arguments of a command. */

@@ -50,7 +50,10 @@ test('a key that the destination cannot store is refused before any is written',
   const before = await scan('pbft');
   const many = numbers(200).map((at) => ({ key: `user${at}`, text: 'x' }));
   const path = saveFile(...many, { key: 'z', text: 'x', expiresAt: new Date(Date.now() + 1e7) });
-  expect((await lab.json(['copy', path, 'pbft'])).json.at('error', 'code')).toBe('unsupported');
+  expect((await lab.json(['copy', path, 'pbft'])).json.at('error')).toMatchObject({
+    code: 'unsupported',
+    message: expect.stringContaining('z has a TTL'),
+  });
   expect(await scan('pbft')).toBe(before);
 });
 
@@ -63,4 +66,22 @@ test('a large Redis collection returns to its saved state each time', async () =
     expect(await dsys('copy prepared lab --prefix list')).toContain('1 key from snapshot prepared');
     expect(await redis.lrange('list', 0, -1)).toEqual(numbers(3000));
   }
+});
+
+test('an error names the cluster that failed, also in its hint', async () => {
+  await dsys('down');
+  for (const [line, what] of [
+    ['lab pbft', 'from'],
+    ['pbft lab', 'to'],
+  ])
+    expect((await lab.json(`copy ${line}`.split(' '))).json.at('error')).toMatchObject({
+      message: expect.stringContaining(`cannot copy ${what} lab: `),
+      hint: expect.stringMatching(/dsys up --name lab$/),
+    });
+});
+
+test('a restored cluster says how to start the Redis gateway again', async () => {
+  expect(await dsys('snapshot restore prepared --yes --timeout 2m')).toContain(
+    `dsys redis --port ${lab.basePort + 29}`,
+  );
 });

@@ -157,6 +157,6 @@ function replaceClause(hint: Advice, isMeant: (command: Command) => boolean, by:
   return hint.map((piece) => replaceClause(piece, isMeant, by));
 }
 
-function inOrder(steps: readonly Advice[]): Advice {
+export function inOrder(steps: readonly Advice[]): Advice {
   return steps.flatMap((step) => ['; ', step]).slice(1);
 }

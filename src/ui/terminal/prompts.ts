@@ -64,7 +64,7 @@ export async function confirmOrRefuse(question: string, command: Command): Promi
   if (!canAsk()) {
     throw new DsysError({
       code: 'usage',
-      message: `cannot ask for confirmation: this is not a terminal`,
+      message: `this is not a terminal, so dsys cannot ask: ${question}`,
       hint: advice`confirm in the command: ${command}`,
     });
   }

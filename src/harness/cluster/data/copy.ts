@@ -1,14 +1,18 @@
 // `dsys copy`: copies keys from a cluster or a snapshot to a cluster, whatever their engines are.
 
 import type { Db } from '../../../database/client/api.ts';
-import { can, expectCapability } from '../../../database/client/capabilities.ts';
-import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { can } from '../../../database/client/capabilities.ts';
+import { symptomOf } from '../../../database/faults/blame.ts';
+import { healAdvice, inOrder, nodeSteps } from '../../../database/faults/diagnosis.ts';
+import { type Advice, advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { clusterNames } from '../../../foundation/home/home.ts';
+import { adviceForCluster } from '../../../foundation/invocation.ts';
 import { isInternal } from '../../../redis/storage/effect-log.ts';
 import { exportEntries, exportSaved } from '../../../redis/storage/export.ts';
 import { type Cluster, kindOf, openCluster } from '../cluster.ts';
-import { withConnection } from '../connection.ts';
-import { expectSnapshot, isSnapshot } from './snapshot.ts';
+import { connectTo } from '../connection.ts';
+import { clusterFacts, diagnosed } from '../faults/cluster-facts.ts';
+import { expectSnapshot, isPath, isSnapshot } from './snapshot.ts';
 import { readEntries, validateSnapshot } from './snapshot-file.ts';
 import { type CopiedEntry, hasExpired, onMachineTime, writeEntries } from './write-entries.ts';
 
@@ -23,6 +27,8 @@ interface Copied {
   /** How many of these keys the destination had before the copy. Null if the user may not read them. */
   readonly overwritten: number | null;
 }
+
+type Side = 'from' | 'to';
 
 const lookupsMax = 256;
 /** A generous timeout, because the nodes may be busy for a while. */
@@ -39,7 +45,11 @@ export async function copyKeys(
     const path = expectSnapshot(from);
     const to = await openCluster(target);
     const header = await validateSnapshot(path);
-    const read = () => exportSaved(() => readEntries(path, header), prefix);
+    const read = () =>
+      storable(
+        exportSaved(() => readEntries(path, header), prefix),
+        to,
+      );
     return { source: 'snapshot', ...(await copyEntries(read, to, options)) };
   }
   const cluster = await openCluster(from).catch((cause: unknown) => {
@@ -48,15 +58,26 @@ export async function copyKeys(
       hint: advice`name a cluster, a file, or a snapshot from ${dsys`snapshot ls`}`,
     });
   });
-  const to = await openCluster(target);
+  const to = await openCluster(target).catch((cause: unknown) => {
+    if (!(cause instanceof DsysError) || !isPath(target) || target.includes('://')) throw cause;
+    throw cause.with({
+      hint: advice`to write a file, save a snapshot: ${dsys`snapshot save ${target} --name ${from}`}`,
+    });
+  });
   if (cluster.paths.root === to.paths.root)
     throw new DsysError({
       code: 'invalid-argument',
       message: `${cluster.paths.name} cannot be copied to itself`,
       hint: advice`name two clusters; ${dsys`ls`} lists them`,
     });
-  return withConnection(cluster, async (db) => {
-    const read = () => onMachineTime(cluster, exportEntries(db, prefix));
+  return withSide('from', cluster, async (db) => {
+    async function* read(): AsyncGenerator<CopiedEntry> {
+      try {
+        yield* storable(onMachineTime(cluster, exportEntries(db, prefix)), to);
+      } catch (cause) {
+        throw attributed('from', cluster, cause);
+      }
+    }
     return { source: 'cluster', ...(await copyEntries(read, to, options)) };
   });
 }
@@ -67,11 +88,46 @@ function copyEntries(
   to: Cluster,
   { prefix, dryRun }: CopyOptions,
 ): Promise<Omit<Copied, 'source'>> {
-  return withConnection(to, async (db) => {
-    const counts = await countKeys(storable(read(), to), db, prefix);
+  return withSide('to', to, async (db) => {
+    const counts = await countKeys(read(), db, prefix);
     if (dryRun) return counts;
-    return { ...counts, keys: await writeEntries(storable(read(), to), { db, file: to.file }) };
+    return { ...counts, keys: await writeEntries(read(), { db, file: to.file }) };
   });
+}
+
+async function withSide<Result>(
+  side: Side,
+  cluster: Cluster,
+  work: (db: Db) => Promise<Result>,
+): Promise<Result> {
+  try {
+    const db = await connectTo(cluster);
+    return await work(db).finally(() => db.close());
+  } catch (cause) {
+    throw attributed(side, cluster, cause);
+  }
+}
+
+/** Names the cluster in the message and in the hint, unless the error already belongs to one side. */
+function attributed(side: Side, cluster: Cluster, cause: unknown): unknown {
+  if (cause instanceof DsysError && 'side' in cause.details) return cause;
+  const error = diagnosed(cluster, cause);
+  if (!(error instanceof DsysError)) return error;
+  const { name } = cluster.paths;
+  // The client suggests --consistency and --timeout, which `copy` does not have.
+  const suggestsFlags = error.libraryWording.hint !== undefined && symptomOf(error) !== null;
+  return error.with({
+    message: `cannot copy ${side} ${name}: ${error.message}`,
+    hint: adviceForCluster(suggestsFlags ? repairAdvice(cluster) : error.advice, name),
+    details: { ...error.details, side, cluster: name },
+  });
+}
+
+function repairAdvice(cluster: Cluster): Advice {
+  const facts = clusterFacts(cluster);
+  const ids = facts.faults.map(({ id }) => id);
+  const steps = [...(ids.length === 0 ? [] : [healAdvice(ids, facts)]), ...nodeSteps(facts)];
+  return steps.length === 0 ? advice`see ${dsys`status`}` : inOrder(steps);
 }
 
 async function countKeys(
@@ -114,11 +170,16 @@ async function* storable(
 ): AsyncGenerator<CopiedEntry> {
   for await (const entry of entries) {
     const { key, siblings, expiresAt } = entry;
-    if (expiresAt !== undefined && !hasExpired(entry)) expectCapability(kindOf(to), 'expiry');
+    if (expiresAt !== undefined && !hasExpired(entry) && !can(kindOf(to), 'expiry'))
+      throw new DsysError({
+        code: 'unsupported',
+        message: `${key} has a TTL, but values in ${to.paths.name} cannot expire`,
+        hint: 'select other keys with --prefix, or copy to a cluster with Raft',
+      });
     if (siblings !== undefined && !can(kindOf(to), 'siblings'))
       throw new DsysError({
         code: 'unsupported',
-        message: `${key} has ${siblings.length} values, but the other cluster can store only one`,
+        message: `${key} has ${siblings.length} values, but ${to.paths.name} can store only one`,
         hint: [
           advice`decide for one, then copy again: ${dsys`get ${key}`}; `,
           advice`${dsys`put ${key} VALUE`}`,

@@ -3,7 +3,7 @@
 
 import { existsSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { expectCapability } from '../../../database/client/capabilities.ts';
+import { can, expectCapability } from '../../../database/client/capabilities.ts';
 import { didYouMean } from '../../../foundation/did-you-mean.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import {
@@ -23,6 +23,7 @@ import { executePlan } from '../lifecycle/up.ts';
 import { nodesOf, planCreate, type UpOptions } from '../lifecycle/up-plan.ts';
 import { withUpLock } from '../lock-files.ts';
 import { blockPorts, blocksOverlap, busyPorts } from '../ports/port-blocks.ts';
+import { gatewayPort, runningGateway } from '../processes/redis-gateway.ts';
 import type { WaitLimit, WaitProgress } from '../wait-until.ts';
 import { type RescueReport, rescueEntries, selectSurvivors } from './rescue.ts';
 import { SnapshotDraft } from './snapshot-draft.ts';
@@ -113,6 +114,8 @@ interface RestorePlan {
   readonly name: string;
   /** True if a stopped cluster is replaced. */
   readonly exists: boolean;
+  /** A port to suggest for the Redis gateway, if the replaced or the saved cluster has one. */
+  readonly redisPort: number | null;
 }
 
 /**
@@ -131,7 +134,16 @@ export async function planRestore(
     expectCapability(kindOf(readCluster(paths)), 'processes');
     assertStopped(paths);
   }
-  return { path, header, name: paths.name, exists };
+  const { engine, consensus = 'raft' } = header.settings;
+  const redisPort = can(engine === 'etcd' ? engine : consensus, 'redis')
+    ? (suggestGatewayPort(paths) ?? suggestGatewayPort(clusterPaths(header.cluster)))
+    : null;
+  return { path, header, name: paths.name, exists, redisPort };
+}
+
+function suggestGatewayPort(paths: ClusterPaths): number | null {
+  const running = runningGateway(paths);
+  return running === null ? gatewayPort(paths) : running.port + 1;
 }
 
 /**
@@ -230,7 +242,7 @@ function snapshotNames(): string[] {
 }
 
 /** Is the argument a file path? The name of a snapshot contains neither dots nor slashes. */
-function isPath(word: string): boolean {
+export function isPath(word: string): boolean {
   return /[./]/.test(word);
 }
 
