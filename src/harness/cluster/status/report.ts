@@ -235,7 +235,7 @@ export function clusterReport(input: ReportInput): ClusterReport {
   const cluster = withSettings(input.cluster, row);
   const names = nodes.map((node) => node.name);
   const reported = groupViews(answers, cluster.partitions + 1);
-  const views = hasQuorum ? reported.map(withNamedLeader) : reported;
+  const views = hasQuorum ? reported.map((view) => withSilentLeader(view, nodes)) : reported;
   const control = views[0];
   const partitions = views.slice(1);
   assert(control !== undefined, 'every cluster has a control group');
@@ -274,6 +274,14 @@ export function clusterReport(input: ReportInput): ClusterReport {
     warnings: input.warnings ?? [],
     redis: input.redis ?? null,
   };
+}
+
+/** Followers name a leader until they elect the next one, so they are believed only if its process runs. */
+function withSilentLeader(view: GroupView, nodes: readonly NodeReport[]): GroupView {
+  const named = withNamedLeader(view);
+  const down: readonly NodeState[] = ['paused', 'stopped', 'killed', 'crashed'];
+  const isDown = nodes.some(({ name, state }) => name === named.leader && down.includes(state));
+  return isDown ? view : named;
 }
 
 function pbftReport(

@@ -4,7 +4,7 @@ import { describe, expect, it } from 'vitest';
 import { groupId, logIndex, nodeId, term } from '../../../../src/core/model/ids.ts';
 import type { NodeStatus, PeerStatus } from '../../../../src/core/model/status.ts';
 import { Readiness } from '../../../../src/harness/cluster/lifecycle/start.ts';
-import { clusterReport } from '../../../../src/harness/cluster/status/report.ts';
+import { clusterReport, type NodeState } from '../../../../src/harness/cluster/status/report.ts';
 import { statusLines } from '../../../../src/ui/terminal/status-view.ts';
 import { plain } from '../../../../src/ui/terminal/text.ts';
 import {
@@ -97,17 +97,20 @@ describe('the report of a PBFT cluster', () => {
 describe('the report of an etcd cluster of which only a follower can be reached', () => {
   const endpoints = ['a:2379', 'b:2379', 'c:2379'];
   const groups = [0, 1].map((number) => group(number, { leader: nodeId('node2') }));
-  const silent = { state: 'unreachable', keys: null, leads: null } as const;
-  const reportOf = (hasQuorum: boolean) =>
+  const reportOf = (hasQuorum: boolean, state: NodeState = 'unreachable') =>
     clusterReport({
       cluster: { ...cluster, partitions: 1, endpoints },
       nodes: [
         nodeReport('node1', { keys: null }),
-        ...['node2', 'node3'].map((name) => nodeReport(name, silent)),
+        ...['node2', 'node3'].map((name) => nodeReport(name, { state, keys: null, leads: null })),
       ],
       answers: [status('node1', [], { groups })],
       hasQuorum,
     });
+
+  it.each(['killed', 'paused'] as const)('does not name a leader that is %s', (state) => {
+    expect(reportOf(true, state).consensus.control.leader).toBeNull();
+  });
 
   it('names the leader if a quorum has just answered', async () => {
     const report = reportOf(true);
