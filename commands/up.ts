@@ -99,7 +99,7 @@ export default class Up extends DsysCommand<typeof Up> {
   ];
 
   async execute({ flags, output }: Input<typeof Up>): Promise<CommandResult> {
-    const { timeout = defaultTimeoutMs, foreground, 'dry-run': dryRun, ...rest } = flags;
+    const { timeout = defaultTimeoutMs, 'dry-run': dryRun, ...rest } = flags;
     return interruptible((signal) => {
       const options: UpOptions = {
         ...rest,
@@ -107,14 +107,13 @@ export default class Up extends DsysCommand<typeof Up> {
         deadNodeTimeout: flags['dead-node-timeout'],
         limit: { timeoutMs: timeout, signal },
       };
-      return runUp({ options, foreground, dryRun, output, signal });
+      return runUp({ options, dryRun, output, signal });
     });
   }
 }
 
 interface UpRequest {
   readonly options: UpOptions;
-  readonly foreground: boolean;
   readonly dryRun: boolean;
   readonly output: Output;
   readonly signal: AbortSignal;
@@ -145,7 +144,7 @@ async function runUp(request: UpRequest): Promise<CommandResult> {
     if (result === null) return await presentRunning(cluster, request);
     const { selectCluster } = await import('../src/ui/cli/selection.ts');
     const shown = presentResult(result, faultNotice(cluster), await selectCluster(name));
-    return request.foreground ? await stay(cluster, shown, request) : shown;
+    return options.foreground ? await stay(cluster, shown, request) : shown;
   } finally {
     phases.stop();
   }

@@ -35,7 +35,7 @@ describe('a failed `up`', () => {
     expect(existsSync(join(lab.home, 'lab'))).toBe(false);
   });
 
-  it('of an existing cluster shows the end of the log, and stops the processes that it started', async () => {
+  it('of an existing cluster shows the end of the log, and keeps the healthy nodes running', async () => {
     expect((await lab.up()).code).toBe(0);
     await lab.run(['down']);
     writeFileSync(join(lab.home, 'lab', 'node2', 'identity.json'), '{"schema":1,"node":');
@@ -44,14 +44,16 @@ describe('a failed `up`', () => {
     expect(up.stderr).toContain('node2 did not start');
     expect(up.stderr).toContain('node.log');
     expect(up.stderr).not.toContain('    at ');
-    expect(lab.pids()).toEqual([]);
-    expect(existsSync(join(lab.home, 'lab', 'cluster.json'))).toBe(true);
-    // The hint must work when it is typed as printed.
-    expect(up.stderr).toContain(
-      'dsys start node1,node3; then replace the node: dsys replace node2',
-    );
-    expect((await lab.run(['start', 'node1,node3'])).code).toBe(0);
+    expect(lab.pids()).toHaveLength(2);
+    expect(up.stderr).toContain('→ replace the node: dsys replace node2');
     expect((await lab.run(['replace', 'node2'])).code).toBe(0);
+  });
+
+  it('of an existing cluster shows the nodes that it has stopped again as stopped', async () => {
+    expect((await lab.up('--nodes', '1')).code).toBe(0);
+    await lab.run(['down']);
+    expect((await lab.run(['up', '--timeout', '1ms'])).code).toBe(3);
+    expect((await lab.json(['status'])).json.at('nodes')).toMatchObject([{ state: 'stopped' }]);
   });
 
   it('says in a sentence that the directory of a node was deleted, as do start and status', async () => {
@@ -59,7 +61,6 @@ describe('a failed `up`', () => {
     await lab.run(['down']);
     rmSync(join(lab.home, 'lab', 'node3'), { recursive: true });
     const up = await lab.run(['up']);
-    expect((await lab.run(['start', 'node1,node2'])).code).toBe(0);
     const start = await lab.run(['start', 'node3']);
     expect([up.code, start.code]).toEqual([1, 1]);
     for (const text of [up.stderr, start.stderr, (await lab.run(['status'])).stdout]) {

@@ -110,10 +110,15 @@ test('every hint leads to the rescue, and the last disk gives a new cluster', as
 
 test('one lost disk of three is replaced, not rescued', async () => {
   await up('--partitions 2');
-  await destroy('node2');
+  await destroy('node1');
   const { json } = await lab.json(['status']);
-  expect(json.at('hints')).toEqual([expect.stringContaining('dsys replace node2')]);
-  expect(await outputOf('start node2')).toContain('dsys replace node2');
+  expect(json.at('hints')).toEqual([expect.stringContaining('dsys replace node1')]);
+  expect(await outputOf('start node1')).toContain('dsys replace node1');
+
+  await dsys('down');
+  expect.soft(await outputOf('replace node1')).toContain('dsys start node2,node3');
+  expect(await outputOf('start all')).toContain('dsys replace node1');
+  expect(lab.pids()).toHaveLength(2);
 });
 
 test('the newest replica wins, and a survivor that has missed a join is reported', async () => {

@@ -78,6 +78,35 @@ test.each([
   expect([code, json.at('error', 'code')]).toEqual([64, 'unsupported']);
 });
 
+test('a server that has lost its data is refused, and the others keep running', async () => {
+  const own = await Lab.open();
+  ends.push(() => own.close());
+  const wipe = (path: string) => rmSync(join(own.home, 'lab', path), { recursive: true });
+  const expectRefusal = async (command: string, advice: string) => {
+    const hint = expect.stringContaining(advice);
+    const { json } = await own.json(command.split(' '));
+    expect(json.at('error')).toMatchObject({ code: 'storage-wiped', hint });
+    expect((await own.json(['status'])).json.at('hints')).toEqual([hint]);
+  };
+  await own.up('--engine', 'etcd');
+  await own.succeed(['put', 'acked', 'yes', '--timeout', '1m']);
+  await own.succeed(['down']);
+
+  wipe('node2');
+  await expectRefusal('up', 'dsys snapshot save rescued');
+  await own.succeed(['wait', '--for', 'leader', '--timeout', '1m']);
+  expect((await own.succeed(['snapshot', 'save', 'rescued'])).stdout).toContain('saved 1 key');
+
+  await own.succeed(['kill', 'node1']);
+  wipe('node1/etcd');
+  await expectRefusal('start node1', '--force-new-cluster on a copy of the data of node3');
+
+  await own.succeed(['down']);
+  wipe('node3/etcd/member');
+  await expectRefusal('up', 'restore an earlier snapshot');
+  expect(own.pids()).toEqual([]);
+});
+
 describe('a server with TLS and passwords', () => {
   const file = (name: string) => join(directory, name);
   let address: string;

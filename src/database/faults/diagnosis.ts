@@ -6,7 +6,7 @@ import { type Advice, advice, type Command, DsysError, dsys } from '../../founda
 import { describeEffect } from '../../foundation/faults/description.ts';
 import type { ActiveFault } from '../../foundation/faults/file.ts';
 import { type ClusterFacts, faultsBehind, namesIn, type ProcessState, symptomOf } from './blame.ts';
-import { lostQuorumAdvice, replacementSteps } from './lost-disks.ts';
+import { canReplaceNodes, lostQuorumAdvice, replacementSteps } from './lost-disks.ts';
 
 const namedMax = 5;
 
@@ -17,13 +17,15 @@ const namedMax = 5;
 export function diagnose(cause: unknown, readFacts: () => ClusterFacts): unknown {
   if (!(cause instanceof DsysError) || 'faults' in cause.details) return cause;
   const symptom = symptomOf(cause);
-  const suggestsReplacing = contains(cause.advice, ({ dsys: [verb] }) => verb === 'replace');
-  if (symptom === null && !suggestsReplacing) return cause;
+  const needsNewDisk =
+    (cause.code === 'storage-wiped' && 'node' in cause.details) ||
+    contains(cause.advice, ({ dsys: [verb] }) => verb === 'replace');
+  if (symptom === null && !needsNewDisk) return cause;
   const facts = readFacts();
   const lostQuorum =
     facts.diskLoss && lostQuorumAdvice(facts.diskLoss, namesIn(cause.details.replicas));
   if (lostQuorum) return withHint(cause, () => lostQuorum);
-  if (suggestsReplacing && facts.diskLoss?.algorithm === 'pbft')
+  if (needsNewDisk && facts.diskLoss && !canReplaceNodes(facts.diskLoss))
     return withHint(cause, () => inOrder(nodeSteps(facts)));
   // An empty list of nodes means that cluster.json could not be read.
   if (symptom === null || facts.nodes.size === 0) return cause;
@@ -88,7 +90,8 @@ export function nodeSteps(
   if (!diskLoss) return processSteps(facts, among);
   const lostQuorum = lostQuorumAdvice(diskLoss, null);
   if (lostQuorum !== null) return [lostQuorum];
-  const intact = among.filter((node) => !diskLoss.lost.includes(node));
+  // The steps for a lost disk need a quorum, so the nodes outside `among` matter too.
+  const intact = [...facts.nodes.keys()].filter((node) => !diskLoss.lost.includes(node));
   return [...processSteps(facts, intact), ...replacementSteps(diskLoss)];
 }
 

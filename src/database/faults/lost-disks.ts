@@ -2,6 +2,7 @@
 // can be replaced while its groups have a majority. Otherwise the data must be rescued into a new cluster.
 
 import { existsSync, statSync } from 'node:fs';
+import { join } from 'node:path';
 import { type ConsensusName, quorumOf } from '../../core/model/configuration.ts';
 import { byNumber } from '../../core/model/ids.ts';
 import { readJsonObjectIfAny } from '../../foundation/atomic-files.ts';
@@ -16,6 +17,8 @@ export interface DiskLoss {
   /** The nodes that have any data of this cluster, even if it is damaged. */
   readonly readable: readonly string[];
   readonly algorithm: ConsensusName;
+  /** Only if the nodes are etcd servers. */
+  readonly engine?: 'etcd';
   readonly members: readonly string[];
   readonly replicationFactor: number;
 }
@@ -26,16 +29,19 @@ export const earlierSnapshotAdvice = advice`restore an earlier snapshot; ${dsys`
 
 /** Null if no disk is lost. Damage is only known once the node has refused to start. */
 export function readDiskLoss(paths: ClusterPaths, file: ClusterFile): DiskLoss | null {
-  if (file.etcd !== undefined || file.servers !== undefined) return null;
+  if (file.etcd?.isAttached || file.servers !== undefined) return null;
   const members = file.members.map(({ node }) => node).sort(byNumber);
+  const isLost = file.etcd ? hasLostEtcdData : hasLostData;
   const lost = members.filter((node) => isLost(nodePaths(paths, node)));
   if (lost.length === 0) return null;
   const algorithm = file.birth.pbft === undefined ? 'raft' : 'pbft';
   const { replicationFactor } = file.settings;
-  return { lost, readable: readableDisks(paths, file), algorithm, members, replicationFactor };
+  const readable = readableDisks(paths, file);
+  const loss: DiskLoss = { lost, readable, algorithm, members, replicationFactor };
+  return file.etcd ? { ...loss, engine: 'etcd' } : loss;
 }
 
-function isLost(paths: NodePaths): boolean {
+function hasLostData(paths: NodePaths): boolean {
   return !existsSync(paths.identity) || readRefusal(paths) === 'current';
 }
 
@@ -52,12 +58,23 @@ export function readRefusal({
   return changedAt > (stat(exit)?.mtimeMs ?? 0) ? 'outdated' : 'current';
 }
 
+/** Where etcd keeps its log and its state. dsys creates it before it records the server's first pid. */
+export function etcdMemberDirectory({ root }: NodePaths): string {
+  return join(root, 'etcd', 'member');
+}
+
+export function hasLostEtcdData(paths: NodePaths): boolean {
+  const isNew = existsSync(paths.identity) && !existsSync(paths.pid);
+  return !isNew && !existsSync(etcdMemberDirectory(paths));
+}
+
 export function readableDisks(paths: ClusterPaths, { members, clusterId }: ClusterFile): string[] {
   const names = members.map(({ node }) => node).sort(byNumber);
   return names.filter((node) => {
-    const { identity, wal, state } = nodePaths(paths, node);
-    const owner = readJsonObjectIfAny(identity)?.clusterId ?? clusterId;
-    return owner === clusterId && [wal, state].some(existsSync);
+    const files = nodePaths(paths, node);
+    const data = [files.wal, files.state, etcdMemberDirectory(files)];
+    const owner = readJsonObjectIfAny(files.identity)?.clusterId ?? clusterId;
+    return owner === clusterId && data.some(existsSync);
   });
 }
 
@@ -99,18 +116,27 @@ export function lastSnapshotAdvice(loss: DiskLoss): Advice {
   return advice`${lostText(loss)}; save the data before they stop: ${dsys`snapshot save rescued`}`;
 }
 
+export function canReplaceNodes({ algorithm, engine }: DiskLoss): boolean {
+  return algorithm === 'raft' && engine === undefined;
+}
+
 /** The steps for a cluster that still has its quorums. */
 export function replacementSteps(loss: DiskLoss): Advice[] {
-  if (loss.algorithm === 'raft')
+  if (canReplaceNodes(loss))
     return loss.lost.map(
       (node) => advice`${node} has lost its disk; give it a new one: ${dsys`replace ${node}`}`,
     );
   const save = advice`save the data for a new cluster: ${dsys`snapshot save rescued`}`;
-  return [advice`${lostText(loss)}, and PBFT cannot replace a node; ${save}`];
+  const why = loss.engine ? 'dsys cannot replace an etcd server' : 'PBFT cannot replace a node';
+  return [advice`${lostText(loss)}, and ${why}; ${save}`];
 }
 
-function saveAdvice({ readable, algorithm }: DiskLoss): Advice {
+function saveAdvice({ readable, algorithm, engine }: DiskLoss): Advice {
   if (readable.length === 0 || algorithm === 'pbft') return earlierSnapshotAdvice;
+  if (engine === 'etcd') {
+    const data = `the data of ${readable.join(' or ')}`;
+    return `start etcd with --force-new-cluster on a copy of ${data} (docs/guide/recovery.md)`;
+  }
   return advice`rescue the data: ${dsys`snapshot save rescued --from ${readable.join(',')}`}`;
 }
 

@@ -5,7 +5,7 @@ import { statSync } from 'node:fs';
 import { majority } from '../../../core/model/configuration.ts';
 import type { NodeStatus } from '../../../core/model/status.ts';
 import type { Db } from '../../../database/client/api.ts';
-import { type Advice, advice, DsysError, dsys, piecesOf } from '../../../foundation/errors.ts';
+import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import { backendNodes } from '../../servers/application.ts';
 import { forgetSyncs } from '../../servers/launcher/power-cuts.ts';
@@ -25,7 +25,7 @@ import {
 import { withStartLock } from '../lock-files.ts';
 import { type GroupView, groupViews } from '../membership/pending-moves.ts';
 import { assertPortsFree, portsOfAddresses } from '../ports/port-blocks.ts';
-import { etcdCommand } from '../processes/etcd-program.ts';
+import { spawnEtcd } from '../processes/etcd-program.ts';
 import { lastLines } from '../processes/logs.ts';
 import { killLeftovers, killProcess, liveProcess, spawnNode } from '../processes/node-process.ts';
 import {
@@ -33,9 +33,9 @@ import {
   type PidRecord,
   readExitRecord,
   recordedProcess,
+  writeLastAction,
 } from '../processes/processes.ts';
 import {
-  confirmAddresses,
   hasProxy,
   namedPorts,
   proxyName,
@@ -64,33 +64,33 @@ const shownLines = 8;
 const initMsMax = 60_000;
 
 /**
- * Spawns the nodes in parallel. If one fails, kills the others. `limit` applies to the init steps of
- * servers.
+ * Spawns the nodes in parallel, and adds them to `started`, so that the caller has the others if one fails.
+ * `limit` applies to the init steps of servers.
  */
 export function startNodes(
   cluster: Cluster,
   names: readonly string[],
+  started: StartedNode[],
   limit: WaitLimit = { timeoutMs: initMsMax },
-): Promise<StartedNode[]> {
-  return withStartLock(cluster.paths, () => spawnAll(cluster, names, limit));
+): Promise<void> {
+  return withStartLock(cluster.paths, () => spawnAll(cluster, names, started, limit));
 }
 
 async function spawnAll(
   cluster: Cluster,
   names: readonly string[],
+  started: StartedNode[],
   limit: WaitLimit,
-): Promise<StartedNode[]> {
+): Promise<void> {
   const running = names.filter((name) => liveProcess(cluster.paths, name) !== null);
   if (running.length > 0) throw alreadyStarted(running);
   await killLeftovers(cluster.paths, names);
   await startProxy(cluster);
   const own = names.filter((name) => upstreamOf(cluster, name) === null);
   const spawned = await Promise.allSettled(own.map((name) => startNode(cluster, name, limit)));
-  const started = spawned.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : []));
+  started.push(...spawned.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : [])));
   const failed = spawned.find((one) => one.status === 'rejected');
-  if (failed === undefined) return started;
-  await killStarted(started);
-  throw failed.reason;
+  if (failed !== undefined) throw failed.reason;
 }
 
 async function startNode(cluster: Cluster, name: string, limit: WaitLimit): Promise<StartedNode> {
@@ -102,12 +102,7 @@ async function startNode(cluster: Cluster, name: string, limit: WaitLimit): Prom
   );
   const record = servers
     ? await startServer(cluster, name, limit)
-    : await spawnNode(cluster.paths, name, etcd && etcdCommand(cluster, name));
-  if (etcd)
-    await confirmAddresses(cluster.paths, [name]).catch(async (cause: unknown) => {
-      await killProcess(record);
-      throw cause;
-    });
+    : await (etcd ? spawnEtcd(cluster, name) : spawnNode(cluster.paths, name));
   return { name, record, tail: new Tail({ name, path }, offset), hasFullDisk };
 }
 
@@ -122,12 +117,11 @@ export async function waitUntilListening(
     ...limit,
     everyMs: pollMs,
     ask: () => {
-      assertAlive(cluster, nodes);
-      for (const node of pending)
-        if (hasStarted(node) || hasExitedAsExpected(cluster, node)) pending.delete(node);
+      for (const node of pending) if (hasStarted(node) || isGone(node)) pending.delete(node);
       return pending.size === 0 || null;
     },
   });
+  assertAlive(cluster, nodes);
   if (done !== null) return;
   const names = [...pending].map((node) => node.name);
   throw notReady(limit, [`${names.join(', ')} are not listening`], { reason: 'not-listening' });
@@ -167,7 +161,20 @@ export async function waitUntilReady(
   return haveFaultsEnded ? waitUntilReady(cluster, options) : { answers, isReady: false };
 }
 
-export async function killStarted(nodes: readonly StartedNode[]): Promise<void> {
+/** True if a dsys node or an etcd server failed for a reason of its own, such as its disk. */
+export function isFailureOfOneNode(cause: unknown): boolean {
+  if (!(cause instanceof DsysError)) return false;
+  const { code, details } = cause;
+  return code === 'storage-wiped' || (code === 'start-failed' && 'exit' in details);
+}
+
+/** Undoes a start. The nodes that were still running then count as stopped, not as crashed. */
+export async function killStarted(
+  { paths }: Cluster,
+  nodes: readonly StartedNode[],
+): Promise<void> {
+  for (const { name, record } of nodes.filter((node) => !isGone(node)))
+    writeLastAction(nodePaths(paths, name), record, { action: 'stop', signal: 'SIGKILL' });
   await Promise.all(nodes.map(({ record }) => killProcess(record)));
 }
 
@@ -208,12 +215,7 @@ function exitOf({ paths }: Cluster, { name, record }: StartedNode): ExitRecord |
 
 function assertAlive(cluster: Cluster, nodes: readonly StartedNode[]): void {
   const ended = nodes.find((node) => isGone(node) && !hasExitedAsExpected(cluster, node));
-  if (ended === undefined) return;
-  throw startFailed(
-    cluster,
-    ended,
-    nodes.filter((node) => node !== ended),
-  );
+  if (ended !== undefined) throw startFailed(cluster, ended);
 }
 
 function alreadyStarted(names: readonly string[]): DsysError {
@@ -225,12 +227,7 @@ function alreadyStarted(names: readonly string[]): DsysError {
   });
 }
 
-/** Creates the error for a failed start. `others` were started at the same time and will be killed. */
-function startFailed(
-  cluster: Cluster,
-  node: StartedNode,
-  others: readonly StartedNode[],
-): DsysError {
+function startFailed(cluster: Cluster, node: StartedNode): DsysError {
   const { name } = node;
   const paths = nodePaths(cluster.paths, name);
   const ending = lastLines(paths.log, reasonLines);
@@ -242,23 +239,9 @@ function startFailed(
   return new DsysError({
     code: 'start-failed',
     message: `${name} did not start: ${reason}${shown.join('\n    ')}`,
-    hint: hintAfter(known, others),
+    hint: known?.hint || advice`${dsys`doctor`} checks this machine`,
     details: { node: name, exit, log: paths.log, lastLines: lines },
   });
-}
-
-/**
- * Returns the hint for a failed start. If it suggests `dsys replace`, it first says to start the other nodes,
- * because that command needs them.
- */
-function hintAfter(exit: Pick<ExitRecord, 'hint'> | null, others: readonly StartedNode[]): Advice {
-  if (exit === null || exit.hint === '') return advice`${dsys`doctor`} checks this machine`;
-  const isReplacement = piecesOf(exit.hint).some(
-    (piece) => typeof piece !== 'string' && piece.dsys[0] === 'replace',
-  );
-  if (!isReplacement || others.length === 0) return exit.hint;
-  const names = others.map(({ name }) => name).join(',');
-  return advice`start the other nodes: ${dsys`start ${names}`}; then ${exit.hint}`;
 }
 
 /** Starts nodes and waits until they respond. Returns their pids. */
@@ -271,11 +254,11 @@ export async function bringUp(
   await assertPortsFree(names.flatMap((name) => portsOf(cluster, name)));
   const started: StartedNode[] = [];
   try {
-    started.push(...(await startNodes(cluster, names)));
+    await startNodes(cluster, names, started);
     await waitUntilBack(cluster, started, timeoutMs);
   } catch (cause) {
     const failure = diagnosed(cluster, cause);
-    await killStarted(started);
+    if (!isFailureOfOneNode(cause)) await killStarted(cluster, started);
     await stopIdleProxy(cluster);
     throw failure;
   }

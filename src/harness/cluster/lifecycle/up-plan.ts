@@ -52,6 +52,8 @@ export interface UpOptions extends Settings {
   readonly servers?: ServerFacts | undefined;
   readonly wait: WaitFor;
   readonly limit: WaitLimit;
+  /** True if no node may outlive the command. */
+  readonly foreground?: boolean;
 }
 
 export interface UpPlan {

@@ -1,6 +1,7 @@
 // `dsys up` creates or resumes a cluster and returns when it is ready. Faults outlast `dsys down`; if they
 // keep the cluster from getting ready, it is enough that the nodes run. If `up` fails, it kills the processes
-// that it started and deletes a new cluster.
+// that it started and deletes a new cluster. But if one node of an existing cluster cannot start, the others
+// keep running, because they are needed to repair it.
 
 import type { Db } from '../../../database/client/api.ts';
 import { DsysError } from '../../../foundation/errors.ts';
@@ -25,6 +26,7 @@ import type { ClusterReport } from '../status/report.ts';
 import type { WaitProgress } from '../wait-until.ts';
 import { createCluster, makeHome, removeCluster } from './create.ts';
 import {
+  isFailureOfOneNode,
   killStarted,
   removedAtStart,
   type StartedNode,
@@ -123,8 +125,7 @@ async function startAndWait(attempt: Attempt): Promise<UpResult> {
   const started: StartedNode[] = [];
   try {
     progress.begin(`starting ${nodesText(plan.start.length)}`);
-    const start = async (nodes: readonly string[]): Promise<void> =>
-      void started.push(...(await startNodes(cluster, nodes, limit)));
+    const start = (nodes: readonly string[]) => startNodes(cluster, nodes, started, limit);
     await (cluster.file.servers
       ? startInOrder(cluster, { nodes: plan.start, isNew: plan.create !== null }, limit, start)
       : start(plan.start));
@@ -152,7 +153,8 @@ async function startAndWait(attempt: Attempt): Promise<UpResult> {
     };
   } catch (cause) {
     const diagnosis = diagnosed(cluster, cause);
-    await killStarted(started);
+    const keepsRunning = plan.create === null && !attempt.foreground && isFailureOfOneNode(cause);
+    if (!keepsRunning) await killStarted(cluster, started);
     await stopIdleProxy(cluster);
     if (plan.create === null) throw diagnosis;
     const failure = cluster.file.servers ? withKeptLogs(cluster, cause) : cause;

@@ -5,6 +5,7 @@ import type { NodeStatus } from '../../../core/model/status.ts';
 import type { ProcessState } from '../../../database/faults/blame.ts';
 import { healAdvice, nodeSteps, onCluster } from '../../../database/faults/diagnosis.ts';
 import {
+  canReplaceNodes,
   type DiskLoss,
   hasLostQuorum,
   lastSnapshotAdvice,
@@ -60,7 +61,7 @@ export function withDiskLoss(
     : [loss.members];
   const needsRescue = groups.some((voters) => hasLostQuorum(loss, voters));
   // A node that refuses its disk suggests `dsys replace`, because it knows nothing of the other disks.
-  const isReplaceable = !needsRescue && !mayHaveLostQuorum(loss) && loss.algorithm === 'raft';
+  const isReplaceable = !needsRescue && !mayHaveLostQuorum(loss) && canReplaceNodes(loss);
   const nodes = report.nodes.map((node) =>
     isReplaceable || node.crash === null || !out.includes(node.name)
       ? node
