@@ -1,53 +1,20 @@
 // Connects `simulate` to the seed search: defines its plans and runs, and collects totals over all seeds.
 
 import { monotonicMs } from '../../foundation/real-time.ts';
-import { withOrigins } from '../runtime/origins.ts';
+import { inRuntime } from '../runtime/runtime.ts';
 import { consecutiveSeeds } from '../search/run-seeds.ts';
-import type { Family } from '../search/schedule.ts';
-import { type SearchResult, search } from '../search/search.ts';
-import { type Attempt, baselineSeed, type SearchTarget } from '../search/target.ts';
-import { type ProgramRunResult, runProgramPlan } from './execution/execution.ts';
+import { search } from '../search/search.ts';
+import { baselineSeed, type SearchTarget } from '../search/target.ts';
 import type { Observations } from './execution/injection/injection-points.ts';
 import type { ProgramPlan } from './plans/search-run.ts';
 import { simplerPlans } from './plans/shrink-faults.ts';
 import { Sweep } from './plans/sweep.ts';
 import { Progress } from './progress.ts';
+import { type ProgramRunResult, runProgramPlan } from './run-plan.ts';
 import type { Settings } from './settings.ts';
-import { CoverageCounts } from './verdicts/coverage.ts';
-import { ExcuseCounts } from './verdicts/excuse-counts.ts';
-import { expectSameInWorker, type Workers } from './workers/workers.ts';
-
-export type ProgramAttempt = Attempt<ProgramPlan, ProgramRunResult>;
-
-export type Finding = SearchResult<ProgramPlan, ProgramRunResult> & { readonly totals: Totals };
-
-/** What the runs of all seeds have done together. */
-class Totals {
-  seeds = 0;
-  failed = 0;
-  readonly excuses = new ExcuseCounts();
-  readonly coverage = new CoverageCounts();
-  /** For each label of `sometimes`, the number of seeds in which its condition was true. */
-  readonly situations = new Map<string, number>();
-  /** The labels for which each seed has been counted. */
-  readonly #counted = new WeakMap<Family, Set<string>>();
-
-  addRun(run: ProgramRunResult, family: Family): void {
-    const counted = this.#counted.get(family) ?? new Set();
-    this.seeds += Number(!this.#counted.has(family));
-    this.#counted.set(family, counted);
-    this.failed += Number(run.verdict === 'invalid' && !family.hasFailed);
-    this.excuses.add(run.excuses);
-    this.coverage.add(run, this.seeds);
-    // A run without a verdict has ended before its assertions, so it has not tested a situation even if it
-    // has reached it.
-    for (const [label, isReached] of Object.entries(run.situations)) {
-      const counts = isReached && run.verdict !== 'unknown' && !counted.has(label);
-      if (counts) counted.add(label);
-      this.situations.set(label, (this.situations.get(label) ?? 0) + Number(counts));
-    }
-  }
-}
+import type { NotedCall } from './test-runner.ts';
+import { type Finding, Totals } from './verdicts/search-verdict.ts';
+import { Workers } from './workers/workers.ts';
 
 /** A process has one simulated clock, so its runs must not overlap, even with those of a later search. */
 class Turns {
@@ -73,7 +40,23 @@ export function baselinePlan(): ProgramPlan {
   return { seed: baselineSeed, faults: [], withoutCluster: true };
 }
 
-export async function searchSeeds(settings: Settings, workers: Workers | null): Promise<Finding> {
+export async function searchSeeds(
+  { args, ...caller }: Omit<NotedCall, 'onFailure'>,
+  settings: Settings,
+): Promise<Finding> {
+  // Earlier tests of the file may have set something that this test depends on, so workers run them too.
+  const workers =
+    settings.workers > 1
+      ? new Workers(settings.workers, { ...caller, args: args('file') }, baselinePlan())
+      : null;
+  try {
+    return await inRuntime(() => runSeedsOn(workers, settings));
+  } finally {
+    await workers?.close();
+  }
+}
+
+async function runSeedsOn(workers: Workers | null, settings: Settings): Promise<Finding> {
   const { firstSeed, seedCount, budgetMs, keepGoing, hasChosenSeed } = settings;
   const totals = new Totals();
   const progress = new Progress(settings);
@@ -126,15 +109,4 @@ export async function searchSeeds(settings: Settings, workers: Workers | null): 
 
 function observationsOf({ points, durationsMs, elapsedMs, behaviors }: Observations): Observations {
   return { points, durationsMs, elapsedMs, behaviors };
-}
-
-/** Runs the plan again to add its counterexample, whose source lines are too slow to collect in every run. */
-export async function explain(
-  { plan, run }: ProgramAttempt,
-  settings: Settings,
-): Promise<ProgramAttempt> {
-  const again = await withOrigins(() => runProgramPlan(plan, settings, { detail: 'explained' }));
-  if (settings.workers > 1) expectSameInWorker(plan.seed, again, run);
-  // A worker cannot send what the program has thrown.
-  return { plan, run: { ...run, story: again.story, cause: run.cause ?? again.cause } };
 }

@@ -2,6 +2,8 @@
 // place that have had the fewest of them go first, so the search follows a chain of error handlers before it
 // tries all faults in the first one.
 
+import { scheduleTuning } from './tuning.ts';
+
 /** A plan that repeats the beginning of a run, and then has another fault. */
 export interface Extension<Plan> {
   readonly plan: Plan;
@@ -15,12 +17,6 @@ export interface Extension<Plan> {
   readonly promise: number;
 }
 
-/** The limits keep the memory flat if a program never stops showing new behavior. */
-const waitingMax = 500;
-const triedMax = 20_000;
-/** How many tries anywhere after a behavior lower a rank as much as one try at the same place. */
-const triesPerBehavior = 4;
-
 export class Corpus<Item extends Extension<unknown>> {
   readonly #waiting = new Map<string, Item>();
   /** How many extensions have been taken, for each of their `keysOf`. */
@@ -30,8 +26,8 @@ export class Corpus<Item extends Extension<unknown>> {
     const { fault } = keysOf(item);
     if (this.#waiting.has(fault) || this.#tried.has(fault)) return;
     this.#waiting.set(fault, item);
-    if (this.#waiting.size < 2 * waitingMax) return;
-    for (const [key] of this.#ranked().slice(waitingMax)) this.#waiting.delete(key);
+    if (this.#waiting.size < 2 * scheduleTuning.waitingMax) return;
+    for (const [key] of this.#ranked().slice(scheduleTuning.waitingMax)) this.#waiting.delete(key);
   }
 
   /** Removes and returns the extension with the highest rank, if that is at least `rankMin`. */
@@ -45,7 +41,7 @@ export class Corpus<Item extends Extension<unknown>> {
   markTried(item: Item): void {
     const keys = keysOf(item);
     this.#waiting.delete(keys.fault);
-    if (this.#tried.size > triedMax) this.forgetTried();
+    if (this.#tried.size > scheduleTuning.triedMax) this.forgetTried();
     for (const key of Object.values(keys)) this.#tried.set(key, this.#triesOf(key) + 1);
   }
 
@@ -61,7 +57,8 @@ export class Corpus<Item extends Extension<unknown>> {
   #ranked(): readonly (readonly [key: string, rank: number, item: Item])[] {
     return Array.from(this.#waiting, ([key, item]) => {
       const { behavior, place } = keysOf(item);
-      const tries = this.#triesOf(place) + this.#triesOf(behavior) / triesPerBehavior;
+      const tries =
+        this.#triesOf(place) + this.#triesOf(behavior) / scheduleTuning.triesPerBehavior;
       return [key, item.promise / (1 + tries), item] as const;
     }).sort(([, a], [, b]) => b - a);
   }

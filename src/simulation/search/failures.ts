@@ -9,13 +9,12 @@ import {
   type SearchPlan,
   type SearchTarget,
 } from './target.ts';
+import { shrinkTuning } from './tuning.ts';
 
 export interface FailureKind<Plan, Run> extends Attempt<Plan, Run> {
   /** How many seeds have failed in this way. */
   count: number;
 }
-
-const shrinkRunsMax = 100;
 
 /** The kinds of faults that have taken effect in a run. */
 export function faultKindsOf({ evidence }: RunResult): readonly string[] {
@@ -118,7 +117,7 @@ export class Failures<Plan extends SearchPlan, Run extends RunResult> {
       fewerFaults,
       firstOf(() => target.variants?.(best, this.#baseline.run)),
     ];
-    await shrink(failure.plan, reducers, { fails, runsMax: shrinkRunsMax });
+    await shrink(failure.plan, reducers, { fails, runsMax: shrinkTuning.shrinkRunsMax });
     return best;
   }
 }

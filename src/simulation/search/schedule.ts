@@ -6,6 +6,7 @@
 
 import { Corpus, type Extension } from './corpus.ts';
 import type { Schedule } from './run-seeds.ts';
+import { scheduleTuning } from './tuning.ts';
 
 export interface Family {
   readonly seed: string;
@@ -29,16 +30,6 @@ interface ScheduleOptions {
 
 type ExtensionJob<Plan> = Extension<Plan> & { readonly family: Family };
 
-/** Until the sweep is complete, only extensions of this rank may delay it. */
-const urgentRank = 4;
-const creditMax = 3;
-/** After this many seeds, places get their faults again. */
-const seedsPerRound = 200;
-/** The search learns sooner with a short lookahead, and keeps more workers busy with a long one. */
-const lookaheadMin = 4;
-const lookaheadMax = 256;
-const resultsPerLookahead = 16;
-
 export class SearchSchedule<Plan> implements Schedule<Job<Plan>> {
   readonly #seeds: Iterator<string>;
   readonly #corpus = new Corpus<ExtensionJob<Plan>>();
@@ -59,7 +50,10 @@ export class SearchSchedule<Plan> implements Schedule<Job<Plan>> {
   }
 
   lookahead(): number {
-    return Math.min(lookaheadMin + Math.floor(this.#results / resultsPerLookahead), lookaheadMax);
+    return Math.min(
+      scheduleTuning.lookaheadMin + Math.floor(this.#results / scheduleTuning.resultsPerLookahead),
+      scheduleTuning.lookaheadMax,
+    );
   }
 
   next(): Job<Plan> | undefined {
@@ -87,7 +81,7 @@ export class SearchSchedule<Plan> implements Schedule<Job<Plan>> {
       if (this.#results < this.#jobs) return undefined;
       this.#isInFirstFamily = false;
     }
-    const rankMin = this.#seedCount < this.#options.sweepSeeds ? urgentRank : 0;
+    const rankMin = this.#seedCount < this.#options.sweepSeeds ? scheduleTuning.urgentRank : 0;
     const extension = this.#credit > 0 ? this.#corpus.take(rankMin) : undefined;
     if (extension === undefined) return this.#nextSeed();
     this.#credit -= 1;
@@ -97,9 +91,9 @@ export class SearchSchedule<Plan> implements Schedule<Job<Plan>> {
   #nextSeed(): Job<Plan> | undefined {
     const { done, value: seed } = this.#seeds.next();
     if (done) return undefined;
-    this.#credit = Math.min(this.#credit + 1, creditMax);
+    this.#credit = Math.min(this.#credit + 1, scheduleTuning.creditMax);
     const index = this.#seedCount++;
-    if (this.#seedCount % seedsPerRound === 0) this.#corpus.forgetTried();
+    if (this.#seedCount % scheduleTuning.seedsPerRound === 0) this.#corpus.forgetTried();
     return { family: { seed, index, hasFailed: false }, extension: null };
   }
 }

@@ -28,6 +28,7 @@ import {
   type SearchPlan,
   type SearchTarget,
 } from './target.ts';
+import { searchTuning } from './tuning.ts';
 
 /**
  * The result of a search. Its plan and run are those of the simplest failure, or else of a run that shows the
@@ -70,10 +71,6 @@ interface Executed<Plan, Run> extends Attempt<Plan, Run> {
   readonly again: Run | null;
 }
 
-/** Every this many seeds, a passing run is repeated to check that it is deterministic. */
-const repeatEvery = 25;
-/** A search that keeps going ends when it has found this many kinds of failures. */
-const failureKindsMax = 20;
 /** How many runs for each seed must reach a verdict for the search to have one. */
 const decidedShareMin = 0.1;
 
@@ -174,7 +171,7 @@ class Search<Plan extends SearchPlan, Run extends RunResult> {
       schedule.onResult(job, extensions ?? []);
       if (isFirstFailure && !keepGoing) return attempt;
       if (isFirstFailure) await this.#failures.add(attempt);
-      if (this.#failures.kinds.length === failureKindsMax || isOutOfTime?.()) break;
+      if (this.#failures.kinds.length === searchTuning.failureKindsMax || isOutOfTime?.()) break;
     }
     return null;
   }
@@ -189,7 +186,7 @@ class Search<Plan extends SearchPlan, Run extends RunResult> {
     const plan = target.planOf?.(run) ?? given;
     // A failure is repeated before it is shrunk.
     const repeats =
-      job.extension === null && index % repeatEvery === 0 && run.verdict !== 'invalid';
+      job.extension === null && index % searchTuning.repeatEvery === 0 && run.verdict !== 'invalid';
     const again = repeats ? await (target.repeat?.(plan) ?? target.run(plan, isBaseline)) : null;
     return { job, plan, run, again };
   }

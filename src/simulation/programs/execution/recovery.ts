@@ -42,12 +42,19 @@ interface Server {
   isReplaced: boolean;
 }
 
-export class Servers {
+interface MissingServer {
+  readonly program: string;
+  readonly what: string;
+}
+
+export class Recovery {
+  /** Empty except after the fault-free run. The other runs get the roles from their plan. */
+  learnedRoles: ServerRoles = {};
   readonly #history: FaultHistory;
   #roles: ServerRoles;
   readonly #servers = new Map<string, Server>();
-  /** For each program that has crashed long after the faults, the server that refused it. */
-  readonly #waitsFor = new Map<string, string>();
+  /** The programs that are waiting for servers to listen again. The empty name stands for the run itself. */
+  readonly #waiters = new Set<string>();
   #listeners: (() => void)[] = [];
 
   constructor(history: FaultHistory, roles: ServerRoles) {
@@ -69,11 +76,8 @@ export class Servers {
     });
   }
 
-  /**
-   * Called at the end of the fault-free run. Returns which servers are permanent and which stop by
-   * themselves.
-   */
-  learnRoles(): ServerRoles {
+  /** Called at the end of the fault-free run, to learn which servers stop by themselves. */
+  learnRoles(): void {
     const names = (isListening: boolean) =>
       [...this.#servers.values()]
         .filter(({ host, opened }) => opened.size > 0 && host.isListening === isListening)
@@ -84,7 +88,7 @@ export class Servers {
       ...(temporaryServers.length > 0 && { temporaryServers }),
       ...(permanentServers.length > 0 && { permanentServers }),
     };
-    return this.#roles;
+    this.learnedRoles = this.#roles;
   }
 
   onListen(program: string): void {
@@ -133,20 +137,30 @@ export class Servers {
     for (const { lost } of this.#servers.values()) lost.clear();
   }
 
-  /** Resolves when some program begins to listen. */
-  nextListen(): Promise<void> {
-    return new Promise((resolve) => this.#listeners.push(resolve));
+  /** Waits until all servers but the waiter listen again. The watchdog ends a wait that takes too long. */
+  async untilAllListen(waiter = ''): Promise<void> {
+    this.#waiters.add(waiter);
+    while (this.describeMissing(waiter) !== null)
+      await new Promise<void>((resolve) => this.#listeners.push(resolve));
+    this.#waiters.delete(waiter);
   }
 
-  isMissing(program: string): boolean {
-    return this.#describe(this.#serverOf(program)) !== null;
+  /** The missing server that somebody is waiting for, if any. */
+  get awaited(): MissingServer | null {
+    const [waiter] = this.#waiters;
+    return waiter === undefined ? null : this.describeMissing(waiter);
+  }
+
+  /** True if the test has ended, and the run continues only to see whether other servers recover. */
+  isBystander(program: string): boolean {
+    return this.#waiters.has('') && this.#describe(this.#serverOf(program)) === null;
   }
 
   /**
    * Describes a server that is not listening yet, or returns null if all are. `except` names a program to
    * ignore.
    */
-  describeMissing(except = ''): { readonly program: string; readonly what: string } | null {
+  describeMissing(except = ''): MissingServer | null {
     for (const [program, server] of this.#servers) {
       const what = program === except ? null : this.#describe(server);
       if (what !== null) return { program, what };
@@ -177,18 +191,6 @@ export class Servers {
     // port that the system chooses is different after each restart.
     if (!portsOf(server.opened).has(closedPort) && !server.host.hasChosen(closedPort))
       server.promised.add(closedPort);
-  }
-
-  /**
-   * Can a crash long after the faults be excused? Only if a server that is still recovering refused the
-   * connection, and that server is not itself waiting for this program, directly or indirectly.
-   */
-  excuseLateCrash(program: string, { resource, closedPort }: Cause): boolean {
-    if (closedPort === undefined || resource === null) return false;
-    for (let next: string | undefined = resource; next; next = this.#waitsFor.get(next))
-      if (next === program) return false;
-    this.#waitsFor.set(program, resource);
-    return true;
   }
 
   #serverOf(program: string): Server {

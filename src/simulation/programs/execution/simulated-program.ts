@@ -3,89 +3,41 @@
 
 import { seededRandom } from '../../../core/model/random.ts';
 import type { Db } from '../../../database/client/api.ts';
-import type { DsysError } from '../../../foundation/errors.ts';
-import { wrongArgument } from '../../../foundation/input/arguments.ts';
 import type { CallFault } from '../../../verification/faults/planned-fault.ts';
 import type { Host } from '../../network/host.ts';
-import type { Network } from '../../network/network.ts';
 import { ProcessSockets } from '../../network/process-sockets.ts';
 import { type Guest, outside } from '../../runtime/guest.ts';
-import type { UseLog } from '../../runtime/leftover-state.ts';
 import { originHere, trackOrigins, waitingAt } from '../../runtime/origins.ts';
-import type { Scheduler } from '../../runtime/scheduler.ts';
-import type { FaultSite, Location, ProgramEvent, Step } from '../../trace/steps.ts';
-import { clockReadBy } from '../plans/behavior.ts';
-import type { FileProgram, Settings } from '../settings.ts';
-import type { FaultName, Program, World } from '../types.ts';
+import type { FaultSite, Location, ProgramEvent } from '../../trace/steps.ts';
+import type { FileProgram } from '../settings.ts';
+import type { FaultName, Program } from '../types.ts';
 import { setWorld } from './current-world.ts';
-import type { Conditions } from './eventually.ts';
 import { bugInLog } from './excuses/bugs.ts';
 import { type Decision, Excuses } from './excuses/excuses.ts';
-import type { FaultHistory } from './excuses/fault-history.ts';
 import { LoggedBugs } from './excuses/logged-bugs.ts';
 import { ClientSite, retiredClient } from './injection/client-site.ts';
 import { FileSite } from './injection/file-site.ts';
-import { classOf, type InjectionPoint } from './injection/injection-points.ts';
+import { classOf, clockReadBy, type InjectionPoint } from './injection/injection-points.ts';
 import { NetworkSite } from './injection/network-site.ts';
 import type { SiteContext } from './injection/site.ts';
 import { launch } from './launch.ts';
-import type { Machine, Machines, Resident } from './machines.ts';
-import type { Servers } from './recovery.ts';
-import type { ServiceProgram, UsageObserver } from './services/service.ts';
-import { type ServiceName, serviceNames, services } from './services/services.ts';
-import type { SimulatedCluster } from './simulated-cluster.ts';
+import type { Machine, Resident } from './machines.ts';
+import { describeEnd, type ProcessEnd } from './process-end.ts';
+import type { RunState } from './run-state.ts';
+import type { ServiceProgram } from './services/service.ts';
+import { services } from './services/services.ts';
+import { type Controls, createWorld } from './world.ts';
 
-/** What the programs of a run share. */
-export interface RunContext extends Pick<SiteContext, 'onOperation' | 'noteDuration'> {
-  readonly seed: string;
-  readonly settings: Settings;
-  readonly scheduler: Scheduler;
-  readonly network: Network;
-  readonly history: FaultHistory;
-  readonly servers: Servers;
-  readonly machines: Machines;
-  readonly conditions: Conditions;
-  readonly aheadMs: number;
-  /** True if the steps of the run are recorded with their source locations. */
-  readonly isExplained: boolean;
-  readonly isHealed: boolean;
-  readonly uses: UseLog | null;
-  readonly usages: readonly UsageObserver[];
-  /**
-   * Returns the cluster. If the run has none, returns null and ends the run so that it can restart with
-   * one.
-   */
-  needCluster(): SimulatedCluster | null;
-  wallMs(): number;
-  advance(time: string | number): Promise<void>;
-  record(step: Omit<Step, 't'>): void;
-  /** Counts a visit, and returns the faults that it triggers. */
-  reach(point: InjectionPoint): readonly CallFault[];
-  /** Notes something that a program has done, and that no step shows. */
-  onBehavior(behavior: string): void;
-  sometimes(label: string, isReached: boolean): void;
-  onFault(kind: FaultName, program: string, durationMs: number, delayMs?: number): void;
-  /** Called when a process has ended. The run decides whether to fail or to restart it. */
-  onProcessEnd(program: SimulatedProgram, end: ProcessEnd): void;
-  /** Called for a bug that did not end the process, such as a logged assertion failure. */
-  onBug(program: SimulatedProgram, error: Error): void;
-  programNamed(name: string): SimulatedProgram | undefined;
-  onRefusal(error: DsysError): void;
-  onLoggedRefusal(program: SimulatedProgram, error: DsysError): void;
-  crash(target: string): Promise<void>;
-  heal(caller: SimulatedProgram): Promise<void>;
-  finished(names: readonly string[], caller: SimulatedProgram): Promise<void>;
-}
-
-/** An error that nothing has caught, or an exit with a code other than 0. */
-export interface ProcessEnd extends Decision {
-  /** The exit code, or null for an uncaught error. */
-  readonly exitCode: number | null;
-  readonly startMs: number;
+/** All that a program needs from the execution that has started it. */
+export interface ProgramOwner {
+  /** Passed on to the user's code. */
+  readonly controls: Controls;
+  onEnd(program: SimulatedProgram, end: ProcessEnd): void;
+  /** The `shutdownFault` of another program. */
+  shutdownOf(name: string): FaultName | null;
 }
 
 interface Process {
-  readonly startMs: number;
   readonly guest: Guest;
   readonly site: SiteContext;
   readonly sockets: ProcessSockets;
@@ -97,16 +49,15 @@ interface Process {
 
 const awaitedMax = 3;
 
-const serviceUrls = Object.fromEntries(
-  serviceNames.map((name) => [`${name}Url`, services[name].url]),
-) as Record<`${ServiceName}Url`, string>;
-
 export class SimulatedProgram implements Resident {
   readonly name: string;
   /** Resolves when its function has first returned, or its file has first listened or exited. */
   readonly returned: Promise<void>;
+  /** When its latest process started. */
+  startMs = 0;
   readonly #program: Program | FileProgram;
-  readonly #context: RunContext;
+  readonly #run: RunState;
+  readonly #owner: ProgramOwner;
   readonly #service: ServiceProgram | null;
   readonly #host: Host;
   readonly #machine: Machine;
@@ -117,17 +68,23 @@ export class SimulatedProgram implements Resident {
   /** Resumes the paused program, or restarts the crashed one. Null while it is running. */
   #recover: (() => void) | null = null;
 
-  constructor(name: string, program: Program | FileProgram | ServiceProgram, context: RunContext) {
+  constructor(
+    name: string,
+    program: Program | FileProgram | ServiceProgram,
+    run: RunState,
+    owner: ProgramOwner,
+  ) {
     this.name = name;
     this.#program =
       'serve' in program
         ? (world) => program.serve(world, (this.#process as Process).site)
         : program;
-    this.#context = context;
+    this.#run = run;
+    this.#owner = owner;
     this.#service = 'serve' in program ? program : null;
-    this.#host = context.network.addHost(name);
-    context.servers.add(this.#host);
-    this.#machine = context.machines.place(name, this);
+    this.#host = run.network.addHost(name);
+    run.recovery.add(this.#host);
+    this.#machine = run.machines.place(name, this);
     this.returned = new Promise((resolve) => {
       this.#onReturn = resolve;
     });
@@ -148,38 +105,37 @@ export class SimulatedProgram implements Resident {
   }
 
   start(): void {
-    const context = this.#context;
+    const run = this.#run;
     this.#starts += 1;
+    this.startMs = run.scheduler.nowMs;
     if (this.#starts > 1) this.#record({ kind: 'restart' });
     const excuses = new Excuses({
       program: this.name,
-      scheduler: context.scheduler,
-      history: context.history,
+      scheduler: run.scheduler,
+      history: run.history,
       canExit: typeof this.#program !== 'function',
-      onShutdown: (fault) => context.servers.onDown(this.name, fault),
+      onShutdown: (fault) => run.recovery.onDown(this.name, fault),
       isListening: () => this.#host.isListening,
     });
-    const loggedBugs = new LoggedBugs(context.scheduler, (error) => context.onBug(this, error));
+    const loggedBugs = new LoggedBugs(run.scheduler, (error) => this.#onBug(error));
     const pid = this.#machine.processes?.createPid();
     const guest = this.#launch(excuses, loggedBugs, pid);
     const site = this.#siteOf(guest, excuses);
     const observer = new NetworkSite(site, {
-      network: context.network,
+      network: run.network,
       host: this.name,
-      servers: context.servers,
+      recovery: run.recovery,
       onListen: (port) => this.#onListen(site, port),
       onOpen: (target) => {
-        for (const usage of context.usages) usage.onConnect(this.name, target);
+        for (const usage of run.usages) usage.onConnect(this.name, target);
       },
       onServerError: (status) => loggedBugs.onServerError(status),
-      shutdownOf: (name) =>
-        context.history.isHealed ? null : (context.programNamed(name)?.shutdownFault ?? null),
+      shutdownOf: (name) => (run.history.isHealed ? null : this.#owner.shutdownOf(name)),
     });
     const process: Process = {
-      startMs: context.scheduler.nowMs,
       guest,
       site,
-      sockets: new ProcessSockets(guest, context.network, this.#host, observer),
+      sockets: new ProcessSockets(guest, run.network, this.#host, observer),
       clients: null,
       isLoaded: false,
       hasListened: false,
@@ -189,8 +145,15 @@ export class SimulatedProgram implements Resident {
     excuses.errors.onAssertion = (error) => loggedBugs.onAssertion(error);
     if (pid !== undefined) this.#machine.processes?.add(guest, pid, () => this.#isRunning);
     this.#machine.disk.mount(guest, new FileSite(site, this.#machine, this.name));
-    setWorld(guest, this.#worldOf(process));
-    if (context.isExplained && !this.#isService) trackOrigins(guest);
+    const connect = () => this.#connect(process);
+    const own = {
+      name: this.name,
+      starts: this.#starts,
+      dir: this.#machine.disk.directory,
+      connect,
+    };
+    setWorld(guest, createWorld(guest, own, run, this.#owner.controls));
+    if (run.isExplained && !this.#isService) trackOrigins(guest);
   }
 
   /**
@@ -198,11 +161,11 @@ export class SimulatedProgram implements Resident {
    * programs.
    */
   crash(forMs: number, fault: FaultName, event: ProgramEvent, location: Location = null): void {
-    const { history, network, servers } = this.#context;
+    const { history, network, recovery } = this.#run;
     if (this.#process === null) return;
     this.#record(event, location);
     history.markBroken(network.connectionsOf(this.name), fault);
-    servers.onDown(this.name, fault);
+    recovery.onDown(this.name, fault);
     this.stop();
     this.#recoverAfter(forMs, () => this.start());
   }
@@ -238,7 +201,7 @@ export class SimulatedProgram implements Resident {
   recordWhatItAwaits(): void {
     if (this.#process === null || this.#isService) return;
     const { guest, clients, sockets } = this.#process;
-    const requests = this.#context.network
+    const requests = this.#run.network
       .connectionsOf(this.name)
       .flatMap(({ hosts, unanswered }) => (hosts[0] === this.name ? unanswered : []));
     for (const call of clients?.openCalls.slice(0, awaitedMax) ?? [])
@@ -259,23 +222,24 @@ export class SimulatedProgram implements Resident {
 
   /** Starts a process. The callbacks that are passed here are not called before its first event. */
   #launch(excuses: Excuses, loggedBugs: LoggedBugs, pid: number | undefined): Guest {
-    const context = this.#context;
+    const run = this.#run;
     const usesHostModules = typeof this.#program === 'function' && !this.#isService;
     return launch(this.#program, {
-      scheduler: context.scheduler,
-      random: seededRandom(`${context.seed}/program/${this.name}/${this.#starts}`),
+      scheduler: run.scheduler,
+      random: seededRandom(`${run.seed}/program/${this.name}/${this.#starts}`),
       env: Object.assign(
         { DSYS_DIR: this.#machine.disk.directory },
-        ...Array.from(context.settings.services.keys(), (name) => services[name].variables),
+        ...Array.from(run.settings.services.keys(), (name) => services[name].variables),
       ),
-      ...(context.uses && usesHostModules && { uses: context.uses }),
+      ...(run.uses && usesHostModules && { uses: run.uses }),
       ...(pid !== undefined && { pid }),
-      addons: context.settings.addons,
-      wallMs: () => context.wallMs() + this.#machine.clockOffMs,
+      addons: run.settings.addons,
+      wallMs: () => run.wallMs() + this.#machine.clockOffMs,
       log: (line) => {
         this.#record({ kind: 'log', line }, originHere());
         const refusal = this.#process?.guest.findRefusalIn(line);
-        if (refusal !== undefined) context.onLoggedRefusal(this, refusal);
+        if (refusal !== undefined)
+          run.loggedRefusal ??= { program: this.name, text: `${refusal.message}; ${refusal.hint}` };
         const bug = bugInLog(line);
         if (bug === null) return;
         const isAfterFault = excuses.events.current !== null;
@@ -287,9 +251,9 @@ export class SimulatedProgram implements Resident {
       onSchedule: (ms) => excuses.events.watch(ms),
       onUncaught: (error) => excuses.errors.add(error, true),
       onError: (error) => this.#onEnd(null, () => excuses.decideError(error)),
-      onRefusal: (error) => context.onRefusal(error),
-      onFirstClockRead: () => context.onBehavior(clockReadBy(this.name)),
-      onTimerSet: (ms) => this.#isService || context.noteDuration(ms),
+      onRefusal: (error) => run.abort(error),
+      onFirstClockRead: () => run.chooser.onBehavior(clockReadBy(this.name)),
+      onTimerSet: (ms) => this.#isService || run.visits.noteDuration(ms),
       onTimer: (ms) => this.#onTimer(ms),
       onLoaded: () => this.#onProgress('isLoaded'),
       onExitCode: () => excuses.onExitCode(),
@@ -311,13 +275,13 @@ export class SimulatedProgram implements Resident {
    * no requests may have no other such point, so its restart would never be tested.
    */
   #onListen(site: SiteContext, port: number | string): void {
-    this.#context.servers.onListen(this.name);
+    this.#run.recovery.onListen(this.name);
     this.#onProgress('hasListened');
     if (this.#isService || this.name === 'test' || this.name === 'setup') return;
     // Leave the port out of the name, because it may differ between runs.
     const name = `${this.name}: listen`;
     // Crash in a separate event, so that the program can finish starting first.
-    for (const fault of this.#context.reach({
+    for (const fault of this.#run.reach({
       name,
       kinds: this.#crashes,
       site: { kind: 'listen' },
@@ -326,7 +290,7 @@ export class SimulatedProgram implements Resident {
   }
 
   #onFinish(): void {
-    if (this.#process?.site.excuses.pendingFailure) this.#context.servers.onGiveUp(this.name);
+    if (this.#process?.site.excuses.pendingFailure) this.#run.recovery.onGiveUp(this.name);
     this.#record({ kind: 'exit', code: 0 });
     this.stop();
     this.#onReturn();
@@ -342,9 +306,15 @@ export class SimulatedProgram implements Resident {
     const decided = decide();
     process.guest.kill();
     void decided.then((decision) => {
-      if (this.#process === process)
-        this.#context.onProcessEnd(this, { ...decision, exitCode, startMs: process.startMs });
+      if (this.#process === process) this.#owner.onEnd(this, { ...decision, exitCode });
     });
+  }
+
+  /** Called for a bug that did not end the process, such as a logged assertion failure. */
+  #onBug(error: Error): void {
+    const { ending, step } = describeEnd(this.name, { error, exitCode: null });
+    this.#run.record(step);
+    this.#run.end(ending);
   }
 
   #recoverAfter(ms: number, work: () => void): void {
@@ -354,85 +324,45 @@ export class SimulatedProgram implements Resident {
       work();
     };
     this.#recover = recover;
-    this.#context.scheduler.after(ms, recover);
+    this.#run.scheduler.after(ms, recover);
   }
 
   #siteOf(guest: Guest, excuses: Excuses): SiteContext {
-    const context = this.#context;
+    const run = this.#run;
     return {
       guest,
-      history: context.history,
+      history: run.history,
       excuses,
       reach: (point) => this.#reach(point),
       hitProcess: (fault, site, location) => {
-        if (guest.isAlive && !context.isHealed) outside(() => this.#hit(fault, site, location));
+        if (guest.isAlive && !run.isHealed) outside(() => this.#hit(fault, site, location));
       },
-      onFault: (kind, durationMs, delayMs) => context.onFault(kind, this.name, durationMs, delayMs),
-      onOperation: (error) => this.#isService || context.onOperation(error),
-      noteDuration: (ms) => this.#isService || context.noteDuration(ms),
+      onFault: (kind, durationMs, delayMs) => run.onFault(kind, this.name, durationMs, delayMs),
+      onOperation: (error) => this.#isService || run.onOperation(error),
+      noteDuration: (ms) => this.#isService || run.visits.noteDuration(ms),
       record: (event, location = null, who = this.name) => {
         const isHidden = who === this.name && this.#isService && event.kind === 'network-failure';
-        if (!isHidden) context.record({ who, event, location });
+        if (!isHidden) run.record({ who, event, location });
       },
     };
-  }
-
-  #worldOf(process: Process): World {
-    const context = this.#context;
-    const { guest } = process;
-    // Runs `work` outside the guest, and then returns to the program in one of the guest's events. That way,
-    // the program does not continue while it is paused or after it has crashed.
-    const ask = (work: () => Promise<void>) => outside(work).then(() => guest.sleep(0));
-    const world: World = {
-      seed: Number(context.seed),
-      name: this.name,
-      starts: this.#starts,
-      dir: this.#machine.disk.directory,
-      ...serviceUrls,
-      connect: () => this.#connect(process),
-      async sleep(ms) {
-        if (typeof ms !== 'number' || Number.isNaN(ms))
-          throw wrongArgument('the time to sleep', 'a number', ms);
-        await new Promise<void>((resolve) => guest.setTimer(Math.max(1, Math.ceil(ms)), resolve));
-      },
-      crash: (target = this.name === 'test' ? 'leader' : this.name) =>
-        ask(() => context.crash(target)),
-      advance: (time) => ask(() => context.advance(time)),
-      heal: () => ask(() => context.heal(this)),
-      finished: (...names) => ask(() => context.finished(names, this)),
-      eventually: (label, condition) =>
-        context.conditions.waitFor(guest, this.name, label, condition),
-      sometimes(label, condition) {
-        if (typeof label !== 'string') throw wrongArgument('the label', 'a string', label);
-        if (guest.isAlive) context.sometimes(label, Boolean(condition));
-      },
-    };
-    for (const name of serviceNames) {
-      if (context.settings.services.has(name)) continue;
-      const get = (): never => {
-        throw guest.refuse(services[name].title, `pass the option ${name}: true`);
-      };
-      Object.defineProperty(world, `${name}Url`, { get, enumerable: false });
-    }
-    return world;
   }
 
   async #connect(process: Process): Promise<Db> {
-    const context = this.#context;
-    const cluster = context.needCluster();
+    const run = this.#run;
+    const cluster = run.needCluster();
     if (cluster === null) return retiredClient;
-    process.clients ??= new ClientSite(process.site, cluster, context.scheduler);
+    process.clients ??= new ClientSite(process.site, cluster, run.scheduler);
     this.#clients += 1;
     // Client names must be short and have no special characters.
     const id = process.guest.random.stream('client').below(2 ** 32);
     const name = `${this.name.replaceAll(/\W/g, '').slice(0, 20)}-${id}-${this.#clients}`;
-    const aheadMs = () => context.aheadMs;
+    const aheadMs = () => run.aheadMs;
     return process.clients[this.#isService ? 'connectUntraced' : 'connect'](name, aheadMs);
   }
 
   #reach({ name, group = name, kinds, ...others }: InjectionPoint): readonly CallFault[] {
     if (this.name === 'setup') return [];
-    return this.#context.reach({
+    return this.#run.reach({
       name: `${this.name}: ${name}`,
       group: `${this.name}: ${group}`,
       kinds: [...kinds, ...this.#processFaults()],
@@ -467,7 +397,7 @@ export class SimulatedProgram implements Resident {
     const event = { kind: 'program-fault', fault, site } as const;
     const kind = processFaultNames[effect.kind];
     if (kind === undefined || (kind === 'power-cut' && !this.#machine.canLosePower)) return;
-    this.#context.onFault(kind, this.name, durationMs);
+    this.#run.onFault(kind, this.name, durationMs);
     if (kind === 'power-cut') sockets.cutPower(durationMs);
     if (kind === 'pause' || kind === 'skew') this.#record(event, location);
     else this.crash(durationMs, kind, event, location);
@@ -494,7 +424,7 @@ export class SimulatedProgram implements Resident {
   }
 
   #record(event: ProgramEvent, location: Location = null): void {
-    this.#context.record({ who: this.name, event, location });
+    this.#run.record({ who: this.name, event, location });
   }
 }
 

@@ -2,13 +2,9 @@
 
 import { DsysError } from '../../../foundation/errors.ts';
 import { faultName } from '../../../foundation/faults/kinds.ts';
-import {
-  countsOf,
-  type Evidence,
-  noEvidence,
-  withContext,
-} from '../../../verification/checkers/evidence.ts';
+import { countsOf } from '../../../verification/checkers/evidence.ts';
 import type { FaultName } from '../types.ts';
+import type { Counts } from './contract.ts';
 
 export class Tally {
   /** For each label of `sometimes`, whether its condition has been true. */
@@ -39,17 +35,11 @@ export class Tally {
     this.situations[label] ||= isReached;
   }
 
-  /**
-   * Returns the evidence of this run. Every operation counts as checked, because no history checker is
-   * involved: the test's own assertions do the checking.
-   */
-  evidence(requested: readonly string[], ofCluster: Readonly<Record<string, number>>): Evidence {
+  counts(ofCluster: Counts['faults']): Counts {
     const more = Object.entries(ofCluster).flatMap(([kind, count]) =>
       Array<string>(count).fill(faultName(kind)),
     );
-    const faults = { requested, effective: countsOf([...this.#faults, ...more]) };
-    const operations = this.#operations;
-    const answered = this.#answered;
-    return withContext({ ...noEvidence, operations, answered, checked: operations }, { faults });
+    const faults = countsOf([...this.#faults, ...more]);
+    return { operations: this.#operations, answered: this.#answered, faults };
   }
 }

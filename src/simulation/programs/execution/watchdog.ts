@@ -7,7 +7,7 @@ import type { Scheduler } from '../../runtime/scheduler.ts';
 import { formatProgramEvent } from '../../trace/format-step.ts';
 import type { Step } from '../../trace/steps.ts';
 
-interface WatchdogOptions {
+export interface WatchdogOptions {
   readonly scheduler: Scheduler;
   readonly timeMs: number;
   /** Called when the faults have kept the programs busy for too long and must be ended. */

@@ -38,10 +38,6 @@ export function behaviorOf({ who, event }: Step): string | null {
   }
 }
 
-export function clockReadBy(program: string): string {
-  return `${program} reads the clock`;
-}
-
 /** Keeps only ordinary words. Those with digits or in mixed case are mostly times, counts and ids. */
 function withoutValues(text: string): string {
   const words = text.slice(0, 4 * textLengthMax).match(/\b[A-Z]?[a-z]{2,}\b(?![-…])/g) ?? [];

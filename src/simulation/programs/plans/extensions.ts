@@ -5,12 +5,16 @@
 import { pick, type Random, seededRandom } from '../../../core/model/random.ts';
 import type { CallFault } from '../../../verification/faults/planned-fault.ts';
 import type { Extension } from '../../search/corpus.ts';
-import type { Observations } from '../execution/injection/injection-points.ts';
+import { extensionTuning } from '../../search/tuning.ts';
+import {
+  nameOfFault,
+  type Observations,
+  type Visit,
+} from '../execution/injection/injection-points.ts';
 import type { Settings } from '../settings.ts';
 import type { FaultName } from '../types.ts';
-import { faultAt, type Visit } from './fault-chooser.ts';
+import { faultAt } from './fault-chooser.ts';
 import { breakingKinds, weightedKinds } from './fault-weights.ts';
-import { nameOfFault } from './point-faults.ts';
 import type { Target } from './sweep.ts';
 
 export interface Proposal extends Omit<Extension<never>, 'plan'> {
@@ -28,22 +32,7 @@ interface Branch extends Pick<Proposal, 'behavior' | 'place' | 'promise'> {
   readonly kind?: FaultName;
 }
 
-/**
- * How many proposals a seed's own run makes, and how many each of those makes in turn. A seed that is
- * repeated alone runs them all, so they are few.
- */
-const proposalsByDepth = [6, 2];
-const branchesMax = 60;
-/** Which visits of a point after new behavior get faults. A recovery may send several messages alike. */
-const ordinals = [1, 2, 3, 5, 8];
-const promises = {
-  milderTarget: 5,
-  newPoint: 6,
-  otherDetails: 6,
-  missedTarget: 3,
-  knownPoint: 2,
-  timer: 1,
-};
+const { promises } = extensionTuning;
 /** The faults whose effect depends much on their duration, or on what they lose. */
 const variedKinds: readonly FaultName[] = [
   'delay',
@@ -54,7 +43,6 @@ const variedKinds: readonly FaultName[] = [
   'power-cut',
   'failover',
 ];
-const detailsPerPlace = 3;
 
 /** Proposes a run with a target of the sweep that other faults have kept a run from reaching. */
 export function proposeMissed(target: Target): Proposal {
@@ -135,7 +123,7 @@ export class ExtensionFinder {
       .filter(({ kept, kind }) => kept >= given - Number(kind !== undefined))
       .flatMap((branch) => Array<Branch>(branch.promise).fill(branch));
     const proposals = new Map<string, Proposal>();
-    const wanted = branches.length === 0 ? 0 : (proposalsByDepth[depth] ?? 0);
+    const wanted = branches.length === 0 ? 0 : (extensionTuning.proposalsByDepth[depth] ?? 0);
     for (let tries = 3 * wanted; tries > 0 && proposals.size < wanted; tries--) {
       const proposal = this.#proposeAt(random, pick(random, branches));
       if (proposal !== null) proposals.set(`${proposal.fault} ${proposal.place}`, proposal);
@@ -145,13 +133,13 @@ export class ExtensionFinder {
 
   #addBranch(visit: Visit, isNew: boolean): void {
     const behavior = this.#latestBehavior;
-    if (behavior === null || this.#branches.length === branchesMax) return;
+    if (behavior === null || this.#branches.length === extensionTuning.branchesMax) return;
     const { name, group = name, site } = visit.point;
     if (!visit.point.kinds.some((kind) => this.#settings.faults.includes(kind))) return;
     const ordinal = (this.#visits.get(group) ?? 0) + 1;
     const isTimer = site.kind === 'timer';
     this.#visits.set(group, ordinal);
-    if (isTimer ? ordinal > 1 : !ordinals.includes(ordinal)) return;
+    if (isTimer ? ordinal > 1 : !extensionTuning.ordinals.includes(ordinal)) return;
     const promise = promises[isTimer ? 'timer' : isNew ? 'newPoint' : 'knownPoint'];
     const place = `visit ${ordinal} of ${group}`;
     this.#branches.push({ visit, kept: this.#faults.length, behavior, place, promise });
@@ -163,11 +151,15 @@ export class ExtensionFinder {
     if (kinds.length === 0) return null;
     const kind = pick(random, kinds);
     const choice = { kind, turn: random.below(2 ** 16) };
-    const fault = faultAt(visit, varied || random.chance(0.5) ? choice : { kind }, {
-      random,
-      baseline: this.#baseline,
-      nodes,
-    });
+    const fault = faultAt(
+      visit,
+      varied || random.chance(extensionTuning.sweptDetailsChance) ? choice : { kind },
+      {
+        random,
+        baseline: this.#baseline,
+        nodes,
+      },
+    );
     // An added fault that only changes the timing rarely leads to a further handler.
     const isPromising = varied !== undefined || breakingKinds.includes(kind);
     return {
@@ -176,7 +168,7 @@ export class ExtensionFinder {
       fault:
         varied === undefined
           ? `${kind} ${fault.trigger.when}`
-          : `details ${random.below(detailsPerPlace)}`,
+          : `details ${random.below(extensionTuning.detailsPerPlace)}`,
       promise: isPromising ? branch.promise : branch.promise / 2,
     };
   }

@@ -11,10 +11,11 @@
 
 import { pick, type Random, seededRandom } from '../../../core/model/random.ts';
 import type { CallFault, CallTrigger } from '../../../verification/faults/planned-fault.ts';
-import type { InjectionPoint, Observations } from '../execution/injection/injection-points.ts';
+import { seedTuning, sweepTuning } from '../../search/tuning.ts';
+import type { Observations, Visit } from '../execution/injection/injection-points.ts';
 import type { Settings } from '../settings.ts';
 import type { FaultName } from '../types.ts';
-import { breakingKinds, shortMessageBytes, weightedKinds } from './fault-weights.ts';
+import { breakingKinds, weightedKinds } from './fault-weights.ts';
 import { generateFault } from './point-faults.ts';
 import { positionOf, Sweep, type Target } from './sweep.ts';
 
@@ -27,8 +28,6 @@ const retried: readonly FaultName[] = [
   'disk-error',
   'terminate',
 ];
-const noveltiesMax = 3;
-const cutsMax = 6;
 
 /** A fault whose details are yet to be generated. */
 interface Choice extends Pick<Target, 'kind' | 'turn'> {
@@ -37,19 +36,6 @@ interface Choice extends Pick<Target, 'kind' | 'turn'> {
 
 interface Outage extends Choice {
   readonly attempts: number;
-}
-
-/** One visit of a point. */
-export interface Visit {
-  readonly point: InjectionPoint;
-  /**
-   * The visit's number, from 1: `occurrence` counts visits with the same name, and `count` those of the
-   * same group.
-   */
-  readonly occurrence: number;
-  readonly count: number;
-  /** The durations of the timers, timeouts and TTLs that this run has seen so far. */
-  readonly durationsMs: readonly number[];
 }
 
 /** What the details of a fault are drawn from. */
@@ -78,7 +64,9 @@ export function faultAt(
 
 /** A fault after a call comes first, because it leaves the caller in doubt. */
 function momentOf(random: Random, { turn }: Choice): CallTrigger['when'] {
-  return (turn === undefined ? random.chance(0.35) : turn % 2 === 1) ? 'before' : 'after';
+  return (turn === undefined ? random.chance(seedTuning.beforeChance) : turn % 2 === 1)
+    ? 'before'
+    : 'after';
 }
 
 export class FaultChooser {
@@ -110,19 +98,21 @@ export class FaultChooser {
     const points = Object.values(baseline.points);
     const possible = faults.filter((kind) => points.some(({ kinds }) => kinds.includes(kind)));
     // With fewer kinds, the faults that a bug needs coincide more often (swarm testing: Groce et al. 2012).
-    const some = possible.filter(() => random.chance(0.4));
+    const some = possible.filter(() => random.chance(seedTuning.kindChance));
     this.#source = { random, baseline, nodes };
     this.#allowed = faults;
     this.#position = only ? null : positionOf(seed);
-    this.#enabled = some.length > 0 && random.chance(0.6) ? some : faults;
-    this.#isPlain = only !== undefined || random.chance(this.#position === null ? 0.1 : 0.8);
-    this.#curiosity = this.#isPlain ? 0 : pick(random, [0.15, 0.4, 0.7]);
+    this.#enabled = some.length > 0 && random.chance(seedTuning.swarmChance) ? some : faults;
+    this.#isPlain =
+      only !== undefined ||
+      random.chance(seedTuning.plainChance[this.#position === null ? 'random' : 'sweep']);
+    this.#curiosity = this.#isPlain ? 0 : pick(random, seedTuning.curiosities);
     this.#possible = possible;
     this.#swept =
       this.#position === null ? [] : new Sweep(baseline, faults).targetsAt(this.#position);
     if (only !== undefined) this.#targets = [only];
     else if (this.#swept.length > 0) this.#targets = [...this.#swept];
-    else this.#targets = this.#randomTargets(pick(random, [1, 2, 2, 3, 3, 5]));
+    else this.#targets = this.#randomTargets(pick(random, seedTuning.targetCounts));
   }
 
   /**
@@ -149,9 +139,12 @@ export class FaultChooser {
     if (chosen === null) return this.#cutAt(group, visit);
     // Prefer a pause for a program that holds a lock, because a pause can make it lose the lock unnoticed.
     const mayLoseLock = site.kind === 'call' && site.holdsLock && this.#allowed.includes('pause');
-    const kind = mayLoseLock && !this.#isPlain && random.chance(0.6) ? 'pause' : chosen.kind;
+    const kind =
+      mayLoseLock && !this.#isPlain && random.chance(seedTuning.pauseHolderChance)
+        ? 'pause'
+        : chosen.kind;
     const canLast = retried.includes(kind) && !this.#isPlain;
-    const attempts = pick(random, canLast ? [1, 1, 1, 2, 2, 3, 5, 12] : [1]);
+    const attempts = pick(random, canLast ? seedTuning.outageAttempts : [1]);
     return [this.#generate(visit, { ...chosen, kind, when: momentOf(random, chosen), attempts })];
   }
 
@@ -183,7 +176,7 @@ export class FaultChooser {
   #noveltyAt(group: string, { point, count }: Visit): Choice | null {
     const { random, baseline } = this.#source;
     const usual = baseline.points[group]?.count ?? 0;
-    if (count <= usual || this.#novelties === noveltiesMax) return null;
+    if (count <= usual || this.#novelties === seedTuning.noveltiesMax) return null;
     if (!random.chance(this.#curiosity / (count - usual / 2))) return null;
     const kind = this.#pickKind(point.kinds);
     this.#novelties += Number(kind !== null);
@@ -195,8 +188,8 @@ export class FaultChooser {
     const { site, kinds } = visit.point;
     if (this.#position === null || !this.#allowed.includes('slice') || !kinds.includes('slice'))
       return [];
-    if (site.kind !== 'send' || site.bytes > shortMessageBytes) return [];
-    if (this.#cut.size === cutsMax || this.#cut.has(group)) return [];
+    if (site.kind !== 'send' || site.bytes > sweepTuning.shortMessageBytes) return [];
+    if (this.#cut.size === sweepTuning.cutsMax || this.#cut.has(group)) return [];
     const { random, baseline } = this.#source;
     // Each of the remaining visits has the same chance.
     const left = (baseline.points[group]?.count ?? 1) - visit.count + 1;

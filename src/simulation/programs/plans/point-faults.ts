@@ -5,7 +5,6 @@ import { tick } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
 import { pick, type Random } from '../../../core/model/random.ts';
 import { effectOf } from '../../../foundation/faults/fault.ts';
-import { faultName } from '../../../foundation/faults/kinds.ts';
 import { generateFault as generateClusterFault } from '../../../verification/faults/fault-details.ts';
 import type {
   CallFault,
@@ -14,6 +13,7 @@ import type {
   ConnectionEffect,
 } from '../../../verification/faults/planned-fault.ts';
 import { memberNames } from '../../cluster/machines/initial-cluster.ts';
+import { detailTuning, durationTuning } from '../../search/tuning.ts';
 import { classOf, type Observations, type Site } from '../execution/injection/injection-points.ts';
 import { lagMsMax } from '../execution/services/redis-data.ts';
 import type { FaultName } from '../types.ts';
@@ -36,10 +36,6 @@ const outlastLock = {
   durationMs: limits.coolingTicks * limits.tickMs + 3000,
 } as const;
 
-const slicesMax = 64;
-/** Longer timers are mostly defaults that no test waits for. */
-const usualTimerMsMax = 10_000;
-
 const fixedMoments: Partial<Record<Site['kind'], CallTrigger['when']>> = {
   timer: 'before',
   connect: 'before',
@@ -58,7 +54,7 @@ export function generateFault(
   const durationMs = generateDuration(random, situation);
   switch (kind) {
     case 'pause':
-      if (site.kind === 'call' && site.holdsLock && random.chance(0.8))
+      if (site.kind === 'call' && site.holdsLock && random.chance(detailTuning.outlastLockChance))
         return { when, ...outlastLock };
       return { when, effect: { kind: 'pause-program', outlastsLock: false }, durationMs };
     case 'crash':
@@ -66,11 +62,15 @@ export function generateFault(
       const effect =
         kind === 'crash'
           ? { kind }
-          : { kind, seed: random.below(2 ** 30), ...(random.chance(0.5) && { hitsOneFile: true }) };
+          : {
+              kind,
+              seed: random.below(2 ** 30),
+              ...(random.chance(detailTuning.oneFileChance) && { hitsOneFile: true }),
+            };
       return { when, effect, durationMs: pick(random, [10, durationMs]) };
     }
     case 'skew': {
-      const offsetMs = pick(random, [-1, 1]) * pick(random, [durationMs, 60_000, 3_600_000]);
+      const offsetMs = pick(random, [-1, 1]) * pick(random, [durationMs, ...detailTuning.skewsMs]);
       return { when, effect: { kind: 'skew-program', offsetMs }, durationMs: 0 };
     }
     case 'disk-full':
@@ -82,7 +82,7 @@ export function generateFault(
       return { when, effect: { kind: 'backend', how: kind }, durationMs };
     case 'failover': {
       // A short outage matters most: after a long one, the locks that were lost would have expired anyway.
-      const effect = { kind, lagMs: pick(random, [0, 0, 10, 100, lagMsMax]) };
+      const effect = { kind, lagMs: pick(random, [...detailTuning.lagsMs, lagMsMax]) };
       return { when: 'after', effect, durationMs: pick(random, [10, 10, durationMs]) };
     }
     default:
@@ -95,32 +95,28 @@ export function generateFault(
   }
 }
 
-/** Returns the kind from which `generateFault` has made this fault. */
-export function nameOfFault({ effect }: CallFault): FaultName {
-  if (effect.kind === 'connection' || effect.kind === 'file' || effect.kind === 'backend')
-    return effect.how;
-  return faultName(effect.kind.replace(/-program$/, '')) as FaultName;
-}
-
 function generateDuration(random: Random, { durationsMs, elapsedMs, turn }: Situation): number {
   // Sometimes pick a duration that is unrelated to the program's timers. A program may have a deadline that
   // it checks by reading the clock, and no timer would reveal that deadline to us.
-  if (random.chance(0.15)) return random.between(1, 10) * 10 ** random.between(1, 4);
+  if (random.chance(durationTuning.unrelatedChance))
+    return random.between(1, 10) * 10 ** random.between(1, 4);
   const classes = new Map(durationsMs.toSorted((a, b) => a - b).map((ms) => [classOf(ms), ms]));
   // The sweep tries a pair only a few times, so it prefers a fault that outlasts one of the longer timeouts.
   // Only such a fault reaches the code that handles the timeout.
   // A timer that takes up most of the run is no timeout, but the test's own wait.
   const isWait = (ms: number): boolean => ms <= elapsedMs && ms >= elapsedMs / 2;
-  const usual = [...classes.values()].filter((ms) => ms <= usualTimerMsMax && !isWait(ms));
-  if (turn !== undefined && usual.length > 0 && random.chance(0.6)) {
+  const usual = [...classes.values()].filter(
+    (ms) => ms <= durationTuning.usualTimerMsMax && !isWait(ms),
+  );
+  if (turn !== undefined && usual.length > 0 && random.chance(durationTuning.timeoutChance)) {
     const ms = Math.max(pick(random, usual), pick(random, usual));
-    return Math.ceil(ms * pick(random, [1.2, 1.2, 2.4, 4.8]));
+    return Math.ceil(ms * pick(random, durationTuning.timeoutFactors));
   }
   // Sometimes derive the duration from the length of the run, to hit races that involve no timer.
-  const usesRun = classes.size === 0 || random.chance(0.2);
+  const usesRun = classes.size === 0 || random.chance(durationTuning.runChance);
   const ms = usesRun
-    ? Math.max(10, elapsedMs) * pick(random, [0.1, 0.5, 2])
-    : shorterOfTwo(random, [...classes.values()]) * pick(random, [0.4, 1.1, 1.1, 2.2, 4.5]);
+    ? Math.max(10, elapsedMs) * pick(random, durationTuning.runFactors)
+    : shorterOfTwo(random, [...classes.values()]) * pick(random, durationTuning.timerFactors);
   return Math.ceil((ms * random.between(100, 125)) / 100);
 }
 
@@ -169,15 +165,23 @@ function onConnection(
   switch (how) {
     case 'reset':
       if (turn !== undefined) return { kind, how, afterBytes: spread(turn, bytes) };
-      return { kind, how, afterBytes: random.chance(0.4) ? 0 : random.below(bytes) };
+      return {
+        kind,
+        how,
+        afterBytes: random.chance(detailTuning.earlyResetChance) ? 0 : random.below(bytes),
+      };
     case 'slice': {
       const cuts = Math.max(1, bytes - 1);
-      const drawn = random.chance(0.5) ? 1 : random.between(1, cuts);
+      const drawn = random.chance(detailTuning.smallSlicesChance) ? 1 : random.between(1, cuts);
       const sliceBytes = turn === undefined ? drawn : 1 + spread(turn, cuts);
-      return { kind, how, sliceBytes: Math.max(sliceBytes, Math.ceil(bytes / slicesMax)) };
+      return {
+        kind,
+        how,
+        sliceBytes: Math.max(sliceBytes, Math.ceil(bytes / detailTuning.slicesMax)),
+      };
     }
     case 'slow':
-      return { kind, how, delayMs: Math.ceil(durationMs / pick(random, [4, 10, 30])) };
+      return { kind, how, delayMs: Math.ceil(durationMs / pick(random, detailTuning.slowRatios)) };
     default:
       return { kind, how: how as 'lose' | 'delay' | 'half-open' | 'refuse' | 'split' };
   }

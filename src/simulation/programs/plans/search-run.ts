@@ -1,22 +1,18 @@
-// The faults of one run, by injection point. They are either chosen while the run happens, or taken from
-// the plan of an earlier run, as in shrinking and in a replay.
+// The seed search's part in one run. It chooses the faults, unless the plan lists them as in shrinking and in
+// a replay, and watches for behavior that is worth a further run.
 
-import type { CallFault, PlannedFault } from '../../../verification/faults/planned-fault.ts';
+import type { CallFault } from '../../../verification/faults/planned-fault.ts';
 import { usersLineHere } from '../../runtime/source-locations.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
 import { baselineSeed } from '../../search/target.ts';
+import { extensionTuning } from '../../search/tuning.ts';
 import type { Step } from '../../trace/steps.ts';
-import {
-  type InjectionPoint,
-  type Observations,
-  Observer,
-} from '../execution/injection/injection-points.ts';
+import type { Chooser } from '../execution/contract.ts';
+import type { Observations, Visit } from '../execution/injection/injection-points.ts';
 import type { Settings } from '../settings.ts';
-import type { FaultName } from '../types.ts';
 import { behaviorOf } from './behavior.ts';
 import { ExtensionFinder, type Proposal, proposeMilder, proposeMissed } from './extensions.ts';
 import { FaultChooser } from './fault-chooser.ts';
-import { nameOfFault } from './point-faults.ts';
 import type { Target } from './sweep.ts';
 
 export interface ProgramPlan extends FaultPlan {
@@ -34,27 +30,17 @@ export interface ProgramPlan extends FaultPlan {
 /** An extension, without the parts of its plan that it shares with the run that has proposed it. */
 export type ProposedPlan = Proposal & { readonly depth: number };
 
-/** Only a program that logs ever new texts has more. */
-const behaviorsMax = 2000;
-/** A stack trace is slow, so only these many visits get one: in the run without faults, and after a fault. */
-const tracedVisits = { baseline: 1000, afterFault: 20 };
-
-export class FaultSource {
+export class SearchRun implements Chooser {
   readonly #given: FaultPlan;
-  readonly #settings: Settings;
   readonly #depth: number;
   readonly #chooser: FaultChooser | null;
   readonly #finder: ExtensionFinder | null;
-  readonly #observer = new Observer();
-  readonly #occurrences = new Map<string, number>();
   readonly #behaviors = new Set<string>();
-  readonly #reached: CallFault[] = [];
   #visitsToTrace: number;
 
   constructor({ search, ...given }: ProgramPlan, settings: Settings) {
     this.#given = given;
-    this.#settings = settings;
-    this.#visitsToTrace = given.seed === baselineSeed ? tracedVisits.baseline : 0;
+    this.#visitsToTrace = given.seed === baselineSeed ? extensionTuning.tracedVisits.baseline : 0;
     this.#depth = search?.depth ?? 0;
     const chooses = search !== undefined && (search.depth === 0 || search.target !== undefined);
     this.#chooser = chooses
@@ -76,30 +62,8 @@ export class FaultSource {
     return proposals.map((proposal) => ({ ...proposal, depth: this.#depth + 1 }));
   }
 
-  /** The plan of this run, with only those faults whose injection points it has reached. */
-  get plan(): FaultPlan {
-    return { ...this.#given, faults: this.#reached };
-  }
-
-  get observations(): Omit<Observations, 'elapsedMs'> {
-    const { points, durationsMs } = this.#observer;
-    return { points, durationsMs, behaviors: [...this.#behaviors] };
-  }
-
-  /**
-   * The kinds of faults that the user asked for. By default, those that were possible somewhere in this
-   * run.
-   */
-  get requested(): readonly FaultName[] {
-    const { faults, hasChosenFaults } = this.#settings;
-    const possible = Object.values(this.#observer.points).flatMap(({ kinds }) => kinds);
-    return hasChosenFaults || possible.length === 0
-      ? faults
-      : faults.filter((kind) => possible.includes(kind));
-  }
-
-  noteDuration(ms: number): void {
-    this.#observer.noteDuration(ms);
+  get behaviors(): readonly string[] {
+    return [...this.#behaviors];
   }
 
   onStep(step: Step): void {
@@ -109,29 +73,16 @@ export class FaultSource {
   onBehavior(behavior: string | null): void {
     if (behavior === null) return;
     this.#finder?.onBehavior(behavior);
-    if (this.#given.seed === baselineSeed && this.#behaviors.size < behaviorsMax)
+    if (this.#given.seed === baselineSeed && this.#behaviors.size < extensionTuning.behaviorsMax)
       this.#behaviors.add(behavior);
   }
 
-  at(point: InjectionPoint): readonly CallFault[] {
-    const occurrence = (this.#occurrences.get(point.name) ?? 0) + 1;
-    const count = this.#observer.reach(point);
-    const { durationsMs } = this.#observer;
-    this.#occurrences.set(point.name, occurrence);
-    const visit = { point, occurrence, count, durationsMs };
-    const faults =
-      this.#chooser?.faultsAt(visit) ??
-      this.#given.faults.filter((fault) => isAt(fault, point.name, occurrence));
+  faultsAt(visit: Visit, planned: readonly CallFault[]): readonly CallFault[] {
+    const faults = this.#chooser?.faultsAt(visit) ?? planned;
     if (this.#visitsToTrace-- > 0) this.onBehavior(usersLineHere());
     this.#finder?.onVisit(visit, faults);
-    if (faults.length > 0 && this.#finder !== null) this.#visitsToTrace = tracedVisits.afterFault;
-    this.#reached.push(...faults);
-    this.#observer.points[point.group ?? point.name]?.injected.push(...faults.map(nameOfFault));
+    if (faults.length > 0 && this.#finder !== null)
+      this.#visitsToTrace = extensionTuning.tracedVisits.afterFault;
     return faults;
   }
-}
-
-function isAt(fault: PlannedFault, point: string, occurrence: number): fault is CallFault {
-  const { trigger } = fault;
-  return trigger.kind === 'call' && trigger.point === point && trigger.occurrence === occurrence;
 }

@@ -2,6 +2,7 @@
 
 import type { PlannedFault } from '../../../verification/faults/planned-fault.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
+import { shrinkTuning } from '../../search/tuning.ts';
 import type { ReachedPoints } from '../execution/injection/injection-points.ts';
 import type { FaultName } from '../types.ts';
 
@@ -13,11 +14,9 @@ export function simplerPlans(
 ): readonly FaultPlan[] {
   const alone = [...withLastAlone(plan), ...withCrashAlone(plan, baseline)];
   const resets = allowed.includes('reset') ? withOneReset(plan, baseline) : [];
-  return [...withoutOneRetry(plan), ...alone.slice(0, aloneMax), ...resets];
+  return [...withoutOneRetry(plan), ...alone.slice(0, shrinkTuning.aloneMax), ...resets];
 }
 
-const visitsMax = 4;
-const aloneMax = 40;
 const reset = { kind: 'connection', how: 'reset', afterBytes: 0 } as const;
 
 /** Tries replacing each lost message with a connection reset, which is the easiest loss to understand. */
@@ -88,7 +87,7 @@ function withCrashAlone(plan: FaultPlan, baseline: ReachedPoints): readonly Faul
 }
 
 function visitsUpTo(last: number): readonly number[] {
-  return Array.from({ length: Math.min(last, visitsMax) }, (_, at) => at + 1);
+  return Array.from({ length: Math.min(last, shrinkTuning.visitsMax) }, (_, at) => at + 1);
 }
 
 /**

@@ -5,10 +5,14 @@
 // enough range of seeds covers it.
 
 import { seededRandom, shuffled } from '../../../core/model/random.ts';
-import type { Observations, ReachedPoint } from '../execution/injection/injection-points.ts';
+import { sweepTuning } from '../../search/tuning.ts';
+import {
+  clockReadBy,
+  type Observations,
+  type ReachedPoint,
+} from '../execution/injection/injection-points.ts';
 import type { FaultName } from '../types.ts';
-import { clockReadBy } from './behavior.ts';
-import { breakingKinds, shortMessageBytes } from './fault-weights.ts';
+import { breakingKinds } from './fault-weights.ts';
 
 /** A fault that a run injects when it reaches a point of the run without faults. */
 export interface Target {
@@ -29,28 +33,14 @@ interface Slot {
   readonly copies: number;
 }
 
-/**
- * The faults whose effect depends much on their moment, byte or duration get more than one slot in a cycle.
- */
-const slotsByKind: Partial<Record<FaultName, number>> = {
-  crash: 3,
-  'power-cut': 3,
-  reset: 2,
-  terminate: 2,
-  failover: 2,
-  pause: 2,
-  delay: 2,
-  'slow-commit': 2,
-};
-/** A point that is visited often gets more slots, but few enough to leave room for the rare ones. */
-const visitsPerCycleMax = 3;
-/** One seed in this many is left to chance, which finds the combinations that no sweep can enumerate. */
-const randomEvery = 4;
+const slotsByKind: Partial<Record<FaultName, number>> = sweepTuning.slotsByKind;
 
 /** Returns the position of a seed in the sweep, or null if the seed is not part of it. */
 export function positionOf(seed: string): number | null {
   const number = Number(seed);
-  return number % randomEvery === 0 ? null : number - 1 - Math.floor(number / randomEvery);
+  return number % sweepTuning.randomEvery === 0
+    ? null
+    : number - 1 - Math.floor(number / sweepTuning.randomEvery);
 }
 
 /**
@@ -84,7 +74,7 @@ export class Sweep {
   /** How many consecutive seeds cover both cycles. */
   get seeds(): number {
     const positions = Math.max(this.#breaking.length, this.#timing.length);
-    return Math.ceil((positions * randomEvery) / (randomEvery - 1));
+    return Math.ceil((positions * sweepTuning.randomEvery) / (sweepTuning.randomEvery - 1));
   }
 
   targetsAt(position: number): readonly Target[] {
@@ -93,8 +83,9 @@ export class Sweep {
 }
 
 function slotsOf(group: string, point: ReachedPoint, kind: FaultName): readonly Slot[] {
-  const isCut = kind === 'reset' && point.bytesMin !== null && point.bytesMin <= shortMessageBytes;
-  const visits = Math.min(visitsPerCycleMax, Math.round(Math.sqrt(point.count)));
+  const isCut =
+    kind === 'reset' && point.bytesMin !== null && point.bytesMin <= sweepTuning.shortMessageBytes;
+  const visits = Math.min(sweepTuning.visitsPerCycleMax, Math.round(Math.sqrt(point.count)));
   const copies = point.weight * visits * (slotsByKind[kind] ?? 1) * (isCut ? 2 : 1);
   return Array.from({ length: copies }, (_, copy) => ({ group, point, kind, copy, copies }));
 }

@@ -1,55 +1,9 @@
-// Describes how a process ended, and how many errors were excused in a search that passed.
+// Counts the errors that were excused in a search, and describes them if it has passed.
 
-import { inspect, stripVTControlCharacters } from 'node:util';
-import { DsysError } from '../../../foundation/errors.ts';
 import { shortened } from '../../../timeline/program-events.ts';
-import { locationIn } from '../../runtime/source-locations.ts';
 import { withoutNumbers } from '../../search/search.ts';
-import type { Step } from '../../trace/steps.ts';
+import type { Excuse } from '../execution/contract.ts';
 import type { FaultName, SimulateResult } from '../types.ts';
-
-/** A crash or exit of a process that was caused by a fault. */
-export interface Excuse {
-  readonly program: string;
-  readonly message: string;
-  readonly fault: FaultName;
-}
-
-interface End {
-  readonly error: unknown;
-  /** The exit code, or null if the process ended with an uncaught error. */
-  readonly exitCode: number | null;
-  readonly isCheckAfterFault?: boolean;
-}
-
-interface Description {
-  readonly ending: { why: string; symptom: string; cause?: unknown; note?: string };
-  readonly step: Omit<Step, 't'> & { readonly event: { kind: 'failure'; message: string } };
-}
-
-const checkNote =
-  'If this error only reports the fault, give it the original error as its `cause`.';
-
-export function describeEnd(who: string, { error, exitCode, isCheckAfterFault }: End): Description {
-  const exit = exitCode === null ? null : `${who} has exited with code ${exitCode}`;
-  if (exit !== null && error === undefined)
-    return {
-      ending: { why: exit, symptom: 'exits' },
-      step: { who, event: { kind: 'failure', message: exit } },
-    };
-  const { message = inspect(error), stack = '', cause } = Object(error) as Partial<Error>;
-  const text = stripVTControlCharacters(String(message));
-  const why = exit === null ? text : `${exit}: ${text}`;
-  const location = locationIn(String(stack));
-  // Add the message of the cause, because `fetch failed` alone explains nothing.
-  const reason: unknown = Object(cause).message;
-  const told = typeof reason === 'string' && reason !== text ? `${why}: ${reason}` : why;
-  const symptom = error instanceof DsysError ? error.code : (location ?? withoutNumbers(why));
-  return {
-    ending: { why, symptom, cause: error, ...(isCheckAfterFault && { note: checkNote }) },
-    step: { who, event: { kind: 'failure', message: told }, location },
-  };
-}
 
 /** The excuses of all runs of a search. */
 export class ExcuseCounts {

@@ -1,13 +1,17 @@
-// The errors with which `simulate` rejects: for failures, and for searches that prove nothing.
+// The error with which `simulate` rejects if a run has failed, or if too few have had a verdict.
 
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
-import { missedAllFaults } from '../../../verification/checkers/evidence.ts';
 import { faultKindsOf } from '../../search/failures.ts';
 import { hashOf } from '../../search/search.ts';
+import type { FaultPlan } from '../../search/stored-plan.ts';
+import type { Attempt } from '../../search/target.ts';
 import { services } from '../execution/services/services.ts';
-import type { Finding, ProgramAttempt } from '../search-seeds.ts';
 import type { Settings } from '../settings.ts';
 import type { SimulateFailure } from '../types.ts';
+import type { RunVerdict } from './run-verdict.ts';
+import type { Finding } from './search-verdict.ts';
+
+export type ProgramAttempt = Attempt<FaultPlan, RunVerdict>;
 
 export interface SavedFailure extends ProgramAttempt {
   /** How many seeds have failed in this way. */
@@ -87,41 +91,4 @@ export function expectSimulated({ run }: Finding, settings: Settings): void {
     const refusal = services[name].findRefusalIn?.(run.why);
     if (refusal) throw refusal;
   }
-}
-
-export function expectEvidence({ evidence, seeds, baseline }: Finding): void {
-  const unknown = (message: string, hint: string): DsysError =>
-    new DsysError({
-      code: 'not-as-expected',
-      message,
-      hint,
-      details: { seeds, verdict: 'unknown', evidence },
-    });
-  const [problem] = baseline.usageProblems;
-  if (problem !== undefined) throw unknown(problem.message, problem.hint);
-  if (evidence.checked === 0)
-    throw unknown(
-      'nothing was tested: the code has used no cluster, connection or file, and no timer has fired',
-      'await the work in the function that you pass to simulate',
-    );
-  const requested = evidence.faults?.requested.join(', ');
-  if (missedAllFaults(evidence.faults))
-    throw unknown(
-      `none of the requested faults took effect in a run with a verdict (${requested})`,
-      'crash and power-cut hit only programs, not the test; most others need calls to the cluster, ' +
-        'connections between programs, or files; to test without faults, pass faults: []',
-    );
-}
-
-export function expectSituations({ seeds, undecided, evidence, totals }: Finding): void {
-  const unreached = [...totals.situations].filter(([, runs]) => runs === 0).map(([label]) => label);
-  if (unreached.length === 0) return;
-  const uncounted = undecided > 0 ? ` (${undecided} undecided runs do not count)` : '';
-  const labels = unreached.map((label) => `"${label}"`).join(', ');
-  throw new DsysError({
-    code: 'not-as-expected',
-    message: `none of ${seeds} seeds has reached: ${labels}${uncounted}`,
-    hint: 'run more seeds, allow more faults, or change the test so that this can happen',
-    details: { seeds, verdict: 'unknown', evidence, unreached },
-  });
 }

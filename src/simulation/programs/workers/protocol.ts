@@ -6,7 +6,7 @@ import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import type { DsysErrorOptions } from '../../../foundation/errors.ts';
 import type { TestCall } from '../../search/replay-file.ts';
-import type { ProgramRunResult } from '../execution/execution.ts';
+import type { ProgramRunResult } from '../run-plan.ts';
 import type { CallOutcome } from './earlier-calls.ts';
 
 /** Holds the path of a worker's socket. The request is in the same directory. */

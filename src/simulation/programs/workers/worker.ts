@@ -6,8 +6,8 @@ import { dirname, join } from 'node:path';
 import { DsysError } from '../../../foundation/errors.ts';
 import { setInterval } from '../../../foundation/real-time.ts';
 import { inRuntime } from '../../runtime/runtime.ts';
-import { runProgramPlan } from '../execution/execution.ts';
 import type { ProgramPlan } from '../plans/search-run.ts';
+import { runProgramPlan } from '../run-plan.ts';
 import type { Settings } from '../settings.ts';
 import { dataOf } from './earlier-calls.ts';
 import {

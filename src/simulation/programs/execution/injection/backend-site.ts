@@ -4,6 +4,7 @@
 import type { CallFault } from '../../../../verification/faults/planned-fault.ts';
 import { handshake, type Message } from '../../../network/protocols/message.ts';
 import type { TurnResult } from '../../../postgres/backend.ts';
+import { pointWeights } from '../../../search/tuning.ts';
 import type { Transaction } from '../../../trace/steps.ts';
 import type { Session, SessionObserver, Sessions } from '../services/postgres-sessions.ts';
 import type { ServiceRun } from '../services/service.ts';
@@ -16,7 +17,6 @@ const afterResponseMs = 2;
  * with nothing more to send there may never notice, so the search ends such sessions more often than others.
  */
 const sessionState = /^(LISTEN|SELECT pg_(try_)?advisory_lock(_shared)?)$/;
-const sessionStateWeight = 10;
 
 export class BackendSite implements SessionObserver {
   readonly #context: SiteContext;
@@ -40,7 +40,7 @@ export class BackendSite implements SessionObserver {
     this.#seen.add(message);
     const { name } = message;
     const site = { kind: sessionState.test(name) ? 'session-state' : 'statement' } as const;
-    const weight = site.kind === 'session-state' ? sessionStateWeight : 1;
+    const weight = site.kind === 'session-state' ? pointWeights.sessionState : 1;
     for (const fault of this.#context.reach({ name, kinds: ['terminate'], site, weight })) {
       const hit = (): void => this.#hit(fault, session, message);
       if (fault.trigger.when === 'before') hit();

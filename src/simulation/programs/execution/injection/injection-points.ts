@@ -1,6 +1,8 @@
 // The moments of a program at which `simulate` can inject a fault: its calls of the client library, its
 // timers, and its use of sockets and files.
 
+import { faultName } from '../../../../foundation/faults/kinds.ts';
+import type { CallFault } from '../../../../verification/faults/planned-fault.ts';
 import type { FaultName } from '../../types.ts';
 
 export interface InjectionPoint {
@@ -33,6 +35,19 @@ export type Site =
         | 'commit';
     };
 
+/** One visit of a point. */
+export interface Visit {
+  readonly point: InjectionPoint;
+  /**
+   * The visit's number, from 1: `occurrence` counts visits with the same name, and `count` those of the
+   * same group.
+   */
+  readonly occurrence: number;
+  readonly count: number;
+  /** The durations of the timers, timeouts and TTLs that this run has seen so far. */
+  readonly durationsMs: readonly number[];
+}
+
 export interface ReachedPoint {
   /** The highest weight of its visits. */
   readonly weight: number;
@@ -58,40 +73,17 @@ export interface Observations {
   readonly behaviors: readonly string[];
 }
 
-/** Timers, timeouts and TTLs that are longer than a day are ignored. */
-const durationMsMax = 86_400_000;
-
 /** Durations of the same class differ by less than a factor of two. */
 export function classOf(ms: number): number {
   return Math.round(Math.log2(ms));
 }
 
-export class Observer {
-  readonly points: Record<string, ReachedPoint> = {};
-  /** The longest duration in each class. */
-  readonly #durationsMs = new Map<number, number>();
+export function nameOfFault({ effect }: CallFault): FaultName {
+  if (effect.kind === 'connection' || effect.kind === 'file' || effect.kind === 'backend')
+    return effect.how;
+  return faultName(effect.kind.replace(/-program$/, '')) as FaultName;
+}
 
-  get durationsMs(): readonly number[] {
-    return [...this.#durationsMs.values()];
-  }
-
-  /** Records a visit of the point, and returns how often its group has been reached. */
-  reach({ name, group = name, kinds, site, weight = 1 }: InjectionPoint): number {
-    const known = this.points[group] ?? { count: 0, bytesMin: null, kinds, weight, injected: [] };
-    const added = kinds.filter((kind) => !known.kinds.includes(kind));
-    this.points[group] = {
-      ...known,
-      count: known.count + 1,
-      bytesMin:
-        site.kind === 'send' ? Math.min(site.bytes, known.bytesMin ?? site.bytes) : known.bytesMin,
-      kinds: [...known.kinds, ...added],
-      weight: Math.max(known.weight, weight),
-    };
-    return known.count + 1;
-  }
-
-  noteDuration(ms: number): void {
-    if (ms > 1 && ms <= durationMsMax && ms > (this.#durationsMs.get(classOf(ms)) ?? 0))
-      this.#durationsMs.set(classOf(ms), ms);
-  }
+export function clockReadBy(program: string): string {
+  return `${program} reads the clock`;
 }

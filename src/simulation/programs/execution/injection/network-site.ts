@@ -5,7 +5,6 @@ import { assertNever } from '../../../../core/model/assert.ts';
 import type { Direction } from '../../../../foundation/faults/proxy/connection.ts';
 import type { StreamRule } from '../../../../foundation/faults/proxy/stream.ts';
 import type { CallFault, ConnectionEffect } from '../../../../verification/faults/planned-fault.ts';
-
 import type { Network } from '../../../network/network.ts';
 import type {
   ConnectResult,
@@ -17,8 +16,9 @@ import type {
 import { handshake, type Message } from '../../../network/protocols/message.ts';
 import { outside } from '../../../runtime/guest.ts';
 import { originHere } from '../../../runtime/origins.ts';
+import { pointWeights } from '../../../search/tuning.ts';
 import type { FaultName } from '../../types.ts';
-import type { Servers } from '../recovery.ts';
+import type { Recovery } from '../recovery.ts';
 import { findService } from '../services/services.ts';
 import type { SiteContext } from './site.ts';
 
@@ -27,18 +27,12 @@ const messageKinds: readonly FaultName[] = ['lose', 'delay', 'reset', 'half-open
 /** An upper bound on the latency of the network. */
 const transitMs = 10;
 
-/**
- * A transaction has many messages, and losing any other one only rolls it back. Losing the response to its
- * commit leaves the client in doubt, so the search picks that one more often.
- */
-const commitWeight = 5;
-
 const breakingKinds: readonly FaultName[] = ['lose', 'reset', 'half-open'];
 
 interface NetworkSiteOptions {
   readonly network: Network;
   readonly host: string;
-  readonly servers: Servers;
+  readonly recovery: Recovery;
   readonly onListen: NetworkObserver['onListen'];
   readonly onOpen: (target: string) => void;
   /** Called when the process responds to an HTTP request with a status of 500 or above. */
@@ -92,14 +86,14 @@ export class NetworkSite implements NetworkObserver {
 
   afterConnect(callee: string, port: number | string, result: ConnectResult): void {
     const { history, excuses } = this.#context;
-    const { servers, shutdownOf } = this.#options;
+    const { recovery, shutdownOf } = this.#options;
     if (result === 'connected') {
       excuses.onConnected(callee);
       return;
     }
     const fault = result === 'injected' ? history.latestOutage : shutdownOf(callee);
     const mayBeDown = callee !== this.#host && typeof port === 'number';
-    const closed = mayBeDown ? servers.explainRefusal(callee, port) : null;
+    const closed = mayBeDown ? recovery.explainRefusal(callee, port) : null;
     excuses.onConnectionFailure(fault ? { fault, resource: callee, isOwnRequest: true } : closed);
   }
 
@@ -136,7 +130,7 @@ export class NetworkSite implements NetworkObserver {
         ...(bytes > 1 ? ['slice' as const] : []),
       ],
       site: { kind: 'send', bytes },
-      weight: message.confirmsCommit ? commitWeight : 1,
+      weight: message.confirmsCommit ? pointWeights.commit : 1,
     });
     const hit = (fault: CallFault): void => {
       if (fault.effect.kind === 'connection') this.#hitConnection(fault, fault.effect, send);
@@ -169,7 +163,7 @@ export class NetworkSite implements NetworkObserver {
       this.#recordMessage(message);
       return;
     }
-    this.#options.servers.onRequest(this.#host);
+    this.#options.recovery.onRequest(this.#host);
     if (afterMs > 2 * transitMs) this.#context.record({ kind: 'late-message', message, afterMs });
   }
 

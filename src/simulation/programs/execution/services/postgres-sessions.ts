@@ -206,7 +206,7 @@ export class Sessions {
     const { text } = connection.requestInProgress ?? {};
     const subject = text === undefined ? 'a session' : `\`${text}\``;
     const sentence = `in PostgreSQL, ${subject} of ${connection.name} ${message}`;
-    this.#run.onRefusal(new DsysError({ code, message: sentence, hint }));
+    this.#run.abort(new DsysError({ code, message: sentence, hint }));
   }
 }
 

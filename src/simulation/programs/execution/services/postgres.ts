@@ -3,7 +3,7 @@
 //
 //   driver ─► simulated socket ─► postgres-listener.ts ─► postgres-sessions.ts ─► ../../postgres/server.ts
 //                                 (startup, TLS, cancel)   (whose turn it is)      (the real backends)
-//                                                          sites/backend-site.ts (faults and steps)
+//                                                      injection/backend-site.ts (faults and steps)
 
 import { expectAmong, wrongArgument } from '../../../../foundation/input/arguments.ts';
 import { globalTimeMs } from '../../../cluster/machines/machine.ts';

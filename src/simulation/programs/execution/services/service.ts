@@ -53,7 +53,7 @@ export interface ServiceRun {
   wallMs(): number;
   /** Calls `end` when all faults end. */
   atHeal(end: () => void): void;
-  onRefusal(error: DsysError): void;
+  abort(error: DsysError): void;
 }
 
 export interface ServiceProgram {

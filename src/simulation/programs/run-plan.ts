@@ -1,0 +1,50 @@
+// One run of the seed search, in three parts: choose its faults, execute it, and give its verdict.
+
+import { withOrigins } from '../runtime/origins.ts';
+import { inRuntime } from '../runtime/runtime.ts';
+import type { RunOptions, RunRecord } from './execution/contract.ts';
+import { execute } from './execution/execution.ts';
+import type { Observations } from './execution/injection/injection-points.ts';
+import { type ProgramPlan, type ProposedPlan, SearchRun } from './plans/search-run.ts';
+import type { Settings } from './settings.ts';
+import { checkRun, type RunVerdict } from './verdicts/run-verdict.ts';
+
+export interface ProgramRunResult
+  extends RunVerdict,
+    Observations,
+    Pick<RunRecord, 'plan' | 'uses'> {
+  readonly extensions: readonly ProposedPlan[];
+}
+
+/**
+ * Runs the plan. A plan may begin without a cluster, because starting one takes longer than many whole
+ * runs. The run then starts over with one if a program needs it.
+ */
+export async function runProgramPlan(
+  given: ProgramPlan,
+  settings: Settings,
+  options: RunOptions = {},
+): Promise<ProgramRunResult> {
+  const { search, ...replayable } = given;
+  const chooser = new SearchRun(given, settings);
+  const record = await execute(replayable, chooser, settings, options);
+  if (record === null)
+    return runProgramPlan({ ...given, withoutCluster: false }, settings, options);
+  const checked = checkRun(record, settings, options);
+  const { plan, uses, durationsMs, elapsedMs } = record;
+  const extensions = chooser.proposeExtensions(checked.verdict === 'unknown');
+  return {
+    ...checked,
+    plan,
+    uses,
+    durationsMs,
+    elapsedMs,
+    behaviors: chooser.behaviors,
+    extensions,
+  };
+}
+
+/** Runs the plan with all the detail that the web UI shows. */
+export function recordPlan(plan: ProgramPlan, settings: Settings): Promise<ProgramRunResult> {
+  return inRuntime(() => withOrigins(() => runProgramPlan(plan, settings, { detail: 'recorded' })));
+}

@@ -1,0 +1,139 @@
+// Turns the record of one run into its verdict, with the evidence and the counterexample.
+
+import { DsysError } from '../../../foundation/errors.ts';
+import type { TimelineEvent } from '../../../timeline/event.ts';
+import { programTimeline } from '../../../timeline/program-timeline.ts';
+import { withVerdict } from '../../../timeline/verdict.ts';
+import {
+  type Evidence,
+  evidenceLines,
+  noEvidence,
+  withContext,
+} from '../../../verification/checkers/evidence.ts';
+import type { RecordedResult } from '../../search/replay-file.ts';
+import { withoutNumbers } from '../../search/search.ts';
+import { baselineSeed } from '../../search/target.ts';
+import { formatCounterexample, formatFullTrace, formatTrace } from '../../trace/counterexample.ts';
+import { eventsOfSteps, eventsOfTransactions } from '../../trace/step-events.ts';
+import type { Ending, RunOptions, RunRecord } from '../execution/contract.ts';
+import { serviceNames } from '../execution/services/services.ts';
+import type { Settings } from '../settings.ts';
+import type { FaultName } from '../types.ts';
+
+export interface RunVerdict
+  extends RecordedResult,
+    Pick<RunRecord, 'points' | 'situations' | 'excuses' | 'usageProblems'> {
+  /** What the user may have to know about the failure. */
+  readonly note?: string;
+  /** What the program has thrown. */
+  readonly cause?: unknown;
+}
+
+type Conclusion = Pick<RunVerdict, 'verdict' | 'why' | 'symptom' | 'note' | 'cause'>;
+
+const checkNote =
+  'If this error only reports the fault, give it the original error as its `cause`.';
+
+export function checkRun(
+  record: RunRecord,
+  settings: Settings,
+  { detail }: RunOptions,
+): RunVerdict {
+  const { ending, steps, points, situations, excuses, usageProblems } = record;
+  const conclusion = conclude(ending);
+  const verdict: RunVerdict = {
+    note: describeRefusal(record),
+    ...conclusion,
+    isEndless: ending.kind === 'hang',
+    evidence: collectEvidence(record, requestedFaults(record, settings, conclusion)),
+    story: detail === undefined ? [] : formatCounterexample(steps),
+    trace: formatTrace(steps),
+    events: [],
+    points,
+    situations,
+    excuses,
+    usageProblems,
+  };
+  if (detail !== 'recorded') return verdict;
+  return {
+    ...verdict,
+    fullTrace: formatFullTrace(steps),
+    events: createTimeline(record, settings, verdict),
+  };
+}
+
+function conclude(ending: Ending): Conclusion {
+  if (ending.kind === 'return') return { verdict: 'valid', why: '', symptom: '' };
+  const why = ending.message;
+  if (ending.kind === 'no-recovery')
+    return { verdict: 'invalid', why, symptom: 'does not recover' };
+  if (ending.kind === 'hang') {
+    const symptom = ending.condition === null ? 'never ends' : `never ends: ${ending.condition}`;
+    return { verdict: 'invalid', why, symptom };
+  }
+  // A test that a fault has ended did not reach its assertions.
+  const verdict = ending.isExcused ? 'unknown' : 'invalid';
+  if (ending.thrown === null) return { verdict, why, symptom: 'exits' };
+  const { error, location } = ending.thrown;
+  const symptom = error instanceof DsysError ? error.code : (location ?? withoutNumbers(why));
+  return {
+    verdict,
+    why,
+    symptom,
+    cause: error,
+    ...(ending.isCheckAfterFault && { note: checkNote }),
+  };
+}
+
+/**
+ * A framework may log that it cannot load a module, and then exit or never listen. A package may also log
+ * that and fall back to JavaScript. dsys cannot tell these apart, so it only adds a note to a failure.
+ */
+function describeRefusal({ loggedRefusal }: RunRecord): string {
+  if (loggedRefusal === null) return '';
+  return `The reason may be this error, which ${loggedRefusal.program} has logged: ${loggedRefusal.text}.`;
+}
+
+/** The kinds of faults that the user asked for. By default, those that were possible in this run. */
+function requestedFaults(
+  { plan, points }: RunRecord,
+  { faults, hasChosenFaults }: Settings,
+  { verdict }: Conclusion,
+): readonly FaultName[] {
+  // Do not warn that no fault has taken effect if the run was not meant to have any, or has failed without.
+  if (plan.seed === baselineSeed || (verdict === 'invalid' && plan.faults.length === 0)) return [];
+  const possible = Object.values(points).flatMap(({ kinds }) => kinds);
+  if (hasChosenFaults || possible.length === 0) return faults;
+  return faults.filter((kind) => possible.includes(kind));
+}
+
+/** Every operation counts as checked, because the test's own assertions do the checking. */
+function collectEvidence({ counts }: RunRecord, requested: readonly FaultName[]): Evidence {
+  const { operations, answered } = counts;
+  const faults = { requested, effective: counts.faults };
+  return withContext({ ...noEvidence, operations, answered, checked: operations }, { faults });
+}
+
+function createTimeline(
+  record: RunRecord,
+  settings: Settings,
+  { verdict, why, evidence }: RunVerdict,
+): readonly TimelineEvent[] {
+  const { startMs, elapsedMs } = record;
+  const programs = [
+    ...new Set(['setup', 'test', ...Object.keys(settings.programs), ...serviceNames]),
+  ];
+  const cluster = record.clusterEvents ?? [createOpeningEvent(record.plan.seed)];
+  const steps = [
+    ...eventsOfSteps(record.steps, programs),
+    ...eventsOfTransactions(record.transactions, startMs, startMs + elapsedMs),
+  ].sort((a, b) => a.t - b.t);
+  const events = programTimeline({ cluster, startMs, programs, steps });
+  return withVerdict(events, { verdict, why, evidence: evidenceLines(evidence) });
+}
+
+/** Creates the first timeline event of a run without a cluster. */
+function createOpeningEvent(seed: string): TimelineEvent {
+  const cluster = `seed ${seed}`;
+  return { t: 0, kind: 'opening', source: 'simulated', cluster, epochMs: null, partitions: 0 };
+}

@@ -1,0 +1,97 @@
+// The verdict on a whole search without a failure: it passes only if its runs have tested something.
+
+import { DsysError } from '../../../foundation/errors.ts';
+import { missedAllFaults } from '../../../verification/checkers/evidence.ts';
+import type { Family } from '../../search/schedule.ts';
+import type { SearchResult } from '../../search/search.ts';
+import type { FaultPlan } from '../../search/stored-plan.ts';
+import type { SimulateResult } from '../types.ts';
+import { CoverageCounts } from './coverage.ts';
+import { ExcuseCounts, formatPass } from './excuse-counts.ts';
+import type { RunVerdict } from './run-verdict.ts';
+
+export type Finding = SearchResult<FaultPlan, RunVerdict> & { readonly totals: Totals };
+
+/** What the runs of all seeds have done together. */
+export class Totals {
+  seeds = 0;
+  failed = 0;
+  readonly excuses = new ExcuseCounts();
+  readonly coverage = new CoverageCounts();
+  /** For each label of `sometimes`, the number of seeds in which its condition was true. */
+  readonly situations = new Map<string, number>();
+  /** The labels for which each seed has been counted. */
+  readonly #counted = new WeakMap<Family, Set<string>>();
+
+  addRun(run: RunVerdict, family: Family): void {
+    const counted = this.#counted.get(family) ?? new Set();
+    this.seeds += Number(!this.#counted.has(family));
+    this.#counted.set(family, counted);
+    this.failed += Number(run.verdict === 'invalid' && !family.hasFailed);
+    this.excuses.add(run.excuses);
+    this.coverage.add(run, this.seeds);
+    // A run without a verdict has ended before its assertions, so it has not tested a situation even if it
+    // has reached it.
+    for (const [label, isReached] of Object.entries(run.situations)) {
+      const counts = isReached && run.verdict !== 'unknown' && !counted.has(label);
+      if (counts) counted.add(label);
+      this.situations.set(label, (this.situations.get(label) ?? 0) + Number(counts));
+    }
+  }
+}
+
+/** Returns the result of a search without a failure, or throws if it has proved nothing. */
+export function pass(found: Finding): SimulateResult {
+  const { seeds, runs, undecided, traceHash, evidence, totals } = found;
+  expectEvidence(found);
+  if (seeds > 1) expectSituations(found);
+  const { excusedCrashes, mostCommonCause } = totals.excuses;
+  const { coverage, warning } = totals.coverage;
+  const counts = { seeds, runs, undecided, excusedCrashes, mostCommonCause };
+  if (mostCommonCause !== null) process.stderr.write(`${formatPass(counts)}\n`);
+  if (warning !== null) process.stderr.write(`${warning}\n`);
+  return {
+    ...counts,
+    traceHash,
+    evidence,
+    coverage,
+    sometimes: Object.fromEntries(totals.situations),
+  };
+}
+
+function expectEvidence({ evidence, seeds, baseline }: Finding): void {
+  const unknown = (message: string, hint: string): DsysError =>
+    new DsysError({
+      code: 'not-as-expected',
+      message,
+      hint,
+      details: { seeds, verdict: 'unknown', evidence },
+    });
+  const [problem] = baseline.usageProblems;
+  if (problem !== undefined) throw unknown(problem.message, problem.hint);
+  if (evidence.checked === 0)
+    throw unknown(
+      'nothing was tested: the code has used no cluster, connection or file, and no timer has fired',
+      'await the work in the function that you pass to simulate',
+    );
+  const requested = evidence.faults?.requested.join(', ');
+  if (missedAllFaults(evidence.faults))
+    throw unknown(
+      `none of the requested faults took effect in a run with a verdict (${requested})`,
+      'crash and power-cut hit only programs, not the test; most others need calls to the cluster, ' +
+        'connections between programs, or files; to test without faults, pass faults: []',
+    );
+}
+
+function expectSituations({ seeds, undecided, evidence, totals }: Finding): void {
+  const unreached = [...totals.situations].filter(([, runs]) => runs === 0).map(([label]) => label);
+  if (unreached.length === 0) return;
+  const uncounted = undecided > 0 ? ` (${undecided} undecided runs do not count)` : '';
+  const labels = unreached.map((label) => `"${label}"`).join(', ');
+  throw new DsysError({
+    code: 'not-as-expected',
+    message: `none of ${seeds} seeds has reached: ${labels}${uncounted}`,
+    hint: 'run more seeds, allow more faults, or change the test so that this can happen',
+    details: { seeds, verdict: 'unknown', evidence, unreached },
+  });
+}
