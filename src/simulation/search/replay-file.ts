@@ -1,26 +1,16 @@
-// The files with which `dsys replay` repeats a failure. One reader opens all three kinds: the plan of
-// `dsys sim`, the faults of a user's program, and the scenario of a failed `check()`.
+// The file with which `dsys replay` repeats a program's failure, and where replay files are saved.
 
 import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync } from 'node:fs';
 import { isAbsolute, join, relative, resolve } from 'node:path';
-import { jsonObjectIn, readGivenFile, writeFileWhole } from '../../foundation/atomic-files.ts';
+import { writeFileWhole } from '../../foundation/atomic-files.ts';
 import { homeDirectory } from '../../foundation/home/home.ts';
-import { refuseStrayInJson } from '../../foundation/input/text-file.ts';
 import { assertIntact, formatCheckedFile, parseJsonFile } from '../../foundation/wire/json-file.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
-import { parseScenario, type Scenario } from '../../verification/scenarios/scenario.ts';
-import { type PlanFile, parsePlanFile } from '../cluster/plans/plan-file.ts';
 import { type CodeFingerprint, fingerprintLoadedCode, hashSteps } from './fingerprints.ts';
 import { hashOf } from './search.ts';
 import { decodePlan, encodePlan, type FaultPlan, type StoredPlan } from './stored-plan.ts';
 import type { Attempt, RunResult } from './target.ts';
-
-export type ReplayFile = ClusterReplay | ProgramReplay | ScenarioReplay;
-
-export interface ClusterReplay extends PlanFile {
-  readonly kind: 'cluster';
-}
 
 export interface ProgramReplay extends Pick<RunResult, 'why' | 'symptom' | 'story'> {
   readonly kind: 'program';
@@ -33,11 +23,6 @@ export interface ProgramReplay extends Pick<RunResult, 'why' | 'symptom' | 'stor
   readonly steps?: string;
   /** Hashes of the loaded code. Absent in older files, and for `dsys test`, whose runs share no modules. */
   readonly code?: readonly CodeFingerprint[] | undefined;
-}
-
-export interface ScenarioReplay {
-  readonly kind: 'scenario';
-  readonly scenario: Scenario;
 }
 
 /** Identifies a call of `simulate`, and says how to run its test again. */
@@ -75,18 +60,8 @@ type StoredProgramReplay = Omit<ProgramReplay, 'kind' | 'plan'> & {
   readonly plan: StoredPlan;
 };
 
-/** Rejects with `config-invalid`, which names what is wrong in the file. */
-export async function readReplayFile(path: string): Promise<ReplayFile> {
-  const text = readGivenFile(path, 'the file of a failed seed');
-  if (/\.ya?ml$/i.test(path))
-    return { kind: 'scenario', scenario: await parseScenario(text, path) };
-  refuseStrayInJson(text, path);
-  if (jsonObjectIn(text)?.caller !== undefined) return parseProgramReplay(text, path);
-  return { kind: 'cluster', ...parsePlanFile(text, path) };
-}
-
 /** Parses a replay file. Its checksum ensures that it was written by dsys and not edited. */
-function parseProgramReplay(text: string, path: string): ProgramReplay {
+export function parseProgramReplay(text: string, path: string): ProgramReplay {
   const root = parseJsonFile(text, { path, schema: 1, hint: 'run the test again for a new file' });
   root.at('checksum').text('a checksum', () => true);
   assertIntact(root);

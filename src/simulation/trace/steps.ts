@@ -1,14 +1,10 @@
 // What happens in a simulated run, as data. Only format-step.ts and format-network.ts turn it into sentences.
 
-import type { Request, Result } from '../../core/model/operation.ts';
-import type { RaftView } from '../../core/raft/contract.ts';
 import type { BatchOperation, PutOptions } from '../../database/client/api.ts';
 import type { ErrorCode } from '../../foundation/errors.ts';
-import type { Fault } from '../../foundation/faults/fault.ts';
 import type { Operation } from '../../verification/checkers/history/history.ts';
 import type { NemesisEvent } from '../../verification/faults/nemesis.ts';
 import type { CallFault } from '../../verification/faults/planned-fault.ts';
-import type { EndReason, MachineView } from '../cluster/observers/observers.ts';
 import { changesDisk, type FileOperation, type Loss } from '../files/operation.ts';
 import type { NetworkFailure } from '../network/observer.ts';
 import type { Message } from '../network/protocols/message.ts';
@@ -133,24 +129,6 @@ export type CallResult =
   | { readonly kind: 'number' | 'token'; readonly value: number }
   /** A failed call. `code` is null if the error is not a DsysError. */
   | { readonly kind: 'error'; readonly code: ErrorCode | null };
-
-/** What the simulator of `dsys sim` has seen of its cluster. */
-export type ClusterEvent =
-  | { readonly kind: 'scheduled-fault'; readonly fault: Fault; readonly phase: 'start' | 'end' }
-  | { readonly kind: 'recovery' }
-  /** `entries` is the number of entries in the node's recovered logs, or null at its first start. */
-  | { readonly kind: 'node-start'; readonly entries: number | null }
-  | { readonly kind: 'node-end'; readonly reason: EndReason }
-  | { readonly kind: 'start-refused'; readonly refusal: MachineView['refusal'] }
-  | { readonly kind: 'response'; readonly request: Request; readonly result: Result }
-  | (ReplicaEvent & { readonly group: number });
-
-export type ReplicaEvent =
-  | { readonly kind: 'replica-created' | 'replica-dropped' }
-  | { readonly kind: 'elected' | 'stepped-down' | 'campaign'; readonly term: number }
-  | { readonly kind: 'snapshot-installed'; readonly index: number }
-  | { readonly kind: 'reconfigured'; readonly view: RaftView }
-  | { readonly kind: 'log-truncated'; readonly from: number; readonly to: number };
 
 /**
  * Whom a sentence is for. Replay files contain a hash of the `trace` lines, so their wording must never

@@ -6,8 +6,6 @@ import { isOf, type Result } from '../../../core/model/operation.ts';
 import type { Recovered } from '../../../core/model/records.ts';
 import type { RaftView } from '../../../core/raft/contract.ts';
 import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
-import { formatClusterEvent } from '../../trace/format-step.ts';
-import type { ClusterEvent, ReplicaEvent } from '../../trace/steps.ts';
 import {
   type Invariant,
   Observations,
@@ -17,6 +15,7 @@ import {
 } from '../invariants/observations.ts';
 import type { FailureScope } from '../outcome.ts';
 import type { Plan, ScheduledFault } from '../plans/plan.ts';
+import { type ClusterEvent, formatClusterEvent, type ReplicaEvent } from './cluster-event.ts';
 import type { EndReason, MachineView, Observer } from './observers.ts';
 
 interface Entry {

@@ -1,15 +1,20 @@
 // `dsys replay`: repeats the run of a replay file of any kind, and says whether it still fails.
 
-import { readGivenFile, writeGivenFile } from '../../../foundation/atomic-files.ts';
+import { jsonObjectIn, readGivenFile, writeGivenFile } from '../../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { refuseStrayInJson } from '../../../foundation/input/text-file.ts';
 import type { Plan } from '../../../simulation/cluster/plans/plan.ts';
-import type { ExpectedFailure } from '../../../simulation/cluster/plans/plan-file.ts';
+import {
+  type ExpectedFailure,
+  type PlanFile,
+  parsePlanFile,
+} from '../../../simulation/cluster/plans/plan-file.ts';
 import { isAlike } from '../../../simulation/cluster/plans/shrink-plan.ts';
 import { summaryOf } from '../../../simulation/cluster/run-totals.ts';
 import { awaitDebugger } from '../../../simulation/runtime/debugger.ts';
-import { readReplayFile } from '../../../simulation/search/replay-file.ts';
+import { type ProgramReplay, parseProgramReplay } from '../../../simulation/search/replay-file.ts';
 import { withTestName } from '../../../timeline/program-timeline.ts';
-import type { Scenario } from '../../../verification/scenarios/scenario.ts';
+import { parseScenario, type Scenario } from '../../../verification/scenarios/scenario.ts';
 import { failureLines, planLines, timeLine } from '../../terminal/simulation-view.ts';
 import { paletteFor } from '../../terminal/text.ts';
 import type { ReportingOutput } from '../artifacts.ts';
@@ -20,6 +25,12 @@ import { reportOfPlan } from './failure-reports.ts';
 import { presentProgramReplay, replayProgram } from './program-replay.ts';
 import { replayScenario } from './script.ts';
 import { timelineOfPlan } from './timeline.ts';
+
+/** The faults of a user's program, the plan of `dsys sim`, or the scenario of a failed `check()`. */
+type ReplayFile =
+  | ProgramReplay
+  | (PlanFile & { readonly kind: 'cluster' })
+  | { readonly kind: 'scenario'; readonly scenario: Scenario };
 
 interface ReplayOptions {
   /** The command to run instead of the one in the replay file, when a program is replayed. */
@@ -71,6 +82,16 @@ export async function replay(
     await output.keep((title) => ({ ...reportOfPlan(plan, failure, story), title }));
   const shown = presentReplay({ file, about, before, plan, run, elapsedMs });
   return withPage(shown, async () => (await timelineOfPlan(plan)).events, flags, output);
+}
+
+/** Rejects with `config-invalid`, which names what is wrong in the file. */
+async function readReplayFile(path: string): Promise<ReplayFile> {
+  const text = readGivenFile(path, 'the file of a failed seed');
+  if (/\.ya?ml$/i.test(path))
+    return { kind: 'scenario', scenario: await parseScenario(text, path) };
+  refuseStrayInJson(text, path);
+  if (jsonObjectIn(text)?.caller !== undefined) return parseProgramReplay(text, path);
+  return { kind: 'cluster', ...parsePlanFile(text, path) };
 }
 
 function refuseViews(file: string, { replay }: Scenario, flags: ReplayOptions['flags']): void {
