@@ -253,10 +253,10 @@ stage_versions() {
     PATH=$work/node-$version/node_modules/.bin:$path
     node --version
     tests=(test/simulation/network/ test/simulation/files/contract)
-    tests+=(test/simulation/runtime/{built-ins,process-object,common-js})
+    tests+=(test/simulation/{guest/built-ins,runtime/process/process.,runtime/modules/common-js})
     if [ "$version" = "$newest" ]; then
       vitest test/vitest.config.ts --project shared --reporter=dot
-      tests+=(test/simulation/runtime/ test/commands/simulate.)
+      tests+=(test/simulation/{guest,time,runtime}/ test/commands/simulate.)
     fi
     DSYS_TESTS=all vitest test/vitest.config.ts --reporter=dot "${tests[@]}"
     same_traces "$version"

@@ -8,8 +8,8 @@ import http from 'node:http';
 import { createRequire } from 'node:module';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
+import { outside } from '../src/simulation/guest/guest.ts';
 import { type Program, simulate } from '../src/simulation/programs/simulate.ts';
-import { outside } from '../src/simulation/runtime/guest.ts';
 import { type Outcome, runProgram } from './program.ts';
 import { heapMiB, placeOrders } from './simulated-services.ts';
 

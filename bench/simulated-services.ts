@@ -2,8 +2,8 @@
 
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { outside } from '../src/simulation/guest/guest.ts';
 import type { World } from '../src/simulation/programs/simulate.ts';
-import { outside } from '../src/simulation/runtime/guest.ts';
 
 setFlagsFromString('--expose-gc');
 const collectGarbage: () => void = runInNewContext('gc');

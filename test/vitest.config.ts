@@ -27,7 +27,9 @@ const files = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8
 const isolated = files.filter(
   (path) =>
     durationOf(path) !== 'quick' ||
-    /^test\/(simulation\/(runtime|programs|files|network)|database\/transport)\//.test(path) ||
+    /^test\/(simulation\/(guest|time|runtime|programs|files|network)|database\/transport)\//.test(
+      path,
+    ) ||
     /\bvi\.(mock|doMock|resetModules)\(/.test(readFileSync(join(root, path), 'utf8')),
 );
 

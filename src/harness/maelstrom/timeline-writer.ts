@@ -1,7 +1,7 @@
 // Writes the timeline of a test while it runs, so that `dsys ui` can follow it.
 
 import type { Stack } from '../../database/events/node-events.ts';
-import { Sources } from '../../simulation/trace/sources.ts';
+import { Sources } from '../../simulation/guest/source-lines.ts';
 import type { TimelineEvent, TimelineHeader } from '../../timeline/event.ts';
 import { eventOfLogLine, shortened } from '../../timeline/program-events.ts';
 import { LineFile } from '../cluster/processes/line-file.ts';

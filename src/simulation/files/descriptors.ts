@@ -1,6 +1,6 @@
 // The open files of one process.
 
-import type { Guest } from '../runtime/guest.ts';
+import type { Guest } from '../guest/guest.ts';
 import { Errno } from './errors.ts';
 import type { Inode } from './inodes.ts';
 import { isRealDescriptor } from './real-files.ts';

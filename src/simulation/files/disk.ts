@@ -2,7 +2,7 @@
 
 import { resolve } from 'node:path';
 import type { Random } from '../../core/model/random.ts';
-import type { Guest } from '../runtime/guest.ts';
+import type { Guest } from '../guest/guest.ts';
 import { FileSystem } from './file-system.ts';
 import type { File } from './inodes.ts';
 import { Mount } from './mount.ts';

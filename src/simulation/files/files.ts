@@ -8,14 +8,14 @@
 
 import fs from 'node:fs';
 import process from 'node:process';
-import { type Guest, outside } from '../runtime/guest.ts';
+import { type Guest, outside } from '../guest/guest.ts';
 import {
   type AnyFunction,
   type Call,
   isReplacement,
   type Replacement,
   replace,
-} from '../runtime/replacement.ts';
+} from '../guest/replacement.ts';
 import { mountOf } from './disk.ts';
 import type { Mount } from './mount.ts';
 import { descriptorOf, timeMsOf } from './node/arguments.ts';

@@ -1,7 +1,7 @@
 // Runs the system calls of one guest on its disk, synchronously or in simulated time, and reports them to
 // the observer. Nothing takes effect after the guest has died.
 
-import type { Guest } from '../runtime/guest.ts';
+import type { Guest } from '../guest/guest.ts';
 import { Errno, systemError, withCode } from './errors.ts';
 import {
   type FileObserver,

@@ -1,7 +1,7 @@
 // Read-only access to real files. A simulated disk reaches them only through this module.
 
 import fs from 'node:fs';
-import { outside } from '../runtime/guest.ts';
+import { outside } from '../guest/guest.ts';
 import { Errno } from './errors.ts';
 
 export function realStats(path: string): fs.Stats | undefined {

@@ -6,7 +6,7 @@ import type { Socket } from 'node:net';
 import os from 'node:os';
 import { join } from 'node:path';
 import { spawnCleaner } from '../../foundation/cleaner.ts';
-import { outside } from '../runtime/guest.ts';
+import { outside } from '../guest/guest.ts';
 
 /** Read now, because a simulated program may change the variable TMPDIR. */
 const parent = os.tmpdir();

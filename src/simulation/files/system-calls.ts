@@ -4,8 +4,8 @@
 import { constants } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Random } from '../../core/model/random.ts';
-import type { Guest } from '../runtime/guest.ts';
-import { expectNoProcessPath } from '../runtime/process-table.ts';
+import type { Guest } from '../guest/guest.ts';
+import { expectNoProcessPath } from '../guest/process-table.ts';
 import { Contents } from './contents.ts';
 import { Descriptors, type OpenFile } from './descriptors.ts';
 import { Errno, type FailedCall } from './errors.ts';

@@ -4,8 +4,8 @@
 import type { Random } from '../../core/model/random.ts';
 import { type Direction, FaultyConnection } from '../../foundation/faults/proxy/connection.ts';
 import type { Piece, StreamRule } from '../../foundation/faults/proxy/stream.ts';
-import { originHere } from '../runtime/origins.ts';
-import type { Scheduler } from '../runtime/scheduler.ts';
+import { originHere } from '../guest/origins.ts';
+import type { Scheduler } from '../guest/scheduler.ts';
 import type { Address } from './address.ts';
 import { ConnectionEnd, type EndCode } from './connection-end.ts';
 import type { NetworkObserver } from './observer.ts';

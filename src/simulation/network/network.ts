@@ -7,7 +7,7 @@
 
 import { pick, type Random } from '../../core/model/random.ts';
 import type { StreamRule } from '../../foundation/faults/proxy/stream.ts';
-import type { Scheduler } from '../runtime/scheduler.ts';
+import type { Scheduler } from '../guest/scheduler.ts';
 import { type Address, isLoopback } from './address.ts';
 import { Connection } from './connection.ts';
 import type { ConnectionEnd } from './connection-end.ts';

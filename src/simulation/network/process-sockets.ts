@@ -1,6 +1,6 @@
 // The sockets of one process, which the kernel closes when the process ends.
 
-import type { Guest } from '../runtime/guest.ts';
+import type { Guest } from '../guest/guest.ts';
 import { type Address, isLoopback } from './address.ts';
 import type { ConnectionEnd } from './connection-end.ts';
 import type { Host, Listener } from './host.ts';

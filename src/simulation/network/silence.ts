@@ -2,7 +2,7 @@
 // Keep-alive probes that would be answered change nothing, so they are calculated instead of sent. Events
 // are scheduled only during a silence, so an idle run can still end immediately.
 
-import type { Scheduler } from '../runtime/scheduler.ts';
+import type { Scheduler } from '../guest/scheduler.ts';
 import type { ConnectionEnd } from './connection-end.ts';
 
 /** How long Linux retransmits before it gives up, with the default `tcp_retries2`. */

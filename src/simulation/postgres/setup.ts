@@ -8,7 +8,7 @@ import { runInThisContext } from 'node:vm';
 import { readGivenFile } from '../../foundation/atomic-files.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { setTimeout } from '../../foundation/real-time.ts';
-import { usersLocationIn } from '../runtime/source-locations.ts';
+import { usersLocationIn } from '../guest/source-locations.ts';
 import { extensionHint, missingExtension, processorSecondsMax } from './refusals.ts';
 
 /** The absolute path of an SQL file, or a function. */

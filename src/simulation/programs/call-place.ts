@@ -3,7 +3,7 @@
 
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { framesIn, stackHere } from '../runtime/source-locations.ts';
+import { framesIn, stackHere } from '../guest/source-locations.ts';
 import type { CallPlace } from '../search/replay-file.ts';
 
 export interface NotedPlace extends CallPlace {

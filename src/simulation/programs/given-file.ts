@@ -4,7 +4,7 @@ import { realpathSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { wrongArgument } from '../../foundation/input/arguments.ts';
-import { locationIn, stackHere } from '../runtime/source-locations.ts';
+import { locationIn, stackHere } from '../guest/source-locations.ts';
 
 /**
  * Returns the absolute path, without symbolic links. A relative path is tried in the current directory, and

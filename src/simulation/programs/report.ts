@@ -9,7 +9,7 @@ import {
   type FailureReport,
   reportOfError,
 } from '../../verification/artifacts/artifacts.ts';
-import { withOrigins } from '../runtime/origins.ts';
+import { withOrigins } from '../guest/origins.ts';
 import { inRuntime } from '../runtime/runtime.ts';
 import { formatProgramReplay, saveReplay, type TestCall } from '../search/replay-file.ts';
 import type { ProgramPlan } from './plans/search-run.ts';

@@ -1,6 +1,6 @@
 // One run of the seed search, in three parts: choose its faults, execute it, and give its verdict.
 
-import { withOrigins } from '../runtime/origins.ts';
+import { withOrigins } from '../guest/origins.ts';
 import { inRuntime } from '../runtime/runtime.ts';
 import type { RunOptions, RunRecord } from './execution/contract.ts';
 import { execute } from './execution/execution.ts';

@@ -3,10 +3,10 @@
 
 import { promisify } from 'node:util';
 import { wrongType } from '../files/node/arguments.ts';
-import { hints } from './built-ins.ts';
-import type { Guest } from './guest.ts';
-import { isLoadingModule } from './host-process.ts';
-import { type AnyFunction, type Call, replace } from './replacement.ts';
+import { hints } from '../guest/built-ins.ts';
+import type { Guest } from '../guest/guest.ts';
+import { type AnyFunction, type Call, replace } from '../guest/replacement.ts';
+import { isLoadingModule } from './process/host-process.ts';
 import { withCallback } from './thread-pool.ts';
 
 /** The flags for memory, compilers and diagnostics do not change what a program computes. */

@@ -6,11 +6,11 @@ import tty from 'node:tty';
 import v8 from 'node:v8';
 import vm from 'node:vm';
 import { expectBoolean, integerOf } from '../files/node/arguments.ts';
+import type { Guest } from '../guest/guest.ts';
+import { type Call, replace } from '../guest/replacement.ts';
 import { hasSockets, socketsOf } from '../network/process-sockets.ts';
 import { exposesGc, setFlagsFromString } from './engine.ts';
-import type { Guest } from './guest.ts';
-import { nodeModule } from './node-module.ts';
-import { type Call, replace } from './replacement.ts';
+import { nodeModule } from './modules/node-module.ts';
 
 const mebibyte = 2 ** 20;
 const [heapUsed, heapTotal, rss, free] = [16, 32, 64, 4096].map((count) => count * mebibyte);

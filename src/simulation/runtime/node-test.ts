@@ -5,10 +5,10 @@
 import assert from 'node:assert';
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { mock as realMock } from 'node:test';
-import { hints } from './built-ins.ts';
-import { currentGuest, type Guest, outside } from './guest.ts';
-import { scriptProcessOf } from './process-state.ts';
-import { type AnyFunction, type Replacement, replace } from './replacement.ts';
+import { hints } from '../guest/built-ins.ts';
+import { currentGuest, type Guest, outside } from '../guest/guest.ts';
+import { type AnyFunction, type Replacement, replace } from '../guest/replacement.ts';
+import { scriptProcessOf } from './process/state.ts';
 
 type Mocks = typeof realMock;
 type Hook = (typeof hookNames)[number];

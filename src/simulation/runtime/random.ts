@@ -6,8 +6,8 @@
 
 import crypto from 'node:crypto';
 import type { Random } from '../../core/model/random.ts';
-import type { Guest } from './guest.ts';
-import { type AnyFunction, type Call, type Replacement, replace } from './replacement.ts';
+import type { Guest } from '../guest/guest.ts';
+import { type AnyFunction, type Call, type Replacement, replace } from '../guest/replacement.ts';
 
 /**
  * A request for at least this many random bytes is assumed to fill a buffer that a package draws from later.

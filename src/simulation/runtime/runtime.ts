@@ -9,26 +9,26 @@
 import { syncBuiltinESMExports } from 'node:module';
 import { format } from 'node:util';
 import { replaceFiles } from '../files/files.ts';
+import { enterDispatchers } from '../guest/dispatchers.ts';
+import { isNewGlobal, restoreGlobals } from '../guest/globals.ts';
+import { replaceKill } from '../guest/process-table.ts';
+import { type AnyFunction, type Call, keepReplaced, replace } from '../guest/replacement.ts';
 import { replaceNetworkModules } from '../network/modules/modules.ts';
-import { replaceActiveResources } from './active-resources.ts';
-import { replaceAddons } from './addons.ts';
-import { replaceClocks } from './clocks.ts';
-import { enterDispatchers } from './dispatchers.ts';
-import { replaceDomains } from './domains.ts';
-import { isNewGlobal, restoreGlobals } from './globals.ts';
-import { releaseHostProcess, replaceProcessListeners } from './host-process.ts';
+import { replaceClocks } from '../time/clocks.ts';
+import { replaceTimers } from '../time/timers.ts';
+import { replaceUserTiming } from '../time/user-timing.ts';
+import { replaceAddons } from './addons/addons.ts';
 import { replaceMachine } from './machine.ts';
-import { replaceProcessEvents } from './process-events.ts';
-import { replaceProcessState } from './process-state.ts';
-import { replaceKill } from './process-table.ts';
+import { replaceActiveResources } from './process/active-resources.ts';
+import { replaceDomains } from './process/domains.ts';
+import { replaceProcessEvents } from './process/events.ts';
+import { releaseHostProcess, replaceProcessListeners } from './process/host-process.ts';
+import { replaceSubscriptions } from './process/shared-objects.ts';
+import { replaceProcessState } from './process/state.ts';
+import { replaceWarnings } from './process/warnings.ts';
 import { replaceRandomness } from './random.ts';
-import { type AnyFunction, type Call, keepReplaced, replace } from './replacement.ts';
-import { replaceSubscriptions } from './shared-objects.ts';
 import { replaceThreadPool } from './thread-pool.ts';
-import { replaceTimers } from './timers.ts';
 import { realIoDetector, refuseUnsupportedApis, unsupportedHost } from './unsupported-apis.ts';
-import { replaceUserTiming } from './user-timing.ts';
-import { replaceWarnings } from './warnings.ts';
 
 /**
  * Installs the replacements. It is safe to call again, for example after a test has installed fake timers.

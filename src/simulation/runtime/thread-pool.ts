@@ -3,7 +3,7 @@
 
 import crypto from 'node:crypto';
 import zlib from 'node:zlib';
-import { type AnyFunction, type Call, type Replacement, replace } from './replacement.ts';
+import { type AnyFunction, type Call, type Replacement, replace } from '../guest/replacement.ts';
 
 let compressionHandles: readonly object[] | undefined;
 

@@ -8,7 +8,6 @@ import { createHook } from 'node:async_hooks';
 import { runInThisContext } from 'node:vm';
 import { DsysError } from '../../foundation/errors.ts';
 import { setImmediate } from '../../foundation/real-time.ts';
-import { isAddonWork } from './addon-calls.ts';
 import {
   globals,
   hints,
@@ -18,12 +17,13 @@ import {
   mixedModules,
   namesIn,
   wholeModules,
-} from './built-ins.ts';
+} from '../guest/built-ins.ts';
+import { currentGuest, outside } from '../guest/guest.ts';
+import { type Call, replace } from '../guest/replacement.ts';
+import { packageIn, stackHere } from '../guest/source-locations.ts';
+import { isAddonWork } from './addons/addon-calls.ts';
 import { replaceInspector, replaceInspectorPromises } from './engine.ts';
-import { currentGuest, outside } from './guest.ts';
 import { replaceNodeTest } from './node-test.ts';
-import { type Call, replace } from './replacement.ts';
-import { packageIn, stackHere } from './source-locations.ts';
 import { replaceSqlite } from './sqlite/node-sqlite.ts';
 
 const pollingHint =

@@ -8,9 +8,9 @@ import { createRequire } from 'node:module';
 import { isAbsolute, join, relative, resolve } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { tokenizer } from 'acorn';
-import { nodeModule } from '../runtime/node-module.ts';
-import { isOwnFile } from '../runtime/source-locations.ts';
-import { javaScriptOf } from '../runtime/sources.ts';
+import { isOwnFile } from '../guest/source-locations.ts';
+import { nodeModule } from '../runtime/modules/node-module.ts';
+import { javaScriptOf } from '../runtime/modules/sources.ts';
 
 /** One file of the user, or the loaded files of one package. */
 export interface CodeFingerprint {

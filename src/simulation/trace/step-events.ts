@@ -7,10 +7,10 @@ import {
   type TransactionEvent,
 } from '../../timeline/program-events.ts';
 import type { CallFault } from '../../verification/faults/planned-fault.ts';
+import { Sources } from '../guest/source-lines.ts';
 import type { Message } from '../network/protocols/message.ts';
 import { isRedundant, placeOf, sentenceOf } from './counterexample.ts';
 import { mostRelevant } from './relevant-steps.ts';
-import { Sources } from './sources.ts';
 import { connectionOf, type FaultSite, roleOf, type Step, type Transaction } from './steps.ts';
 
 /** How many steps get a source location. Finding more would make a long run slow to open. */

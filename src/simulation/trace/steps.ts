@@ -6,9 +6,9 @@ import type { Operation } from '../../verification/checkers/history/history.ts';
 import type { NemesisEvent } from '../../verification/faults/nemesis.ts';
 import type { CallFault } from '../../verification/faults/planned-fault.ts';
 import { changesDisk, type FileOperation, type Loss } from '../files/operation.ts';
+import type { LazyLocation } from '../guest/origins.ts';
 import type { NetworkFailure } from '../network/observer.ts';
 import type { Message } from '../network/protocols/message.ts';
-import type { LazyLocation } from '../runtime/origins.ts';
 
 /** A step of a run of a user's program. */
 export interface Step {

@@ -5,8 +5,8 @@ import { chmodSync, readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import pg from 'pg';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { outside } from '../../../src/simulation/guest/guest.ts';
 import { findInstallation } from '../../../src/simulation/postgres/installation.ts';
-import { outside } from '../../../src/simulation/runtime/guest.ts';
 import { failure } from '../../simulation/programs/outcomes.ts';
 import { ask, connect, fileWith, once, withSchema } from './simulated.ts';
 

@@ -12,7 +12,7 @@ import {
   formatFileOperation,
   type InjectedErrorCode,
 } from '../../../src/simulation/files/operation.ts';
-import { currentGuest, type Guest } from '../../../src/simulation/runtime/guest.ts';
+import { currentGuest, type Guest } from '../../../src/simulation/guest/guest.ts';
 import { type Form, outcomeOf, realDirectory, treeOf } from './comparison.ts';
 import { Machine, originalFs, startMs } from './machine.ts';
 

@@ -2,9 +2,9 @@
 
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
+import { Scheduler } from '../../../src/simulation/guest/scheduler.ts';
 import { Connection } from '../../../src/simulation/network/connection.ts';
 import type { NetworkObserver } from '../../../src/simulation/network/observer.ts';
-import { Scheduler } from '../../../src/simulation/runtime/scheduler.ts';
 
 const observer = new Proxy({} as NetworkObserver, { get: () => () => undefined });
 const keepAlive = { idleMs: 5000, probingMs: 10_000 };

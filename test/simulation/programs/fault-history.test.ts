@@ -1,9 +1,9 @@
 // Which fault an excuse names when several have happened.
 
 import { expect, test } from 'vitest';
+import type { Scheduler } from '../../../src/simulation/guest/scheduler.ts';
 import { FaultHistory } from '../../../src/simulation/programs/execution/excuses/fault-history.ts';
 import type { FaultName } from '../../../src/simulation/programs/types.ts';
-import type { Scheduler } from '../../../src/simulation/runtime/scheduler.ts';
 
 function historyOf(...faults: [FaultName, string][]) {
   const history = new FaultHistory({ nowMs: 0 } as Scheduler);

@@ -24,9 +24,9 @@ import { brotliCompress, createGunzip, gunzip, gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
 import { setTimeout as realTimeout } from '../../../src/foundation/real-time.ts';
-import { Guest } from '../../../src/simulation/runtime/guest.ts';
+import { Guest } from '../../../src/simulation/guest/guest.ts';
+import { Scheduler } from '../../../src/simulation/guest/scheduler.ts';
 import { inRuntime } from '../../../src/simulation/runtime/runtime.ts';
-import { Scheduler } from '../../../src/simulation/runtime/scheduler.ts';
 
 function run(program: (guest: Guest, scheduler: Scheduler) => unknown, seed = 1): Promise<unknown> {
   const scheduler = new Scheduler();

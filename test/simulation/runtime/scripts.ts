@@ -7,12 +7,12 @@ import { dirname, join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
 import { Disk } from '../../../src/simulation/files/disk.ts';
-import { inRuntime } from '../../../src/simulation/runtime/runtime.ts';
-import { Scheduler } from '../../../src/simulation/runtime/scheduler.ts';
+import { Scheduler } from '../../../src/simulation/guest/scheduler.ts';
 import {
   type ScriptOptions,
   ScriptProcess,
-} from '../../../src/simulation/runtime/script-process.ts';
+} from '../../../src/simulation/runtime/process/script-process.ts';
+import { inRuntime } from '../../../src/simulation/runtime/runtime.ts';
 
 export type Files = Readonly<Record<string, string>>;
 

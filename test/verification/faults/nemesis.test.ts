@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { nodeId } from '../../../src/core/model/ids.ts';
-import { Scheduler } from '../../../src/simulation/runtime/scheduler.ts';
+import { Scheduler } from '../../../src/simulation/guest/scheduler.ts';
 import { TriggerNemesis } from '../../../src/verification/faults/nemesis.ts';
 import type { PlannedFault, Trigger } from '../../../src/verification/faults/planned-fault.ts';
 

@@ -1,7 +1,7 @@
 // Hands the result of an asynchronous call to a callback in the style of Node.js.
 
 import { nextTick } from 'node:process';
-import type { AnyFunction } from '../../runtime/replacement.ts';
+import type { AnyFunction } from '../../guest/replacement.ts';
 import { wrongType } from './arguments.ts';
 
 /** Returns the callback, and the arguments before it. */

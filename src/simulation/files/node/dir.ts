@@ -1,8 +1,8 @@
 // What `fs.opendir` returns. It lists the directory as it was when it was opened, which POSIX allows.
 
 import type { Dirent } from 'node:fs';
-import type { Guest } from '../../runtime/guest.ts';
-import type { AnyFunction } from '../../runtime/replacement.ts';
+import type { Guest } from '../../guest/guest.ts';
+import type { AnyFunction } from '../../guest/replacement.ts';
 import { nodeError } from '../errors.ts';
 import type { Steps } from '../steps.ts';
 import type { SystemCalls } from '../system-calls.ts';

@@ -4,7 +4,7 @@ import { EventEmitter } from 'node:events';
 import fs from 'node:fs';
 import { createInterface, type Interface } from 'node:readline';
 import { Readable } from 'node:stream';
-import { currentGuest } from '../../runtime/guest.ts';
+import { currentGuest } from '../../guest/guest.ts';
 import { nodeError } from '../errors.ts';
 import type { Mount } from '../mount.ts';
 import { callBack, splitCallback } from './callbacks.ts';

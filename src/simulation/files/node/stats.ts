@@ -1,7 +1,7 @@
 // An inode as the Stats and Dirent objects of Node.js.
 
 import fs from 'node:fs';
-import { outside } from '../../runtime/guest.ts';
+import { outside } from '../../guest/guest.ts';
 import { pageBytes } from '../contents.ts';
 import type { FileSystem } from '../file-system.ts';
 import type { Inode } from '../inodes.ts';

@@ -1,6 +1,6 @@
 // The warnings of `node:fs`, worded as in Node.js. Each is emitted once per process.
 
-import type { Guest } from '../../runtime/guest.ts';
+import type { Guest } from '../../guest/guest.ts';
 
 export const nodeMajor = Number.parseInt(process.versions.node, 10);
 

@@ -5,7 +5,7 @@ import { AsyncResource } from 'node:async_hooks';
 import { EventEmitter } from 'node:events';
 import type { Stats } from 'node:fs';
 import { resolve } from 'node:path';
-import type { AnyFunction } from '../../runtime/replacement.ts';
+import type { AnyFunction } from '../../guest/replacement.ts';
 import type { Attributes } from '../inodes.ts';
 import type { SystemCalls } from '../system-calls.ts';
 import { integerOf, pathOf, wrongType } from './arguments.ts';

@@ -3,8 +3,8 @@
 
 import { AsyncResource } from 'node:async_hooks';
 import { constants } from 'node:os';
-import { outside } from '../../runtime/guest.ts';
-import type { Call } from '../../runtime/replacement.ts';
+import { outside } from '../../guest/guest.ts';
+import type { Call } from '../../guest/replacement.ts';
 import { Errno } from '../errors.ts';
 import type { Inode } from '../inodes.ts';
 import type { SystemCalls } from '../system-calls.ts';

@@ -4,9 +4,9 @@ import dns from 'node:dns';
 import { isIP } from 'node:net';
 import os from 'node:os';
 import { getSystemErrorMap } from 'node:util';
-import type { Guest } from '../../runtime/guest.ts';
-import { startEntry } from '../../runtime/performance-observers.ts';
-import { type AnyFunction, type Call, replace } from '../../runtime/replacement.ts';
+import type { Guest } from '../../guest/guest.ts';
+import { type AnyFunction, type Call, replace } from '../../guest/replacement.ts';
+import { startEntry } from '../../time/performance-observers.ts';
 import { hasSockets, socketsOf } from '../process-sockets.ts';
 
 type LookupOptions = number | dns.LookupOptions | undefined;

@@ -1,10 +1,10 @@
 // `fetch`, `WebSocket` and `EventSource` for guests are Node's own, down to the socket. Each process has its
-// own global dispatcher (runtime/dispatchers.ts), and with it its own connections.
+// own global dispatcher (guest/dispatchers.ts), and with it its own connections.
 
 import { performance } from 'node:perf_hooks';
-import { hasDispatcher, setDispatcherFactory } from '../../runtime/dispatchers.ts';
-import type { Guest } from '../../runtime/guest.ts';
-import { type Call, type Replacement, replace } from '../../runtime/replacement.ts';
+import { hasDispatcher, setDispatcherFactory } from '../../guest/dispatchers.ts';
+import type { Guest } from '../../guest/guest.ts';
+import { type Call, type Replacement, replace } from '../../guest/replacement.ts';
 import { socketsOf } from '../process-sockets.ts';
 import { installDispatcher, loadUndici } from './undici.ts';
 

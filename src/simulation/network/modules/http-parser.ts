@@ -5,8 +5,8 @@ import { AsyncResource } from 'node:async_hooks';
 import type { Socket } from 'node:net';
 import process from 'node:process';
 import { setImmediate } from '../../../foundation/real-time.ts';
-import { type Guest, outside } from '../../runtime/guest.ts';
-import { replace } from '../../runtime/replacement.ts';
+import { type Guest, outside } from '../../guest/guest.ts';
+import { replace } from '../../guest/replacement.ts';
 import { freeUndiciParserOf } from './undici.ts';
 
 interface Parser {

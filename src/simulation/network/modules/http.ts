@@ -4,8 +4,8 @@
 import http, { type Agent, type IncomingMessage } from 'node:http';
 import https from 'node:https';
 import type { Server, Socket } from 'node:net';
-import { currentGuest, type Guest, outside } from '../../runtime/guest.ts';
-import { type AnyFunction, type Call, replace } from '../../runtime/replacement.ts';
+import { currentGuest, type Guest, outside } from '../../guest/guest.ts';
+import { type AnyFunction, type Call, replace } from '../../guest/replacement.ts';
 import { socketsOf } from '../process-sockets.ts';
 import { memberOf, symbolOf } from './internals.ts';
 import { SocketHandle } from './socket-handle.ts';

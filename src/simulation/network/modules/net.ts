@@ -1,9 +1,9 @@
 // `node:net` for guests: gives their sockets and servers simulated handles, and simulated idle timeouts.
 
 import net, { type Server, type Socket } from 'node:net';
-import type { Guest } from '../../runtime/guest.ts';
-import { type AnyFunction, type Call, replace } from '../../runtime/replacement.ts';
-import { delayMsMax, startTimeout, type Timeout, warnOfOverflow } from '../../runtime/timers.ts';
+import type { Guest } from '../../guest/guest.ts';
+import { type AnyFunction, type Call, replace } from '../../guest/replacement.ts';
+import { delayMsMax, startTimeout, type Timeout, warnOfOverflow } from '../../time/timers.ts';
 import { socketsOf } from '../process-sockets.ts';
 import { simulateRequestTimeouts } from './http.ts';
 import { memberOf } from './internals.ts';

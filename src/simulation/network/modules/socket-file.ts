@@ -8,7 +8,7 @@ import { errnoOf } from '../../files/errors.ts';
 import type { Inode } from '../../files/inodes.ts';
 import type { Steps } from '../../files/steps.ts';
 import type { SystemCalls } from '../../files/system-calls.ts';
-import type { Guest } from '../../runtime/guest.ts';
+import type { Guest } from '../../guest/guest.ts';
 import type { SystemErrorCode } from '../system-errors.ts';
 
 /** The name under which the host knows the listener, or why there is none. */

@@ -2,8 +2,8 @@
 // come from Node's own code.
 
 import type { Socket } from 'node:net';
-import { startEntry } from '../../runtime/performance-observers.ts';
-import type { AnyFunction } from '../../runtime/replacement.ts';
+import type { AnyFunction } from '../../guest/replacement.ts';
+import { startEntry } from '../../time/performance-observers.ts';
 import type { Address } from '../address.ts';
 import { type ConnectionEnd, chunkBytes, type EndCode, type KeepAlive } from '../connection-end.ts';
 import type { ProcessSockets } from '../process-sockets.ts';

@@ -4,8 +4,8 @@
 import net, { type Server, type Socket } from 'node:net';
 import { PassThrough } from 'node:stream';
 import tls from 'node:tls';
-import type { Guest } from '../../runtime/guest.ts';
-import { type Call, replace } from '../../runtime/replacement.ts';
+import type { Guest } from '../../guest/guest.ts';
+import { type Call, replace } from '../../guest/replacement.ts';
 import { greetClient, greetServer, type ServerSettings } from './tls-handshake.ts';
 
 const handshakeMsDefault = 120_000;

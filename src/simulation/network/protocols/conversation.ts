@@ -4,7 +4,7 @@
 import type { Direction } from '../../../foundation/faults/proxy/connection.ts';
 import { RequestReader, replyOf } from '../../../redis/resp.ts';
 import { formatBytes } from '../../files/operation.ts';
-import type { CallClue } from '../../runtime/origins.ts';
+import type { CallClue } from '../../guest/origins.ts';
 import { httpRequestIn, httpStatusIn } from './http.ts';
 import { type Content, excerptOf, type Message } from './message.ts';
 import { PostgresDialog, type PostgresMessage } from './postgres.ts';

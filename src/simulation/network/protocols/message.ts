@@ -1,6 +1,6 @@
 // What a program has written to a connection, in the terms of its protocol.
 
-import type { LazyLocation } from '../../runtime/origins.ts';
+import type { LazyLocation } from '../../guest/origins.ts';
 
 export interface Message {
   /** `data` is anything that is neither a request nor a response. */

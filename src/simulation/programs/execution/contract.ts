@@ -4,7 +4,7 @@
 import type { TimelineEvent } from '../../../timeline/event.ts';
 import type { Evidence } from '../../../verification/checkers/evidence.ts';
 import type { CallFault } from '../../../verification/faults/planned-fault.ts';
-import type { UseLog } from '../../runtime/leftover-state.ts';
+import type { UseLog } from '../../guest/leftover-state.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
 import type { Step, Transaction } from '../../trace/steps.ts';
 import type { FaultName } from '../types.ts';

@@ -1,6 +1,6 @@
 // Lets functions that a program imports find the simulation in which they are called.
 
-import { currentGuest, type Guest } from '../../runtime/guest.ts';
+import { currentGuest, type Guest } from '../../guest/guest.ts';
 import type { World } from '../types.ts';
 
 const worlds = new WeakMap<Guest, World>();

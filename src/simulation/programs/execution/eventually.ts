@@ -3,8 +3,8 @@
 
 import { inspect } from 'node:util';
 import { wrongArgument } from '../../../foundation/input/arguments.ts';
-import type { Guest } from '../../runtime/guest.ts';
-import { locationIn, traceHere } from '../../runtime/source-locations.ts';
+import type { Guest } from '../../guest/guest.ts';
+import { locationIn, traceHere } from '../../guest/source-locations.ts';
 import type { Location } from '../../trace/steps.ts';
 import { isMistake } from './excuses/bugs.ts';
 

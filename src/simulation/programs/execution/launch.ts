@@ -1,8 +1,8 @@
 // Starts one process of a program, which is either a function or a file.
 
-import { Guest, type GuestOptions, outside } from '../../runtime/guest.ts';
-import { watchHostProcess } from '../../runtime/host-process.ts';
-import { ScriptProcess } from '../../runtime/script-process.ts';
+import { Guest, type GuestOptions, outside } from '../../guest/guest.ts';
+import { watchHostProcess } from '../../runtime/process/host-process.ts';
+import { ScriptProcess } from '../../runtime/process/script-process.ts';
 import type { FileProgram } from '../settings.ts';
 import type { Program, World } from '../types.ts';
 import { currentWorld } from './current-world.ts';

@@ -2,7 +2,7 @@
 // one to itself, except those in the option `sharedDisk`. Addresses and ports are never shared (host.ts).
 
 import { Disk } from '../../files/disk.ts';
-import { ProcessTable } from '../../runtime/process-table.ts';
+import { ProcessTable } from '../../guest/process-table.ts';
 
 /** A program, as its machine sees it. */
 export interface Resident {

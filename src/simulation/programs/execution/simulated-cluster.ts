@@ -10,7 +10,7 @@ import { Environment } from '../../cluster/environment.ts';
 import { TimelineObserver } from '../../cluster/observers/timeline.ts';
 import { planOf, SimulatedSystem } from '../../cluster/simulated-system.ts';
 import { runTick } from '../../cluster/tick.ts';
-import type { Scheduler } from '../../runtime/scheduler.ts';
+import type { Scheduler } from '../../guest/scheduler.ts';
 
 const partitions = 4;
 const readyMsMax = 30_000;

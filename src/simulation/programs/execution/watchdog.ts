@@ -3,7 +3,7 @@
 
 import { timeOf } from '../../../foundation/faults/description.ts';
 import { shortened } from '../../../timeline/program-events.ts';
-import type { Scheduler } from '../../runtime/scheduler.ts';
+import type { Scheduler } from '../../guest/scheduler.ts';
 import { formatProgramEvent } from '../../trace/format-step.ts';
 import type { Step } from '../../trace/steps.ts';
 

@@ -1,7 +1,7 @@
 // Creates the `World` that one process of a program gets.
 
 import { wrongArgument } from '../../../foundation/input/arguments.ts';
-import { type Guest, outside } from '../../runtime/guest.ts';
+import { type Guest, outside } from '../../guest/guest.ts';
 import type { World } from '../types.ts';
 import type { RunState } from './run-state.ts';
 import { type ServiceName, serviceNames, services } from './services/services.ts';

@@ -2,7 +2,7 @@
 // a replay, and watches for behavior that is worth a further run.
 
 import type { CallFault } from '../../../verification/faults/planned-fault.ts';
-import { usersLineHere } from '../../runtime/source-locations.ts';
+import { usersLineHere } from '../../guest/source-locations.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
 import { baselineSeed } from '../../search/target.ts';
 import { extensionTuning } from '../../search/tuning.ts';

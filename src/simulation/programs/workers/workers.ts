@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { spawnCleaner } from '../../../foundation/cleaner.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
-import { UseLog } from '../../runtime/leftover-state.ts';
+import { UseLog } from '../../guest/leftover-state.ts';
 import { notDeterministic } from '../../search/repetition.ts';
 import type { TestCall } from '../../search/replay-file.ts';
 import { baselineSeed, type RunResult } from '../../search/target.ts';

@@ -1,9 +1,9 @@
 // The native addon of better-sqlite3 for guests. The package's JavaScript runs unchanged on top of it.
 
-import { hints } from '../built-ins.ts';
-import { currentGuest, type Guest } from '../guest.ts';
-import { scriptProcessOf } from '../process-state.ts';
-import { type Call, replace } from '../replacement.ts';
+import { hints } from '../../guest/built-ins.ts';
+import { currentGuest, type Guest } from '../../guest/guest.ts';
+import { type Call, replace } from '../../guest/replacement.ts';
+import { scriptProcessOf } from '../process/state.ts';
 import { databaseMethods, openDatabase, statementMethods, trackStatements } from './connection.ts';
 import type { Driver } from './driver.ts';
 

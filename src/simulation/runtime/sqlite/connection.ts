@@ -3,9 +3,9 @@
 
 import { mountOf } from '../../files/disk.ts';
 import { createScratchPath } from '../../files/scratch-files.ts';
-import { hints } from '../built-ins.ts';
-import { type Guest, outside } from '../guest.ts';
-import type { Call, Replacement } from '../replacement.ts';
+import { hints } from '../../guest/built-ins.ts';
+import { type Guest, outside } from '../../guest/guest.ts';
+import type { Call, Replacement } from '../../guest/replacement.ts';
 import { DatabaseFile, type OpenMode } from './database-file.ts';
 import type { Driver } from './driver.ts';
 import { defineFunctions } from './functions.ts';

@@ -12,7 +12,7 @@ import { expectPermission, type File } from '../../files/inodes.ts';
 import type { Mount } from '../../files/mount.ts';
 import { readRealRange, realContents, realStats } from '../../files/real-files.ts';
 import { createScratchPath } from '../../files/scratch-files.ts';
-import { outside } from '../guest.ts';
+import { outside } from '../../guest/guest.ts';
 import type { Driver } from './driver.ts';
 
 export type OpenMode = 'read' | 'write' | 'create';

@@ -2,7 +2,7 @@
 // numbers. SQLite prefers the functions of a connection to its own, also in column defaults and triggers.
 
 import crypto from 'node:crypto';
-import { outside } from '../guest.ts';
+import { outside } from '../../guest/guest.ts';
 import type { Driver } from './driver.ts';
 
 /** For each function, the positions of its arguments that are times. */

@@ -3,8 +3,8 @@
 import fs from 'node:fs';
 import { pathOf } from '../../files/node/arguments.ts';
 import { createScratchPath } from '../../files/scratch-files.ts';
-import { type Guest, outside } from '../guest.ts';
-import { type Call, type Replacement, replace } from '../replacement.ts';
+import { type Guest, outside } from '../../guest/guest.ts';
+import { type Call, type Replacement, replace } from '../../guest/replacement.ts';
 import {
   acceptUnopened,
   connectionOf,

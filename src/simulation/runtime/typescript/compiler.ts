@@ -17,8 +17,8 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
-import { nodeModule, realProcess } from '../node-module.ts';
-import { remembered } from '../remembered.ts';
+import { nodeModule, realProcess } from '../modules/node-module.ts';
+import { remembered } from '../modules/remembered.ts';
 import type { Project } from './projects.ts';
 
 /** A file needs the project's compiler, and that has not produced it. */

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { transform } from 'sucrase';
-import { isDeclaredModule, nodeModule } from '../node-module.ts';
+import { isDeclaredModule, nodeModule } from '../modules/node-module.ts';
 import { CompilerProblem } from './compiler.ts';
 import { isTypeScript, locateTyped } from './projects.ts';
 import { loadCompiled, withoutTypes } from './typescript.ts';

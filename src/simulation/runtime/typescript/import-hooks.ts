@@ -2,7 +2,7 @@
 
 import type { LoadHook, ResolveHook } from 'node:module';
 import { fileURLToPath, pathToFileURL } from 'node:url';
-import { nodeModule } from '../node-module.ts';
+import { nodeModule } from '../modules/node-module.ts';
 import { shareOutputIn } from './compiler.ts';
 import { facadeOf, hostModule } from './host-modules.ts';
 import { isTypeScript, locateAlias, locateTyped } from './projects.ts';

@@ -4,9 +4,9 @@
 
 import type { SourceMapping } from 'node:module';
 import * as acorn from 'acorn';
-import { nodeModule } from '../node-module.ts';
+import type { Layout, Position } from '../../guest/source-positions.ts';
+import { nodeModule } from '../modules/node-module.ts';
 import type { Emitted } from './compiler.ts';
-import type { Layout, Position } from './positions.ts';
 
 interface Token {
   readonly text: string;

@@ -9,7 +9,7 @@ import {
   type TsConfigJson,
   type TsConfigResult,
 } from 'get-tsconfig';
-import { remembered } from '../remembered.ts';
+import { remembered } from '../modules/remembered.ts';
 
 export interface Project {
   /** The path of the tsconfig. */

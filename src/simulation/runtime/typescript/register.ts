@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { packageRoot } from '../../../foundation/package.ts';
-import { nodeModule } from '../node-module.ts';
+import { nodeModule } from '../modules/node-module.ts';
 import { shareOutputIn } from './compiler.ts';
 import { hostModule, toCommonJs } from './host-modules.ts';
 import { locateAlias, locateTyped } from './projects.ts';

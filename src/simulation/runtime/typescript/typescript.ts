@@ -6,10 +6,10 @@
 import { dirname } from 'node:path';
 import * as acorn from 'acorn';
 import { transform } from 'sucrase';
-import { remembered } from '../remembered.ts';
+import { type Layout, loadedLayouts } from '../../guest/source-positions.ts';
+import { remembered } from '../modules/remembered.ts';
 import { CompilerProblem, compilerIn, emit } from './compiler.ts';
 import { restoreLayout } from './layout.ts';
-import { type Layout, loadedLayouts } from './positions.ts';
 import { projectOf } from './projects.ts';
 
 /** Compiles a file in order to run it. Returns null if it is enough to remove its types. */

@@ -2,7 +2,7 @@
 // errors such as a TypeError, and the checks that a program makes with `if` and `throw`.
 
 import { types } from 'node:util';
-import { type Frame, framesIn } from '../../../runtime/source-locations.ts';
+import { type Frame, framesIn } from '../../../guest/source-locations.ts';
 import { callSiteOf } from './call-sites.ts';
 
 /** The error classes with which JavaScript itself reports a programming error. */

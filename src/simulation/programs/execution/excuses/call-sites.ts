@@ -7,8 +7,8 @@
 
 import * as acorn from 'acorn';
 import { fullAncestor } from 'acorn-walk';
-import type { Frame } from '../../../runtime/source-locations.ts';
-import { tracedTextOf } from '../../../runtime/sources.ts';
+import type { Frame } from '../../../guest/source-locations.ts';
+import { tracedTextOf } from '../../../runtime/modules/sources.ts';
 
 export interface CallSite {
   /** True if the call is in a `catch` clause or a rejection callback. */

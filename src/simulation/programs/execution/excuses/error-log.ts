@@ -8,8 +8,8 @@ import { AssertionError } from 'node:assert';
 import { EventEmitter } from 'node:events';
 import { promiseHooks } from 'node:v8';
 import { runInThisContext } from 'node:vm';
-import { currentGuest, type Guest, outside } from '../../../runtime/guest.ts';
-import { replace } from '../../../runtime/replacement.ts';
+import { currentGuest, type Guest, outside } from '../../../guest/guest.ts';
+import { replace } from '../../../guest/replacement.ts';
 import type { Cause } from './event-causes.ts';
 
 export interface Sighting {

@@ -6,8 +6,8 @@
 //
 // A response ends such a chain, because what follows from it no longer follows from the fault.
 
-import type { EventWatcher } from '../../../runtime/guest.ts';
-import type { Scheduler } from '../../../runtime/scheduler.ts';
+import type { EventWatcher } from '../../../guest/guest.ts';
+import type { Scheduler } from '../../../guest/scheduler.ts';
 import type { FaultName } from '../../types.ts';
 import type { Delay, FaultHistory } from './fault-history.ts';
 

@@ -7,9 +7,9 @@
 
 import { DsysError, type ErrorCode } from '../../../../foundation/errors.ts';
 import { errnoOf, isInjectedFileError } from '../../../files/errors.ts';
-import type { Scheduler } from '../../../runtime/scheduler.ts';
-import { unsettledAwait } from '../../../runtime/script-process.ts';
-import { type Frame, framesIn, traceHere } from '../../../runtime/source-locations.ts';
+import type { Scheduler } from '../../../guest/scheduler.ts';
+import { type Frame, framesIn, traceHere } from '../../../guest/source-locations.ts';
+import { unsettledAwait } from '../../../runtime/process/script-process.ts';
 import type { FaultName } from '../../types.ts';
 import {
   framesOf,

@@ -1,8 +1,8 @@
 // What the faults of one run have done: which connections they have broken, and when they have made programs
 // wait. From this, a process learns whether a fault explains one of its events.
 
+import type { Scheduler } from '../../../guest/scheduler.ts';
 import type { ObservedConnection } from '../../../network/observer.ts';
-import type { Scheduler } from '../../../runtime/scheduler.ts';
 import type { FaultName } from '../../types.ts';
 
 /** A period during which a fault kept some work from making progress. */

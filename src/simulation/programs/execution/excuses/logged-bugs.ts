@@ -5,9 +5,9 @@
 // the user's own code logs counts only together with a response of status 500 or above. An assertion that is
 // not logged counts only with the status 500, which is what frameworks send.
 
-import { outside } from '../../../runtime/guest.ts';
-import type { Scheduler } from '../../../runtime/scheduler.ts';
-import { framesIn, stackHere } from '../../../runtime/source-locations.ts';
+import { outside } from '../../../guest/guest.ts';
+import type { Scheduler } from '../../../guest/scheduler.ts';
+import { framesIn, stackHere } from '../../../guest/source-locations.ts';
 import { isFailedAssertion, isUsersBug } from './bugs.ts';
 
 export class LoggedBugs {

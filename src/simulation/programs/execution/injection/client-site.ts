@@ -10,9 +10,9 @@ import {
   type CallTrigger,
   isClusterEffect,
 } from '../../../../verification/faults/planned-fault.ts';
-import { currentGuest, outside } from '../../../runtime/guest.ts';
-import { originHere } from '../../../runtime/origins.ts';
-import type { Scheduler } from '../../../runtime/scheduler.ts';
+import { currentGuest, outside } from '../../../guest/guest.ts';
+import { originHere } from '../../../guest/origins.ts';
+import type { Scheduler } from '../../../guest/scheduler.ts';
 import type { Call, Location } from '../../../trace/steps.ts';
 import type { SimulatedCluster } from '../simulated-cluster.ts';
 import { GuestLink } from './guest-link.ts';

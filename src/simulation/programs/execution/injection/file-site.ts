@@ -9,7 +9,7 @@ import {
   injectableErrors,
   pointNameOf,
 } from '../../../files/operation.ts';
-import { originHere } from '../../../runtime/origins.ts';
+import { originHere } from '../../../guest/origins.ts';
 import type { Machine } from '../machines.ts';
 import type { SiteContext } from './site.ts';
 

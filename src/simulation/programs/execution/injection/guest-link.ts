@@ -15,8 +15,8 @@ import { decodeReplies, decodeRequests } from '../../../../foundation/wire/frame
 import type { CallFault, CallTrigger } from '../../../../verification/faults/planned-fault.ts';
 import { simulatedCluster } from '../../../cluster/machines/initial-cluster.ts';
 import { globalTimeMs } from '../../../cluster/machines/machine.ts';
-import { type Guest, outside } from '../../../runtime/guest.ts';
-import type { Scheduler } from '../../../runtime/scheduler.ts';
+import { type Guest, outside } from '../../../guest/guest.ts';
+import type { Scheduler } from '../../../guest/scheduler.ts';
 
 export class GuestLink {
   /** The active faults of the kinds `lose` and `delay`, each with what to call when it hits a frame. */

@@ -5,6 +5,8 @@ import { assertNever } from '../../../../core/model/assert.ts';
 import type { Direction } from '../../../../foundation/faults/proxy/connection.ts';
 import type { StreamRule } from '../../../../foundation/faults/proxy/stream.ts';
 import type { CallFault, ConnectionEffect } from '../../../../verification/faults/planned-fault.ts';
+import { outside } from '../../../guest/guest.ts';
+import { originHere } from '../../../guest/origins.ts';
 import type { Network } from '../../../network/network.ts';
 import type {
   ConnectResult,
@@ -14,8 +16,6 @@ import type {
   Send,
 } from '../../../network/observer.ts';
 import { handshake, type Message } from '../../../network/protocols/message.ts';
-import { outside } from '../../../runtime/guest.ts';
-import { originHere } from '../../../runtime/origins.ts';
 import { pointWeights } from '../../../search/tuning.ts';
 import type { FaultName } from '../../types.ts';
 import type { Recovery } from '../recovery.ts';

@@ -3,10 +3,10 @@
 
 import net, { type Socket } from 'node:net';
 import tls from 'node:tls';
+import type { Guest } from '../../../guest/guest.ts';
 import type { Connection } from '../../../network/connection.ts';
 import type { Network } from '../../../network/network.ts';
 import { openingHeaderBytes, openingIn } from '../../../network/protocols/postgres-frames.ts';
-import type { Guest } from '../../../runtime/guest.ts';
 import type { Sessions } from './postgres-sessions.ts';
 
 interface ListenerOptions {

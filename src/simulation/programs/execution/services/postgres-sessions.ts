@@ -4,11 +4,11 @@
 
 import { pick, type Random, seededRandom } from '../../../../core/model/random.ts';
 import { DsysError } from '../../../../foundation/errors.ts';
+import { outside } from '../../../guest/guest.ts';
 import type { Connection } from '../../../network/connection.ts';
 import { firstPid, type TurnResult, type Wait } from '../../../postgres/backend.ts';
 import { type Refusal, refusalOfTurn } from '../../../postgres/refusals.ts';
 import type { PostgresServer } from '../../../postgres/server.ts';
-import { outside } from '../../../runtime/guest.ts';
 import type { ServiceRun } from './service.ts';
 
 interface Client {

@@ -16,7 +16,7 @@ import type {
 import { textOf } from '../../../../database/client/dispatch/requests.ts';
 import { DsysError } from '../../../../foundation/errors.ts';
 import type { Store, StoreTransaction } from '../../../../redis/keyspace.ts';
-import type { Guest } from '../../../runtime/guest.ts';
+import type { Guest } from '../../../guest/guest.ts';
 import type { Item, RedisData, Write } from './redis-data.ts';
 
 const via = 'redis';

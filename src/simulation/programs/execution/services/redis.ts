@@ -9,7 +9,7 @@ import type { Store } from '../../../../redis/keyspace.ts';
 import { loadInterpreter } from '../../../../redis/lua/machine.ts';
 import { RedisServer } from '../../../../redis/server.ts';
 import { Gateway } from '../../../../redis/session.ts';
-import { outside } from '../../../runtime/guest.ts';
+import { outside } from '../../../guest/guest.ts';
 import { RedisData } from './redis-data.ts';
 import { RedisStore } from './redis-store.ts';
 import type { Service, ServiceProgram, ServiceRun } from './service.ts';

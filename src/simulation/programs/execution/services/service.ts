@@ -1,10 +1,10 @@
 // What the simulator must know about a server that it provides to the user's programs.
 
 import type { DsysError } from '../../../../foundation/errors.ts';
+import type { Scheduler } from '../../../guest/scheduler.ts';
 import type { Network } from '../../../network/network.ts';
 import type { ObservedConnection } from '../../../network/observer.ts';
 import type { Message } from '../../../network/protocols/message.ts';
-import type { Scheduler } from '../../../runtime/scheduler.ts';
 import type { LostWrites, Step, Transaction } from '../../../trace/steps.ts';
 import type { FaultName, World } from '../../types.ts';
 import type { FaultHistory } from '../excuses/fault-history.ts';

@@ -1,0 +1,110 @@
+// The table of built-in modules and globals, against the running version of Node.js.
+
+import { execFileSync } from 'node:child_process';
+import { isBuiltin } from 'node:module';
+import { expect, onTestFinished, test } from 'vitest';
+import {
+  globals,
+  listedNames,
+  mixedModules,
+  namesIn,
+  wholeModules,
+} from '../../../src/simulation/guest/built-ins.ts';
+import { simulate } from '../../../src/simulation/programs/simulate.ts';
+import { run, save } from '../runtime/scripts.ts';
+
+interface Surface {
+  readonly globals: readonly string[];
+  /** The functions and classes of each module. */
+  readonly modules: Readonly<Record<string, readonly string[]>>;
+}
+
+/** In a process of its own, because the test runner adds globals. */
+function readSurface(): Surface {
+  const main = save({
+    'main.js': `const { builtinModules, isBuiltin } = require('node:module');
+      const globals = Object.getOwnPropertyNames(globalThis);
+      // Before Node.js 24, the list lacks the modules that need the prefix.
+      const names = [...builtinModules, 'sea', 'sqlite', 'test', 'test/reporters']
+        .map((name) => name.replace('node:', '')).filter((name) => isBuiltin('node:' + name));
+      const functionsOf = (exports) => Object.getOwnPropertyNames(exports)
+        .filter((name) => typeof exports[name] === 'function');
+      const modules = names.map((name) => [name, functionsOf(require('node:' + name))]);
+      console.log(JSON.stringify({ globals, modules: Object.fromEntries(modules) }));`,
+  });
+  return JSON.parse(execFileSync(process.execPath, ['--no-warnings', main], { encoding: 'utf8' }));
+}
+
+test('every module, member and global of this Node.js is in built-ins.ts', () => {
+  const surface = readSurface();
+  const unlisted = surface.globals.filter((name) => !listedNames(globals).includes(name));
+  for (const [module, functions] of Object.entries(surface.modules)) {
+    const members = mixedModules[module];
+    if (members === undefined) {
+      if (!listedNames(wholeModules).includes(module)) unlisted.push(`node:${module}`);
+    } else if (!Object.values(members.refused ?? {}).some((list) => namesIn(list).includes('*')))
+      for (const name of functions)
+        if (!listedNames(members).includes(name)) unlisted.push(`${module}.${name}`);
+  }
+  expect(unlisted).toEqual([]);
+});
+
+test('a script can import every module, and look for every global', async () => {
+  const modules = [...listedNames(wholeModules), ...Object.keys(mixedModules)]
+    .map((name) => `node:${name}`)
+    .filter((name) => isBuiltin(name) && !/repl/.test(name));
+  const main = save({
+    'main.mjs': `${modules.map((name) => `import '${name}';`).join('\n')}
+      for (const name of ${JSON.stringify(listedNames(globals))}) typeof globalThis[name];`,
+  });
+  expect(await run(main)).toMatchObject({ status: 0 });
+});
+
+const uses: readonly (readonly [call: string, code: string, isAvailable?: boolean])[] = [
+  ['cluster.fork', `load('cluster').fork()`],
+  ['crypto.setFips', `load('crypto').setFips(false)`],
+  ['inspector.open', `load('inspector').open()`],
+  ['os.setPriority of another process', `load('os').setPriority(2 ** 30, 0)`],
+  ['v8.setFlagsFromString with --harmony', `load('v8').setFlagsFromString('--no-opt --harmony')`],
+  [
+    "the inspector's NodeTracing.start",
+    `new (load('inspector').Session)().post('NodeTracing.start')`,
+  ],
+  ['process.setuid', 'process.setuid(process.getuid())'],
+  ['process.report.writeReport', 'process.report.writeReport()'],
+  ['new tty.WriteStream', `new (load('tty').WriteStream)(1)`],
+  ['v8.writeHeapSnapshot', `load('v8').writeHeapSnapshot()`],
+  ['new wasi.WASI', `new (load('wasi').WASI)({ version: 'preview1' })`],
+  ['sessionStorage', `sessionStorage.setItem('a', 'b')`, 'sessionStorage' in globalThis],
+];
+
+test.each(uses.filter(([, , isAvailable = true]) => isAvailable))(
+  '%s is refused in a file and in a function',
+  async (call, code) => {
+    const text = `const load = (name) => process.getBuiltinModule('node:' + name);
+      try { ${code}; } catch {}`;
+    const refusal = { code: 'not-simulated', details: { call } };
+    await expect(run(save({ 'main.js': text }))).rejects.toMatchObject(refusal);
+    await expect(simulate(() => new Function(text)())).rejects.toMatchObject(refusal);
+  },
+);
+
+test.each(['bun', 'deno'])('%s is refused as the host', async (name) => {
+  Reflect.set(process.versions, name, '1.0.0');
+  onTestFinished(() => void Reflect.deleteProperty(process.versions, name));
+  await expect(simulate(() => undefined)).rejects.toMatchObject({
+    code: 'not-simulated',
+    message: expect.stringContaining('only on Node.js'),
+  });
+});
+
+test('what a script measures of its machine is the same in every run', async () => {
+  const main = save({
+    'main.js': `const [os, v8, vm] = ['os', 'v8', 'vm'].map((name) => require(name));
+      console.log(process.memoryUsage(), os.freemem(), os.loadavg(), os.cpus(), v8.getHeapStatistics());
+      console.log(vm.runInNewContext('[Date.now(), +new Date(), Math.random()]').join());`,
+  });
+  const { stdout } = await run(main);
+  expect(stdout).toContain('\n0,0,0.');
+  expect((await run(main)).stdout).toBe(stdout);
+});
