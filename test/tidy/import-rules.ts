@@ -2,7 +2,7 @@
 
 import { builtinModules } from 'node:module';
 import { posix } from 'node:path';
-import { isSourceCode, layerOf, layers } from './layers.ts';
+import { folderOrders, isSourceCode, layerOf, layers } from './layers.ts';
 import type { Import, Rule, SourceFile, SourceTree, Violation } from './source.ts';
 
 const builtin = new Set(builtinModules);
@@ -53,6 +53,23 @@ function checkLayers(file: SourceFile, { specifier }: Import): string | null {
   return layers.indexOf(other) <= layers.indexOf(own)
     ? null
     : `${own} may not import ${other}: pass the value as an option, or move the code to an earlier layer`;
+}
+
+export const folderOrder: Rule = (tree) => eachImport(tree, checkFolders, 'folder-order');
+
+function checkFolders(file: SourceFile, { specifier }: Import): string | null {
+  const layer = layerOf(file.path);
+  const order = layer && folderOrders[layer];
+  const target = targetOf(file, specifier);
+  if (!order || target === null || layerOf(target) !== layer) return null;
+  const folderOf = (path: string) => posix.relative(layer, path).split('/')[0] ?? '';
+  const own = folderOf(file.path);
+  const other = folderOf(target);
+  const unlisted = [own, other].find((folder) => !order.includes(folder));
+  if (unlisted !== undefined) return `add ${unlisted} to folderOrders in test/tidy/layers.ts`;
+  return order.indexOf(other) <= order.indexOf(own)
+    ? null
+    : `${own}/ may not import ${other}/: pass the value as an option, or move the code to an earlier folder`;
 }
 
 /** Relative imports must name an existing file with its extension. */

@@ -1,4 +1,4 @@
-// The architecture as data (docs/internals/architecture.md): the order of the layers.
+// The architecture as data (docs/internals/architecture.md): the order of the layers, and of their folders.
 
 /** A layer may import itself and the layers before it. */
 export const layers = [
@@ -17,6 +17,22 @@ export const layers = [
 ] as const;
 
 export type Layer = (typeof layers)[number];
+
+/** In these layers, a folder may import only itself and the folders before it. Types count, too. */
+export const folderOrders: Readonly<Partial<Record<Layer, readonly string[]>>> = {
+  'src/simulation': [
+    'guest',
+    'time',
+    'files',
+    'network',
+    'runtime',
+    'postgres',
+    'trace',
+    'search',
+    'cluster',
+    'programs',
+  ],
+};
 
 /** null for files outside the layers, such as tests. */
 export function layerOf(path: string): Layer | null {

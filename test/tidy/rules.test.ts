@@ -37,6 +37,18 @@ const proofs: Readonly<Record<RuleName, Proof>> = {
       { 'test/core/a.test.ts': "import { a } from '../../src/ui/a.ts';" },
     ],
   },
+  'a folder of an ordered layer imports only the folders before it': {
+    breaks: [
+      { 'src/simulation/files/node/a.ts': "import { a } from '../../runtime/a.ts';" },
+      { 'src/simulation/trace/a.ts': "import type { A } from '../cluster/plans/a.ts';" },
+      { 'src/simulation/files/a.ts': "import { a } from '../unlisted/a.ts';" },
+    ],
+    passes: [
+      { 'src/simulation/runtime/a.ts': "import { a } from '../files/node/a.ts';" },
+      { 'src/simulation/files/node/a.ts': "import { a } from '../a.ts';" },
+      { 'src/simulation/guest/a.ts': "import { a } from '../../foundation/a.ts';" },
+    ],
+  },
   'a relative import names an existing file with its extension': {
     breaks: [
       { 'src/errors.ts': "import { a } from './gone.ts';" },
