@@ -4,12 +4,12 @@
 import { unknownChoice } from '../src/foundation/did-you-mean.ts';
 import { DsysError } from '../src/foundation/errors.ts';
 import { parseExactJson } from '../src/foundation/input/exact-json.ts';
-import { timelineWithResult } from '../src/harness/runs/checked-timeline.ts';
-import { reportOfHistory } from '../src/harness/runs/failure-reports.ts';
-import { type FoundHistory, findHistory } from '../src/harness/runs/history-file.ts';
-import { invalidHistory } from '../src/harness/runs/run-timeline.ts';
-import { saveLastVerdict } from '../src/harness/runs/runs.ts';
-import { withWitnessTimes } from '../src/harness/runs/witness-times.ts';
+import { timelineWithResult } from '../src/harness/explain/checked-timeline.ts';
+import { reportOfHistory } from '../src/harness/explain/failure-reports.ts';
+import { type FoundHistory, findHistory } from '../src/harness/runs/stored/history-file.ts';
+import { invalidHistory } from '../src/harness/runs/stored/run-timeline.ts';
+import { saveLastVerdict } from '../src/harness/runs/stored/runs.ts';
+import { withWitnessTimes } from '../src/harness/runs/stored/witness-times.ts';
 import { type ReportingOutput, withArtifacts } from '../src/ui/cli/artifacts.ts';
 import { assertIsolation, checkLimits, isolationFlag, levelNames } from '../src/ui/cli/checking.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';

@@ -2,7 +2,7 @@
 
 import { adviceText } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import type { CheckResult } from '../src/harness/cluster/status/doctor.ts';
+import type { CheckResult } from '../src/harness/inspection/doctor.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import type { Palette } from '../src/ui/terminal/text.ts';
@@ -13,7 +13,7 @@ export default class Doctor extends DsysCommand<typeof Doctor> {
   static override examples = ['<%= config.bin %> doctor'];
 
   async execute(_input: Input<typeof Doctor>): Promise<CommandResult> {
-    const { runDoctor } = await import('../src/harness/cluster/status/doctor.ts');
+    const { runDoctor } = await import('../src/harness/inspection/doctor.ts');
     const { paletteFor } = await import('../src/ui/terminal/text.ts');
     const checks = await runDoctor();
     const failed = checks.filter((check) => check.verdict === 'fail');

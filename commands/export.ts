@@ -15,7 +15,7 @@ import {
   forSystemd,
   forTraces,
   writeExported,
-} from '../src/harness/cluster/export.ts';
+} from '../src/harness/inspection/export.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

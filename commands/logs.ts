@@ -5,7 +5,7 @@ import { openCluster } from '../src/harness/cluster/cluster.ts';
 import { expectNode } from '../src/harness/cluster/faults/target.ts';
 import { followLogs, readLogs } from '../src/harness/cluster/processes/logs.ts';
 import { gatewayOf } from '../src/harness/cluster/processes/redis-gateway.ts';
-import { nodesByService } from '../src/harness/servers/layout.ts';
+import { nodesByService } from '../src/harness/cluster/services/layout.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, quietFlag } from '../src/ui/cli/flags.ts';
 import { printLines } from '../src/ui/cli/log-output.ts';

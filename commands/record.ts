@@ -2,7 +2,7 @@
 
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import { openStore } from '../src/harness/cluster/cluster.ts';
-import { endRecording, startRecording } from '../src/harness/runs/recording.ts';
+import { endRecording, startRecording } from '../src/harness/runs/stored/recording.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

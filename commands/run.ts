@@ -4,19 +4,23 @@ import { existsSync } from 'node:fs';
 import { advice, DsysError, dsys, exitCodes } from '../src/foundation/errors.ts';
 import { ranges, serversName } from '../src/foundation/home/settings.ts';
 import { temporaryName } from '../src/harness/cluster/lifecycle/temporary-cluster.ts';
+import { serverNodes } from '../src/harness/cluster/services/layout.ts';
 import type { NodeReport } from '../src/harness/cluster/status/report.ts';
-import { applicationRateDefault } from '../src/harness/runs/application-checks.ts';
-import { partsOfCluster } from '../src/harness/runs/failure-reports.ts';
-import { assertFaultsOn, assertSupportedOn, possibleFaults } from '../src/harness/runs/workload.ts';
+import { partsOfCluster } from '../src/harness/explain/failure-reports.ts';
+import { applicationRateDefault } from '../src/harness/runs/applications/application-checks.ts';
+import { watchServers, withServers } from '../src/harness/runs/server-cluster.ts';
+import {
+  assertFaultsOn,
+  assertSupportedOn,
+  possibleFaults,
+} from '../src/harness/runs/workloads/workload.ts';
 import type { ServerConfig } from '../src/harness/servers/config-file.ts';
-import { serverNodes } from '../src/harness/servers/layout.ts';
 import { findFileOfAnotherTool } from '../src/harness/servers/other-formats.ts';
 import {
   configName,
   describeServers,
   type ServerSource,
 } from '../src/harness/servers/server-source.ts';
-import { watchServers, withServers } from '../src/harness/servers/servers.ts';
 import { type ReportingOutput, withArtifacts } from '../src/ui/cli/artifacts.ts';
 import { assertIsolation, isolationFlag, levelNames } from '../src/ui/cli/checking.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';

@@ -52,8 +52,8 @@ export default class Ui extends DsysCommand<typeof Ui> {
  * and a cluster exists.
  */
 async function testOf(word: string | undefined) {
-  const { findRun, programTests } = await import('../src/harness/runs/runs.ts');
-  const { followRun, isRunning } = await import('../src/harness/runs/run-timeline.ts');
+  const { findRun, programTests } = await import('../src/harness/runs/stored/runs.ts');
+  const { followRun, isRunning } = await import('../src/harness/runs/stored/run-timeline.ts');
   const run = findRun(programTests(), word ?? null);
   if (run === null) return null;
   const isLive = isRunning(run);
@@ -63,7 +63,7 @@ async function testOf(word: string | undefined) {
 
 async function liveSource(name: string | undefined): Promise<ViewerSource> {
   const cluster = await openCluster(name);
-  const { followTimeline } = await import('../src/harness/cluster/status/timelines.ts');
+  const { followTimeline } = await import('../src/harness/inspection/timelines.ts');
   const { runDsys } = await import('../src/harness/cluster/processes/child-process.ts');
   const { ReplicaSampler } = await import('../src/timeline/replica-sampler.ts');
   const { listKeys } = await import('../src/harness/cluster/status/replicas.ts');
@@ -81,9 +81,9 @@ async function eventsOf(
   run: string | undefined,
   name: string | undefined,
 ): Promise<readonly TimelineEvent[]> {
-  const { pastWithReplicasOf } = await import('../src/harness/cluster/status/timelines.ts');
+  const { pastWithReplicasOf } = await import('../src/harness/inspection/timelines.ts');
   if (run === undefined) return pastWithReplicasOf(await openCluster(name));
-  const { findHistory } = await import('../src/harness/runs/history-file.ts');
-  const { explainedTimeline } = await import('../src/harness/runs/checked-timeline.ts');
+  const { findHistory } = await import('../src/harness/runs/stored/history-file.ts');
+  const { explainedTimeline } = await import('../src/harness/explain/checked-timeline.ts');
   return explainedTimeline(await findHistory(run, name, { acceptsCutOff: true }));
 }

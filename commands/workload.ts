@@ -4,9 +4,9 @@
 import { advice, dsys, exitCodes } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import { openCluster } from '../src/harness/cluster/cluster.ts';
-import { partsOfCluster, reportOfHistory } from '../src/harness/runs/failure-reports.ts';
-import { historyOf } from '../src/harness/runs/history-file.ts';
-import type { NamedPlan, WorkloadResult } from '../src/harness/runs/workload.ts';
+import { partsOfCluster, reportOfHistory } from '../src/harness/explain/failure-reports.ts';
+import { historyOf } from '../src/harness/runs/stored/history-file.ts';
+import type { NamedPlan, WorkloadResult } from '../src/harness/runs/workloads/workload.ts';
 import { type ReportingOutput, withArtifacts } from '../src/ui/cli/artifacts.ts';
 import { Args, DsysCommand, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import { artifactsFlag, clusterFlag, consistencyFlag } from '../src/ui/cli/flags.ts';
@@ -61,7 +61,7 @@ async function record(
   output: ReportingOutput,
 ): Promise<CommandResult> {
   const cluster = await openCluster(flags.name);
-  const { runWorkload } = await import('../src/harness/runs/workload.ts');
+  const { runWorkload } = await import('../src/harness/runs/workloads/workload.ts');
   const plan = {
     ...(await fitted(wanted, { nodes: cluster.nodes, servers: cluster.file.servers }, flags)),
     consistency: flags.consistency,

@@ -7,7 +7,7 @@ import { connect, type Db } from '../../src/database/client/connect.ts';
 import { clusterPaths } from '../../src/foundation/home/home.ts';
 import { readCluster } from '../../src/harness/cluster/cluster.ts';
 import type { ReplicaReport } from '../../src/harness/cluster/status/replicas.ts';
-import { pastEventsOf, pastWithReplicasOf } from '../../src/harness/cluster/status/timelines.ts';
+import { pastEventsOf, pastWithReplicasOf } from '../../src/harness/inspection/timelines.ts';
 import { clusterStateAt } from '../../src/timeline/cluster-state.ts';
 import { parseEvents } from '../../src/timeline/event.ts';
 import { eventually, Lab } from './lab.ts';

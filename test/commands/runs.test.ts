@@ -4,7 +4,7 @@ import { mkdirSync, mkdtempSync, rmSync, statSync, utimesSync, writeFileSync } f
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { createRun, programTests } from '../../src/harness/runs/runs.ts';
+import { createRun, programTests } from '../../src/harness/runs/stored/runs.ts';
 import { runCommand } from './run-command.ts';
 
 const write = '{"client":0,"f":"write","key":"k","value":1,"call":1,"return":2,"out":{"ok":true}}';

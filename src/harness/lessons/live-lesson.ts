@@ -24,8 +24,8 @@ import {
 } from '../cluster/lifecycle/temporary-cluster.ts';
 import { lockAtOnce } from '../cluster/lock-files.ts';
 import { liveProcess } from '../cluster/processes/node-process.ts';
-import { recordPassage } from '../cluster/status/timelines.ts';
 import { assertNotInterrupted, type WaitLimit } from '../cluster/wait-until.ts';
+import { recordPassage } from '../inspection/timelines.ts';
 import { withLiveStore } from '../runs/live-system.ts';
 import { type Lesson, readLesson } from './lesson.ts';
 import {

@@ -16,8 +16,8 @@ import {
   routesOf,
   writeProxyState,
 } from '../cluster/processes/proxy-process.ts';
-import { serviceOf } from '../servers/layout.ts';
-import { hasLeaderAddress, leaderPort } from '../servers/leader-address.ts';
+import { serviceOf } from '../cluster/services/layout.ts';
+import { hasLeaderAddress, leaderPort } from '../cluster/services/leader-address.ts';
 import { Callers } from './callers.ts';
 import { trackLeader } from './leader-tracker.ts';
 import { FaultyProxy } from './proxy.ts';

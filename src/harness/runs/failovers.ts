@@ -4,7 +4,7 @@
 import { outages } from '../../verification/faults/random-faults.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { readProxyState } from '../cluster/processes/proxy-process.ts';
-import type { ServerPlan } from './server-work.ts';
+import type { ServerPlan } from './workloads/server-work.ts';
 
 export class Failovers {
   readonly #cluster: Cluster;

@@ -2,8 +2,8 @@
 
 import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
 import { expectNode } from '../cluster/faults/target.ts';
+import { nodesByService } from '../cluster/services/layout.ts';
 import { applicationNodes, backendNodes } from '../servers/application.ts';
-import { nodesByService } from '../servers/layout.ts';
 
 /**
  * Resolves a list of services and nodes, such as `db,cache1`. Without one, the faults spare the application.

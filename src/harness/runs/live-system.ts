@@ -17,7 +17,7 @@ import { joinNode } from '../cluster/membership/join.ts';
 import { assertNotInterrupted, noProgress } from '../cluster/wait-until.ts';
 import { type LoadedAdapter, withAdapter } from '../servers/adapters/adapter-thread.ts';
 import { hasAdapter } from '../servers/adapters/roles.ts';
-import { serversOf } from '../servers/sites.ts';
+import { serversOf } from '../servers/endpoints.ts';
 import { ProcessSystem } from './process-system.ts';
 import { ServerSystem } from './server-system.ts';
 

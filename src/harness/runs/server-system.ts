@@ -5,6 +5,7 @@ import { DsysError } from '../../foundation/errors.ts';
 import type { Adapted } from '../../verification/system-under-test.ts';
 import type { Register } from '../../verification/workloads/operations.ts';
 import type { Cluster } from '../cluster/cluster.ts';
+import { nodesOfService, startOrder } from '../cluster/services/layout.ts';
 import type { LoadedAdapter } from '../servers/adapters/adapter-thread.ts';
 import {
   AdapterConnection,
@@ -12,9 +13,8 @@ import {
   adapterOperations,
 } from '../servers/adapters/connection.ts';
 import { askRoles, missingIn } from '../servers/adapters/roles.ts';
-import { nodesOfService, startOrder } from '../servers/layout.ts';
+import { serversOf } from '../servers/endpoints.ts';
 import { readyServers } from '../servers/readiness.ts';
-import { serversOf } from '../servers/sites.ts';
 import { ProcessSystem } from './process-system.ts';
 
 export class ServerSystem extends ProcessSystem {

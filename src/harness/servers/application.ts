@@ -4,7 +4,7 @@
 import { DsysError } from '../../foundation/errors.ts';
 import { ranges } from '../../foundation/home/settings.ts';
 import type { ServerFacts, Service, Texts } from '../../foundation/wire/server-facts.ts';
-import { serverNodes } from './layout.ts';
+import { serverNodes } from '../cluster/services/layout.ts';
 
 type Services = Pick<ServerFacts, 'services'>;
 

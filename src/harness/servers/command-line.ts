@@ -5,7 +5,7 @@ import { basename } from 'node:path';
 import type { YamlValue } from '../../foundation/home/yaml.ts';
 import type { CommandLine } from '../../foundation/wire/server-facts.ts';
 import { shells } from '../cluster/processes/line-ends.ts';
-import { placeholdersIn } from './placeholders.ts';
+import { placeholdersIn } from '../cluster/services/placeholders.ts';
 
 const word = /(?:[^\s'"\\]|\\[\s\S]|'[^']*'|"(?:[^"\\]|\\[\s\S])*")+|\S|\n/g;
 const commentOrWord = new RegExp(`#.*|${word.source}`, 'g');

@@ -17,12 +17,17 @@ import type {
 } from '../../foundation/wire/server-facts.ts';
 import { isTargetWord } from '../cluster/faults/target.ts';
 import { effectOf, signalNames } from '../cluster/processes/node-process.ts';
+import { parseUpstream, serverNodes, startOrder } from '../cluster/services/layout.ts';
+import {
+  fill,
+  findTypo,
+  placeholderNames,
+  placeholdersIn,
+} from '../cluster/services/placeholders.ts';
 import { withApplicationsLast } from './application.ts';
 import { readArgument, readCommand, readSteps } from './command-line.ts';
 import { assertInstalled } from './installation.ts';
-import { parseUpstream, serverNodes, startOrder } from './layout.ts';
 import { refuseComposeFile, refuseProcfile } from './other-formats.ts';
-import { fill, findTypo, placeholderNames, placeholdersIn } from './placeholders.ts';
 import { selectVariant, type Variant } from './variants.ts';
 
 export interface ServerConfig {

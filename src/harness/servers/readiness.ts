@@ -10,11 +10,16 @@ import { isAnswered } from '../cluster/ports/port-blocks.ts';
 import { runBriefly } from '../cluster/processes/child-process.ts';
 import { isRunning, liveProcess } from '../cluster/processes/node-process.ts';
 import { ownPorts, processOf } from '../cluster/processes/proxy-process.ts';
+import {
+  earlyEnd,
+  type Obstacle,
+  startFailure,
+  usePort,
+} from '../cluster/processes/server-exit.ts';
+import { type Address, listens, serviceOf, upstreamOf } from '../cluster/services/layout.ts';
+import { host } from '../cluster/services/placeholders.ts';
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../cluster/wait-until.ts';
-import { type Address, listens, serviceOf, upstreamOf } from './layout.ts';
-import { host } from './placeholders.ts';
-import { earlyEnd, type Obstacle, startFailure, usePort } from './server-exit.ts';
-import { launchOf } from './sites.ts';
+import { launchOf } from './endpoints.ts';
 
 const responseMsMax = 2000;
 /** The timeout of a readiness command, which may be slow to start. */

@@ -6,10 +6,10 @@ import { shortened } from '../../timeline/program-events.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { readEvents, recordEvent } from '../cluster/events.ts';
 import { readPidRecord } from '../cluster/processes/processes.ts';
+import { namesError } from '../cluster/processes/server-exit.ts';
 import { crashedNodes } from '../cluster/status/probe.ts';
 import type { CrashReport } from '../cluster/status/report.ts';
 import { askRoles } from './adapters/roles.ts';
-import { namesError } from './server-exit.ts';
 
 const errorLengthMax = 200;
 

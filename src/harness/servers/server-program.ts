@@ -11,12 +11,12 @@ import { assertUnixLineEnds } from '../cluster/processes/line-ends.ts';
 import { isMonitored, killProcess, spawnServer } from '../cluster/processes/node-process.ts';
 import type { PidRecord } from '../cluster/processes/processes.ts';
 import { confirmAddresses } from '../cluster/processes/proxy-process.ts';
+import { exitOf, startFailure } from '../cluster/processes/server-exit.ts';
+import { serviceOf } from '../cluster/services/layout.ts';
+import { fill } from '../cluster/services/placeholders.ts';
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../cluster/wait-until.ts';
+import { dataDirectory, launchOf, serversOf, valuesOf } from './endpoints.ts';
 import { underLauncher } from './launcher/launcher.ts';
-import { serviceOf } from './layout.ts';
-import { fill } from './placeholders.ts';
-import { exitOf, startFailure } from './server-exit.ts';
-import { dataDirectory, launchOf, serversOf, valuesOf } from './sites.ts';
 
 /** The directory for the log of `setup`. No node can have this name. */
 const setupName = 'setup.steps';

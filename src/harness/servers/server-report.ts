@@ -4,7 +4,7 @@ import { DsysError } from '../../foundation/errors.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { ClusterReport, NodeReport } from '../cluster/status/report.ts';
 import { askRoles, type Roles } from './adapters/roles.ts';
-import { clusterUrl, endpointOf, serversOf } from './sites.ts';
+import { clusterUrl, endpointOf, serversOf } from './endpoints.ts';
 
 /** Adds the details of a user's servers to the report on their processes, which `probe` creates. */
 export async function serverReport(

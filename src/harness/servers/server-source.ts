@@ -15,12 +15,12 @@ import { type Advice, DsysError } from '../../foundation/errors.ts';
 import { ranges } from '../../foundation/home/settings.ts';
 import { packageRoot, recipeNames } from '../../foundation/package.ts';
 import { type ServerFacts, singleService, type Texts } from '../../foundation/wire/server-facts.ts';
+import { parseUpstream } from '../cluster/services/layout.ts';
+import { hasLeaderAddress } from '../cluster/services/leader-address.ts';
+import { findTypo, placeholderNames } from '../cluster/services/placeholders.ts';
 import { type LoadedAdapter, withAdapter } from './adapters/adapter-thread.ts';
 import { withApplication } from './application.ts';
 import { readServerConfig, readyPathOf, type ServerConfig } from './config-file.ts';
-import { parseUpstream } from './layout.ts';
-import { hasLeaderAddress } from './leader-address.ts';
-import { findTypo, placeholderNames } from './placeholders.ts';
 
 /** One of `command`, `upstreams`, `config` and `recipe`. Beside the last two, `command` is an application. */
 export interface ServerSource {

@@ -9,19 +9,19 @@ import { monotonicMs } from '../../foundation/real-time.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { hasFaults } from '../cluster/faults/faults.ts';
 import { limitDuringFaults } from '../cluster/faults/start-limits.ts';
+import { nodesOfService, serviceOf, startOrder } from '../cluster/services/layout.ts';
+import { usesLeaderAddress, waitForLeaderAddress } from '../cluster/services/leader-address.ts';
+import { namesLeader } from '../cluster/services/placeholders.ts';
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../cluster/wait-until.ts';
 import { type LoadedAdapter, withAdapter } from './adapters/adapter-thread.ts';
 import { AdapterConnection, adaptedNodes } from './adapters/connection.ts';
 import { askRoles, hasAdapter, waitUntilFormed } from './adapters/roles.ts';
 import { backendNodes } from './application.ts';
+import { serversOf } from './endpoints.ts';
 import { installLauncher } from './launcher/launcher.ts';
 import { keepAllWrites } from './launcher/power-cuts.ts';
-import { nodesOfService, serviceOf, startOrder } from './layout.ts';
-import { usesLeaderAddress, waitForLeaderAddress } from './leader-address.ts';
-import { namesLeader } from './placeholders.ts';
 import { isServing, waitForServers, waitForServersDespiteFaults } from './readiness.ts';
 import { runSetup } from './server-program.ts';
-import { serversOf } from './sites.ts';
 
 const retryMs = 200;
 

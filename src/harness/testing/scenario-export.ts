@@ -7,7 +7,7 @@ import { describeEffect } from '../../foundation/faults/description.ts';
 import { isStreamEffect } from '../../foundation/faults/fault.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import type { ClusterEvent } from '../cluster/events.ts';
-import type { RecordingStart } from '../runs/recording.ts';
+import type { RecordingStart } from '../runs/stored/recording.ts';
 
 export interface RecordedTest {
   readonly nodes: readonly string[];

@@ -36,10 +36,10 @@ import { actOnNodes, type NodeAction } from '../cluster/processes/node-actions.t
 import { gatewayOf, runningGateway } from '../cluster/processes/redis-gateway.ts';
 import { probeOnce, type WaitGoal, waitForGoal } from '../cluster/status/probe.ts';
 import { recoverySteps } from '../cluster/status/recovery.ts';
-import { pastEventsOf } from '../cluster/status/timelines.ts';
 import { noProgress, waitUntil } from '../cluster/wait-until.ts';
-import { partsOfCluster } from '../runs/failure-reports.ts';
-import { clientAddress, clusterUrl, endpointOf } from '../servers/sites.ts';
+import { partsOfCluster } from '../explain/failure-reports.ts';
+import { pastEventsOf } from '../inspection/timelines.ts';
+import { clientAddress, clusterUrl, endpointOf } from '../servers/endpoints.ts';
 import type {
   CheckedCalls,
   CheckOptions,

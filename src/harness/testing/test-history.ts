@@ -20,15 +20,15 @@ import {
 import { type Cluster, consensusOf } from '../cluster/cluster.ts';
 import { readEvents } from '../cluster/events.ts';
 import { isRunning } from '../cluster/processes/node-process.ts';
-import { partsOfCluster, reportOfHistory } from '../runs/failure-reports.ts';
+import { partsOfCluster, reportOfHistory } from '../explain/failure-reports.ts';
 import {
   historyOfRecording,
   type Recording,
   readRecording,
   recordingStart,
   startRecording,
-} from '../runs/recording.ts';
-import { invalidHistory } from '../runs/run-timeline.ts';
+} from '../runs/stored/recording.ts';
+import { invalidHistory } from '../runs/stored/run-timeline.ts';
 import type { CheckedCalls, CheckOptions } from './api.ts';
 import type { Reproduction } from './reproduction.ts';
 

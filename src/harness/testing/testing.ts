@@ -26,7 +26,7 @@ import {
   reportOfError,
 } from '../../verification/artifacts/artifacts.ts';
 import { reapOnExit, startTemporaryCluster } from '../cluster/lifecycle/temporary-cluster.ts';
-import { logsOfError } from '../runs/failure-reports.ts';
+import { logsOfError } from '../explain/failure-reports.ts';
 import { describeServers } from '../servers/server-source.ts';
 import type { TestCluster } from './api.ts';
 import { LiveTestCluster } from './test-cluster.ts';

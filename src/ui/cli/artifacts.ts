@@ -3,7 +3,7 @@
 
 import { stripVTControlCharacters } from 'node:util';
 import { type DsysError, exitCodes } from '../../foundation/errors.ts';
-import { logsOfError } from '../../harness/runs/failure-reports.ts';
+import { logsOfError } from '../../harness/explain/failure-reports.ts';
 import {
   artifactsDirectory,
   type FailureReport,

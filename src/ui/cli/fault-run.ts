@@ -5,16 +5,16 @@ import { DsysError } from '../../foundation/errors.ts';
 import { describeEffect } from '../../foundation/faults/description.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import type { Cluster } from '../../harness/cluster/cluster.ts';
+import { keepLogs } from '../../harness/cluster/processes/kept-logs.ts';
 import { assertNotInterrupted } from '../../harness/cluster/wait-until.ts';
-import { partsOfCluster } from '../../harness/runs/failure-reports.ts';
+import { partsOfCluster } from '../../harness/explain/failure-reports.ts';
 import {
   type ApplicationResult,
   checkApplication,
   type FaultPlan,
   type FaultRunEvent,
   injectUntilAborted,
-} from '../../harness/runs/fault-run.ts';
-import { keepLogs } from '../../harness/servers/kept-logs.ts';
+} from '../../harness/runs/applications/fault-run.ts';
 import { countsText, secondsText } from '../../verification/checkers/evidence.ts';
 import { terminalWidth, wrapWords } from '../terminal/columns.ts';
 import { oneLine, verdictText } from '../terminal/text.ts';

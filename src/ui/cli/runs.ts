@@ -2,7 +2,12 @@
 
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
-import { deleteRun, type ListedRun, listRuns, runsNamed } from '../../harness/runs/run-list.ts';
+import {
+  deleteRun,
+  type ListedRun,
+  listRuns,
+  runsNamed,
+} from '../../harness/runs/stored/run-list.ts';
 import { columns } from '../terminal/columns.ts';
 import { confirmOrRefuse } from '../terminal/prompts.ts';
 import { count, printable, sizeText, uptimeText } from '../terminal/text.ts';

@@ -7,17 +7,26 @@ import { selectedCluster } from '../../foundation/home/home.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import type { Cluster } from '../../harness/cluster/cluster.ts';
 import { faultWarnings } from '../../harness/cluster/faults/fault-warnings.ts';
+import { keepLogs, withKeptLogs } from '../../harness/cluster/processes/kept-logs.ts';
+import { namesLeader } from '../../harness/cluster/services/placeholders.ts';
 import { crashedNodes } from '../../harness/cluster/status/probe.ts';
 import { assertNotInterrupted, type WaitProgress } from '../../harness/cluster/wait-until.ts';
-import { timelineWithResult } from '../../harness/runs/checked-timeline.ts';
-import { partsOfCluster, reportOfHistory } from '../../harness/runs/failure-reports.ts';
-import { historyOf } from '../../harness/runs/history-file.ts';
-import { programTests } from '../../harness/runs/runs.ts';
-import { type NamedPlan, runWorkload, type WorkloadResult } from '../../harness/runs/workload.ts';
+import { timelineWithResult } from '../../harness/explain/checked-timeline.ts';
+import { partsOfCluster, reportOfHistory } from '../../harness/explain/failure-reports.ts';
+import { historyOf } from '../../harness/runs/stored/history-file.ts';
+import { programTests } from '../../harness/runs/stored/runs.ts';
+import {
+  type NamedPlan,
+  runWorkload,
+  type WorkloadResult,
+} from '../../harness/runs/workloads/workload.ts';
 import { askRoles } from '../../harness/servers/adapters/roles.ts';
-import { keepLogs, withKeptLogs } from '../../harness/servers/kept-logs.ts';
-import { namesLeader } from '../../harness/servers/placeholders.ts';
-import { clusterUrl, type Endpoint, endpointOf, serversOf } from '../../harness/servers/sites.ts';
+import {
+  clusterUrl,
+  type Endpoint,
+  endpointOf,
+  serversOf,
+} from '../../harness/servers/endpoints.ts';
 import type { Detail } from '../../verification/checkers/evidence.ts';
 import { resultJson, resultLines } from '../../verification/checkers/report.ts';
 import type { HistoryResult } from '../../verification/checkers/result.ts';

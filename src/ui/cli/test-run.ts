@@ -4,6 +4,8 @@ import { advice, dsys } from '../../foundation/errors.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import { type FileLine, Tail } from '../../harness/cluster/processes/tail.ts';
 import { pause } from '../../harness/cluster/wait-until.ts';
+import { explainedTimeline, writtenBy } from '../../harness/explain/checked-timeline.ts';
+import { reportOfHistory } from '../../harness/explain/failure-reports.ts';
 import { turnKindsOf } from '../../harness/maelstrom/fault-turns.ts';
 import { nodeNames } from '../../harness/maelstrom/program-system.ts';
 import {
@@ -13,11 +15,9 @@ import {
   type TestPlan,
   type TestResult,
 } from '../../harness/maelstrom/test-run.ts';
-import { explainedTimeline, writtenBy } from '../../harness/runs/checked-timeline.ts';
-import { reportOfHistory } from '../../harness/runs/failure-reports.ts';
-import { historyOf } from '../../harness/runs/history-file.ts';
-import { followRun } from '../../harness/runs/run-timeline.ts';
-import type { Run } from '../../harness/runs/runs.ts';
+import { historyOf } from '../../harness/runs/stored/history-file.ts';
+import { followRun } from '../../harness/runs/stored/run-timeline.ts';
+import type { Run } from '../../harness/runs/stored/runs.ts';
 import { type FailureReport, reportOfError } from '../../verification/artifacts/artifacts.ts';
 import type { Detail } from '../../verification/checkers/evidence.ts';
 import { countsText } from '../../verification/checkers/evidence.ts';

@@ -15,8 +15,8 @@ const endOfScreen = '\u001B[J';
 const plainMs = 1000;
 
 export async function showTop(cluster: Cluster, output: Output): Promise<CommandResult> {
-  const { followTimeline } = await import('../../harness/cluster/status/timelines.ts');
-  const { monotonicMs } = await import('../../harness/cluster/status/timelines.ts');
+  const { followTimeline } = await import('../../harness/inspection/timelines.ts');
+  const { monotonicMs } = await import('../../harness/inspection/timelines.ts');
   const { TopView } = await import('../terminal/top-view.ts');
   const { paletteFor } = await import('../terminal/text.ts');
   const view = new TopView();

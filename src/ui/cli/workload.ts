@@ -6,11 +6,11 @@ import { faultName } from '../../foundation/faults/kinds.ts';
 import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
 import { freshSeed } from '../../harness/cluster/faults/target.ts';
 import { resolveFaultTargets } from '../../harness/runs/fault-targets.ts';
-import type { FoundHistory } from '../../harness/runs/history-file.ts';
-import { invalidHistory } from '../../harness/runs/run-timeline.ts';
-import { saveLastVerdict } from '../../harness/runs/runs.ts';
-import { withWitnessTimes } from '../../harness/runs/witness-times.ts';
-import type { NamedPlan, WorkloadResult } from '../../harness/runs/workload.ts';
+import type { FoundHistory } from '../../harness/runs/stored/history-file.ts';
+import { invalidHistory } from '../../harness/runs/stored/run-timeline.ts';
+import { saveLastVerdict } from '../../harness/runs/stored/runs.ts';
+import { withWitnessTimes } from '../../harness/runs/stored/witness-times.ts';
+import type { NamedPlan, WorkloadResult } from '../../harness/runs/workloads/workload.ts';
 import { checkText } from '../../verification/checkers/check.ts';
 import { countsText } from '../../verification/checkers/evidence.ts';
 import { type HistoryResult, withFindings } from '../../verification/checkers/result.ts';
@@ -113,7 +113,7 @@ export async function fitted(
 ): Promise<NamedPlan> {
   const targets = resolveFaultTargets(flags.target, cluster);
   if (cluster.servers === undefined) return { ...plan, targets };
-  const { possibleFaults } = await import('../../harness/runs/workload.ts');
+  const { possibleFaults } = await import('../../harness/runs/workloads/workload.ts');
   return {
     ...plan,
     targets,

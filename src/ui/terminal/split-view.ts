@@ -12,8 +12,8 @@ import {
   type Trial,
   type Voters,
 } from '../../harness/cluster/faults/sides.ts';
+import { nodesOfService } from '../../harness/cluster/services/layout.ts';
 import type { ClusterReport, NodeState } from '../../harness/cluster/status/report.ts';
-import { nodesOfService } from '../../harness/servers/layout.ts';
 import { vocabularyOf } from '../../timeline/cluster-state.ts';
 
 export interface SplitFacts {

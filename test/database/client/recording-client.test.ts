@@ -17,8 +17,8 @@ import {
 } from '../../../src/database/client/recording-client.ts';
 import { readGivenFile } from '../../../src/foundation/atomic-files.ts';
 import { clusterPaths } from '../../../src/foundation/home/home.ts';
-import { endRecording, startRecording } from '../../../src/harness/runs/recording.ts';
-import { findRun } from '../../../src/harness/runs/runs.ts';
+import { endRecording, startRecording } from '../../../src/harness/runs/stored/recording.ts';
+import { findRun } from '../../../src/harness/runs/stored/runs.ts';
 import { checkText } from '../../../src/verification/checkers/check.ts';
 import { type HistoryResult, withFindings } from '../../../src/verification/checkers/result.ts';
 import { MemoryStore } from './memory-store.ts';

@@ -11,7 +11,7 @@ import { decodeText, refuseStrayInJson } from '../../../src/foundation/input/tex
 import { readEntries, validateSnapshot } from '../../../src/harness/cluster/data/snapshot-file.ts';
 import { parseScript } from '../../../src/harness/cluster/data/txn.ts';
 import { parseLesson } from '../../../src/harness/lessons/lesson.ts';
-import { findHistory } from '../../../src/harness/runs/history-file.ts';
+import { findHistory } from '../../../src/harness/runs/stored/history-file.ts';
 import { readHistory } from '../../../src/verification/checkers/history/read-history.ts';
 import { parseScenario, readScenario } from '../../../src/verification/scenarios/scenario.ts';
 

@@ -7,12 +7,12 @@ import { afterAll, describe, expect, test } from 'vitest';
 import { parseConfig } from '../../../src/foundation/home/settings.ts';
 import { parseJsonFile } from '../../../src/foundation/wire/json-file.ts';
 import { readServerFacts } from '../../../src/foundation/wire/server-facts.ts';
+import { serverNodes, startOrder } from '../../../src/harness/cluster/services/layout.ts';
 import {
   fileKeys,
   readServerConfig,
   serviceKeys,
 } from '../../../src/harness/servers/config-file.ts';
-import { serverNodes, startOrder } from '../../../src/harness/servers/layout.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'dsys-config-'));
 afterAll(() => rmSync(directory, { recursive: true }));

@@ -7,9 +7,9 @@ import { diagnose } from '../../../database/faults/diagnosis.ts';
 import { readDiskLoss } from '../../../database/faults/lost-disks.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
-import { upstreamOf } from '../../servers/layout.ts';
 import { type Cluster, kindOf, readCluster } from '../cluster.ts';
 import { readExitRecord, readPidRecord, recordedProcess } from '../processes/processes.ts';
+import { upstreamOf } from '../services/layout.ts';
 import { faultsIfReadable } from './faults.ts';
 
 export function clusterFacts(cluster: Cluster): ClusterFacts {

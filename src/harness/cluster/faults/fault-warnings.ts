@@ -9,8 +9,6 @@ import type { ActiveFault } from '../../../foundation/faults/file.ts';
 import { isNetworkEffect } from '../../../foundation/faults/kinds.ts';
 import { directionsOf } from '../../../foundation/faults/proxy/rules.ts';
 import type { FaultWarning } from '../../../foundation/faults/warning.ts';
-import { serviceOf, upstreamOf } from '../../servers/layout.ts';
-import { hasLeaderAddress } from '../../servers/leader-address.ts';
 import type { Cluster } from '../cluster.ts';
 import { listSockets, type OpenSocket, type PortPair } from '../ports/port-occupant.ts';
 import { liveProcess, nodesByPid } from '../processes/node-process.ts';
@@ -22,6 +20,8 @@ import {
   proxyName,
   readProxyState,
 } from '../processes/proxy-process.ts';
+import { serviceOf, upstreamOf } from '../services/layout.ts';
+import { hasLeaderAddress } from '../services/leader-address.ts';
 import { faultsIfReadable, lostBy } from './faults.ts';
 
 /**

@@ -10,8 +10,8 @@ import { didYouMean } from '../../../foundation/did-you-mean.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import type { LiveEffect } from '../../../foundation/faults/kinds.ts';
 import { askRoles } from '../../servers/adapters/roles.ts';
-import { nodesByService } from '../../servers/layout.ts';
 import { type Cluster, consensusOf } from '../cluster.ts';
+import { nodesByService } from '../services/layout.ts';
 import { findLeader } from '../status/probe.ts';
 import { withDiagnosis } from './cluster-facts.ts';
 

@@ -21,13 +21,13 @@ import {
   newClusterFile,
 } from '../../../foundation/wire/cluster-file.ts';
 import type { ServerFacts } from '../../../foundation/wire/server-facts.ts';
-import { serverNodes } from '../../servers/layout.ts';
 import { type Cluster, readCluster } from '../cluster.ts';
 import { withUpLock } from '../lock-files.ts';
 import { makeDirectory, makeMember, signingKeyIn, writeKeys } from '../membership/join.ts';
 import { metricsPorts, nodePorts } from '../ports/port-blocks.ts';
 import { writeBrokenProgram } from '../processes/known-bugs.ts';
 import { removeSharedMemory } from '../processes/shared-memory.ts';
+import { serverNodes } from '../services/layout.ts';
 import type { WaitLimit } from '../wait-until.ts';
 
 export interface NewCluster {

@@ -5,7 +5,6 @@ import { readdirSync } from 'node:fs';
 import { expectCapability } from '../../../database/client/capabilities.ts';
 import { advice, DsysError, dsys, type ErrorCode } from '../../../foundation/errors.ts';
 import { type ClusterPaths, nodePaths, resolveCluster } from '../../../foundation/home/home.ts';
-import { upstreamOf } from '../../servers/layout.ts';
 import { type Cluster, kindOf, readCluster } from '../cluster.ts';
 import { recordEvent } from '../events.ts';
 import { diagnosed } from '../faults/cluster-facts.ts';
@@ -15,6 +14,7 @@ import { readPidRecord } from '../processes/processes.ts';
 import { confirmAddresses, proxyName, stopIdleProxy } from '../processes/proxy-process.ts';
 import { gatewayOf } from '../processes/redis-gateway.ts';
 import { type StoppedCluster, stopInOrder } from '../processes/stop-order.ts';
+import { upstreamOf } from '../services/layout.ts';
 import { removeCluster } from './create.ts';
 
 interface DownResult {

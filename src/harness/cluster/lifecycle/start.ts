@@ -9,7 +9,6 @@ import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import { backendNodes } from '../../servers/application.ts';
 import { forgetSyncs } from '../../servers/launcher/power-cuts.ts';
-import { upstreamOf } from '../../servers/layout.ts';
 import { isServing, waitForServersDespiteFaults } from '../../servers/readiness.ts';
 import { startServer } from '../../servers/server-program.ts';
 import type { Cluster } from '../cluster.ts';
@@ -45,6 +44,7 @@ import {
   stopIdleProxy,
 } from '../processes/proxy-process.ts';
 import { Tail } from '../processes/tail.ts';
+import { upstreamOf } from '../services/layout.ts';
 import { exitReason, readableLines, reasonLines } from '../status/failed-operations.ts';
 import { probeCluster } from '../status/probe.ts';
 import type { ClusterReport } from '../status/report.ts';

@@ -13,8 +13,6 @@ import {
 } from '../../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { type ClusterPaths, nodePaths } from '../../../foundation/home/home.ts';
-import { nodesOfService, serviceOf, upstreamOf } from '../../servers/layout.ts';
-import type { NodePort } from '../../servers/placeholders.ts';
 import { type Cluster, kindOf, knownBlocks } from '../cluster.ts';
 import { withStartLock } from '../lock-files.ts';
 import {
@@ -24,6 +22,8 @@ import {
   portsOfAddresses,
   randomBlock,
 } from '../ports/port-blocks.ts';
+import { nodesOfService, serviceOf, upstreamOf } from '../services/layout.ts';
+import type { NodePort } from '../services/placeholders.ts';
 import { waitUntil } from '../wait-until.ts';
 import { lastLines } from './logs.ts';
 import { killProcess, liveProcess, signalProcess } from './node-process.ts';

@@ -1,7 +1,7 @@
 // Stops several nodes so that each can still reach what it depends on while it shuts down.
 
-import { nodesOfService, startOrder } from '../../servers/layout.ts';
 import type { Cluster } from '../cluster.ts';
+import { nodesOfService, startOrder } from '../services/layout.ts';
 import { liveProcess, stopNode } from './node-process.ts';
 import { gatewayName } from './sidecar.ts';
 

@@ -8,10 +8,10 @@ import type { TimelineEvent } from '../../../timeline/event.ts';
 import { explainElection } from '../../../timeline/explain/election.ts';
 import { type Explanation, explainFailure, explainKey } from '../../../timeline/explain/explain.ts';
 import type { FailedOperation, KeyFacts } from '../../../timeline/explain/steps.ts';
+import { pastEventsOf } from '../../inspection/timelines.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
 import { readFailures } from './failed-operations.ts';
-import { pastEventsOf } from './timelines.ts';
 
 const readMs = 500;
 

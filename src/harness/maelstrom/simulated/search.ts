@@ -8,7 +8,7 @@ import {
   baselineSeed,
   type SearchTarget,
 } from '../../../simulation/search/target.ts';
-import { createRun, programTests, type Run } from '../../runs/runs.ts';
+import { createRun, programTests, type Run } from '../../runs/stored/runs.ts';
 import type { TestPlan } from '../test-run.ts';
 import { baselinePlan, generatePlan, type SimulatedTestPlan } from './fault-strategies.ts';
 import { scriptIn } from './script.ts';

@@ -9,7 +9,7 @@ import { DsysError, type DsysErrorOptions } from '../../../foundation/errors.ts'
 import { packageRoot } from '../../../foundation/package.ts';
 import { type PoolWorker, WorkerPool } from '../../../simulation/search/worker-pool.ts';
 import { assertNotInterrupted } from '../../cluster/wait-until.ts';
-import type { Run } from '../../runs/runs.ts';
+import type { Run } from '../../runs/stored/runs.ts';
 import type { SimulatedTestPlan } from './fault-strategies.ts';
 import type { SimulatedTestResult } from './test-run.ts';
 

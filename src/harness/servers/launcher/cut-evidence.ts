@@ -3,7 +3,7 @@
 
 import type { Service } from '../../../foundation/wire/server-facts.ts';
 import type { ClusterEvent } from '../../cluster/events.ts';
-import { nodesOfService } from '../layout.ts';
+import { nodesOfService } from '../../cluster/services/layout.ts';
 import type { Loss } from './undo-log.ts';
 
 interface NodeLoss extends Loss {

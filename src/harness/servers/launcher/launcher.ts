@@ -12,7 +12,7 @@ import type { Cluster } from '../../cluster/cluster.ts';
 import type { LaunchOptions } from '../../cluster/processes/child-process.ts';
 import { launcherName } from '../../cluster/processes/processes.ts';
 import { namedPorts, redirectedRoutes } from '../../cluster/processes/proxy-process.ts';
-import { serversOf } from '../sites.ts';
+import { serversOf } from '../endpoints.ts';
 import { buildLauncher } from './installation.ts';
 import { undoPlaceOf } from './power-cuts.ts';
 import { startUndoLogs } from './undo-log.ts';

@@ -8,7 +8,7 @@ import { nodePaths } from '../../../foundation/home/home.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { withStartLock } from '../../cluster/lock-files.ts';
 import { killNode } from '../../cluster/processes/node-process.ts';
-import { dataDirectory } from '../sites.ts';
+import { dataDirectory } from '../endpoints.ts';
 import {
   applyUndoLogs,
   deleteSyncMark,

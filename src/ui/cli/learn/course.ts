@@ -3,7 +3,7 @@
 import { advice, DsysError, dsys, exitCodes } from '../../../foundation/errors.ts';
 import { formatAdvice, formatAdviceForProgram } from '../../../foundation/invocation.ts';
 import { templateNames } from '../../../foundation/package.ts';
-import { recordPassage } from '../../../harness/cluster/status/timelines.ts';
+import { recordPassage } from '../../../harness/inspection/timelines.ts';
 import { readLesson } from '../../../harness/lessons/lesson.ts';
 import {
   checkTask,

@@ -4,13 +4,13 @@ import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { formatAdvice, formatAdviceForProgram } from '../../../foundation/invocation.ts';
 import type { Cluster } from '../../../harness/cluster/cluster.ts';
 import { runDsys } from '../../../harness/cluster/processes/child-process.ts';
+import { assertNotInterrupted, waitUntil } from '../../../harness/cluster/wait-until.ts';
 import {
   followTimeline,
   monotonicMs,
   recordPassage,
   TimelineCollector,
-} from '../../../harness/cluster/status/timelines.ts';
-import { assertNotInterrupted, waitUntil } from '../../../harness/cluster/wait-until.ts';
+} from '../../../harness/inspection/timelines.ts';
 import { type Lesson, readLesson } from '../../../harness/lessons/lesson.ts';
 import {
   closeLesson,

@@ -2,6 +2,7 @@
 
 import { advice, dsys } from '../../../foundation/errors.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
+import { explainedTimeline } from '../../../harness/explain/checked-timeline.ts';
 import {
   recordPlan,
   searchTestRuns,
@@ -9,9 +10,8 @@ import {
 } from '../../../harness/maelstrom/simulated/search.ts';
 import type { WantedTest } from '../../../harness/maelstrom/simulated/time-scales.ts';
 import { type TestPlan, testResult } from '../../../harness/maelstrom/test-run.ts';
-import { explainedTimeline } from '../../../harness/runs/checked-timeline.ts';
-import { historyOf } from '../../../harness/runs/history-file.ts';
-import type { Run } from '../../../harness/runs/runs.ts';
+import { historyOf } from '../../../harness/runs/stored/history-file.ts';
+import type { Run } from '../../../harness/runs/stored/runs.ts';
 import {
   formatProgramReplay,
   type RecordedResult,

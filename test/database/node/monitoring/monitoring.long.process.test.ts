@@ -3,8 +3,8 @@
 import { expect, test, vi } from 'vitest';
 import { clusterPaths } from '../../../../src/foundation/home/home.ts';
 import { readCluster } from '../../../../src/harness/cluster/cluster.ts';
-import { dashboardOf, forPrometheus } from '../../../../src/harness/cluster/export.ts';
 import { metricsAddress } from '../../../../src/harness/cluster/status/probe.ts';
+import { dashboardOf, forPrometheus } from '../../../../src/harness/inspection/export.ts';
 import { startCluster } from '../../../../src/harness/testing/testing.ts';
 
 const patiently = { timeout: 120_000, interval: 50 };

@@ -1,0 +1,352 @@
+// `dsys export`: files that run a production etcd cluster with Docker Compose, systemd or Kubernetes, made
+// from templates/etcd. Every server keeps one hour of history and at most 8 GiB.
+
+import { existsSync, mkdirSync, readFileSync } from 'node:fs';
+import { isIPv6 } from 'node:net';
+import { join } from 'node:path';
+import { expectCapability } from '../../database/client/capabilities.ts';
+import { writeFileWhole } from '../../foundation/atomic-files.ts';
+import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { packageRoot } from '../../foundation/package.ts';
+import { tracesOf } from '../../timeline/open-telemetry.ts';
+import { type Cluster, kindOf } from '../cluster/cluster.ts';
+import { metricsAddress } from '../cluster/status/probe.ts';
+import { pastEventsOf } from './timelines.ts';
+
+export interface Exported {
+  /** The contents of the files, by name. */
+  readonly files: Readonly<Record<string, string>>;
+  /** The commands that use the files. */
+  readonly steps: readonly string[];
+  /** The address of the cluster for dsys; null: the files run no cluster. */
+  readonly url: string | null;
+}
+
+const image = 'quay.io/coreos/etcd:v3.7.4';
+/**
+ * Where etcd keeps its data. The directory of a distribution's etcd package is avoided, because it may
+ * already contain data.
+ */
+const dataDirectory = '/var/lib/etcd-production';
+const clientPort = 2379;
+const quotaBytes = 8 * 2 ** 30;
+
+/** Writes the files and returns their paths. Never overwrites a file. */
+export function writeExported(directory: string, { files }: Exported): readonly string[] {
+  const paths = Object.keys(files).map((name) => join(directory, name));
+  const taken = paths.find((path) => existsSync(path));
+  if (taken !== undefined)
+    throw new DsysError({
+      code: 'already-exists',
+      message: `${taken} already exists`,
+      hint: 'delete it, or use another directory: --dir DIRECTORY',
+    });
+  mkdirSync(directory, { recursive: true });
+  for (const [name, text] of Object.entries(files)) writeFileWhole(join(directory, name), text);
+  return paths;
+}
+
+/**
+ * Creates the files for Docker Compose. All servers share one machine, so only container failures are
+ * survived.
+ */
+export function forCompose(nodes: number): Exported {
+  const servers = numbered(nodes).map((number) => {
+    return { name: `etcd${number}`, host: `etcd${number}`, port: clientPort + 10 * (number - 1) };
+  });
+  const services = servers.flatMap((server) => [
+    `${server.name}:`,
+    `  image: ${image}`,
+    '  restart: unless-stopped',
+    '  command:',
+    '    - etcd',
+    ...flagsOf(server, servers).map((flag) => `    ${flag}`),
+    `  volumes: ['${server.name}:${dataDirectory}']`,
+    `  ports: ['127.0.0.1:${server.port}:${clientPort}']`,
+    '  healthcheck: { test: [CMD, etcdctl, endpoint, health], interval: 10s }',
+  ]);
+  const volumes = servers.map(({ name }) => `${name}: {}`).join(', ');
+  return {
+    files: { 'compose.yaml': fill('compose.yaml', { nodes, services, volumes }) },
+    steps: ['docker compose up --detach --wait'],
+    // Use the published ports, because the servers' host names do not resolve outside the containers.
+    url: `etcd://${servers.map(({ port }) => `127.0.0.1:${port}`).join(',')}`,
+  };
+}
+
+/**
+ * Creates the files for systemd, with one server per machine. `machines` are ssh targets such as
+ * `user@host`.
+ */
+export function forSystemd(machines: readonly string[]): Exported {
+  const hosts = machines.map(hostOf);
+  const servers = hosts.map((host, at) => ({ name: `etcd${at + 1}`, host: inUrl(host) }));
+  const environments = servers.map((server, at) => {
+    const lines = Object.entries(settingsOf(server, servers)).map(
+      ([name, value]) => `ETCD_${name.toUpperCase().replaceAll('-', '_')}=${value}`,
+    );
+    return [`${hosts[at]}.env`, `${lines.join('\n')}\n`] as const;
+  });
+  if (new Set(hosts).size < hosts.length) throw invalidHosts('each server needs another machine');
+  const each = `for host in ${machines.join(' ')}; do`;
+  const own = machines.some((machine) => machine.includes('@')) ? `\${host#*@}` : '$host';
+  return {
+    files: { 'etcd.service': fill('etcd.service', {}), ...Object.fromEntries(environments) },
+    // Copy the files with ssh, because scp does not accept every form of address that ssh does.
+    steps: [
+      `${each} ssh $host 'cat > /etc/etcd.env' < ${own}.env; done`,
+      `${each} ssh $host 'cat > /etc/systemd/system/etcd.service' < etcd.service; done`,
+      `${each} ssh $host 'systemctl daemon-reload && systemctl enable etcd'; done`,
+      // Restart instead of start, because the etcd package may have started its own server.
+      `${each} ssh $host systemctl restart --no-block etcd; done`,
+    ],
+    url: `etcd://${servers.map(({ host }) => `${host}:${clientPort}`).join(',')}`,
+  };
+}
+
+/** Returns the host of an ssh target, without the user name. */
+function hostOf(machine: string): string {
+  const [, host = ''] = /^(?:[\w.-]+@)?([\w.:-]+)$/.exec(machine) ?? [];
+  const isName = /^[a-z\d]([\w.-]*[a-z\d])?$/i.test(host);
+  if (isName || isIPv6(host)) return host;
+  throw invalidHosts(`${JSON.stringify(machine)} is not the name or address of a machine`);
+}
+
+function inUrl(host: string): string {
+  return isIPv6(host) ? `[${host}]` : host;
+}
+
+function invalidHosts(message: string): DsysError {
+  return new DsysError({
+    code: 'invalid-argument',
+    message,
+    hint: 'name the machines without ports: --hosts 10.0.0.1,10.0.0.2,10.0.0.3',
+  });
+}
+
+export function forKubernetes(nodes: number): Exported {
+  const servers = numbered(nodes).map((number) => {
+    return { name: `etcd-${number - 1}`, host: `etcd-${number - 1}.etcd-peers` };
+  });
+  const flags = flagsOf({ name: '$(POD_NAME)', host: '$(POD_NAME).etcd-peers' }, servers);
+  const spare = Math.max(1, Math.floor((nodes - 1) / 2));
+  return {
+    files: { 'etcd.yaml': fill('kubernetes.yaml', { nodes, image, flags, spare }) },
+    steps: ['kubectl apply -f etcd.yaml', `kubectl port-forward service/etcd ${clientPort}`],
+    url: `etcd://127.0.0.1:${clientPort}`,
+  };
+}
+
+interface Server {
+  readonly name: string;
+  /** The host as written in a URL, so an IPv6 address is in brackets. */
+  readonly host: string;
+}
+
+function numbered(count: number): readonly number[] {
+  return Array.from({ length: count }, (_, at) => at + 1);
+}
+
+/** Returns etcd's settings by flag name. Its environment variables have the corresponding names. */
+function settingsOf(
+  { name, host }: Server,
+  servers: readonly Server[],
+): Readonly<Record<string, string>> {
+  const everywhere = host.startsWith('[') ? '[::]' : '0.0.0.0';
+  return {
+    name,
+    'data-dir': dataDirectory,
+    'listen-client-urls': `http://${everywhere}:${clientPort}`,
+    'advertise-client-urls': `http://${host}:${clientPort}`,
+    'listen-peer-urls': `http://${everywhere}:2380`,
+    'initial-advertise-peer-urls': `http://${host}:2380`,
+    'initial-cluster': servers.map((each) => `${each.name}=http://${each.host}:2380`).join(','),
+    'initial-cluster-token': 'production',
+    'auto-compaction-mode': 'periodic',
+    'auto-compaction-retention': '1h',
+    'quota-backend-bytes': String(quotaBytes),
+  };
+}
+
+/** Formats the settings as a YAML list of flags. */
+function flagsOf(server: Server, servers: readonly Server[]): readonly string[] {
+  return Object.entries(settingsOf(server, servers)).map(([name, value]) => `- --${name}=${value}`);
+}
+
+/**
+ * Fills in the `{{name}}` placeholders of a template. Each line of a list is indented like its placeholder.
+ */
+function fill(
+  template: string,
+  values: Readonly<Record<string, string | number | readonly string[]>>,
+): string {
+  const text = readFileSync(join(packageRoot(), 'templates/etcd', template), 'utf8');
+  return text.replace(/( *)\{\{(\w+)\}\}/g, (_, indent: string, name: string) => {
+    const value = values[name];
+    const lines = typeof value === 'object' ? value : [String(value)];
+    return lines.map((line) => indent + line).join('\n');
+  });
+}
+
+// Where the nodes of a cluster serve their metrics, and the files with which Prometheus, Grafana and
+// OpenTelemetry show them (`dsys export`).
+
+export function forPrometheus(cluster: Cluster): Exported {
+  expectCapability(kindOf(cluster), 'metrics');
+  const { name } = cluster.paths;
+  const targets = cluster.nodes.flatMap((node) => [
+    `      - targets: ['${expectAddress(cluster, node)}']`,
+    `        labels: { cluster: ${name}, node: ${node} }`,
+  ]);
+  const lines = [
+    'scrape_configs:',
+    '  - job_name: dsys',
+    '    scrape_interval: 5s',
+    '    static_configs:',
+    ...targets,
+  ];
+  const steps = ['prometheus --config.file prometheus.yml'];
+  return { files: { 'prometheus.yml': `${lines.join('\n')}\n` }, steps, url: null };
+}
+
+export function forGrafana(cluster: Cluster): Exported {
+  expectCapability(kindOf(cluster), 'metrics');
+  const text = JSON.stringify(dashboardOf(cluster.paths.name), null, 2);
+  return { files: { 'dashboard.json': `${text}\n` }, steps: [], url: null };
+}
+
+/** Exports the operations that the nodes have recorded as OTLP traces. */
+export async function forTraces(cluster: Cluster): Promise<Exported> {
+  expectCapability(kindOf(cluster), 'memory');
+  const traces = tracesOf(await pastEventsOf(cluster));
+  return { files: { 'traces.json': `${JSON.stringify(traces)}\n` }, steps: [], url: null };
+}
+
+function expectAddress(cluster: Cluster, node: string): string {
+  const address = metricsAddress(cluster, node);
+  if (address !== null) return address;
+  throw new DsysError({
+    code: 'not-running',
+    message: `${node} has not served metrics yet, so its port is unknown`,
+    hint: advice`restart it: ${dsys`restart ${node}`}`,
+    details: { node },
+  });
+}
+
+// The Grafana dashboard of a cluster (`dsys export grafana`). A test checks that nodes have all metrics
+// which it queries.
+
+interface Panel {
+  readonly title: string;
+  /** The unit, by its name in Grafana. */
+  readonly unit: string;
+  /** PromQL queries, by their label in the legend. `$` is replaced by the selector for the cluster. */
+  readonly queries: Readonly<Record<string, string>>;
+}
+
+const latency = (quantile: number): string =>
+  `histogram_quantile(${quantile}, ` +
+  'sum by (le) (rate(dsys_request_duration_seconds_bucket{$}[1m])))';
+
+const panels: readonly Panel[] = [
+  {
+    title: 'Requests by operation',
+    unit: 'reqps',
+    queries: { '{{operation}}': 'sum by (operation) (rate(dsys_requests_total{$}[1m]))' },
+  },
+  {
+    title: 'Refused requests by reason',
+    unit: 'reqps',
+    queries: { '{{result}}': 'sum by (result) (rate(dsys_results_total{$,result!="ok"}[1m]))' },
+  },
+  {
+    title: 'Latency of requests',
+    unit: 's',
+    queries: { median: latency(0.5), '99 %': latency(0.99) },
+  },
+  {
+    title: 'Groups led by each node',
+    unit: 'none',
+    queries: { '{{node}}': 'dsys_replicas{$,role="leader"}' },
+  },
+  {
+    title: 'Leader changes, and replicas without a leader',
+    unit: 'none',
+    queries: {
+      '{{node}}: changes in a minute': 'increase(dsys_leader_changes_total{$}[1m])',
+      '{{node}}: without a leader': 'dsys_leaderless_replicas{$}',
+    },
+  },
+  {
+    title: 'Log entries that a node has not applied yet',
+    unit: 'none',
+    queries: {
+      '{{node}}':
+        'sum by (node) (max by (group) (dsys_commit_index{$}) ' +
+        '- on (group) group_right () dsys_applied_index{$})',
+    },
+  },
+  {
+    title: 'What the nodes believe about each other',
+    unit: 'none',
+    queries: { '{{peer}} is {{belief}}': 'sum by (peer, belief) (dsys_peer_belief{$})' },
+  },
+  {
+    title: 'Conflicts, and pending writes at one',
+    unit: 'none',
+    queries: {
+      '{{node}}: conflicts': 'dsys_conflicts{$}',
+      '{{node}}: pending': 'dsys_pending_one_writes{$}',
+    },
+  },
+  {
+    title: 'Dropped frames by reason',
+    unit: 'pps',
+    queries: { '{{reason}}': 'sum by (reason) (rate(dsys_dropped_frames_total{$}[1m]))' },
+  },
+  {
+    title: 'CPU time',
+    unit: 'percentunit',
+    queries: { '{{node}}': 'rate(process_cpu_seconds_total{$}[1m])' },
+  },
+  {
+    title: 'Memory',
+    unit: 'bytes',
+    queries: { '{{node}}': 'process_resident_memory_bytes{$}' },
+  },
+];
+
+const columns = 2;
+const width = 12;
+const height = 8;
+/** The data source, which the user selects at the top of the dashboard. */
+const datasource = { type: 'prometheus', uid: `\${datasource}` };
+
+export function dashboardOf(cluster: string) {
+  return {
+    title: `dsys ${cluster}`,
+    uid: `dsys-${cluster}`,
+    schemaVersion: 39,
+    refresh: '5s',
+    time: { from: 'now-15m', to: 'now' },
+    templating: { list: [{ name: 'datasource', type: 'datasource', query: 'prometheus' }] },
+    panels: panels.map(({ title, unit, queries }, at) => ({
+      id: at + 1,
+      title,
+      type: 'timeseries',
+      datasource,
+      gridPos: {
+        x: width * (at % columns),
+        y: height * Math.floor(at / columns),
+        w: width,
+        h: height,
+      },
+      fieldConfig: { defaults: { unit, min: 0 }, overrides: [] },
+      targets: Object.entries(queries).map(([legendFormat, query], target) => ({
+        refId: String.fromCharCode(65 + target),
+        expr: query.replaceAll('$', `cluster="${cluster}"`),
+        legendFormat,
+      })),
+    })),
+  };
+}

@@ -1,0 +1,378 @@
+// The timeline of a running cluster. In short intervals, it asks the nodes for what they have recorded, and
+// compares the result with their status: a node that was restarted, or too busy to respond, may have left a
+// gap. For a page or a recording, it also samples the replicas of some keys.
+
+import { appendFileSync } from 'node:fs';
+import type { NodeStatus } from '../../core/model/status.ts';
+import type { Db, NodeAnswer, QueryOptions } from '../../database/client/api.ts';
+import { type NodeRecord, rounded } from '../../database/events/node-events.ts';
+import { isMissing } from '../../foundation/atomic-files.ts';
+import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import type { ClusterPaths } from '../../foundation/home/home.ts';
+import { wallMs } from '../../foundation/real-time.ts';
+import { ClusterState, clusterStateAt, eventsOfState } from '../../timeline/cluster-state.ts';
+import { formatEvents, parseEvents, type TimelineEvent } from '../../timeline/event.ts';
+import type { Passage } from '../../timeline/passage.ts';
+import type { ReplicaEvent } from '../../timeline/replica-event.ts';
+import { ReplicaSampler } from '../../timeline/replica-sampler.ts';
+import { type Cluster, consensusOf, readCluster } from '../cluster/cluster.ts';
+import { connectIfStore } from '../cluster/connection.ts';
+import { parseEvent } from '../cluster/events.ts';
+import { isRunning } from '../cluster/processes/node-process.ts';
+import { Tail, wholeLine } from '../cluster/processes/tail.ts';
+import { ClusterEvents, conditionOf, serverRoles } from '../cluster/status/cluster-events.ts';
+import { probeCluster, reportOfResponses } from '../cluster/status/probe.ts';
+import type { ClusterReport } from '../cluster/status/report.ts';
+import { pause } from '../cluster/wait-until.ts';
+
+const roundMs = 250;
+/** The status is fetched only once in this many rounds, because it is large and changes rarely. */
+const roundsPerStatus = 4;
+const silentMsMax = 5000;
+/** The timeout of a second attempt, for running nodes that were slow to respond on a busy machine. */
+const retryMs = 1500;
+
+interface FollowOptions {
+  /** If true, an empty batch is yielded for each round in which nothing has happened. */
+  readonly isPaced?: boolean;
+  /** Samples what the replicas hold. Without a sampler, the timeline does not show their contents. */
+  readonly sampler?: ReplicaSampler;
+}
+
+/**
+ * Yields what is known of the past, then what happens, until `signal` aborts or the cluster is removed.
+ * The events of a batch are in order, and none is earlier than those before.
+ */
+export async function* followTimeline(
+  cluster: Cluster,
+  signal: AbortSignal,
+  { isPaced = false, sampler }: FollowOptions = {},
+): AsyncGenerator<readonly TimelineEvent[], void> {
+  const db = await connectIfStore(cluster);
+  try {
+    const follower = new Follower(cluster, db, sampler);
+    while (!signal.aborted) {
+      const events = await follower.next();
+      if (events === null) {
+        yield follower.removal();
+        return;
+      }
+      if (events.length > 0 || isPaced) yield events;
+      await pause(roundMs);
+    }
+  } finally {
+    await db?.close();
+  }
+}
+
+/** Returns the events that the nodes still have in memory, and the cluster's event history. */
+export async function pastEventsOf(cluster: Cluster): Promise<readonly TimelineEvent[]> {
+  for await (const events of followTimeline(cluster, new AbortController().signal)) return events;
+  throw new DsysError({
+    code: 'cluster-not-found',
+    message: `cluster ${cluster.paths.name} was removed`,
+    hint: advice`${dsys`ls`} shows the clusters`,
+  });
+}
+
+/** Returns the past events, plus what the replicas of the most recently used keys hold now. */
+export async function pastWithReplicasOf(cluster: Cluster): Promise<readonly TimelineEvent[]> {
+  await using db = await connectIfStore(cluster);
+  const events = await new Follower(cluster, db, new ReplicaSampler()).catchUp();
+  // Add an event at the current time, so that the page's timeline extends to now. Otherwise it would end at
+  // the last change, and a fault that has ended would look as if it were still active.
+  return [...events, { t: monotonicMs(), kind: 'note', node: null, text: 'This page was written' }];
+}
+
+/** Adds a passage of a lesson to the timeline, for any viewer that is following it. */
+export function recordPassage({ passages }: ClusterPaths, passage: Passage): void {
+  const line = formatEvents([{ t: monotonicMs(), kind: 'passage', passage }]);
+  try {
+    appendFileSync(passages, line, { mode: 0o600 });
+  } catch (cause) {
+    // The cluster was removed, so nobody follows it.
+    if (!isMissing(cause)) throw cause;
+  }
+}
+
+/** Collects a timeline for the web UI. It does nothing until `begin` is called. */
+export class TimelineCollector {
+  readonly events: TimelineEvent[] = [];
+  #db: Db | null = null;
+  #follower: Follower | null = null;
+
+  /** Starts collecting. Past events are reduced to the state that they led to. */
+  async begin(cluster: Cluster): Promise<void> {
+    this.#db = await connectIfStore(cluster);
+    this.#follower = new Follower(cluster, this.#db, new ReplicaSampler());
+    const now = clusterStateAt((await this.#follower.next()) ?? [], Number.POSITIVE_INFINITY);
+    now.t = monotonicMs();
+    this.events.push(...initialEvents(now));
+  }
+
+  /**
+   * Fetches the nodes' new events. Call this after every step of a scenario or lesson, because the nodes keep
+   * their events in memory and lose them when they are killed.
+   */
+  async catchUp(passage?: Passage): Promise<void> {
+    if (this.#follower === null) return;
+    for (const event of await this.#follower.catchUp()) this.events.push(event);
+    if (passage !== undefined) this.events.push({ t: monotonicMs(), kind: 'passage', passage });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#db?.close();
+  }
+}
+
+/** Returns events that describe the state at the start of a recording, marked as initial. */
+export function initialEvents(state: ClusterState): readonly TimelineEvent[] {
+  return eventsOfState(state).map(asInitial);
+}
+
+function asInitial(event: TimelineEvent): TimelineEvent {
+  return event.kind === 'opening' || event.kind === 'replica'
+    ? event
+    : { ...event, isInitial: true };
+}
+
+class Follower {
+  #cluster: Cluster;
+  readonly #db: Db | null;
+  readonly #sampler: ReplicaSampler | undefined;
+  readonly #began = monotonicMs();
+  readonly #clusterState = new ClusterState();
+  readonly #clusterEvents: ClusterEvents;
+  readonly #file: Tail;
+  readonly #passages: Tail;
+  readonly #epochMs = wallMs() - monotonicMs();
+  /** For each node, the time up to which its records have been fetched. */
+  readonly #until = new Map<string, number>();
+  /**
+   * Where the timeline differed from the last status. A difference is corrected only if the next status still
+   * shows it, because records that arrive in between may explain it.
+   */
+  #differences: ReadonlySet<string> = new Set();
+  #lastAt = Number.NEGATIVE_INFINITY;
+  #round = 0;
+
+  constructor(cluster: Cluster, db: Db | null, sampler?: ReplicaSampler) {
+    this.#sampler = sampler;
+    this.#cluster = cluster;
+    this.#db = db;
+    const { paths, nodes } = cluster;
+    this.#clusterEvents = new ClusterEvents({
+      epochMs: this.#epochMs,
+      nodes,
+      hasServers: cluster.file.servers !== undefined,
+    });
+    this.#file = new Tail({ name: '', path: paths.events });
+    this.#passages = new Tail({ name: '', path: paths.passages });
+  }
+
+  /** Runs one round and returns the new events, or null if the cluster was removed. */
+  async next(): Promise<readonly TimelineEvent[] | null> {
+    const isFirst = this.#round === 0;
+    const needsStatus = this.#round % roundsPerStatus === 0;
+    this.#round += 1;
+    if (needsStatus && !this.#readAgain()) return null;
+    // Sample the replicas before fetching the nodes' events. The events then reach past the time of the
+    // samples, so both can be merged in time order.
+    const samples = await this.#sampleReplicas();
+    const [records, statuses] = await this.#ask(needsStatus);
+    const passages = [...this.#passages.newLines()].flatMap((line) => parseEvents(wholeLine(line)));
+    const happened = [
+      ...this.#recordsIn(records),
+      ...this.#newClusterEvents(),
+      ...passages,
+      ...samples,
+    ]
+      .map((event) => this.#inOrder(event))
+      .sort((a, b) => a.t - b.t);
+    const opening = isFirst ? [this.#openingAt(happened[0]?.t ?? monotonicMs())] : [];
+    const events = [...opening, ...happened].filter((event) => this.#isNews(event));
+    if (statuses !== null) events.push(...(await this.#corrections(statuses, isFirst)));
+    this.#lastAt = events.at(-1)?.t ?? this.#lastAt;
+    for (const event of events) this.#sampler?.onEvent(event);
+    return events;
+  }
+
+  /** Runs one round, and a second one if the first found keys whose replicas have not been sampled yet. */
+  async catchUp(): Promise<readonly TimelineEvent[]> {
+    const events = (await this.next()) ?? [];
+    return this.#sampler?.hasNewKeys ? [...events, ...((await this.next()) ?? [])] : events;
+  }
+
+  /**
+   * Returns the final events for a cluster that was deleted. Its event history was deleted with it, so every
+   * node that was not already down is reported as stopped now.
+   */
+  removal(): readonly TimelineEvent[] {
+    const t = monotonicMs();
+    const stopped = this.#clusterState.sortedNodes
+      .filter(({ condition }) => !['stopped', 'killed', 'crashed'].includes(condition))
+      .map(({ name }) => conditionOf(t, name, 'stopped'));
+    return [...stopped, { t, kind: 'note', node: null, text: 'The cluster was removed' }];
+  }
+
+  /** Queries the nodes. Like `dsys status`, a round with a status retries the running nodes. */
+  async #ask(needsStatus: boolean) {
+    const db = this.#db;
+    const since = this.#since;
+    if (db === null) return [[], needsStatus ? [] : null] as const;
+    if (!needsStatus) return [await db.records(since), null] as const;
+    return Promise.all([
+      this.#askPatiently((options) => db.records(since, options)),
+      this.#askPatiently((options) => db.status(options)),
+    ]);
+  }
+
+  async #askPatiently<What>(
+    ask: (options: QueryOptions) => Promise<NodeAnswer<What>[]>,
+  ): Promise<readonly NodeAnswer<What>[]> {
+    const first = await ask({});
+    if (!first.some(({ ok, node }) => !ok && isRunning(this.#cluster.paths, node))) return first;
+    const second = await ask({ timeoutMs: retryMs });
+    return first.map((each) => second.find(({ ok, node }) => ok && node === each.node) ?? each);
+  }
+
+  /** Samples the replicas. A node that does not respond keeps its last sample. */
+  async #sampleReplicas(): Promise<readonly ReplicaEvent[]> {
+    const db = this.#db;
+    const sampler = this.#sampler;
+    if (db === null || sampler === undefined) return [];
+    const t = monotonicMs();
+    const ended = sampler.chooseKeys(t);
+    const samples = sampler.keys.map(async (key) =>
+      (await db.replicas(key, { truncate: true })).flatMap((each) =>
+        each.ok ? sampler.onSample(rounded(t + each.tookMs), each.node, key, each.answer) : [],
+      ),
+    );
+    return [...ended, ...(await Promise.all(samples)).flat()];
+  }
+
+  #openingAt(t: number): TimelineEvent {
+    const { name, settings } = this.#cluster.file;
+    const partitions = this.#db === null ? 0 : settings.partitions;
+    return {
+      t,
+      kind: 'opening',
+      source: 'live',
+      cluster: name,
+      epochMs: this.#epochMs,
+      partitions,
+      consensus: consensusOf(this.#cluster),
+    };
+  }
+
+  /**
+   * The time from which to request events: the oldest point up to which some node's events were fetched.
+   * Nodes that have been silent for long are ignored, or we would fetch the same old events again and again.
+   */
+  get #since(): number {
+    const known = this.#cluster.nodes.map((node) => this.#untilOf(node));
+    const latest = Math.max(...known);
+    return Math.min(...known.filter((until) => until >= latest - silentMsMax));
+  }
+
+  /** Clamps an event's time to keep the order, because events arrive late and clocks may be ahead. */
+  #inOrder(event: TimelineEvent): TimelineEvent {
+    const t = Math.min(Math.max(event.t, this.#lastAt), monotonicMs());
+    return t === event.t ? event : { ...event, t };
+  }
+
+  /**
+   * Returns the time up to which a node's events have been fetched. For a node that first responds after the
+   * first round, older events are skipped, because the timeline would show them as happening now.
+   */
+  #untilOf(node: string): number {
+    return this.#until.get(node) ?? (this.#round > 1 ? this.#began : 0);
+  }
+
+  #recordsIn(answers: readonly NodeAnswer<{ until: number; text: string }>[]): TimelineEvent[] {
+    return answers.flatMap((answer) => {
+      if (!answer.ok) return [];
+      const since = this.#untilOf(answer.node);
+      const { until, text } = answer.answer;
+      this.#until.set(answer.node, until);
+      return parseEvents(text).filter(({ t }) => t >= since);
+    });
+  }
+
+  #newClusterEvents(): TimelineEvent[] {
+    // Recompute the offset each time, because the wall clock may have been changed.
+    this.#clusterEvents.epochMs = wallMs() - monotonicMs();
+    const events = [...this.#file.newLines()].flatMap((line) => parseEvent(wholeLine(line)) ?? []);
+    const happened = events.flatMap((event) => this.#clusterEvents.translate(event));
+    return [...happened, ...this.#clusterEvents.expire(monotonicMs())];
+  }
+
+  /** Rereads cluster.json, because members may change. Returns false if the cluster is gone. */
+  #readAgain(): boolean {
+    try {
+      this.#cluster = readCluster(this.#cluster.paths);
+    } catch (cause) {
+      if (cause instanceof DsysError && cause.code === 'cluster-not-found') return false;
+      throw cause;
+    }
+    this.#clusterEvents.nodes = this.#cluster.nodes;
+    return true;
+  }
+
+  /** Events that make the cluster state equal to the status. */
+  async #corrections(
+    statuses: readonly NodeAnswer<NodeStatus>[],
+    isFirst: boolean,
+  ): Promise<readonly TimelineEvent[]> {
+    const answers = statuses.flatMap((each) => (each.ok ? [each.answer] : []));
+    const { nodes, redis } =
+      this.#db === null
+        ? await probeCluster(this.#cluster, null)
+        : await reportOfResponses(this.#cluster, this.#db, answers);
+    const t = Math.max(monotonicMs(), this.#lastAt);
+    const events = [
+      ...nodes.map(({ name, state }) => conditionOf(t, name, state)),
+      ...answers.flatMap((status) => eventsOf(status, t)),
+      ...serverRoles(nodes, t),
+      this.#gatewayEvent(redis, t),
+    ].filter((event) => !this.#clusterState.shows(event));
+    const before = this.#differences;
+    const nameOf = (event: TimelineEvent): string => JSON.stringify({ ...event, t: 0 });
+    this.#differences = new Set(events.map(nameOf));
+    const hasRecords = this.#db !== null;
+    const lasting = events.filter(
+      (event) => isFirst || before.has(nameOf(event)) || (!hasRecords && event.kind === 'role'),
+    );
+    const news = lasting.filter((event) => this.#isNews(event));
+    return isFirst ? news.map(asInitial) : news;
+  }
+
+  #gatewayEvent(redis: ClusterReport['redis'], t: number): TimelineEvent {
+    const address = redis?.address ?? this.#clusterState.gateway?.address ?? '';
+    return { t, kind: 'gateway', address, condition: redis?.state ?? 'stopped' };
+  }
+
+  /** Applies the event, or returns false if the state already has it, as when two sources report it. */
+  #isNews(event: TimelineEvent): boolean {
+    if (this.#clusterState.shows(event)) return false;
+    this.#clusterState.apply(event);
+    return true;
+  }
+}
+
+/** Everything that a status says, as events. */
+function eventsOf({ node, groups, peers }: NodeStatus, t: number): readonly NodeRecord[] {
+  return [
+    ...groups.map(({ group, role: found, term, leader }): NodeRecord => {
+      const role = found === 'pre-candidate' ? 'candidate' : found;
+      return { t, kind: 'role', node, group, role, term, leader };
+    }),
+    ...peers.flatMap(({ node: peer, belief, connected: isConnected }): NodeRecord[] => [
+      { t, kind: 'belief', node, peer, belief },
+      { t, kind: 'link', node, peer, isConnected },
+    ]),
+  ];
+}
+export function monotonicMs(): number {
+  return rounded(Number(process.hrtime.bigint()) / 1e6);
+}

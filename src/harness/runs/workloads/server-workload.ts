@@ -1,0 +1,321 @@
+// Runs a workload on servers of the user, through their adapter. A run that proves too little gets a doubt,
+// and is then never valid.
+//
+//   set up ─► read at every node ─► clients and faults ─► recover ─► write ─► read until all agree
+//
+// After that, and outside the history, it looks for traffic that has bypassed the faults.
+
+import { DsysError } from '../../../foundation/errors.ts';
+import { faultName } from '../../../foundation/faults/kinds.ts';
+import { monotonicMs } from '../../../foundation/real-time.ts';
+import { missedAllFaults } from '../../../verification/checkers/evidence.ts';
+import type { FaultCounts } from '../../../verification/faults/inject-fault.ts';
+import {
+  findAnsweredWhileDown,
+  isAcknowledged,
+  isAcknowledgedWrite,
+  type Period,
+  reads,
+} from '../../../verification/workloads/acknowledgments.ts';
+import type { Recorded } from '../../../verification/workloads/recorder.ts';
+import { runLoad, type WorkloadName } from '../../../verification/workloads/workloads.ts';
+import { readEvents } from '../../cluster/events.ts';
+import { warningAbout } from '../../cluster/faults/fault-warnings.ts';
+import { findShortBypasses } from '../../cluster/faults/short-connections.ts';
+import { crashedNodes } from '../../cluster/status/probe.ts';
+import { pause, waitUntil } from '../../cluster/wait-until.ts';
+import type { LoadedAdapter } from '../../servers/adapters/adapter-thread.ts';
+import { waitUntilFormed } from '../../servers/adapters/roles.ts';
+import { serversOf } from '../../servers/endpoints.ts';
+import { describePowerCuts } from '../../servers/launcher/cut-evidence.ts';
+import { recordRoles } from '../../servers/server-events.ts';
+import { Failovers } from '../failovers.ts';
+import { FullReads } from './full-reads.ts';
+import { loseResponses } from './lost-responses.ts';
+import { type ClientError, ServerClients } from './server-clients.ts';
+import type { ServerPlan, ServerWork } from './server-work.ts';
+import { describeCrash, WorkloadSystem } from './workload-system.ts';
+
+export interface ServerRun {
+  readonly faults: FaultCounts;
+  /** How often `{leader.address}` has moved, if the cluster has it. */
+  readonly failovers?: number | undefined;
+  /** The period during which the clients ran the workload. */
+  readonly period: Period;
+  readonly convergedMs: number | null;
+  readonly doubt: string | null;
+  /** Why the history cannot be believed, even if it shows a violation. */
+  readonly distrust?: string;
+  readonly warnings: readonly string[];
+  /** The most frequent client errors. */
+  readonly errors: readonly ClientError[];
+}
+
+const retryMs = 50;
+const linkFaults = ['partition', 'isolate', 'slow', 'flaky'];
+/** How long a node may take to call another one after a request. */
+const callMs = 250;
+/** The first random fault comes after this many microseconds. */
+const faultlessMicros = 1_000_000;
+
+/** Throws `unsupported` if the adapter does not implement this workload. */
+export function expectWorkload({ functions }: LoadedAdapter, workload: WorkloadName): void {
+  const names = new Set(
+    functions.filter((name) => name.includes('.')).map((name) => name.split('.')[0]),
+  );
+  if (names.has(workload)) return;
+  const instead =
+    names.size > 0 ? `use ${[...names].join(', ')}` : 'add `workloads` to the adapter';
+  const message = `the adapter of these servers has no workload ${workload}`;
+  throw new DsysError({ code: 'unsupported', message, hint: instead });
+}
+
+export function requestedFaults({ faults, lose }: ServerPlan): readonly string[] {
+  return lose === undefined ? faults : [...faults, 'lose'];
+}
+
+export function runOnServers(work: ServerWork): Promise<ServerRun> {
+  return new ServerWorkload(work).run();
+}
+
+class ServerWorkload {
+  readonly #work: ServerWork;
+  readonly #system: WorkloadSystem;
+  readonly #clients: ServerClients;
+  readonly #reads: FullReads;
+  readonly #failovers: Failovers;
+  #faults: FaultCounts = { injected: {}, effective: {} };
+  #period: Period = { from: 0, until: 0 };
+  #convergedMs: number | null = null;
+  readonly #problems: (string | null)[] = [];
+  readonly #warnings: string[] = [];
+  readonly #earlierEvents: number;
+
+  constructor(work: ServerWork) {
+    this.#work = work;
+    this.#earlierEvents = readEvents(work.cluster.paths).length;
+    this.#system = new WorkloadSystem(work);
+    this.#clients = new ServerClients(work);
+    this.#reads = new FullReads(work, this.#clients);
+    this.#failovers = new Failovers(work.cluster, work.plan, work.adapter.failoverMs);
+  }
+
+  async run(): Promise<ServerRun> {
+    const { recorder, signal } = this.#work;
+    try {
+      const leader = await this.#system.leaderOrFirst();
+      await this.#setUp(leader);
+      this.#problems.push(await this.#reads.begin(leader));
+      await this.#runLoad();
+      if (!signal.aborted && recorder.operations.some(isAcknowledgedWrite)) await this.#finish();
+    } catch (cause) {
+      if (!(cause instanceof DsysError)) throw cause;
+      this.#problems.push(cause.message.split('\n')[0] ?? '');
+    } finally {
+      await this.#clients.close();
+      await this.#system.close();
+    }
+    return this.#result();
+  }
+
+  /**
+   * Sets up the workload, trying each node in turn. Without `isLeader`, that is the only way to find one
+   * that accepts writes.
+   */
+  async #setUp(leader: string): Promise<void> {
+    const nodes = [...new Set([leader, ...this.#clients.nodes])];
+    for (const node of nodes)
+      try {
+        return void (await this.#work.workload.setUp?.(this.#clients.readerAt(node).client));
+      } catch (cause) {
+        if (Object(cause).outcome !== 'failed' || node === nodes.at(-1)) throw cause;
+      }
+  }
+
+  async #runLoad(): Promise<void> {
+    const { cluster, plan, workload, recorder } = this.#work;
+    const from = recorder.now();
+    const over = new AbortController();
+    const load = runLoad({
+      system: this.#system,
+      workload,
+      clients: this.#clients.all.map(({ client }) => client),
+      plan,
+      signal: AbortSignal.any([this.#work.signal, this.#system.signal]),
+      firstStep: this.#reads.steps,
+    }).finally(() => {
+      this.#period = { from, until: Math.min(recorder.now(), from + 1000 * plan.timeMs) };
+      over.abort();
+    });
+    const losing = plan.lose === undefined ? 0 : loseResponses(cluster, plan.lose, over.signal);
+    const all = [load, losing, this.#reads.repeat(over.signal)] as const;
+    // Wait until all three tasks have ended, even if one fails, so that none is running when we throw.
+    await Promise.allSettled(all);
+    const [{ faults, steps }, lose] = await Promise.all(all);
+    const lost = lose === 0 ? {} : { lose };
+    const { powerCuts } = this.#system;
+    const { 'power-cut': _, ...effective } = faults.effective;
+    this.#reads.steps = steps;
+    this.#faults = {
+      injected: { ...faults.injected, ...lost },
+      effective: { ...effective, ...(powerCuts > 0 && { 'power-cut': powerCuts }), ...lost },
+    };
+  }
+
+  /**
+   * Waits for the cluster to recover, and then runs the final reads. Before that, a deposed leader may still
+   * show writes that it is about to lose.
+   */
+  async #finish(): Promise<void> {
+    const { cluster, adapter, plan, progress, signal } = this.#work;
+    const endedMs = monotonicMs();
+    const isWhole = () => this.#system.downNodes().length === 0;
+    progress.begin('waiting until the cluster has recovered');
+    const limit = { timeoutMs: plan.settleMs, signal };
+    const missing = isWhole() ? await waitUntilFormed(cluster, adapter, limit) : null;
+    this.#problems.push(missing && `the cluster has not recovered after its faults: ${missing}`);
+    if (isWhole() && missing === null) this.#problems.push(await this.#writeAgain());
+    progress.begin(`waiting up to ${plan.settleMs / 1000} s until all nodes have every write`);
+    await recordRoles(cluster);
+    const leader = await this.#system.leaderOrFirst();
+    const finals = await this.#reads.finish(leader, this.#system.downNodes(), missing === null);
+    this.#problems.push(finals.doubt);
+    this.#warnings.push(...finals.warnings);
+    this.#convergedMs = finals.agreedAtMs && Math.round(finals.agreedAtMs - endedMs);
+    if (!signal.aborted && isWhole() && this.#system.bypass === null) await this.#lookForBypass();
+  }
+
+  async #lookForBypass(): Promise<void> {
+    const { cluster, workload, recorder } = this.#work;
+    const faults = Object.entries(this.#faults.effective);
+    const others = faults.filter(([kind]) => !linkFaults.includes(kind));
+    if (others.length === faults.length) return;
+    const { length } = recorder.operations;
+    this.#clients.stopCountingErrors();
+    const requests: Promise<unknown>[] = [];
+    const sendRequests = async (): Promise<void> => {
+      for (const { client } of this.#clients.all)
+        requests.push(workload.step(client, this.#reads.steps++));
+      await pause(callMs);
+    };
+    const bypasses = await findShortBypasses(cluster, sendRequests).finally(async () => {
+      await Promise.allSettled(requests);
+      recorder.operations.length = length;
+    });
+    const warning = warningAbout(cluster, bypasses);
+    if (warning === undefined) return;
+    this.#system.bypass = `${warning.message}; ${warning.hint}`;
+    this.#warnings.push(warning.message);
+    this.#faults = { ...this.#faults, effective: Object.fromEntries(others) };
+  }
+
+  /** If every node accepted writes before the faults, each must do so again. Returns why not, or null. */
+  async #writeAgain(): Promise<string | null> {
+    const { workload, recorder, plan, adapter, signal } = this.#work;
+    const writers = new Set(
+      recorder.operations
+        .filter(
+          (each) => isAcknowledgedWrite(each) && each.call < this.#period.from + faultlessMicros,
+        )
+        .map(({ node }) => node),
+    );
+    const clients = this.#clients.all.slice(0, this.#clients.nodes.length);
+    const needed = clients.every(({ node }) => writers.has(node)) ? clients.length : 1;
+    const errors = new Map(clients.map(({ node }) => [node, 'no write succeeded']));
+    const write = async ({ node, record }: (typeof clients)[number]): Promise<void> => {
+      const made = await record((client) => workload.step(client, this.#reads.steps++));
+      const error = made.at(-1)?.error;
+      if (made.some(isAcknowledgedWrite)) errors.delete(node);
+      else if (error !== undefined) errors.set(node, error);
+    };
+    const ask = async () => {
+      await Promise.all(clients.filter(({ node }) => errors.has(node)).map(write));
+      return clients.length - errors.size >= needed || adapter.thread.bug !== null || null;
+    };
+    if (await waitUntil({ ask, everyMs: retryMs, timeoutMs: plan.settleMs, signal })) return null;
+    const [[node, error] = []] = errors;
+    const who = errors.size === clients.length ? 'no node accepts' : `${node} accepts no`;
+    return `${who} writes after the workload and its faults have ended: ${error}`;
+  }
+
+  #result(): ServerRun {
+    const { cluster, adapter, plan, recorder, signal } = this.#work;
+    const { errors, nodes, all } = this.#clients;
+    const [crashed] = crashedNodes(cluster);
+    const events = readEvents(cluster.paths).slice(this.#earlierEvents);
+    const cuts = describePowerCuts(serversOf(cluster).services, events);
+    const doubts = [
+      adapter.thread.bug && `${adapter.thread.name} has a bug: ${adapter.thread.bug}`,
+      signal.aborted && 'the workload was interrupted',
+      this.#system.failure,
+      crashed?.crash && `${crashed.name} has crashed: ${describeCrash(crashed.crash)}`,
+      ...this.#problems,
+      lackOfEvidence(recorder.operations, errors),
+      this.#system.bypass,
+      cuts.doubt,
+      missedAllFaults({ requested: requestedFaults(plan), ...this.#faults }) &&
+        'none of the requested faults took effect',
+      this.#failovers.doubt,
+    ];
+    const idle = nodes.slice(all.length);
+    const { distrust, warning } = this.#judgeAdapter();
+    return {
+      faults: this.#faults,
+      failovers: this.#failovers.count,
+      period: this.#period,
+      convergedMs: this.#convergedMs,
+      doubt: distrust ?? (doubts.find(Boolean) || null),
+      ...(distrust && { distrust }),
+      warnings: [
+        ...this.#system.warnings(),
+        ...this.#warnings,
+        ...cuts.warnings,
+        ...this.#untestedFaults(),
+        ...(idle.length > 0 ? [`no client was at ${idle.join(', ')}`] : []),
+        ...(warning === undefined ? [] : [warning]),
+      ],
+      errors,
+    };
+  }
+
+  /**
+   * Describes the requested faults that had no effect. If none at all had any, that is reported as a doubt
+   * instead.
+   */
+  #untestedFaults(): readonly string[] {
+    const { effective } = this.#faults;
+    const requested = new Set(requestedFaults(this.#work.plan));
+    const missed = [...requested].filter((kind) => !(kind in effective)).map(faultName);
+    if (missed.length === 0 || missed.length === requested.size) return [];
+    return [`these faults never took effect, so they were not tested: ${missed.join(', ')}`];
+  }
+
+  #judgeAdapter(): { readonly distrust?: string; readonly warning?: string } {
+    const { recorder, adapter } = this.#work;
+    const answered = findAnsweredWhileDown(recorder.operations, this.#system.downtimes);
+    if (answered === null) return {};
+    const { node, count, isRedirected } = answered;
+    const writes = `${count} ${count === 1 ? 'write' : 'writes'}`;
+    const fact = `${adapter.thread.name} has acknowledged ${writes} at ${node} while that was killed`;
+    return isRedirected
+      ? { warning: `${fact}, so its clients do not stay at their nodes` }
+      : { distrust: `${fact}; it must throw the errors of its driver` };
+  }
+}
+
+function lackOfEvidence(
+  operations: readonly Recorded[],
+  [error]: readonly ClientError[],
+): string | null {
+  const done = operations.filter(isAcknowledged);
+  const unknown = operations.filter(({ outcome }) => outcome === 'unknown');
+  const lack = [
+    done.length === 0 && 'no operation succeeded',
+    !done.some(isAcknowledgedWrite) && 'no write succeeded',
+    !done.some(reads) && 'no read succeeded',
+    unknown.length > done.length && 'more operations have an unknown outcome than have succeeded',
+  ].find(Boolean);
+  return lack
+    ? `${lack}${error === undefined ? '' : `; the most frequent error: ${error.message}`}`
+    : null;
+}

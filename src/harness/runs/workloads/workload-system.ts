@@ -1,0 +1,82 @@
+// The servers of the user during a workload. A node that cannot be started again is a result of the test and
+// no error of dsys, so it ends the workload instead of being thrown.
+
+import { DsysError } from '../../../foundation/errors.ts';
+import type { ProcessAction } from '../../../verification/system-under-test.ts';
+import type { Downtime } from '../../../verification/workloads/acknowledgments.ts';
+import { namesError } from '../../cluster/processes/server-exit.ts';
+import { crashedNodes } from '../../cluster/status/probe.ts';
+import type { CrashReport } from '../../cluster/status/report.ts';
+import { ServerSystem } from '../server-system.ts';
+import type { ServerWork } from './server-work.ts';
+
+const startMsMin = 30_000;
+
+/** Describes a crash in one line, with the error from the log if there is one. */
+export function describeCrash({ message, lastLines }: CrashReport): string {
+  // Node.js prints the place of an unhandled `error` event below the error itself.
+  const error = lastLines.findLast((line) => namesError(line) && !line.startsWith('Emitted '));
+  return error === undefined ? message : `${message}: ${error.trim()}`;
+}
+
+export class WorkloadSystem extends ServerSystem {
+  /** Why an action on a node has failed; null: none has. */
+  failure: string | null = null;
+  /** The periods during which a node was down that have already ended. */
+  readonly downtimes: Downtime[] = [];
+  /** How many power cuts were carried out. One that was refused has not taken effect. */
+  powerCuts = 0;
+  readonly #work: ServerWork;
+  readonly #stop = new AbortController();
+  readonly #killedAt = new Map<string, number>();
+  readonly #failedNodes = new Set<string>();
+  #lastKill: 'kill' | 'power-cut' = 'kill';
+
+  constructor(work: ServerWork) {
+    super(work.cluster, work.adapter, Math.max(startMsMin, work.plan.settleMs));
+    this.#work = work;
+  }
+
+  /** Aborts when an action on a node fails. */
+  get signal(): AbortSignal {
+    return this.#stop.signal;
+  }
+
+  /** Returns the nodes that have crashed or could not be started. */
+  downNodes(): readonly string[] {
+    return [...this.#failedNodes, ...crashedNodes(this.cluster).map(({ name }) => name)];
+  }
+
+  override async act(action: ProcessAction, target: string): Promise<void> {
+    const nodes = target.split(',');
+    if (nodes.some((node) => this.#failedNodes.has(node))) return;
+    const { recorder } = this.#work;
+    for (const node of nodes) {
+      const from = this.#killedAt.get(node);
+      if (from !== undefined) this.downtimes.push({ node, from, until: recorder.now() });
+      this.#killedAt.delete(node);
+    }
+    try {
+      await super.act(action, target);
+      if (action !== 'kill' && action !== 'power-cut') return;
+      this.#lastKill = action;
+      if (action === 'power-cut') this.powerCuts += 1;
+      for (const node of nodes) this.#killedAt.set(node, recorder.now());
+    } catch (cause) {
+      if (!(cause instanceof DsysError)) throw cause;
+      for (const node of nodes) this.#failedNodes.add(node);
+      const culprit = nodes.find((node) => node === cause.details.node) ?? target;
+      this.failure ??= this.#describe(action, culprit, cause);
+      this.#stop.abort();
+    }
+  }
+
+  #describe(action: ProcessAction, node: string, { message }: DsysError): string {
+    const crash = crashedNodes(this.cluster).find(({ name }) => name === node)?.crash;
+    const reason = crash ? describeCrash(crash) : message.split('\n')[0];
+    if (action === 'start') return `${node} did not start again after ${this.#lastKill}: ${reason}`;
+    if (action === 'restart') return `${node} did not start again after restart: ${reason}`;
+    if (crash) return `${node} has crashed: ${reason}`;
+    return `cannot ${action === 'power-cut' ? 'cut the power of' : action} ${node}: ${reason}`;
+  }
+}
