@@ -1,36 +1,27 @@
 // The timeline of a recorded run or a history file, together with the verdict on it.
 
-import { appendFileSync } from 'node:fs';
 import { monotonicMs } from '../../foundation/real-time.ts';
-import type { Clue, TimelineEvent, VerdictEvent, WitnessOperation } from '../../timeline/event.ts';
-import { formatEvents } from '../../timeline/event.ts';
+import type { Clue, TimelineEvent, WitnessOperation } from '../../timeline/event.ts';
 import { shortened } from '../../timeline/program-events.ts';
-import { lastOf, operationsOf, verdictEvent, withVerdict } from '../../timeline/verdict.ts';
+import { operationsOf, withVerdict } from '../../timeline/verdict.ts';
 import { checkText } from '../../verification/checkers/check.ts';
-import { evidenceLines } from '../../verification/checkers/evidence.ts';
 import type { Operation } from '../../verification/checkers/history/history.ts';
-import { isList, isMap, type Json } from '../../verification/checkers/history/json.ts';
-import { summarizeRead } from '../../verification/checkers/report.ts';
 import { type HistoryResult, withFindings } from '../../verification/checkers/result.ts';
 import { explainFailedTest } from '../maelstrom/explain/explain.ts';
 import type { FoundHistory } from '../runs/stored/history-file.ts';
 import {
   invalidHistory,
-  operationEventOf,
   type RecordedTimeline,
   recordedTimeline,
   type TimelineInput,
-  timedOperations,
-  timelineFile,
 } from '../runs/stored/run-timeline.ts';
-import type { Run } from '../runs/stored/runs.ts';
+import { valueLengthMax, verdictOf, witnessIn, witnessOf } from '../runs/stored/verdicts.ts';
 import { amountClues } from './clues/amounts.ts';
 import { duplicateClues, lossClues } from './clues/elements.ts';
 
 /** The time limit for a check made to open a page, which is shorter than that of `dsys check`. */
 const checkMsMax = 10_000;
 const checkBytesMax = 400_000_000;
-const valueLengthMax = 200;
 
 /** Returns the timeline with the run's stored verdict. If there is none, the history is checked now. */
 export function checkedTimeline(history: FoundHistory): RecordedTimeline {
@@ -73,16 +64,6 @@ function withExplanation(
   return timeline.events.map((event) =>
     event.kind === 'verdict' ? { ...event, explanation } : event,
   );
-}
-
-/** Appends the verdict to the run's timeline. `endMs` is when the run ended, relative to that timeline. */
-export function saveVerdict(
-  run: Run,
-  { text, endMs }: { readonly text: TimelineInput['text']; readonly endMs: number },
-  result: HistoryResult,
-): void {
-  const operations = result.witness === undefined ? [] : timedOperations({ ...run, text }, true);
-  appendFileSync(timelineFile(run), formatEvents([verdictOf(result, operations, endMs)]));
 }
 
 function check(history: FoundHistory): HistoryResult {
@@ -132,51 +113,4 @@ function cluesOf(result: HistoryResult, operations: readonly Operation[]): reado
     // Omit the written value of a transaction, which has several. The clue's text names the one that matters.
     ...(clue.role === 'write' && operation.f === 'txn' && { written: '' }),
   }));
-}
-
-function witnessIn(operations: readonly Operation[], result: HistoryResult): readonly Operation[] {
-  const ids = new Set(result.witness?.map(({ id }) => id));
-  return operations.filter(({ id }) => ids.has(id));
-}
-
-/** Creates the verdict event. `operations` supply the real times, which the checkers replace with ranks. */
-function verdictOf(
-  result: HistoryResult,
-  operations: readonly Operation[],
-  endMs: number,
-  clues: readonly Clue[] = [],
-): VerdictEvent {
-  const { verdict, why = '', story = [], anomalies = [], evidence } = result;
-  const proof = witnessIn(operations, result);
-  const witness = proof.map((operation) => witnessOf(operation, proof));
-  return verdictEvent(lastOf(witness)?.t ?? endMs, {
-    verdict,
-    why,
-    story: [...story, ...anomalies.slice(1).map((each) => `also: ${each.why}`)],
-    evidence: evidenceLines(evidence),
-    witness,
-    clues,
-  });
-}
-
-function witnessOf(operation: Operation, all: readonly Operation[]): WitnessOperation {
-  const { line, output, outcome } = operation;
-  const jsonOf = (value: Json) =>
-    value === null ? null : shortened(JSON.stringify(value), valueLengthMax);
-  const written = outcome === 'fail' ? null : jsonOf(writtenBy(operation));
-  const event = operationEventOf(operation);
-  return {
-    ...event,
-    text: summarizeRead(operation, all) ?? event.text,
-    line,
-    written,
-    returned: jsonOf(output),
-  };
-}
-
-/** Returns the value that the operation writes, or null if it writes none or several. */
-export function writtenBy({ f, input }: Operation): Json {
-  if (f === 'cas') return isList(input) ? (input[1] ?? null) : null;
-  if (f === 'send') return isMap(input) ? (input.msg ?? null) : null;
-  return ['write', 'append', 'add', 'broadcast'].includes(f) ? input : null;
 }

@@ -18,7 +18,8 @@ import { isClient } from '../maelstrom/protocol.ts';
 import { findAnyRun, historyOf } from '../runs/stored/history-file.ts';
 import { operationEventOf } from '../runs/stored/run-timeline.ts';
 import { findRun, programTests } from '../runs/stored/runs.ts';
-import { checkedTimeline, writtenBy } from './checked-timeline.ts';
+import { writtenBy } from '../runs/stored/verdicts.ts';
+import { checkedTimeline } from './checked-timeline.ts';
 
 /** Explains a run, or one line of its history such as `3-lin-kv:57`. Returns null if `subject` is neither. */
 export async function explainRun(

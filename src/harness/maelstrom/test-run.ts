@@ -35,7 +35,6 @@ import type { Reaper } from '../cluster/processes/child-process.ts';
 import { assertUnixLineEnds } from '../cluster/processes/line-ends.ts';
 import { lastLines } from '../cluster/processes/logs.ts';
 import { assertNotInterrupted, type WaitProgress } from '../cluster/wait-until.ts';
-import { saveVerdict } from '../explain/checked-timeline.ts';
 import { invalidHistory, timelineFile } from '../runs/stored/run-timeline.ts';
 import {
   createRun,
@@ -44,6 +43,7 @@ import {
   saveHistory,
   saveSummary,
 } from '../runs/stored/runs.ts';
+import { saveVerdict } from '../runs/stored/verdicts.ts';
 import { withWitnessTimes } from '../runs/stored/witness-times.ts';
 import type { CheckFindings } from './failed-check.ts';
 import { FaultTurns, type TurnPlan, turnKindsOf } from './fault-turns.ts';
