@@ -32,9 +32,8 @@ export class Failovers {
     return readProxyState(this.#cluster.paths)?.leader?.node;
   }
 
-  get doubt(): string | null {
-    return this.#isExpected && this.count === 0
-      ? 'no other node has become the leader, so no failover was tested; use a longer --duration'
-      : null;
+  /** True if the faults should have caused a failover, but there was none. */
+  get isMissing(): boolean {
+    return this.#isExpected && this.count === 0;
   }
 }

@@ -11,7 +11,6 @@ import { type Random, seededRandom } from '../../../core/model/random.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import type { LiveEffect } from '../../../foundation/faults/kinds.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
-import { missedAllFaults } from '../../../verification/checkers/evidence.ts';
 import type { FaultCounts } from '../../../verification/faults/inject-fault.ts';
 import { injectRandomFaults } from '../../../verification/faults/random-faults.ts';
 import type { ProcessAction } from '../../../verification/system-under-test.ts';
@@ -23,6 +22,7 @@ import { type LoadedAdapter, withAdapter } from '../../servers/adapters/adapter-
 import { hasAdapter } from '../../servers/adapters/roles.ts';
 import { applicationNodes, backendNodes } from '../../servers/application.ts';
 import { endpointOf, serversOf } from '../../servers/endpoints.ts';
+import { findDoubt } from '../doubts.ts';
 import { Failovers } from '../failovers.ts';
 import { ServerSystem } from '../server-system.ts';
 import type { ServerPlan } from '../workloads/server-work.ts';
@@ -266,14 +266,20 @@ class FaultRun {
   }
 
   /** Returns why a run in which the application has recovered proves too little, or null. */
-  async #findDoubt(): Promise<string | null> {
-    const requested = this.#plan.faults;
-    if (missedAllFaults({ requested, ...sumOf(this.#phases) }))
-      return 'none of the requested faults took effect';
-    if (this.#phases.some((counts) => missedAllFaults({ requested, ...counts })))
-      return 'the faults have not hit both the servers and the application; use a longer --duration';
-    const doubt = this.#system.bypass ?? this.#failovers.doubt;
-    if (doubt !== null) return doubt;
+  #findDoubt(): Promise<string | null> {
+    return findDoubt({
+      faults: { requested: this.#plan.faults, ...sumOf(this.#phases) },
+      bypass: this.#system.bypass,
+      failovers: this.#failovers,
+      application: {
+        phases: this.#phases,
+        isDisturbed: this.#isDisturbed ?? false,
+        tryWithoutServers: () => this.#tryWithoutServers(),
+      },
+    });
+  }
+
+  async #tryWithoutServers(): Promise<string | null> {
     this.#system.isSilent = true;
     for (const checks of this.#checks) {
       const { node, request } = checks;
@@ -284,7 +290,7 @@ class FaultRun {
       if (failure === null)
         return `${request} also succeeds while ${node} is cut off from its servers, ${cause}`;
     }
-    return this.#isDisturbed ? null : 'the faults have not disturbed the application';
+    return null;
   }
 
   async #watchLeaders(): Promise<void> {

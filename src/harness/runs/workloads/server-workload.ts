@@ -8,16 +8,12 @@
 import { DsysError } from '../../../foundation/errors.ts';
 import { faultName } from '../../../foundation/faults/kinds.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
-import { missedAllFaults } from '../../../verification/checkers/evidence.ts';
 import type { FaultCounts } from '../../../verification/faults/inject-fault.ts';
 import {
   findAnsweredWhileDown,
-  isAcknowledged,
   isAcknowledgedWrite,
   type Period,
-  reads,
 } from '../../../verification/workloads/acknowledgments.ts';
-import type { Recorded } from '../../../verification/workloads/recorder.ts';
 import { runLoad, type WorkloadName } from '../../../verification/workloads/workloads.ts';
 import { readEvents } from '../../cluster/events.ts';
 import { warningAbout } from '../../cluster/faults/fault-warnings.ts';
@@ -29,6 +25,7 @@ import { waitUntilFormed } from '../../servers/adapters/roles.ts';
 import { serversOf } from '../../servers/endpoints.ts';
 import { describePowerCuts } from '../../servers/launcher/cut-evidence.ts';
 import { recordRoles } from '../../servers/server-events.ts';
+import { findDoubt } from '../doubts.ts';
 import { Failovers } from '../failovers.ts';
 import { FullReads } from './full-reads.ts';
 import { loseResponses } from './lost-responses.ts';
@@ -238,25 +235,30 @@ class ServerWorkload {
     return `${who} writes after the workload and its faults have ended: ${error}`;
   }
 
-  #result(): ServerRun {
+  async #result(): Promise<ServerRun> {
     const { cluster, adapter, plan, recorder, signal } = this.#work;
     const { errors, nodes, all } = this.#clients;
     const [crashed] = crashedNodes(cluster);
     const events = readEvents(cluster.paths).slice(this.#earlierEvents);
     const cuts = describePowerCuts(serversOf(cluster).services, events);
-    const doubts = [
+    const problems = [
       adapter.thread.bug && `${adapter.thread.name} has a bug: ${adapter.thread.bug}`,
       signal.aborted && 'the workload was interrupted',
       this.#system.failure,
       crashed?.crash && `${crashed.name} has crashed: ${describeCrash(crashed.crash)}`,
       ...this.#problems,
-      lackOfEvidence(recorder.operations, errors),
-      this.#system.bypass,
-      cuts.doubt,
-      missedAllFaults({ requested: requestedFaults(plan), ...this.#faults }) &&
-        'none of the requested faults took effect',
-      this.#failovers.doubt,
     ];
+    const doubt = await findDoubt({
+      problems,
+      faults: { requested: requestedFaults(plan), ...this.#faults },
+      bypass: this.#system.bypass,
+      failovers: this.#failovers,
+      workload: {
+        operations: recorder.operations,
+        mostFrequentError: errors[0]?.message,
+        powerCutDoubt: cuts.doubt,
+      },
+    });
     const idle = nodes.slice(all.length);
     const { distrust, warning } = this.#judgeAdapter();
     return {
@@ -264,7 +266,7 @@ class ServerWorkload {
       failovers: this.#failovers.count,
       period: this.#period,
       convergedMs: this.#convergedMs,
-      doubt: distrust ?? (doubts.find(Boolean) || null),
+      doubt: distrust ?? doubt,
       ...(distrust && { distrust }),
       warnings: [
         ...this.#system.warnings(),
@@ -301,21 +303,4 @@ class ServerWorkload {
       ? { warning: `${fact}, so its clients do not stay at their nodes` }
       : { distrust: `${fact}; it must throw the errors of its driver` };
   }
-}
-
-function lackOfEvidence(
-  operations: readonly Recorded[],
-  [error]: readonly ClientError[],
-): string | null {
-  const done = operations.filter(isAcknowledged);
-  const unknown = operations.filter(({ outcome }) => outcome === 'unknown');
-  const lack = [
-    done.length === 0 && 'no operation succeeded',
-    !done.some(isAcknowledgedWrite) && 'no write succeeded',
-    !done.some(reads) && 'no read succeeded',
-    unknown.length > done.length && 'more operations have an unknown outcome than have succeeded',
-  ].find(Boolean);
-  return lack
-    ? `${lack}${error === undefined ? '' : `; the most frequent error: ${error.message}`}`
-    : null;
 }

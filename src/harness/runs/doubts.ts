@@ -1,0 +1,88 @@
+// Why a run on a user's servers proves too little, with a workload or with an application. A run with a doubt
+// is never valid.
+
+import { type FaultEvidence, missedAllFaults } from '../../verification/checkers/evidence.ts';
+import type { FaultCounts } from '../../verification/faults/inject-fault.ts';
+import {
+  isAcknowledged,
+  isAcknowledgedWrite,
+  reads,
+} from '../../verification/workloads/acknowledgments.ts';
+import type { Recorded } from '../../verification/workloads/recorder.ts';
+import type { Failovers } from './failovers.ts';
+
+interface RunFacts {
+  /** What has kept the run from going as planned, the likeliest cause first. */
+  readonly problems?: readonly Doubt[];
+  readonly faults: FaultEvidence;
+  /** Describes traffic that has bypassed the faults. */
+  readonly bypass: string | null;
+  readonly failovers: Failovers;
+  readonly workload?: WorkloadFacts;
+  readonly application?: ApplicationFacts;
+}
+
+interface WorkloadFacts {
+  readonly operations: readonly Recorded[];
+  readonly mostFrequentError: string | undefined;
+  /** Why the power cuts could not have lost anything. */
+  readonly powerCutDoubt: string | null;
+}
+
+interface ApplicationFacts {
+  /** The faults at its servers, and then those at the application itself. */
+  readonly phases: readonly FaultCounts[];
+  readonly isDisturbed: boolean;
+  /** Cuts it off from its servers. Resolves to null if its check then fails, as it should. */
+  readonly tryWithoutServers: () => Promise<string | null>;
+}
+
+type Doubt = string | false | null | undefined;
+
+/** Only the first reason that applies is reported, so a cause comes before its effects. */
+const reasons: readonly ((run: RunFacts) => Doubt | Promise<Doubt>)[] = [
+  ({ problems }) => problems?.find(Boolean),
+  ({ workload }) => workload && tooFewOperations(workload),
+  ({ application, faults }) => application && missedPhase(application, faults),
+  ({ bypass }) => bypass,
+  ({ workload }) => workload?.powerCutDoubt,
+  ({ faults }) => missedFaults(faults),
+  ({ failovers }) =>
+    failovers.isMissing &&
+    'no other node has become the leader, so no failover was tested; use a longer --duration',
+  ({ application }) => application?.tryWithoutServers(),
+  ({ application }) =>
+    application?.isDisturbed === false && 'the faults have not disturbed the application',
+];
+
+export async function findDoubt(run: RunFacts): Promise<string | null> {
+  for (const reason of reasons) {
+    const doubt = await reason(run);
+    if (doubt) return doubt;
+  }
+  return null;
+}
+
+function tooFewOperations({ operations, mostFrequentError: error }: WorkloadFacts): Doubt {
+  const done = operations.filter(isAcknowledged);
+  const unknown = operations.filter(({ outcome }) => outcome === 'unknown');
+  const lack = [
+    done.length === 0 && 'no operation succeeded',
+    !done.some(isAcknowledgedWrite) && 'no write succeeded',
+    !done.some(reads) && 'no read succeeded',
+    unknown.length > done.length && 'more operations have an unknown outcome than have succeeded',
+  ].find(Boolean);
+  return lack && error !== undefined ? `${lack}; the most frequent error: ${error}` : lack;
+}
+
+function missedPhase({ phases }: ApplicationFacts, faults: FaultEvidence): Doubt {
+  if (!phases.some((counts) => missedAllFaults({ ...faults, ...counts }))) return null;
+  return (
+    missedFaults(faults) ||
+    'the faults have not hit both the servers and the application; use a longer --duration'
+  );
+}
+
+function missedFaults(faults: FaultEvidence): Doubt {
+  return missedAllFaults(faults) && 'none of the requested faults took effect';
+}
