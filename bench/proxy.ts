@@ -11,6 +11,7 @@ import { type Cluster, readCluster } from '../src/harness/cluster/cluster.ts';
 import { endFaults, startFaults } from '../src/harness/cluster/faults/faults.ts';
 import { linksOf, partitionOf, selectNodes } from '../src/harness/cluster/faults/target.ts';
 import { ownPorts, publicPorts } from '../src/harness/cluster/processes/proxy-process.ts';
+import { managerOf } from '../src/harness/node-managers.ts';
 import { startCluster } from '../src/harness/testing/testing.ts';
 import { EchoClient } from './echo-client.ts';
 import { type Cleanup, type Flags, median, runProgram } from './program.ts';
@@ -85,7 +86,7 @@ async function compareWithPipe(proxy: number, pipe: number, flags: Flags): Promi
 /** Neither fault affects the clients of node1. Only the split makes the proxy look them up. */
 async function compareFaults(cluster: Cluster, flags: Flags): Promise<Row[]> {
   const port = publicPorts(cluster, 'node1').client;
-  const { sets } = await selectNodes(cluster, ['node2', 'node3']);
+  const { sets } = await selectNodes(managerOf(cluster), ['node2', 'node3']);
   const faults = {
     'slow node2 node3': { kind: 'slow', ...linksOf(sets, false), delayMs: 1, jitterMs: 0 },
     'split node3': partitionOf(sets.slice(1), {

@@ -62,9 +62,9 @@ async function describeSides(
   if (effect?.kind !== 'partition') return [];
   if (effect.oneWay)
     return [`${effect.groups[0]?.join(' ')}: receives from all nodes, but reaches only its group`];
-  const { probeOnce } = await import('../src/harness/cluster/status/probe.ts');
+  const { readStatus } = await import('../src/harness/inspection/status.ts');
   const { splitLines } = await import('../src/ui/terminal/split-view.ts');
-  const report = await probeOnce(cluster);
+  const report = await readStatus(cluster);
   const others = report.faults.filter(({ kind }) => kind !== 'partition');
   return splitLines(effect, {
     report,

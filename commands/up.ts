@@ -123,7 +123,9 @@ const stopLimitMs = 10_000;
 
 /** Starts the cluster. With --foreground, it then waits for Ctrl-C. */
 async function runUp(request: UpRequest): Promise<CommandResult> {
-  const { options, output } = request;
+  const { managerOf } = await import('../src/harness/node-managers.ts');
+  const { output } = request;
+  const options = { ...request.options, managerOf };
   const { planUp } = await import('../src/harness/cluster/lifecycle/up-plan.ts');
   if (request.dryRun) return presentPlan(await planUp(options));
   const { executePlan, withPlan } = await import('../src/harness/cluster/lifecycle/up.ts');
@@ -175,8 +177,11 @@ async function stay(
 async function presentRunning(cluster: Cluster, { options }: UpRequest): Promise<CommandResult> {
   const { restartLostProxy } = await import('../src/harness/cluster/processes/proxy-process.ts');
   await restartLostProxy(cluster);
-  const { waitUntilAvailable } = await import('../src/harness/cluster/lifecycle/start.ts');
-  const ready = options.wait === 'ready' && (await waitUntilAvailable(cluster, options.limit));
+  const { managerOf } = await import('../src/harness/node-managers.ts');
+  const { noProgress: progress } = await import('../src/harness/cluster/wait-until.ts');
+  const goal = { occasion: 'resume', wait: 'ready', limit: options.limit, progress } as const;
+  const ready =
+    options.wait === 'ready' && (await managerOf(cluster).waitUntilReady([], goal)).isReady;
   const { faults, lines } = faultNotice(cluster);
   const shown = await presentStatus(cluster, { faultLines: lines });
   const json = { ...shown.json, faults, created: false, ready, started: [], elapsedMs: 0 };

@@ -26,7 +26,7 @@ export default class Wait extends DsysCommand<typeof Wait> {
 
   async execute({ flags }: Input<typeof Wait>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);
-    const { waitForGoal } = await import('../src/harness/cluster/status/probe.ts');
+    const { waitForGoal } = await import('../src/harness/inspection/goals.ts');
     const elapsedMs = await waitForGoal(cluster, flags.for, flags.timeout ?? defaultTimeoutMs);
     return {
       json: { for: flags.for, reached: true, elapsedMs: Math.round(elapsedMs) },

@@ -37,10 +37,11 @@ import {
   type RunningProgram,
   runningPrograms,
 } from '../cluster/processes/processes.ts';
-import { clusterList, probeOnce } from '../cluster/status/probe.ts';
+import { clusterList } from '../cluster/status/probe.ts';
 import { recoverySteps } from '../cluster/status/recovery.ts';
 import type { ClusterReport } from '../cluster/status/report.ts';
 import { buildLauncher } from '../servers/launcher/installation.ts';
+import { readStatus } from './status.ts';
 
 type Verdict = 'ok' | 'warn' | 'fail';
 
@@ -244,7 +245,7 @@ async function clusters(): Promise<CheckResult> {
 }
 
 async function firstRepair(cluster: Cluster): Promise<Advice> {
-  const [step = ''] = recoverySteps(await probeOnce(cluster));
+  const [step = ''] = recoverySteps(await readStatus(cluster));
   return piecesOf(step).map((piece) =>
     typeof piece === 'string' ? piece : onCluster(piece, cluster.paths),
   );
@@ -279,7 +280,7 @@ async function coordination(): Promise<CheckResult> {
  */
 async function reportsOf(name: string): Promise<readonly ClusterReport[]> {
   try {
-    return [await probeOnce(readCluster(clusterPaths(name)))];
+    return [await readStatus(readCluster(clusterPaths(name)))];
   } catch (cause) {
     if (cause instanceof DsysError && cause.details.reason === 'permission denied') return [];
     throw cause;

@@ -21,9 +21,10 @@ import { parseEvent } from '../cluster/events.ts';
 import { isRunning } from '../cluster/processes/node-process.ts';
 import { Tail, wholeLine } from '../cluster/processes/tail.ts';
 import { ClusterEvents, conditionOf, serverRoles } from '../cluster/status/cluster-events.ts';
-import { probeCluster, reportOfResponses } from '../cluster/status/probe.ts';
+import { reportOfResponses } from '../cluster/status/probe.ts';
 import type { ClusterReport } from '../cluster/status/report.ts';
 import { pause } from '../cluster/wait-until.ts';
+import { readStatus } from './status.ts';
 
 const roundMs = 250;
 /** The status is fetched only once in this many rounds, because it is large and changes rarely. */
@@ -327,7 +328,7 @@ class Follower {
     const answers = statuses.flatMap((each) => (each.ok ? [each.answer] : []));
     const { nodes, redis } =
       this.#db === null
-        ? await probeCluster(this.#cluster, null)
+        ? await readStatus(this.#cluster)
         : await reportOfResponses(this.#cluster, this.#db, answers);
     const t = Math.max(monotonicMs(), this.#lastAt);
     const events = [

@@ -17,6 +17,7 @@ import { endFaults, startFaults } from '../cluster/faults/faults.ts';
 import type { PortPair } from '../cluster/ports/port-occupant.ts';
 import { actOnNodes } from '../cluster/processes/node-actions.ts';
 import { pause } from '../cluster/wait-until.ts';
+import { managerOf } from '../node-managers.ts';
 
 /** For each action on a node, the action that undoes it. */
 const undoing: Readonly<Partial<Record<ProcessAction, ProcessAction>>> = {
@@ -66,7 +67,7 @@ export class ProcessSystem implements SystemUnderTest {
 
   async act(action: ProcessAction, node: string): Promise<void> {
     const losesUnsynced = action === 'power-cut';
-    await actOnNodes(this.cluster, {
+    await actOnNodes(managerOf(this.cluster), {
       action: losesUnsynced ? 'kill' : action,
       words: [node],
       signal: 'SIGKILL',

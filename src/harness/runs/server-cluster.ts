@@ -19,6 +19,7 @@ import { waitForExitStatus } from '../cluster/processes/server-exit.ts';
 import { crashedNodes } from '../cluster/status/probe.ts';
 import type { NodeReport } from '../cluster/status/report.ts';
 import { pause } from '../cluster/wait-until.ts';
+import { managerOf } from '../node-managers.ts';
 import { recordCrash } from '../servers/server-events.ts';
 
 type OnCrash = (node: Pick<NodeReport, 'name' | 'crash'>) => void;
@@ -34,7 +35,7 @@ export async function withServers<Result>(
   const paths = clusterPaths(name);
   const reaper = claim(paths);
   try {
-    const { elapsedMs } = await startTemporaryCluster(name, {}, options);
+    const { elapsedMs } = await startTemporaryCluster(name, {}, { ...options, managerOf });
     const cluster = readCluster(paths);
     try {
       return await work(cluster, elapsedMs);

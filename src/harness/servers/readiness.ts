@@ -8,28 +8,18 @@ import type { Cluster } from '../cluster/cluster.ts';
 import { hasSevereFaults, limitDuringFaults } from '../cluster/faults/start-limits.ts';
 import { isAnswered } from '../cluster/ports/port-blocks.ts';
 import { runBriefly } from '../cluster/processes/child-process.ts';
-import { isRunning, liveProcess } from '../cluster/processes/node-process.ts';
-import { ownPorts, processOf } from '../cluster/processes/proxy-process.ts';
-import {
-  earlyEnd,
-  type Obstacle,
-  startFailure,
-  usePort,
-} from '../cluster/processes/server-exit.ts';
+import { liveProcess } from '../cluster/processes/node-process.ts';
+import { isServing, ownPorts } from '../cluster/processes/proxy-process.ts';
 import { type Address, listens, serviceOf, upstreamOf } from '../cluster/services/layout.ts';
 import { host } from '../cluster/services/placeholders.ts';
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../cluster/wait-until.ts';
 import { launchOf } from './endpoints.ts';
+import { earlyEnd, type Obstacle, startFailure, usePort } from './start-failure.ts';
 
 const responseMsMax = 2000;
 /** The timeout of a readiness command, which may be slow to start. */
 const commandMsMax = 5000;
 const pollMs = 50;
-
-/** Is the process that represents the node running? False while it is paused. */
-export function isServing(cluster: Cluster, node: string): boolean {
-  return isRunning(cluster.paths, processOf(cluster, node));
-}
 
 /** Asks the servers themselves, not through the proxy. */
 export async function readyServers(cluster: Cluster): Promise<readonly string[]> {

@@ -1,22 +1,33 @@
 // Starts the programs of the user: a server, the steps that prepare its directory, and the setup of the
 // cluster. Steps are started like servers, so they end with the cluster, whatever happens to this process.
 
-import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { randomUUID } from 'node:crypto';
+import { existsSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { assert } from '../../core/model/assert.ts';
-import { nodePaths } from '../../foundation/home/home.ts';
+import { type ClusterPaths, nodePaths } from '../../foundation/home/home.ts';
+import { wallMs } from '../../foundation/real-time.ts';
 import type { CommandLine, Service } from '../../foundation/wire/server-facts.ts';
 import type { Cluster } from '../cluster/cluster.ts';
+import { type LaunchOptions, spawnMonitored } from '../cluster/processes/child-process.ts';
 import { assertUnixLineEnds } from '../cluster/processes/line-ends.ts';
-import { isMonitored, killProcess, spawnServer } from '../cluster/processes/node-process.ts';
-import type { PidRecord } from '../cluster/processes/processes.ts';
+import {
+  identify,
+  isMonitored,
+  killProcess,
+  preparePaths,
+  recordOrKill,
+  spawnFailed,
+} from '../cluster/processes/node-process.ts';
+import { descriptorMark, markVariable, type PidRecord } from '../cluster/processes/processes.ts';
 import { confirmAddresses } from '../cluster/processes/proxy-process.ts';
-import { exitOf, startFailure } from '../cluster/processes/server-exit.ts';
+import { exitOf } from '../cluster/processes/server-exit.ts';
 import { serviceOf } from '../cluster/services/layout.ts';
 import { fill } from '../cluster/services/placeholders.ts';
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../cluster/wait-until.ts';
 import { dataDirectory, launchOf, serversOf, valuesOf } from './endpoints.ts';
 import { underLauncher } from './launcher/launcher.ts';
+import { startFailure } from './start-failure.ts';
 
 /** The directory for the log of `setup`. No node can have this name. */
 const setupName = 'setup.steps';
@@ -91,4 +102,43 @@ async function runStep(cluster: Cluster, step: Step, limit: WaitLimit): Promise<
     subject,
     ...obstacle,
   });
+}
+
+/**
+ * Starts a user's server. Nothing in its command line marks it as a node, so it is held back until its pid
+ * file is written, where the reaper finds it if this command dies. `prepare` runs before it is released.
+ */
+export async function spawnServer(
+  cluster: ClusterPaths,
+  node: string,
+  { stopSignal, ...launch }: LaunchOptions & { readonly stopSignal?: string | undefined },
+  prepare: () => Promise<void>,
+): Promise<PidRecord> {
+  const paths = preparePaths(cluster, node);
+  const logOffset = statSync(paths.log, { throwIfNoEntry: false })?.size ?? 0;
+  const mark = randomUUID();
+  const env = { ...launch.env, [markVariable]: mark };
+  const child = await spawnMonitored({ ...launch, env }, paths);
+  if (child === null) throw spawnFailed(node, paths.log);
+  let mayStart = false;
+  try {
+    const monitor = identify(child.monitorPid, node, paths);
+    const marks = [`${markVariable}=${mark}`, ...descriptorMark(child.pid)];
+    const record = await recordOrKill(paths, {
+      ...identify(child.pid, node, paths),
+      startedAt: wallMs(),
+      isGroup: true,
+      server: { monitor, marks, logOffset, directory: paths.root, stopSignal },
+    });
+    await prepare().catch(async (cause: unknown) => {
+      await killProcess(record);
+      throw cause;
+    });
+    // Let the server start only if cluster.json still exists. The cleanup process (the reaper) deletes that
+    // file before it reads the pid files, so it may have missed this server.
+    mayStart = existsSync(cluster.clusterFile);
+    return record;
+  } finally {
+    child.open(mayStart);
+  }
 }

@@ -2,19 +2,17 @@
 
 import { DsysError } from '../../foundation/errors.ts';
 import type { Cluster } from '../cluster/cluster.ts';
+import { reportOfProcesses } from '../cluster/status/probe.ts';
 import type { ClusterReport, NodeReport } from '../cluster/status/report.ts';
 import { askRoles, type Roles } from './adapters/roles.ts';
 import { clusterUrl, endpointOf, serversOf } from './endpoints.ts';
+import { readyServers } from './readiness.ts';
 
-/** Adds the details of a user's servers to the report on their processes, which `probe` creates. */
-export async function serverReport(
-  cluster: Cluster,
-  probe: () => Promise<ClusterReport>,
-): Promise<ClusterReport> {
+export async function probeServers(cluster: Cluster): Promise<ClusterReport> {
   // Ask for the roles first, so that the adapter's connections are closed before bypassing connections are
   // listed.
   const roles = await askRoles(cluster).catch(noRoles);
-  const report = await probe();
+  const report = reportOfProcesses(cluster, await readyServers(cluster));
   const nodes = report.nodes.map((node): NodeReport => {
     const { service, address, addresses, url, upstream } = endpointOf(cluster, node.name);
     const role = roles === null ? {} : { role: roleOf(node.name, roles) };

@@ -9,6 +9,7 @@ import { monotonicMs } from '../../foundation/real-time.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { hasFaults } from '../cluster/faults/faults.ts';
 import { limitDuringFaults } from '../cluster/faults/start-limits.ts';
+import { isServing } from '../cluster/processes/proxy-process.ts';
 import { nodesOfService, serviceOf, startOrder } from '../cluster/services/layout.ts';
 import { usesLeaderAddress, waitForLeaderAddress } from '../cluster/services/leader-address.ts';
 import { namesLeader } from '../cluster/services/placeholders.ts';
@@ -20,21 +21,20 @@ import { backendNodes } from './application.ts';
 import { serversOf } from './endpoints.ts';
 import { installLauncher } from './launcher/launcher.ts';
 import { keepAllWrites } from './launcher/power-cuts.ts';
-import { isServing, waitForServers, waitForServersDespiteFaults } from './readiness.ts';
+import { waitForServers, waitForServersDespiteFaults } from './readiness.ts';
 import { runSetup } from './server-program.ts';
 
 const retryMs = 200;
 
 /**
- * Calls `start` with those of the nodes whose dependencies are ready. If the cluster is new and has an
- * application, it also sets the cluster up, because the application needs that.
+ * Yields those of the nodes whose dependencies are ready. If the cluster is new and has an application, it
+ * also sets the cluster up, because the application needs that.
  */
-export async function startInOrder(
+export async function* groupsOfServices(
   cluster: Cluster,
   { nodes, isNew }: { readonly nodes: readonly string[]; readonly isNew: boolean },
   limit: WaitLimit,
-  start: (nodes: readonly string[]) => Promise<void>,
-): Promise<void> {
+): AsyncIterable<readonly string[]> {
   await installLauncher(cluster);
   let before: readonly string[] = [];
   const servers = serversOf(cluster);
@@ -47,8 +47,22 @@ export async function startInOrder(
     if (before.length === 0) continue;
     if (services.some((each) => each.dependsOn.length > 0 && usesLeaderAddress(servers, each)))
       await waitForLeaderAddress(cluster, limitDuringFaults(cluster, limit) ?? limit);
-    await start(before);
+    yield before;
   }
+}
+
+/** Yields the servers, and then the applications. Other dependencies may be down, so they are ignored. */
+export async function* groupsToRestart(
+  cluster: Cluster,
+  nodes: readonly string[],
+  limit: WaitLimit,
+): AsyncIterable<readonly string[]> {
+  const applications = nodes.filter((node) => serviceOf(cluster, node)?.isApplication);
+  const others = nodes.filter((node) => !applications.includes(node));
+  if (others.length > 0) yield others;
+  if (applications.length === 0) return;
+  await waitForBackends(cluster, limit);
+  yield applications;
 }
 
 /** Runs the setup steps and the adapter's `setUp` on a new cluster whose nodes are ready. */
@@ -64,11 +78,17 @@ export async function setUpServers(cluster: Cluster, limit: WaitLimit): Promise<
  * Gives the servers time to elect a leader before an application starts again, since many exit if their
  * first query fails. It does not wait while a server is down or a fault is active.
  */
-export async function waitForBackends(cluster: Cluster, limit: WaitLimit): Promise<void> {
-  const servers = serversOf(cluster);
-  const areUp = backendNodes(servers).every((node) => isServing(cluster, node));
-  if (!areUp || hasFaults(cluster) || !hasAdapter(cluster)) return;
-  await withAdapter(servers, (adapter) => waitUntilFormed(cluster, adapter, limit));
+async function waitForBackends(cluster: Cluster, limit: WaitLimit): Promise<void> {
+  if (!isWhole(cluster) || !hasAdapter(cluster)) return;
+  await withAdapter(serversOf(cluster), (adapter) => waitUntilFormed(cluster, adapter, limit));
+}
+
+/** True if all servers run, apart from applications, and no fault is active. */
+export function isWhole(cluster: Cluster): boolean {
+  return (
+    !hasFaults(cluster) &&
+    backendNodes(serversOf(cluster)).every((node) => isServing(cluster, node))
+  );
 }
 
 async function formCluster(cluster: Cluster, limit: WaitLimit): Promise<void> {

@@ -14,7 +14,7 @@ import {
   typeCheck,
   wrongArgument,
 } from '../../foundation/input/arguments.ts';
-import { waitGoals } from '../cluster/status/probe.ts';
+import { waitGoals } from '../inspection/goals.ts';
 import type {
   CheckOptions,
   ClientFaultOptions,

@@ -34,11 +34,13 @@ import { leaveCluster, replaceNode } from '../cluster/membership/leave.ts';
 import type { Reaper } from '../cluster/processes/child-process.ts';
 import { actOnNodes, type NodeAction } from '../cluster/processes/node-actions.ts';
 import { gatewayOf, runningGateway } from '../cluster/processes/redis-gateway.ts';
-import { probeOnce, type WaitGoal, waitForGoal } from '../cluster/status/probe.ts';
 import { recoverySteps } from '../cluster/status/recovery.ts';
 import { noProgress, waitUntil } from '../cluster/wait-until.ts';
 import { partsOfCluster } from '../explain/failure-reports.ts';
+import { type WaitGoal, waitForGoal } from '../inspection/goals.ts';
+import { readStatus } from '../inspection/status.ts';
 import { pastEventsOf } from '../inspection/timelines.ts';
+import { managerOf } from '../node-managers.ts';
 import { clientAddress, clusterUrl, endpointOf } from '../servers/endpoints.ts';
 import type {
   CheckedCalls,
@@ -187,7 +189,7 @@ export class LiveTestCluster implements TestCluster {
     const how = { oneWay: options.oneWay ?? false, breaks: options.reset ?? false };
     const shape = shapeNamed(words);
     if (shape !== undefined) return this.#inject([shapedSplit(shape, cluster, how)]);
-    const { sets } = await selectNodes(cluster, words);
+    const { sets } = await selectNodes(managerOf(cluster), words);
     await this.#inject([partitionOf(sets, { nodes: cluster.nodes, ...how })]);
   }
 
@@ -298,7 +300,9 @@ export class LiveTestCluster implements TestCluster {
   /** Resolves targets to nodes or the Redis gateway. */
   async #serversOf(targets: readonly string[]) {
     const cluster = this.#cluster;
-    return (await selectNodes(cluster, targets, undefined, gatewayOf(cluster.paths))).sets.flat();
+    return (
+      await selectNodes(managerOf(cluster), targets, undefined, gatewayOf(cluster.paths))
+    ).sets.flat();
   }
 
   async heal(): Promise<void> {
@@ -342,7 +346,7 @@ export class LiveTestCluster implements TestCluster {
   }
 
   async status(): Promise<ClusterStatus> {
-    const report = await forCaller(probeOnce(this.#cluster));
+    const report = await forCaller(readStatus(this.#cluster));
     const status = { ...report, hints: recoverySteps(report).map((step) => adviceText(step)) };
     return status;
   }
@@ -458,7 +462,7 @@ export class LiveTestCluster implements TestCluster {
     target: string,
     losesUnsynced = false,
   ): Promise<readonly string[]> {
-    const { nodes } = await actOnNodes(this.#cluster, {
+    const { nodes } = await actOnNodes(managerOf(this.#cluster), {
       action,
       words: [target],
       signal: 'SIGKILL',
@@ -485,7 +489,7 @@ export class LiveTestCluster implements TestCluster {
 
   async #linksOf(method: string, link: Link, oneWay = false): Promise<ReturnType<typeof linksOf>> {
     checks.link(link, 'target', method);
-    return linksOf((await selectNodes(this.#cluster, [link].flat())).sets, oneWay);
+    return linksOf((await selectNodes(managerOf(this.#cluster), [link].flat())).sets, oneWay);
   }
 
   /** Starts one fault for each node of the target, and returns the nodes. */
@@ -495,7 +499,7 @@ export class LiveTestCluster implements TestCluster {
     effectAt: (node: NodeId) => LiveEffect,
   ): Promise<readonly string[]> {
     checks.target(target, 'target', method);
-    const nodes = (await selectNodes(this.#cluster, [target])).sets.flat();
+    const nodes = (await selectNodes(managerOf(this.#cluster), [target])).sets.flat();
     await this.#inject(nodes.map(effectAt));
     return nodes;
   }

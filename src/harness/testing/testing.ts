@@ -27,6 +27,7 @@ import {
 } from '../../verification/artifacts/artifacts.ts';
 import { reapOnExit, startTemporaryCluster } from '../cluster/lifecycle/temporary-cluster.ts';
 import { logsOfError } from '../explain/failure-reports.ts';
+import { managerOf } from '../node-managers.ts';
 import { describeServers } from '../servers/server-source.ts';
 import type { TestCluster } from './api.ts';
 import { LiveTestCluster } from './test-cluster.ts';
@@ -173,6 +174,7 @@ export async function startCluster(options: StartOptions = {}): Promise<TestClus
         home,
         bug,
         servers,
+        managerOf,
         servesRedis: redis,
         limit: { timeoutMs },
       }),

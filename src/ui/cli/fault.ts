@@ -90,13 +90,16 @@ export async function runFault({
   notes,
 }: FaultInput): Promise<CommandResult> {
   const cluster = await openCluster(flags.name);
+  const { managerOf } = await import('../../harness/node-managers.ts');
   const { selectNodes } = await import('../../harness/cluster/faults/target.ts');
   const { startFaults } = await import('../../harness/cluster/faults/faults.ts');
   const { gatewayOf } = await import('../../harness/cluster/processes/redis-gateway.ts');
   const others = acceptsGateway ? gatewayOf(cluster.paths) : [];
-  const drawn = await selectNodes(cluster, words, flags.seed, others).catch((cause: unknown) => {
-    throw amount === undefined ? cause : withAmount(cause, words, amount);
-  });
+  const drawn = await selectNodes(managerOf(cluster), words, flags.seed, others).catch(
+    (cause: unknown) => {
+      throw amount === undefined ? cause : withAmount(cause, words, amount);
+    },
+  );
   const wanted = effects(drawn, cluster);
   const result = await startFaults(cluster, wanted, flags.duration ?? null);
   const { faultReport } = await import('../../harness/cluster/faults/faults.ts');

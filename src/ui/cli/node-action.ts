@@ -62,10 +62,11 @@ export async function runAction(options: {
 }): Promise<CommandResult> {
   const { action, words, flags, output, signal = 'SIGKILL', losesUnsynced = false } = options;
   const cluster = await openCluster(flags.name);
+  const { managerOf } = await import('../../harness/node-managers.ts');
   const { actOnNodes } = await import('../../harness/cluster/processes/node-actions.ts');
   const startsServer = cluster.file.servers && (action === 'start' || action === 'restart');
   const timeoutMs = flags.timeout ?? (startsServer ? serverStartMs : defaultTimeoutMs);
-  const result = await actOnNodes(cluster, {
+  const result = await actOnNodes(managerOf(cluster), {
     action,
     words,
     seed: flags.seed,

@@ -37,8 +37,8 @@ export async function presentStatus(
   request: StatusRequest,
 ): Promise<CommandResult> {
   expectView(cluster, request);
-  const { probeOnce } = await import('../../harness/cluster/status/probe.ts');
-  return presentReport(await probeOnce(cluster), request);
+  const { readStatus } = await import('../../harness/inspection/status.ts');
+  return presentReport(await readStatus(cluster), request);
 }
 
 function expectView(cluster: Cluster, { view = 'nodes', verbose }: StatusRequest): void {
@@ -121,7 +121,7 @@ export async function watchStatus(
 ): Promise<CommandResult> {
   expectView(cluster, options);
   const { connectIfStore } = await import('../../harness/cluster/connection.ts');
-  const { probeCluster } = await import('../../harness/cluster/status/probe.ts');
+  const { readStatus } = await import('../../harness/inspection/status.ts');
   const { pause } = await import('../../harness/cluster/wait-until.ts');
   const { output } = options;
   const isScreen = process.stdout.isTTY;
@@ -129,7 +129,7 @@ export async function watchStatus(
   try {
     for (;;) {
       const now = readCluster(cluster.paths);
-      const shown = await presentReport(await probeCluster(now, db), options);
+      const shown = await presentReport(await readStatus(now, db), options);
       await output.finish(isScreen && !output.json ? onScreen(shown) : shown);
       await pause(everyMs);
     }

@@ -9,10 +9,9 @@ import { type Random, seededRandom, shuffled } from '../../../core/model/random.
 import { didYouMean } from '../../../foundation/did-you-mean.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import type { LiveEffect } from '../../../foundation/faults/kinds.ts';
-import { askRoles } from '../../servers/adapters/roles.ts';
 import { type Cluster, consensusOf } from '../cluster.ts';
+import type { NodeManager } from '../nodes/node-manager.ts';
 import { nodesByService } from '../services/layout.ts';
-import { findLeader } from '../status/probe.ts';
 import { withDiagnosis } from './cluster-facts.ts';
 
 export interface TargetFacts {
@@ -63,20 +62,19 @@ export function needsLeader(words: readonly string[]): boolean {
 
 /** Collects the facts needed to resolve the arguments. Queries the nodes only if a role is named. */
 export async function targetFacts(
-  cluster: Cluster,
+  manager: NodeManager,
   words: readonly string[],
 ): Promise<Omit<TargetFacts, 'candidates'>> {
-  const { nodes, file } = cluster;
+  const { nodes, file } = manager.cluster;
   const services = nodesByService(file.servers);
   const namesRole = needsLeader(split(words).filter((word) => !services.has(word)));
-  const roles = namesRole ? await askRoles(cluster) : null;
-  const asksStore = namesRole && roles === null;
+  const roles = namesRole ? await manager.roles() : null;
   return {
     nodes,
     removed: file.removed.map(({ node }) => node),
-    leader: asksStore ? await findLeader(cluster) : (roles?.leaders[0] ?? null),
-    followers: roles?.nodes.filter((node) => !roles.leaders.includes(node)),
-    quorum: quorumOf(consensusOf(cluster), nodes.length),
+    leader: roles?.leaders[0] ?? null,
+    followers: roles?.nodes?.filter((node) => !roles.leaders.includes(node)),
+    quorum: quorumOf(consensusOf({ file }), nodes.length),
     services,
   };
 }
@@ -227,14 +225,18 @@ export interface SelectedNodes {
 
 /** Resolves each argument to nodes. Stopped and paused nodes count, too. */
 export async function selectNodes(
-  cluster: Cluster,
+  manager: NodeManager,
   words: readonly string[],
   seed = String(freshSeed()),
   others: readonly string[] = [],
 ): Promise<SelectedNodes> {
-  const facts = { ...(await targetFacts(cluster, words)), others, candidates: cluster.nodes };
+  const facts = {
+    ...(await targetFacts(manager, words)),
+    others,
+    candidates: manager.cluster.nodes,
+  };
   const select = async () => words.map((word) => selectTargets([word], facts, seed));
-  const drawn = await withDiagnosis(cluster, select);
+  const drawn = await withDiagnosis(manager.cluster, select);
   return {
     sets: drawn.map((each) => each.nodes.map(nodeId)),
     seed: drawn.some((each) => each.seed !== null) ? seed : null,
@@ -250,7 +252,7 @@ export interface SelectedMember {
 
 /** Resolves the argument of a command that changes one member. Quantities select among `candidates`. */
 export async function selectMember(
-  cluster: Cluster,
+  manager: NodeManager,
   request: {
     readonly command: 'leave' | 'replace';
     readonly word: string;
@@ -259,8 +261,10 @@ export async function selectMember(
   },
 ): Promise<SelectedMember> {
   const { command, word, candidates, seed = String(freshSeed()) } = request;
-  const facts = { ...(await targetFacts(cluster, [word])), candidates };
-  const selection = await withDiagnosis(cluster, async () => selectTargets([word], facts, seed));
+  const facts = { ...(await targetFacts(manager, [word])), candidates };
+  const selection = await withDiagnosis(manager.cluster, async () =>
+    selectTargets([word], facts, seed),
+  );
   const [node, ...others] = selection.nodes;
   if (node === undefined)
     throw new DsysError({

@@ -10,6 +10,7 @@ import { withConnection } from '../connection.ts';
 import { recordEvent } from '../events.ts';
 import { diagnosed } from '../faults/cluster-facts.ts';
 import { groupViews, waitFailed } from '../membership/pending-moves.ts';
+import { storeManagerOf } from '../nodes/store-nodes.ts';
 import { liveProcess, stopNode } from '../processes/node-process.ts';
 import { probeCluster } from '../status/probe.ts';
 import type { ClusterReport } from '../status/report.ts';
@@ -86,7 +87,7 @@ async function restart(cluster: Cluster, node: string, limit: WaitLimit): Promis
   assertNotInterrupted(limit);
   recordEvent(cluster.paths, { kind: 'rolling-restart', node });
   if (liveProcess(cluster.paths, node) !== null) await stopNode(cluster, node, limit.timeoutMs);
-  const pid = (await bringUp(cluster, [node], limit.timeoutMs)).get(node) ?? 0;
+  const pid = (await bringUp(storeManagerOf(cluster), [node], limit.timeoutMs)).get(node) ?? 0;
   const downMs = Math.round(monotonicMs() - startedAt);
   await withConnection(cluster, (db) => waitUntilCaughtUp({ cluster, db, node, limit }));
   return { node, pid, downMs, caughtUpMs: Math.round(monotonicMs() - startedAt) };

@@ -20,7 +20,10 @@ import { nodesOf, planCreate, type UpOptions, type UpPlan } from './up-plan.ts';
 const triesMax = 10;
 
 export interface TemporaryClusterOptions
-  extends Pick<UpOptions, 'basePort' | 'servers' | 'home' | 'seed' | 'bug' | 'limit'> {
+  extends Pick<
+    UpOptions,
+    'basePort' | 'servers' | 'managerOf' | 'home' | 'seed' | 'bug' | 'limit'
+  > {
   readonly servesRedis?: boolean | undefined;
   readonly progress?: WaitProgress;
 }

@@ -18,6 +18,8 @@ import { type ClusterConfig, ranges, readConfigFile } from '../../../foundation/
 import type { ServerFacts } from '../../../foundation/wire/server-facts.ts';
 import { type Cluster, consensusOf, kindOf, knownBlocks, readCluster } from '../cluster.ts';
 import { freshSeed } from '../faults/target.ts';
+import type { NodeManager } from '../nodes/node-manager.ts';
+import { nodesPaused } from '../nodes/store-readiness.ts';
 import {
   assertPortsFree,
   blockPorts,
@@ -34,7 +36,7 @@ import { processOf } from '../processes/proxy-process.ts';
 import { assertGatewayFits, gatewayPort } from '../processes/redis-gateway.ts';
 import type { WaitLimit } from '../wait-until.ts';
 import { memberNames, type NewCluster } from './create.ts';
-import { nodesPaused, portsOf } from './start.ts';
+import { portsOf } from './start.ts';
 
 type WaitFor = 'ready' | 'listening' | 'none';
 
@@ -50,6 +52,8 @@ export interface UpOptions extends Settings {
   readonly bug?: string | undefined;
   /** Set if the nodes of a new cluster are a user's own servers. */
   readonly servers?: ServerFacts | undefined;
+  /** Needed if the nodes may be a user's servers. Default: `storeManagerOf`. */
+  readonly managerOf?: (cluster: Cluster) => NodeManager;
   readonly wait: WaitFor;
   readonly limit: WaitLimit;
   /** True if no node may outlive the command. */

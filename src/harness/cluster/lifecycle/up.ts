@@ -3,54 +3,34 @@
 // that it started and deletes a new cluster. But if one node of an existing cluster cannot start, the others
 // keep running, because they are needed to repair it.
 
-import type { Db } from '../../../database/client/api.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { clusterPaths } from '../../../foundation/home/home.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
-import { applicationNodes } from '../../servers/application.ts';
-import { waitForServersDespiteFaults } from '../../servers/readiness.ts';
-import { setUpServers, startInOrder } from '../../servers/start-services.ts';
 import { type Cluster, moveCluster, readCluster } from '../cluster.ts';
-import { connectTo } from '../connection.ts';
 import { recordEvent } from '../events.ts';
 import { diagnosed } from '../faults/cluster-facts.ts';
 import { withStartLock, withUpLock } from '../lock-files.ts';
 import { tryToRecoverWrites } from '../membership/leave.ts';
+import type { NodeManager, Occasion, Reached, StartedNode } from '../nodes/node-manager.ts';
+import { storeManagerOf } from '../nodes/store-nodes.ts';
+import { removedAtStart } from '../nodes/store-readiness.ts';
 import { blockSize } from '../ports/port-blocks.ts';
 import { withKeptLogs } from '../processes/kept-logs.ts';
 import { liveProcess } from '../processes/node-process.ts';
 import { hasProxy, stopIdleProxy } from '../processes/proxy-process.ts';
 import { gatewayReport, startGateway } from '../processes/redis-gateway.ts';
-import { probeCluster, reportOfResponses } from '../status/probe.ts';
-import type { ClusterReport } from '../status/report.ts';
 import type { WaitProgress } from '../wait-until.ts';
 import { createCluster, makeHome, removeCluster } from './create.ts';
-import {
-  isFailureOfOneNode,
-  killStarted,
-  removedAtStart,
-  type StartedNode,
-  startNodes,
-  waitUntilListening,
-  waitUntilReady,
-} from './start.ts';
+import { isFailureOfOneNode, killStarted, startNodes } from './start.ts';
 import { nameAndConfig, planUp, type UpOptions, type UpPlan } from './up-plan.ts';
 
-export interface UpResult {
+export interface UpResult extends Reached {
   readonly plan: UpPlan;
   readonly pids: Readonly<Record<string, number>>;
   readonly elapsedMs: number;
   /** Nodes that the control group removed while they were down. */
   readonly removed: readonly string[];
-  /** The cluster's status, or null if the command did not wait for it to become ready. */
-  readonly report: ClusterReport | null;
-  /** False if the command did not wait, or if faults keep the cluster from becoming ready. */
-  readonly isReady: boolean;
 }
-
-type Reached = Pick<UpResult, 'report' | 'isReady'>;
-
-const notAwaited: Reached = { report: null, isReady: false };
 
 const triesMax = 3;
 
@@ -103,8 +83,9 @@ export async function executePlan(
 async function tryUp(plan: UpPlan, options: UpOptions, progress: WaitProgress): Promise<UpResult> {
   const startedAt = monotonicMs();
   progress.done(portsLine(plan));
-  const attempt = { plan, cluster: await clusterFor(plan), progress, startedAt, ...options };
-  return startAndWait(attempt);
+  const cluster = await clusterFor(plan);
+  const manager = (options.managerOf ?? storeManagerOf)(cluster);
+  return startAndWait({ plan, cluster, manager, progress, startedAt, ...options });
 }
 
 async function clusterFor({ name, create, isMove, basePort }: UpPlan): Promise<Cluster> {
@@ -116,19 +97,18 @@ async function clusterFor({ name, create, isMove, basePort }: UpPlan): Promise<C
 interface Attempt extends UpOptions {
   readonly plan: UpPlan;
   readonly cluster: Cluster;
+  readonly manager: NodeManager;
   readonly progress: WaitProgress;
   readonly startedAt: number;
 }
 
 async function startAndWait(attempt: Attempt): Promise<UpResult> {
-  const { plan, cluster, limit, progress } = attempt;
+  const { plan, cluster, manager, limit, progress } = attempt;
   const started: StartedNode[] = [];
   try {
     progress.begin(`starting ${nodesText(plan.start.length)}`);
-    const start = (nodes: readonly string[]) => startNodes(cluster, nodes, started, limit);
-    await (cluster.file.servers
-      ? startInOrder(cluster, { nodes: plan.start, isNew: plan.create !== null }, limit, start)
-      : start(plan.start));
+    for await (const group of manager.groupsToStart(plan.start, occasionOf(plan), limit))
+      await startNodes(manager, group, started, limit);
     const pids = Object.fromEntries(started.map(({ name, record }) => [name, record.pid]));
     const shown = Object.values(pids).join(' ');
     const isOnlyProxy = started.length === 0 && hasProxy(cluster);
@@ -182,49 +162,23 @@ async function removeUnused(cluster: Cluster): Promise<void> {
 }
 
 async function waitFor(attempt: Attempt, started: readonly StartedNode[]): Promise<Reached> {
-  const { cluster, limit, progress } = attempt;
-  if (attempt.wait === 'none') return notAwaited;
+  const { manager, plan, wait, limit, progress } = attempt;
+  if (wait === 'none') return { report: null, isReady: false };
   progress.begin('waiting for the nodes to listen');
-  if (cluster.file.servers !== undefined) {
-    const isReady = await waitForServersDespiteFaults(cluster, cluster.nodes, limit);
-    // A cluster with an application was set up before that started.
-    if (attempt.plan.create !== null && applicationNodes(cluster.file.servers).length === 0)
-      await setUpServers(cluster, limit);
-    progress.done(
-      timed(`${nodesText(cluster.nodes.length)} ${isReady ? 'ready' : 'running'}`, attempt),
-    );
-    return { report: await probeCluster(cluster, null), isReady };
-  }
-  // Connect now, so that the client library loads while the nodes are still starting.
-  const db = await connectTo(cluster);
-  try {
-    await waitUntilListening(cluster, started, limit);
-    if (attempt.wait === 'listening') return notAwaited;
-    progress.begin('waiting for leaders');
-    return await waitForLeaders(attempt, started, db);
-  } finally {
-    await db.close();
-  }
+  return manager.waitUntilReady(started, {
+    occasion: occasionOf(plan),
+    wait,
+    limit,
+    progress: {
+      begin: (text) => progress.begin(text),
+      done: (text) => progress.done(timed(text, attempt)),
+      warn: (text) => progress.warn(timed(text, attempt)),
+    },
+  });
 }
 
-async function waitForLeaders(
-  attempt: Attempt,
-  started: readonly StartedNode[],
-  db: Db,
-): Promise<Reached> {
-  const { cluster, limit, progress } = attempt;
-  const { answers, isReady } = await waitUntilReady(cluster, { db, started, limit });
-  const report = await reportOfResponses(cluster, db, answers);
-  const { algorithm, control, partitions } = report.consensus;
-  const led = partitions.filter((partition) => partition.leader !== null).length;
-  const share = `${led} ${led === 1 ? 'partition' : 'partitions'} led`;
-  const done =
-    algorithm === 'pbft'
-      ? `primary ${control.leader} (view ${control.term})`
-      : `leader ${control.leader} (term ${control.term}), ${share}`;
-  if (control.leader !== null) progress.done(timed(done, attempt));
-  else progress.warn(timed(`no ${algorithm === 'pbft' ? 'primary' : 'leader'} responds`, attempt));
-  return { report, isReady };
+function occasionOf({ create }: UpPlan): Occasion {
+  return create === null ? 'resume' : 'create';
 }
 
 /** Did the start fail because another program took a port after it was checked? */

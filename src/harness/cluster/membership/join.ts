@@ -46,6 +46,7 @@ import { recordEvent } from '../events.ts';
 import { isTargetWord } from '../faults/target.ts';
 import { bringUp } from '../lifecycle/start.ts';
 import { isMemberLocked, lockMember, withMembersLock } from '../lock-files.ts';
+import { storeManagerOf } from '../nodes/store-nodes.ts';
 import {
   addressesAt,
   blocksOf,
@@ -137,7 +138,8 @@ export async function admit(
   progress.done(`${name} is a member (${member.addresses.client})`);
   progress.begin(`starting ${name}`);
   const running = liveProcess(cluster.paths, name)?.pid;
-  const pid = running ?? (await bringUp(cluster, [name], startLimitMs)).get(name) ?? 0;
+  const pid =
+    running ?? (await bringUp(storeManagerOf(cluster), [name], startLimitMs)).get(name) ?? 0;
   if (running === undefined) progress.done(`${name} started (pid ${pid})`);
   const { zone, storageId, addresses } = member;
   const facts = { node: name, pid, address: addresses.client, zone, storageId, kept };

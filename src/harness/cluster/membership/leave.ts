@@ -22,6 +22,7 @@ import { endFaultsOf } from '../faults/faults.ts';
 import { type SelectedMember, selectMember } from '../faults/target.ts';
 import { portsOf } from '../lifecycle/start.ts';
 import { lockMember } from '../lock-files.ts';
+import { storeManagerOf } from '../nodes/store-nodes.ts';
 import { assertPortsFree } from '../ports/port-blocks.ts';
 import { runProgram } from '../processes/child-process.ts';
 import { liveProcess, signalProcess, waitForCondition } from '../processes/node-process.ts';
@@ -81,7 +82,12 @@ export async function leaveCluster(
   expectCapability(kindOf(cluster), 'members');
   const { node: word, seed, force } = options;
   const candidates = cluster.nodes.filter((each) => force || isRunning(cluster, each));
-  const selected = await selectMember(cluster, { command: 'leave', word, candidates, seed });
+  const selected = await selectMember(storeManagerOf(cluster), {
+    command: 'leave',
+    word,
+    candidates,
+    seed,
+  });
   const { node } = selected;
   const release = lockMember(cluster.paths, node);
   try {
@@ -361,7 +367,12 @@ export async function replaceNode(
   const startedAt = monotonicMs();
   expectCapability(kindOf(cluster), 'members');
   const candidates = cluster.nodes.filter((each) => liveProcess(cluster.paths, each) === null);
-  const selected = await selectMember(cluster, { command: 'replace', word, candidates, seed });
+  const selected = await selectMember(storeManagerOf(cluster), {
+    command: 'replace',
+    word,
+    candidates,
+    seed,
+  });
   const { node } = selected;
   const release = lockMember(cluster.paths, node);
   try {

@@ -6,9 +6,6 @@ import { can, expectCapability, unsupported } from '../../../database/client/cap
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import { wallMs } from '../../../foundation/real-time.ts';
-import { cutPowerOfServers } from '../../servers/launcher/power-cuts.ts';
-import type { Loss } from '../../servers/launcher/undo-log.ts';
-import { waitForBackends } from '../../servers/start-services.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
 import { withRunningNodes } from '../connection.ts';
 import { recordEvent } from '../events.ts';
@@ -17,18 +14,12 @@ import { confirmFaults } from '../faults/faults.ts';
 import { freshSeed, selectTargets, type TargetSelection, targetFacts } from '../faults/target.ts';
 import { bringUp } from '../lifecycle/start.ts';
 import { refuseRemoved, removedNodes, tryToRecoverWrites, type Warn } from '../membership/leave.ts';
-import { serviceOf, upstreamOf } from '../services/layout.ts';
+import type { Loss, NodeManager } from '../nodes/node-manager.ts';
+import { upstreamOf } from '../services/layout.ts';
 import { probeCluster } from '../status/probe.ts';
 import type { NodeState } from '../status/report.ts';
 import { waitUntil } from '../wait-until.ts';
-import {
-  cutPower,
-  effectOf,
-  killNode,
-  pauseNode,
-  resumeNode,
-  type SignalName,
-} from './node-process.ts';
+import { effectOf, killNode, pauseNode, resumeNode, type SignalName } from './node-process.ts';
 import { type ProcessCondition, readPidRecord, recordedProcess } from './processes.ts';
 import { confirmAddresses, stopIdleProxy } from './proxy-process.ts';
 import { gatewayOf, resumeGateway } from './redis-gateway.ts';
@@ -81,16 +72,17 @@ const actsOn: Readonly<Record<NodeAction, readonly ProcessCondition[]>> = {
   resume: ['paused'],
 };
 
-export function actOnNodes(cluster: Cluster, request: ActionRequest): Promise<ActionResult> {
-  return withDiagnosis(cluster, () => selectAndAct(cluster, request));
+export function actOnNodes(manager: NodeManager, request: ActionRequest): Promise<ActionResult> {
+  return withDiagnosis(manager.cluster, () => selectAndAct(manager, request));
 }
 
-async function selectAndAct(cluster: Cluster, request: ActionRequest): Promise<ActionResult> {
+async function selectAndAct(manager: NodeManager, request: ActionRequest): Promise<ActionResult> {
+  const { cluster } = manager;
   const { action, words, losesUnsynced } = request;
   expectCapability(kindOf(cluster), 'processes');
   const { servers } = cluster.file;
   if (losesUnsynced && !servers?.hasPowerCuts) expectCapability(kindOf(cluster), 'unsynced writes');
-  const facts = await targetFacts(cluster, words);
+  const facts = await targetFacts(manager, words);
   const others = gatewayOf(cluster.paths);
   const processes = [...cluster.nodes, ...others];
   const conditions = new Map(processes.map((node) => [node, conditionOf(cluster, node)]));
@@ -112,8 +104,8 @@ async function selectAndAct(cluster: Cluster, request: ActionRequest): Promise<A
   assertActable({ action, drawn, conditions });
   const fitting = drawn.nodes.filter(fits);
   const since = wallMs();
-  const cuts = losesUnsynced && servers ? await cutPowerOfServers(cluster, fitting) : null;
-  const pids = cuts?.pids ?? (await perform(cluster, fitting, request));
+  const cuts = losesUnsynced ? await manager.cutPower(fitting) : null;
+  const pids = cuts?.pids ?? (await perform(manager, fitting, request));
   await stopIdleProxy(cluster);
   if (action === 'kill' || action === 'stop') await confirmAddresses(cluster.paths, fitting);
   // Ask again for the removed nodes, because no node may have been running to answer the first time.
@@ -145,19 +137,19 @@ async function selectAndAct(cluster: Cluster, request: ActionRequest): Promise<A
 }
 
 async function perform(
-  cluster: Cluster,
+  manager: NodeManager,
   nodes: readonly string[],
-  { action, signal, timeoutMs, losesUnsynced = false }: ActionRequest,
+  { action, signal, timeoutMs }: ActionRequest,
 ): Promise<ReadonlyMap<string, number>> {
-  if (action === 'start') return startAll(cluster, nodes, timeoutMs);
+  const { cluster } = manager;
+  if (action === 'start') return startAll(manager, nodes, timeoutMs);
   if (action === 'stop') return stopInOrder(cluster, nodes, timeoutMs);
   if (action === 'restart') {
     await stopInOrder(cluster, nodes, timeoutMs);
-    return startAll(cluster, nodes, timeoutMs);
+    return startAll(manager, nodes, timeoutMs);
   }
   const act = {
-    kill: (node: string) =>
-      losesUnsynced ? cutPower(cluster, node) : killNode(cluster, node, signal),
+    kill: (node: string) => killNode(cluster, node, signal),
     pause: (node: string) => pauseNode(cluster, node),
     resume: (node: string) => resumeNode(cluster, node),
   }[action];
@@ -166,18 +158,15 @@ async function perform(
 
 /** Starts the nodes, and then what needs them: applications and the Redis gateway. */
 async function startAll(
-  cluster: Cluster,
+  manager: NodeManager,
   names: readonly string[],
   timeoutMs: number,
 ): Promise<ReadonlyMap<string, number>> {
+  const { cluster } = manager;
   const nodes = names.filter((name) => cluster.nodes.includes(name));
-  const applications = nodes.filter((node) => serviceOf(cluster, node)?.isApplication);
-  const others = nodes.filter((node) => !applications.includes(node));
-  const pids = new Map(others.length === 0 ? [] : await bringUp(cluster, others, timeoutMs));
-  if (applications.length > 0) {
-    await waitForBackends(cluster, { timeoutMs });
-    for (const [node, pid] of await bringUp(cluster, applications, timeoutMs)) pids.set(node, pid);
-  }
+  const pids = new Map<string, number>();
+  for await (const group of manager.groupsToStart(nodes, 'restart', { timeoutMs }))
+    for (const [node, pid] of await bringUp(manager, group, timeoutMs)) pids.set(node, pid);
   for (const name of names.filter((each) => !nodes.includes(each))) {
     const gateway = await resumeGateway(cluster);
     if (gateway !== null) pids.set(name, gateway.pid);

@@ -1,8 +1,7 @@
 // Starts, signals and waits for the processes of one node. Signals go only to the process recorded in
 // the pid file (pid and start time) and, for a server of the user, to those that it has started.
 
-import { randomUUID } from 'node:crypto';
-import { existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
+import { mkdirSync, rmSync } from 'node:fs';
 import { constants } from 'node:os';
 import type { NodeId } from '../../../core/model/ids.ts';
 import { writeFileWhole } from '../../../foundation/atomic-files.ts';
@@ -12,11 +11,9 @@ import { ownEnvironment } from '../../../foundation/package.ts';
 import { wallMs } from '../../../foundation/real-time.ts';
 import type { Cluster } from '../cluster.ts';
 import { waitUntil } from '../wait-until.ts';
-import { type LaunchOptions, spawnDetached, spawnMonitored } from './child-process.ts';
+import { spawnDetached } from './child-process.ts';
 import { programOf } from './known-bugs.ts';
 import {
-  descriptorMark,
-  markVariable,
   nodeArguments,
   type PidRecord,
   type ProcessCondition,
@@ -67,59 +64,20 @@ export async function spawnNode(
   return recordOrKill(paths, { ...identify(pid, node, paths), startedAt: wallMs() });
 }
 
-/**
- * Starts a user's server. Nothing in its command line marks it as a node, so it is held back until its pid
- * file is written, where the reaper finds it if this command dies. `prepare` runs before it is released.
- */
-export async function spawnServer(
-  cluster: ClusterPaths,
-  node: string,
-  { stopSignal, ...launch }: LaunchOptions & { readonly stopSignal?: string | undefined },
-  prepare: () => Promise<void>,
-): Promise<PidRecord> {
-  const paths = preparePaths(cluster, node);
-  const logOffset = statSync(paths.log, { throwIfNoEntry: false })?.size ?? 0;
-  const mark = randomUUID();
-  const env = { ...launch.env, [markVariable]: mark };
-  const child = await spawnMonitored({ ...launch, env }, paths);
-  if (child === null) throw spawnFailed(node, paths.log);
-  let mayStart = false;
-  try {
-    const monitor = identify(child.monitorPid, node, paths);
-    const marks = [`${markVariable}=${mark}`, ...descriptorMark(child.pid)];
-    const record = await recordOrKill(paths, {
-      ...identify(child.pid, node, paths),
-      startedAt: wallMs(),
-      isGroup: true,
-      server: { monitor, marks, logOffset, directory: paths.root, stopSignal },
-    });
-    await prepare().catch(async (cause: unknown) => {
-      await killProcess(record);
-      throw cause;
-    });
-    // Let the server start only if cluster.json still exists. The cleanup process (the reaper) deletes that
-    // file before it reads the pid files, so it may have missed this server.
-    mayStart = existsSync(cluster.clusterFile);
-    return record;
-  } finally {
-    child.open(mayStart);
-  }
-}
-
-function preparePaths(cluster: ClusterPaths, node: string): NodePaths {
+export function preparePaths(cluster: ClusterPaths, node: string): NodePaths {
   const paths = nodePaths(cluster, node);
   mkdirSync(paths.root, { recursive: true, mode: 0o700 });
   for (const old of [paths.exit, paths.exitStatus, paths.lastAction]) rmSync(old, { force: true });
   return paths;
 }
 
-function identify(pid: number | null, node: string, paths: NodePaths): ProcessId {
+export function identify(pid: number | null, node: string, paths: NodePaths): ProcessId {
   const startTime = pid === null ? null : processFacts(pid).startTime;
   if (pid === null || startTime === null) throw spawnFailed(node, paths.log);
   return { pid, startTime };
 }
 
-async function recordOrKill(paths: NodePaths, record: PidRecord): Promise<PidRecord> {
+export async function recordOrKill(paths: NodePaths, record: PidRecord): Promise<PidRecord> {
   try {
     writePidRecord(paths, record);
     return record;
@@ -223,7 +181,7 @@ export async function waitForCondition(
   return (await waitUntil({ ask, everyMs: pollMs, timeoutMs })) !== null;
 }
 
-function spawnFailed(node: string, log: string): DsysError {
+export function spawnFailed(node: string, log: string): DsysError {
   return new DsysError({
     code: 'start-failed',
     message: `could not start the process of ${node}`,

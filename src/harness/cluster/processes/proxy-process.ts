@@ -26,7 +26,7 @@ import { nodesOfService, serviceOf, upstreamOf } from '../services/layout.ts';
 import type { NodePort } from '../services/placeholders.ts';
 import { waitUntil } from '../wait-until.ts';
 import { lastLines } from './logs.ts';
-import { killProcess, liveProcess, signalProcess } from './node-process.ts';
+import { isRunning, killProcess, liveProcess, signalProcess } from './node-process.ts';
 import { hasEnded, type PidRecord, readPidRecord, readSeenFaults } from './processes.ts';
 import { startSidecar } from './sidecar.ts';
 
@@ -290,6 +290,11 @@ function isIdle({ paths, nodes, file }: Proxied): boolean {
   return nodes.every(
     (node) => liveProcess(paths, file ? processOf({ file }, node) : node) === null,
   );
+}
+
+/** Is the process that represents the node running? False while it is paused. */
+export function isServing(cluster: Cluster, node: string): boolean {
+  return isRunning(cluster.paths, processOf(cluster, node));
 }
 
 /** Returns the name of the process that represents a node. For an upstream server, that is the proxy. */

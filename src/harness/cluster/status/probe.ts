@@ -2,8 +2,7 @@
 
 import type { NodeStatus } from '../../../core/model/status.ts';
 import type { ControlState, Db, NodeAnswer } from '../../../database/client/api.ts';
-import { can, expectCapability } from '../../../database/client/capabilities.ts';
-import { disagreement } from '../../../database/client/pbft/reply-quorum.ts';
+import { can } from '../../../database/client/capabilities.ts';
 import type { EtcdStatus } from '../../../database/etcd/statuses.ts';
 import { readDiskLoss, readRefusal, rescueAdvice } from '../../../database/faults/lost-disks.ts';
 import { readTextIfAny } from '../../../foundation/atomic-files.ts';
@@ -19,17 +18,13 @@ import { describeEffect } from '../../../foundation/faults/description.ts';
 import type { ActiveFault } from '../../../foundation/faults/file.ts';
 import { followJumps } from '../../../foundation/home/clock-file.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
-import { monotonicMs, wallMs } from '../../../foundation/real-time.ts';
-import { askRoles } from '../../servers/adapters/roles.ts';
-import { isServing, readyServers } from '../../servers/readiness.ts';
-import { serverReport } from '../../servers/server-report.ts';
-import { allClusters, type Cluster, consensusOf, kindOf, readCluster } from '../cluster.ts';
-import { withConnection, withRunningNodes } from '../connection.ts';
-import { diagnosed } from '../faults/cluster-facts.ts';
+import { wallMs } from '../../../foundation/real-time.ts';
+import { allClusters, type Cluster, consensusOf, kindOf } from '../cluster.ts';
+import { withRunningNodes } from '../connection.ts';
 import { areCut, networkMark } from '../faults/fault-effects.ts';
 import { faultWarnings, warningMark } from '../faults/fault-warnings.ts';
 import { activeFaults, faultReport, faultsIfReadable } from '../faults/faults.ts';
-import { isAllInPlace, isOutdated, movesOf, readPlacement } from '../membership/pending-moves.ts';
+import { isOutdated } from '../membership/pending-moves.ts';
 import { bugOf } from '../processes/known-bugs.ts';
 import { lastLines } from '../processes/logs.ts';
 import { liveProcess } from '../processes/node-process.ts';
@@ -40,12 +35,10 @@ import {
   readPidRecord,
   recordedProcess,
 } from '../processes/processes.ts';
-import { hasLostProxy, processOf } from '../processes/proxy-process.ts';
+import { hasLostProxy, isServing, processOf } from '../processes/proxy-process.ts';
 import { gatewayReport } from '../processes/redis-gateway.ts';
 import { errorLines, exitOf, outputOf } from '../processes/server-exit.ts';
 import { upstreamOf } from '../services/layout.ts';
-import { lagOfLeaderAddress } from '../services/leader-address.ts';
-import { waitUntil } from '../wait-until.ts';
 import { exitReason, readableLines, reasonLines } from './failed-operations.ts';
 import { withDiskLoss } from './recovery.ts';
 import {
@@ -68,20 +61,11 @@ const crashLines = 5;
 const refusals: readonly string[] = ['unauthorized', 'protocol-mismatch'];
 
 /** Probes the cluster over a connection that is opened just for this. */
-export function probeOnce(cluster: Cluster): Promise<ClusterReport> {
-  if (!can(kindOf(cluster), 'store')) return probeCluster(cluster, null);
+export function probeStore(cluster: Cluster): Promise<ClusterReport> {
   return withRunningNodes(cluster, (db) => probeCluster(cluster, db));
 }
 
-/**
- * Builds the cluster's report. Without `db`, the nodes are a user's servers, which are asked for readiness
- * and roles.
- */
-export async function probeCluster(cluster: Cluster, db: Db | null): Promise<ClusterReport> {
-  if (db === null)
-    return serverReport(cluster, async () =>
-      reportFrom(cluster, new Map(), null, await readyServers(cluster)),
-    );
+export async function probeCluster(cluster: Cluster, db: Db): Promise<ClusterReport> {
   const [answers, control] = await Promise.all([
     askNodes(cluster, db, firstTryMs),
     askControl(cluster, db, firstTryMs),
@@ -98,7 +82,7 @@ export async function probeCluster(cluster: Cluster, db: Db | null): Promise<Clu
 /** Refuses a change of the members that could never finish. `change` completes "cannot". */
 export async function assertRepairable(cluster: Cluster, change: string): Promise<void> {
   if (readDiskLoss(cluster.paths, cluster.file) === null) return;
-  const { diskLoss } = await probeOnce(cluster);
+  const { diskLoss } = await probeStore(cluster);
   if (!diskLoss?.needsRescue) return;
   throw new DsysError({
     code: 'unavailable',
@@ -123,6 +107,11 @@ export async function reportOfResponses(
 ): Promise<ClusterReport> {
   const byName = new Map(answers.map((status) => [status.node as string, status]));
   return reportFrom(cluster, byName, await askControl(cluster, db, firstTryMs));
+}
+
+/** Builds the report for nodes that have no status. `ready` are those that count as up. */
+export function reportOfProcesses(cluster: Cluster, ready: readonly string[]): ClusterReport {
+  return reportFrom(cluster, new Map(), null, ready);
 }
 
 /** Statuses by node name. If every running node refuses this client, the refusal is thrown. */
@@ -422,104 +411,7 @@ export function clusterList(selected: string | null): ListedCluster[] {
   }));
 }
 
-// `dsys wait` waits for a condition. A cluster has converged when every node answers, every replica
-// is in place, and all replicas of a group have the same state hash at the same applied index.
-
-export const waitGoals = ['leader', 'all-up', 'converged'] as const;
-export type WaitGoal = (typeof waitGoals)[number];
-
-const pollMs = 25;
-const hashesDeadlineMs = 2000;
-
-/** Resolves to the elapsed milliseconds; rejects with `not-ready` and what is missing. */
-export async function waitForGoal(
-  cluster: Cluster,
-  goal: WaitGoal,
-  timeoutMs: number,
-): Promise<number> {
-  const startedAt = monotonicMs();
-  const wait = async (look: (now: Cluster) => Promise<Lack>): Promise<number> => {
-    let lack: Lack = { missing: '' };
-    const ask = async (): Promise<true | null> => {
-      // Reads cluster.json each time, because members may change.
-      lack = await look(readCluster(cluster.paths));
-      return lack.missing === '' || null;
-    };
-    if ((await waitUntil({ ask, everyMs: pollMs, timeoutMs })) !== null) {
-      return monotonicMs() - startedAt;
-    }
-    const { missing } = lack;
-    const late = new DsysError({
-      code: 'not-ready',
-      message: `--for ${goal}: not reached after ${timeoutMs / 1000} s: ${missing}`,
-      hint: advice`see ${dsys`status`}; --timeout waits longer`,
-      libraryWording: {
-        message: `waitFor('${goal}'): not reached after ${timeoutMs / 1000} s: ${missing}`,
-        hint: 'a larger timeoutMs waits longer',
-      },
-      details: { goal, ...lack },
-    });
-    throw diagnosed(cluster, late);
-  };
-  const kind = kindOf(cluster);
-  if (goal === 'leader' && !can(kind, 'store')) return wait((now) => missingLeader(now));
-  if (goal === 'all-up' && !can(kind, 'store')) return wait((now) => nodesNotUp(now, null));
-  return withConnection(cluster, (db) => wait((now) => missingFor[goal](now, db)));
-}
-
-interface Lack {
-  /** Empty when the goal is reached. */
-  readonly missing: string;
-  /** Set if only these nodes keep the goal from being reached. */
-  readonly nodes?: readonly string[];
-}
-
-async function missingLeader(cluster: Cluster): Promise<Lack> {
-  const leaders =
-    (await askRoles(cluster))?.leaders ??
-    [await findLeader(cluster)].filter((node) => node !== null);
-  if (leaders.length === 0) return { missing: 'no node leads' };
-  return { missing: lagOfLeaderAddress(cluster, leaders) ?? '' };
-}
-
-async function nodesNotUp(cluster: Cluster, db: Db | null): Promise<Lack> {
-  const { nodes } = await probeCluster(cluster, db);
-  const others = nodes.filter((node) => node.state !== 'up');
-  const missing = others.map((node) => `${node.name} is ${node.state}`).join(', ');
-  return { missing, nodes: others.map(({ name }) => name) };
-}
-
-type Missing = (cluster: Cluster, db: Db) => Promise<Lack>;
-
-const missingFor: Readonly<Record<WaitGoal, Missing>> = {
-  leader: async (cluster, db) => {
-    const { consensus, data } = await probeCluster(cluster, db);
-    if (consensus.control.leader === null) return { missing: 'the control group has no leader' };
-    return {
-      missing: data.unavailable === 0 ? '' : `${data.unavailable} partitions are unavailable`,
-    };
-  },
-  'all-up': nodesNotUp,
-  converged: async (cluster, db) => {
-    const down = await nodesNotUp(cluster, db);
-    if (down.missing !== '') return down;
-    const moving = await stillMoving(db);
-    if (moving !== '') return { missing: moving };
-    return { missing: disagreement(await db.hashes({ timeoutMs: hashesDeadlineMs })) };
-  },
-};
-
-async function stillMoving(db: Db): Promise<string> {
-  const { row, views } = await readPlacement(db);
-  if (isAllInPlace(row, views)) return '';
-  const { remaining, surplus } = movesOf(row, views);
-  return `${remaining} replicas are still to be added and ${surplus} to be removed`;
-}
-
 export async function findLeader(cluster: Cluster): Promise<string | null> {
-  const roles = await askRoles(cluster);
-  if (roles !== null) return roles.leaders[0] ?? null;
-  expectCapability(kindOf(cluster), 'roles');
-  const report = await probeOnce(cluster);
+  const report = await probeStore(cluster);
   return report.consensus.control.leader;
 }

@@ -5,10 +5,10 @@ import { DsysError } from '../../../foundation/errors.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { areCut } from '../../cluster/faults/fault-effects.ts';
 import { faultsIfReadable } from '../../cluster/faults/faults.ts';
+import { isServing } from '../../cluster/processes/proxy-process.ts';
 import { lagOfLeaderAddress } from '../../cluster/services/leader-address.ts';
 import { type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
 import { serversOf } from '../endpoints.ts';
-import { isServing } from '../readiness.ts';
 import { type LoadedAdapter, withAdapter } from './adapter-thread.ts';
 import { AdapterConnection, adaptedNodes } from './connection.ts';
 

@@ -3,8 +3,8 @@
 
 import type { Service } from '../../../foundation/wire/server-facts.ts';
 import type { ClusterEvent } from '../../cluster/events.ts';
+import type { Loss } from '../../cluster/nodes/node-manager.ts';
 import { nodesOfService } from '../../cluster/services/layout.ts';
-import type { Loss } from './undo-log.ts';
 
 interface NodeLoss extends Loss {
   readonly node: string;

@@ -7,21 +7,16 @@ import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { withStartLock } from '../../cluster/lock-files.ts';
+import type { Loss, PowerCuts } from '../../cluster/nodes/node-manager.ts';
 import { killNode } from '../../cluster/processes/node-process.ts';
 import { dataDirectory } from '../endpoints.ts';
 import {
   applyUndoLogs,
   deleteSyncMark,
   deleteUndoLogs,
-  type Loss,
   readProblem,
   type UndoPlace,
 } from './undo-log.ts';
-
-export interface PowerCuts {
-  readonly pids: ReadonlyMap<string, number>;
-  readonly losses: ReadonlyMap<string, Loss>;
-}
 
 export function undoPlaceOf(cluster: Cluster, node: string): UndoPlace {
   const { root } = nodePaths(cluster.paths, node);

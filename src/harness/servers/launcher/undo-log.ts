@@ -21,6 +21,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import type { Loss } from '../../cluster/nodes/node-manager.ts';
 
 export interface UndoPlace {
   /** The node's directory. */
@@ -29,22 +30,6 @@ export interface UndoPlace {
   readonly logs: string;
   /** The file in which the launcher says why the logs cannot be trusted. */
   readonly problem: string;
-}
-
-/** What a power cut has taken from a node. Paths are relative to its directory. */
-export interface Loss {
-  /** The bytes that were cut off or have changed back. */
-  readonly droppedBytes: number;
-  /** The same for each file that has lost any. */
-  readonly droppedByFile: Readonly<Record<string, number>>;
-  /** The files that were kept because the server can write to them through memory. */
-  readonly mappedFiles: readonly string[];
-  /** The files that were kept without a sync, because they have replaced others. */
-  readonly renamedFiles: readonly string[];
-  /** False if the server has written no file of its directory since it started. */
-  readonly hasWritten: boolean;
-  /** False if it has synced none of them since it became ready. */
-  readonly hasSynced: boolean;
 }
 
 /** `Record` in undo-log.c. The old bytes follow it in the log, at `position`. */

@@ -1,7 +1,10 @@
 // Tests what `up` waits for if every node already has a process.
 
 import { describe, expect, it } from 'vitest';
-import { assertEnoughRun, missingIn } from '../../../../src/harness/cluster/lifecycle/start.ts';
+import {
+  assertEnoughRun,
+  missingIn,
+} from '../../../../src/harness/cluster/nodes/store-readiness.ts';
 import { clusterReport } from '../../../../src/harness/cluster/status/report.ts';
 import { cluster, names, nodeReport, status } from '../status/report-facts.ts';
 

@@ -11,10 +11,10 @@ import {
   killProcess,
   pauseNode,
   resumeNode,
-  spawnServer,
   stopNode,
 } from '../../../../src/harness/cluster/processes/node-process.ts';
 import { processFacts } from '../../../../src/harness/cluster/processes/processes.ts';
+import { spawnServer } from '../../../../src/harness/servers/server-program.ts';
 import { eventually } from '../../../commands/lab.ts';
 
 /** Appends its pid to the file of the node, and stays. */

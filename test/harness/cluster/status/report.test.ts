@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { groupId, logIndex, nodeId, term } from '../../../../src/core/model/ids.ts';
 import type { NodeStatus, PeerStatus } from '../../../../src/core/model/status.ts';
-import { Readiness } from '../../../../src/harness/cluster/lifecycle/start.ts';
+import { Readiness } from '../../../../src/harness/cluster/nodes/store-readiness.ts';
 import { clusterReport, type NodeState } from '../../../../src/harness/cluster/status/report.ts';
 import { statusLines } from '../../../../src/ui/terminal/status-view.ts';
 import { plain } from '../../../../src/ui/terminal/text.ts';

@@ -1,0 +1,62 @@
+// The errors for a server of the user that does not start, or does not become ready.
+
+import { DsysError } from '../../foundation/errors.ts';
+import { nodePaths } from '../../foundation/home/home.ts';
+import type { Cluster } from '../cluster/cluster.ts';
+import {
+  errorLines,
+  exitOf,
+  outputOf,
+  waitForExitStatus,
+} from '../cluster/processes/server-exit.ts';
+import { serviceOf } from '../cluster/services/layout.ts';
+import { host } from '../cluster/services/placeholders.ts';
+import { launcherHint } from './launcher/installation.ts';
+
+/** Why a node is not ready. */
+export interface Obstacle {
+  readonly node: string;
+  /** What the message begins with. Default: the node. */
+  readonly subject?: string;
+  readonly what: string;
+  readonly hint: string;
+  /** True if waiting longer will not help. */
+  readonly isFinal?: boolean;
+}
+
+/** The hint for a node that does not listen at the port that dsys has chosen. */
+export function usePort(cluster: Cluster, node: string): string {
+  return serviceOf(cluster, node)?.isApplication
+    ? `let the application listen at ${host} and $PORT`
+    : `let the server listen at ${host} and {port} or $DSYS_PORT`;
+}
+
+/** Describes why a server exited while it was starting. */
+export async function earlyEnd(cluster: Cluster, node: string): Promise<Obstacle> {
+  const files = nodePaths(cluster.paths, node);
+  await waitForExitStatus(files);
+  const lines = outputOf(files);
+  // The prefix `dsys: ` comes from the shell that starts the server, which runs under that name
+  // (child-process.ts).
+  if (lines.at(-1)?.startsWith('dsys: '))
+    return {
+      node,
+      what: `did not start: cannot execute ${serviceOf(cluster, node)?.command[0]}`,
+      hint: 'name a program on PATH or an executable file (./server), then its arguments',
+    };
+  const hint = lines.some((line) => /address (already )?in use/i.test(line))
+    ? usePort(cluster, node)
+    : (launcherHint(lines) ?? 'fix what its log says; a server must stay in the foreground');
+  return { node, what: `${exitOf(files).text} before the cluster was ready`, hint };
+}
+
+export function startFailure(
+  { paths }: Cluster,
+  code: 'start-failed' | 'not-ready',
+  { node, subject = node, what, hint }: Obstacle,
+): DsysError {
+  const lines = errorLines(outputOf(nodePaths(paths, node)));
+  const log = [lines.length === 0 ? 'its log is empty' : 'from its log:', ...lines];
+  const message = `${subject} ${what}\n  ${log.join('\n    ')}`;
+  return new DsysError({ code, message, hint, details: { node, lastLines: lines } });
+}
