@@ -57,7 +57,7 @@ export default class Explain extends DsysCommand<typeof Explain> {
 
 async function explanationOf(subject: string, name: string | undefined): Promise<Explanation> {
   const { explainRun } = await import('../src/harness/explain/explain-run.ts');
-  const { explain } = await import('../src/harness/cluster/status/explain.ts');
+  const { explain } = await import('../src/harness/inspection/explain-key.ts');
   return (await explainRun(subject, name)) ?? explain(await openCluster(name), subject);
 }
 

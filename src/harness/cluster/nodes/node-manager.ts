@@ -3,7 +3,7 @@
 
 import type { Cluster } from '../cluster.ts';
 import type { PidRecord } from '../processes/processes.ts';
-import { Tail } from '../processes/tail.ts';
+import type { Tail } from '../processes/tail.ts';
 import type { ClusterReport } from '../status/report.ts';
 import type { WaitLimit, WaitProgress } from '../wait-until.ts';
 
