@@ -42,10 +42,7 @@ abstract class StoreNodes implements NodeManager {
 
   abstract spawn(node: string): Promise<PidRecord>;
   abstract waitUntilBack(started: readonly StartedNode[], limit: WaitLimit): Promise<void>;
-  protected abstract waitUntilStarted(
-    started: readonly StartedNode[],
-    limit: WaitLimit,
-  ): Promise<void>;
+  abstract waitUntilStarted(started: readonly StartedNode[], limit: WaitLimit): Promise<void>;
 
   async *groupsToStart(nodes: readonly string[]): AsyncIterable<readonly string[]> {
     if (nodes.length > 0) yield nodes;
@@ -91,7 +88,7 @@ class DsysNodes extends StoreNodes {
     await waitUntilResponding(this.cluster, started, limit.timeoutMs);
   }
 
-  protected waitUntilStarted(started: readonly StartedNode[], limit: WaitLimit): Promise<void> {
+  waitUntilStarted(started: readonly StartedNode[], limit: WaitLimit): Promise<void> {
     return waitUntilListening(this.cluster, started, limit);
   }
 }
@@ -112,7 +109,7 @@ class EtcdNodes extends StoreNodes {
   }
 
   /** The proxy listens for them, so they only have to run. */
-  protected async waitUntilStarted(started: readonly StartedNode[]): Promise<void> {
+  async waitUntilStarted(started: readonly StartedNode[]): Promise<void> {
     assertAlive(this.cluster, started);
   }
 }
