@@ -56,7 +56,7 @@ export default class Explain extends DsysCommand<typeof Explain> {
 }
 
 async function explanationOf(subject: string, name: string | undefined): Promise<Explanation> {
-  const { explainRun } = await import('../src/harness/explain/explain-run.ts');
+  const { explainRun } = await import('../src/harness/explain/explain.ts');
   const { explain } = await import('../src/harness/inspection/explain-key.ts');
   return (await explainRun(subject, name)) ?? explain(await openCluster(name), subject);
 }
