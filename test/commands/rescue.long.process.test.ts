@@ -74,6 +74,18 @@ test('nodes whose directories are deleted while they run can still be saved and 
   expect(await outputOf('status')).toContain('dsys snapshot save rescued --from node1');
 });
 
+test('the hints start a stopped node before a replacement that needs it', async () => {
+  await up('--nodes 4 --partitions 8');
+  await dsys('wait --for converged --timeout 2m');
+  await destroy('node3');
+  await outputOf('start node3');
+  await dsys('stop node4');
+  for (const line of ['status', 'replace node3 --timeout 3s']) {
+    const output = await outputOf(line);
+    expect(/dsys (start|replace|leave) \w+/.exec(output)?.[0], output).toBe('dsys start node4');
+  }
+});
+
 test('every hint leads to the rescue, and the last disk gives a new cluster', async () => {
   await up('--partitions 4 --conflicts siblings');
   await using db = await connect({ home: lab.home });

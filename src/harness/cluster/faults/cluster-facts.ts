@@ -3,9 +3,9 @@
 
 import { can } from '../../../database/client/capabilities.ts';
 import type { ClusterFacts, ProcessState } from '../../../database/faults/blame.ts';
-import { diagnose } from '../../../database/faults/diagnosis.ts';
+import { diagnose, inOrder, processSteps } from '../../../database/faults/diagnosis.ts';
 import { readDiskLoss } from '../../../database/faults/lost-disks.ts';
-import { DsysError } from '../../../foundation/errors.ts';
+import { type Advice, advice, DsysError } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import { type Cluster, kindOf, readCluster } from '../cluster.ts';
 import { readExitRecord, readPidRecord, recordedProcess } from '../processes/processes.ts';
@@ -48,6 +48,15 @@ export function diagnosed({ paths }: Pick<Cluster, 'paths'>, cause: unknown): un
     if (unreadable instanceof DsysError) return cause;
     throw unreadable;
   }
+}
+
+/** The hint for an unfinished move of replicas. Waiting alone may not help while other nodes are down. */
+export function keepWaitingAdvice(cluster: Cluster, command: Advice, leaving = ''): Advice {
+  const facts = clusterFacts(cluster);
+  const needed = cluster.nodes.filter(
+    (node) => node !== leaving && !facts.diskLoss?.lost.includes(node),
+  );
+  return inOrder([...processSteps(facts, needed), advice`keep waiting: ${command}`]);
 }
 
 export async function withDiagnosis<Result>(

@@ -2,11 +2,12 @@
 // replication factor then moves data, which the command can wait for.
 
 import { expectCapability } from '../../../database/client/capabilities.ts';
-import { advice, dsys } from '../../../foundation/errors.ts';
+import { dsys } from '../../../foundation/errors.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
 import { type Cluster, changeCluster, kindOf } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
 import { recordEvent } from '../events.ts';
+import { keepWaitingAdvice } from '../faults/cluster-facts.ts';
 import type { WaitLimit, WaitProgress } from '../wait-until.ts';
 import {
   isAllInPlace,
@@ -70,7 +71,7 @@ export async function configureCluster(
     if (state === null)
       throw waitFailed(limit, {
         message: 'the settings are applied, but replicas are still moving',
-        hint: advice`keep waiting: ${dsys`wait --for converged --timeout 5m`}`,
+        hint: keepWaitingAdvice(cluster, dsys`wait --for converged --timeout 5m`),
       });
     const previous = settingsOf(before.row.settings);
     const current = settingsOf(state.row.settings);

@@ -43,6 +43,7 @@ import {
 } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
 import { recordEvent } from '../events.ts';
+import { keepWaitingAdvice } from '../faults/cluster-facts.ts';
 import { isTargetWord } from '../faults/target.ts';
 import { bringUp } from '../lifecycle/start.ts';
 import { isMemberLocked, lockMember, withMembersLock } from '../lock-files.ts';
@@ -204,7 +205,10 @@ async function waitInPlace(
   const { moved, total } = moves;
   throw waitFailed(limit, {
     message: `${name} has ${moved} of its ${total} replicas, and the move continues`,
-    hint: advice`keep waiting: ${dsys`join ${name} --timeout 5m`}, or ${dsys`wait --for converged`}`,
+    hint: keepWaitingAdvice(
+      cluster,
+      advice`${dsys`join ${name} --timeout 5m`}, or ${dsys`wait --for converged`}`,
+    ),
   });
 }
 

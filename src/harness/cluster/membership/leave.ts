@@ -18,6 +18,7 @@ import { decodeLogRecord } from '../../../foundation/wire/entry.ts';
 import { type Cluster, changeCluster, kindOf, readCluster } from '../cluster.ts';
 import { withConnection, withRunningNodes } from '../connection.ts';
 import { recordEvent } from '../events.ts';
+import { keepWaitingAdvice } from '../faults/cluster-facts.ts';
 import { endFaultsOf } from '../faults/faults.ts';
 import { type SelectedMember, selectMember } from '../faults/target.ts';
 import { portsOf } from '../lifecycle/start.ts';
@@ -151,7 +152,11 @@ async function depart(
   }
   throw waitFailed(limit, {
     message: `${total - left} of ${total} groups have moved away from ${node}, and the move continues`,
-    hint: advice`keep waiting: ${dsys`leave ${node} --timeout 5m`}; ${dsys`status`} shows the progress`,
+    hint: keepWaitingAdvice(
+      cluster,
+      advice`${dsys`leave ${node} --timeout 5m`}; ${dsys`status`} shows the progress`,
+      node,
+    ),
   });
 }
 

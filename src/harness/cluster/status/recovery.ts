@@ -60,8 +60,9 @@ export function withDiskLoss(
     ? groupViews(answers, report.cluster.partitions + 1).map(({ voters }) => voters)
     : [loss.members];
   const needsRescue = groups.some((voters) => hasLostQuorum(loss, voters));
-  // A node that refuses its disk suggests `dsys replace`, because it knows nothing of the other disks.
-  const isReplaceable = !needsRescue && !mayHaveLostQuorum(loss) && canReplaceNodes(loss);
+  // A node that refuses its disk suggests `dsys replace`, because it knows nothing of the other nodes.
+  const isReplaceable =
+    haveAllResponded && !needsRescue && !mayHaveLostQuorum(loss) && canReplaceNodes(loss);
   const nodes = report.nodes.map((node) =>
     isReplaceable || node.crash === null || !out.includes(node.name)
       ? node
