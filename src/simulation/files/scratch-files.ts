@@ -2,10 +2,9 @@
 // directory, which is removed however this process ends.
 
 import fs from 'node:fs';
-import type { Socket } from 'node:net';
 import os from 'node:os';
 import { join } from 'node:path';
-import { spawnCleaner } from '../../foundation/cleaner.ts';
+import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
 import { outside } from '../guest/guest.ts';
 
 /** Read now, because a simulated program may change the variable TMPDIR. */
@@ -21,10 +20,5 @@ export function createScratchPath(): string {
 }
 
 function createDirectory(): string {
-  const path = fs.realpathSync(fs.mkdtempSync(join(parent, 'dsys-scratch-')));
-  const cleaner = spawnCleaner(path);
-  cleaner.on('error', () => process.once('exit', () => fs.rmSync(path, { recursive: true })));
-  cleaner.unref();
-  (cleaner.stdin as Socket).unref();
-  return path;
+  return fs.realpathSync(new TemporaryDirectory(join(parent, 'dsys-scratch-')).path);
 }

@@ -2,12 +2,11 @@
 // however it ends. PostgreSQL refuses to run as root, so under root its programs run as `nobody`.
 
 import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
-import { lchownSync, mkdtempSync, statSync } from 'node:fs';
+import { lchownSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
-import { spawnCleaner } from '../../foundation/cleaner.ts';
 import { DsysError } from '../../foundation/errors.ts';
+import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
 
 const nobody = 65_534;
 /** The path of a Unix socket has at most 107 bytes, and the rest of it takes about 40. */
@@ -16,12 +15,10 @@ const parentLengthMax = 60;
 export class PrivateDirectory {
   readonly path: string;
   readonly #user = process.getuid?.() === 0 ? { uid: nobody, gid: nobody } : null;
-  /** The server's programs inherit its input, so it waits until none of them can write any more. */
-  readonly #cleaner: ChildProcess;
+  readonly #directory = this.#create();
 
   constructor() {
-    this.path = this.#create();
-    this.#cleaner = spawnCleaner(this.path);
+    this.path = this.#directory.path;
     this.handOver(this.path);
   }
 
@@ -38,24 +35,22 @@ export class PrivateDirectory {
       env: { PATH: process.env.PATH, LD_LIBRARY_PATH: process.env.LD_LIBRARY_PATH, ...env },
       // A separate session keeps Ctrl-C away, so that the program ends in order when its input is closed.
       detached: true,
-      stdio: ['pipe', 'pipe', 'pipe', this.#cleaner.stdin],
+      stdio: ['pipe', 'pipe', 'pipe', this.#directory.keepAlive],
     });
   }
 
-  async remove(): Promise<void> {
-    if (this.#cleaner.exitCode !== null || this.#cleaner.signalCode !== null) return;
-    this.#cleaner.stdin?.destroy();
-    await once(this.#cleaner, 'exit');
+  remove(): Promise<void> {
+    return this.#directory.remove();
   }
 
-  #create(): string {
+  #create(): TemporaryDirectory {
     const given = resolve(tmpdir());
     // Other characters have a meaning in LD_PRELOAD, in URLs, or in PostgreSQL's list of socket directories.
     const isPlain = /^[\w./-]+$/.test(given) && given.length <= parentLengthMax;
     let parent = given;
     try {
       if (!isPlain || (this.#user !== null && !isOpenToOthers(given))) parent = '/tmp';
-      return mkdtempSync(join(parent, 'dsys-postgres-'));
+      return new TemporaryDirectory(join(parent, 'dsys-postgres-'));
     } catch (cause) {
       throw new DsysError({
         code: 'start-failed',

@@ -3,12 +3,13 @@
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { readJsonObjectIfAny } from '../../foundation/atomic-files.ts';
 import { DsysError, type DsysErrorOptions, quoted } from '../../foundation/errors.ts';
+import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
 import type { RecordedResult, TestCall } from '../search/replay-file.ts';
 import type { StoredPlan } from '../search/stored-plan.ts';
 import { isAtPlace, type NotedPlace, notePlace } from './call-place.ts';
@@ -142,8 +143,8 @@ export async function replayInTest(
   request: ReplayRequest,
   { command, directory, signal }: Launch,
 ): Promise<RecordedResult> {
-  const folder = mkdtempSync(join(tmpdir(), 'dsys-replay-'));
-  const file = join(folder, 'response.json');
+  const folder = new TemporaryDirectory(join(tmpdir(), 'dsys-replay-'));
+  const file = join(folder.path, 'response.json');
   const words = command.length > 0 ? command : [process.execPath, ...request.caller.args];
   const { NODE_TEST_CONTEXT, ...env } = process.env;
   const child = spawn(words[0] ?? '', words.slice(1), {
@@ -160,7 +161,7 @@ export async function replayInTest(
   for (const stream of [child.stdout, child.stderr]) stream?.setEncoding('utf8').on('data', hear);
   await once(child, 'close').catch(hear);
   const response = readJsonObjectIfAny(file) as ReplayResponse | null;
-  rmSync(folder, { recursive: true, force: true });
+  await folder.remove();
   if (signal.aborted) throw new DsysError({ code: 'interrupted', message: 'interrupted' });
   if (response !== null && 'run' in response) return response.run;
   throw new DsysError(response?.error ?? notReached(request.caller, words, output));

@@ -2,12 +2,11 @@
 // go to a temporary file first. The snapshot appears only when it is complete and durable, because the user
 // may delete the cluster right afterwards.
 
-import type { ChildProcess } from 'node:child_process';
-import { createReadStream, mkdtempSync, rmSync } from 'node:fs';
+import { createReadStream } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { syncAll } from '../../../foundation/atomic-files.ts';
-import { spawnCleaner } from '../../../foundation/cleaner.ts';
+import { TemporaryDirectory } from '../../../foundation/temporary-directory.ts';
 import { isInternal } from '../../../redis/storage/effect-log.ts';
 import type { ExportedEntry } from '../../../redis/storage/export.ts';
 import { LineFile } from '../processes/line-file.ts';
@@ -15,17 +14,15 @@ import { formatEntry } from './snapshot-file.ts';
 
 export class SnapshotDraft {
   /** For temporary files. It is next to the snapshot, because a rename cannot cross file systems. */
-  readonly directory: string;
+  readonly directory: TemporaryDirectory;
   keys = 0;
   readonly #path: string;
   readonly #entries: string;
-  readonly #cleaner: ChildProcess;
 
   constructor(path: string) {
-    this.directory = mkdtempSync(`${path}.tmp-`);
+    this.directory = new TemporaryDirectory(`${path}.tmp-`);
     this.#path = path;
-    this.#entries = join(this.directory, 'entries');
-    this.#cleaner = spawnCleaner(this.directory);
+    this.#entries = join(this.directory.path, 'entries');
   }
 
   async writeEntries(entries: AsyncIterable<ExportedEntry>): Promise<void> {
@@ -41,16 +38,11 @@ export class SnapshotDraft {
   }
 
   async finish(header: string): Promise<void> {
-    const whole = join(this.directory, 'whole');
+    const whole = join(this.directory.path, 'whole');
     await writeFile(whole, `${header}\n`, { mode: 0o644 });
     await writeFile(whole, createReadStream(this.#entries), { flag: 'a' });
     await syncAll([whole]);
     await rename(whole, this.#path);
     await syncAll([dirname(this.#path)]);
-  }
-
-  remove(): void {
-    rmSync(this.directory, { recursive: true, force: true });
-    this.#cleaner.stdin?.end();
   }
 }

@@ -70,11 +70,15 @@ export async function saveSnapshot(
     let rescue: RescueReport | undefined;
     if (survivors === null) await withConnection(cluster, (db) => write(exportEntries(db)));
     else
-      rescue = await rescueEntries(cluster, { from: survivors, scratch: draft.directory }, write);
+      rescue = await rescueEntries(
+        cluster,
+        { from: survivors, scratch: draft.directory.path },
+        write,
+      );
     await draft.finish(formatHeader(headerOf(cluster, draft.keys), rescue));
     return { snapshot: await describe(name), rescue };
   } finally {
-    draft.remove();
+    await draft.directory.remove();
   }
 }
 

@@ -1,14 +1,12 @@
 // The workers of one call of `simulate`. Each first runs the test without faults, which fills the caches of
 // its packages as in the search's own process, and shows that the test does the same there.
 
-import type { ChildProcess } from 'node:child_process';
-import { once } from 'node:events';
-import { mkdtempSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { spawnCleaner } from '../../../foundation/cleaner.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
+import { TemporaryDirectory } from '../../../foundation/temporary-directory.ts';
 import { UseLog } from '../../guest/leftover-state.ts';
 import { notDeterministic } from '../../search/repetition.ts';
 import type { TestCall } from '../../search/replay-file.ts';
@@ -32,7 +30,7 @@ const differenceHint =
   'such as a random name or the time, or set workers: 1';
 
 export class Workers {
-  readonly #cleaner: ChildProcess;
+  readonly #directory: TemporaryDirectory;
   readonly #pool: WorkerPool<ProgramPlan, SentResult>;
   readonly #startMs = monotonicMs();
   /** The run without faults in this process, and how long it has taken. */
@@ -40,9 +38,9 @@ export class Workers {
 
   constructor(count: number, caller: TestCall, baseline: ProgramPlan) {
     const parent = tmpdir().length > parentLengthMax ? '/tmp' : tmpdir();
-    const folder = mkdtempSync(join(parent, 'dsys-workers-'));
+    this.#directory = new TemporaryDirectory(join(parent, 'dsys-workers-'));
+    const folder = this.#directory.path;
     const request: WorkerRequest = { caller, earlier: earlierCalls() };
-    this.#cleaner = spawnCleaner(folder);
     writeFileSync(join(folder, requestFile), JSON.stringify(request));
     let started = 0;
     this.#pool = new WorkerPool(count, () =>
@@ -69,9 +67,7 @@ export class Workers {
 
   async close(): Promise<void> {
     await this.#pool.close();
-    if (this.#cleaner.exitCode !== null || this.#cleaner.signalCode !== null) return;
-    this.#cleaner.stdin?.destroy();
-    await once(this.#cleaner, 'exit');
+    await this.#directory.remove();
   }
 
   #start(

@@ -12,11 +12,11 @@ import {
   readdirSync,
   readFileSync,
   renameSync,
-  rmSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, relative } from 'node:path';
+import { TemporaryDirectory } from '../../../foundation/temporary-directory.ts';
 import { nodeModule, realProcess } from '../modules/node-module.ts';
 import { remembered } from '../modules/remembered.ts';
 import type { Project } from './projects.ts';
@@ -98,10 +98,10 @@ function sharedOutput(project: Project, compiler: Compiler, outsider: string | n
 
 /** Compiles the project, or else `outsider`, a file that the project does not include. */
 function compile(project: Project, compiler: Compiler, outsider: string | null): Output {
-  const folder = mkdtempSync(join(tmpdir(), 'dsys-tsc-'));
+  const folder = new TemporaryDirectory(join(tmpdir(), 'dsys-tsc-'));
   try {
-    const outDir = join(folder, 'out');
-    const config = outsider === null ? project.path : writeConfig(folder, project, outsider);
+    const outDir = join(folder.path, 'out');
+    const config = outsider === null ? project.path : writeConfig(folder.path, project, outsider);
     const flags = Object.entries({ project: config, outDir, ...overrides(project, compiler) });
     const args = [compiler.script, ...flags.flatMap(([name, value]) => [`--${name}`, `${value}`])];
     // NODE_OPTIONS could load a debugger or a loader, such as that of dsys, into the compiler.
@@ -119,7 +119,7 @@ function compile(project: Project, compiler: Compiler, outsider: string | null):
     const files = written.filter(([name]) => !broken.has(name.replace(/js$/, 'ts')));
     return { files: Object.fromEntries(files), messages: said.split('\n', 5).join('\n') };
   } finally {
-    rmSync(folder, { recursive: true, force: true });
+    void folder.remove();
   }
 }
 

@@ -2,18 +2,17 @@
 // paths and decorators. It is a module of its own, so that `dsys/sim` leaves the loader of a test runner
 // alone.
 
-import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { packageRoot } from '../../../foundation/package.ts';
+import { TemporaryDirectory } from '../../../foundation/temporary-directory.ts';
 import { nodeModule } from '../modules/node-module.ts';
 import { shareOutputIn } from './compiler.ts';
 import { hostModule, toCommonJs } from './host-modules.ts';
 import { locateAlias, locateTyped } from './projects.ts';
 
-const folder = mkdtempSync(join(tmpdir(), 'dsys-register-'));
-process.once('exit', () => rmSync(folder, { recursive: true, force: true }));
+const folder = new TemporaryDirectory(join(tmpdir(), 'dsys-register-')).path;
 shareOutputIn(folder);
 
 const hooks = join(packageRoot(), 'dist/src/simulation/runtime/typescript/import-hooks.js');

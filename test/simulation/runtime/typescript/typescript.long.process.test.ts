@@ -71,6 +71,16 @@ test.each([
   expect(result).toMatchObject({ stderr: '', stdout: '7,String,String,Shelf 0\n' });
 });
 
+test('dsys/register leaves no temporary directory behind after Ctrl-C', async () => {
+  const main = saveProject({ 'main.mjs': `process.kill(process.pid, 'SIGINT');` });
+  const TMPDIR = join(dirname(main), 'tmp');
+  mkdirSync(TMPDIR);
+  const options = { cwd: dirname(main), env: { ...process.env, TMPDIR } };
+  const { signal } = spawnSync(process.execPath, ['--import', 'dsys/register', main], options);
+  expect(signal).toBe('SIGINT');
+  await expect.poll(() => readdirSync(TMPDIR), { timeout: 30_000 }).toEqual([]);
+});
+
 test('stack traces and call sites are those of the source', async () => {
   const main = saveProject({
     'src/main.ts': `const Use = (make: () => Error) => (..._: unknown[]) => print(make());
