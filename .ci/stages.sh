@@ -141,9 +141,9 @@ stage_page() {
 
 stage_programs() {
   need python3 go rustc
-  bench classic-bugs --rounds 30 --only sockets,files,redis
-  bench samples --rounds 1 --seconds 6
-  bench packages --rounds 5 --only correct/express
+  bench correctness/classic-bugs --rounds 30 --only sockets,files,redis
+  bench correctness/live-samples --rounds 1 --seconds 6
+  bench correctness/packages --rounds 5 --only correct/express
   same_traces first
   same_traces again
 }
@@ -155,14 +155,14 @@ stage_postgres() {
   cc -O2 -Wall -Wextra -Werror -fPIC -c -o /dev/null src/simulation/postgres/lockstep.c
   vitest test/peers/vitest.config.ts test/peers/postgres/
   CC=$sanitizers vitest test/peers/vitest.config.ts test/peers/postgres/lockstep
-  bench classic-bugs --rounds 10 --only postgres
+  bench correctness/classic-bugs --rounds 10 --only postgres
 }
 
 stage_launcher() {
   need cc redis-server
   cc -O2 -Wall -Wextra -Werror -pthread -o /dev/null src/harness/servers/launcher/*.c
   CC=$sanitizers vitest test/peers/vitest.config.ts test/peers/launcher/
-  bench launcher --rounds 1 --seconds 0.2
+  bench harness/launcher --rounds 1 --seconds 0.2
 }
 
 # Debian has only one version.
@@ -174,7 +174,7 @@ stage_more_postgres() {
     micromamba create -y -q -p "$work/postgres-$version" -c conda-forge "postgresql=$version"
     PATH=$work/postgres-$version/bin:$PATH vitest test/peers/vitest.config.ts test/peers/postgres/
   done
-  PATH=$work/postgres-18/bin:$PATH bench postgres --rounds 300
+  PATH=$work/postgres-18/bin:$PATH bench simulation/postgres --rounds 300
 }
 
 stage_seeds() {
@@ -187,23 +187,23 @@ stage_mutants() {
 
 stage_recipe() {
   need redis-server lsof
-  bench recipes --rounds 1 --only redis-sentinel
+  bench correctness/recipes --rounds 1 --only redis-sentinel
 }
 
 stage_torture() {
   local seed
   seed=$(.ci/simulate --print-seed)
-  bench torture --seconds 30 --seed "${CI_SEED:-1}"
-  bench command-sequences --rounds 3 --jobs 3 --seed "$seed"
+  bench correctness/torture --seconds 30 --seed "${CI_SEED:-1}"
+  bench correctness/command-sequences --rounds 3 --jobs 3 --seed "$seed"
 }
 
 stage_slow() {
   need_external_data
   need lsof python3 go rustc
   DSYS_TESTS=slow vitest test/vitest.config.ts
-  bench simulate --rounds 100
-  bench services --rounds 300
-  bench samples --rounds 4 --seconds 6
+  bench correctness/simulated-samples --rounds 100
+  bench simulation/services --rounds 300
+  bench correctness/live-samples --rounds 4 --seconds 6
 }
 
 stage_more_seeds() {
@@ -213,7 +213,7 @@ stage_more_seeds() {
 stage_more_pages() {
   need chromium
   vitest test/browser/vitest.config.ts "${page_tests[@]/#/--exclude=}"
-  bench viewer --rounds 1
+  bench harness/viewer --rounds 1
 }
 
 stage_peers() {
@@ -227,8 +227,8 @@ stage_peers() {
 
 stage_npm_packages() {
   need postgres cc
-  bench packages --rounds 10 --only postgres
-  bench packages --rounds 5 --only bugs,correct/socket-io,correct/uuid,correct/write,correct/pino,correct/password,correct/sharp,correct/better
+  bench correctness/packages --rounds 10 --only postgres
+  bench correctness/packages --rounds 5 --only bugs,correct/socket-io,correct/uuid,correct/write,correct/pino,correct/password,correct/sharp,correct/better
 }
 
 # Checks that a few seeds give exactly the same traces as in the first run, also on other versions of Node.js.
@@ -285,7 +285,7 @@ stage_recipes() {
   local copy=$work/recipes as=() drivers tests code=0
   mkdir -p "$copy/dsys" "$copy/bin"
   cp -R .oclif.manifest.json bench bin dist node_modules package.json src templates test tsconfig*.json "$copy/dsys"
-  drivers=$(node -e 'import("./dist/bench/recipes-drivers.js")
+  drivers=$(node -e 'import("./dist/bench/correctness/recipes-drivers.js")
     .then(({ projectWithDrivers }) => console.log(projectWithDrivers(process.argv[1])))' "$copy")
   if [ "$(id -u)" -eq 0 ]; then
     DSYS_TEST_DRIVERS=$drivers vitest test/peers/vitest.config.ts recipes.test -t 'as root'
@@ -300,7 +300,7 @@ stage_recipes() {
   "${as[@]}" node node_modules/vitest/vitest.mjs run --config test/peers/vitest.config.ts recipes.test \
     >"$work/recipes.log" 2>&1 &
   tests=$!
-  "${as[@]}" node dist/bench/recipes.js --no-goals --rounds 1 || code=$?
+  "${as[@]}" node dist/bench/correctness/recipes.js --no-goals --rounds 1 || code=$?
   wait "$tests" || code=$?
   counted cat "$work/recipes.log"
   return "$code"
@@ -308,11 +308,11 @@ stage_recipes() {
 
 stage_load() {
   need redis-server
-  bench put --seconds 3
-  bench failover --rounds 10
-  bench recovery --seconds 1
-  bench redis --rounds 400
-  bench proxy --rounds 2 --seconds 0.1
-  bench elastic
-  bench rolling
+  bench database/put --seconds 3
+  bench database/failover --rounds 10
+  bench database/recovery --seconds 1
+  bench database/redis --rounds 400
+  bench harness/proxy --rounds 2 --seconds 0.1
+  bench database/elastic
+  bench database/rolling
 }

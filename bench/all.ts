@@ -4,35 +4,35 @@
 
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import type { Outcome } from './program.ts';
+import type { Outcome } from './lib/runner.ts';
 
 /** The program and its flags, by the name of the benchmark. */
 const benchmarks = new Map<string, readonly [program: string, ...flags: string[]]>([
-  ['peers', ['peers']],
-  ['commands', ['commands']],
-  ['sim', ['sim']],
-  ['check', ['check']],
-  ['put', ['put']],
-  ['transactions', ['transactions']],
-  ['watching', ['watching']],
-  ['failover', ['failover']],
-  ['recovery', ['recovery']],
-  ['idle', ['idle']],
-  ['idle-9', ['idle', '--nodes', '9']],
-  ['elastic', ['elastic']],
-  ['rolling', ['rolling']],
-  ['programs', ['programs']],
-  ['viewer', ['viewer']],
-  ['proxy', ['proxy']],
-  ['launcher', ['launcher']],
-  ['redis', ['redis']],
-  ['simulate', ['simulate']],
-  ['services', ['services']],
-  ['search-speed', ['search-speed']],
-  ['postgres', ['postgres']],
-  ['classic-bugs', ['classic-bugs']],
-  ['packages', ['packages']],
-  ['samples', ['samples']],
+  ['peers', ['peers/peers']],
+  ['commands', ['database/commands']],
+  ['sim', ['simulation/cluster-seeds']],
+  ['check', ['harness/checker']],
+  ['put', ['database/put']],
+  ['transactions', ['database/transactions']],
+  ['watching', ['database/watching']],
+  ['failover', ['database/failover']],
+  ['recovery', ['database/recovery']],
+  ['idle', ['database/idle']],
+  ['idle-9', ['database/idle', '--nodes', '9']],
+  ['elastic', ['database/elastic']],
+  ['rolling', ['database/rolling']],
+  ['programs', ['harness/maelstrom-network']],
+  ['viewer', ['harness/viewer']],
+  ['proxy', ['harness/proxy']],
+  ['launcher', ['harness/launcher']],
+  ['redis', ['database/redis']],
+  ['simulate', ['correctness/simulated-samples']],
+  ['services', ['simulation/services']],
+  ['search-speed', ['simulation/search-speed']],
+  ['postgres', ['simulation/postgres']],
+  ['classic-bugs', ['correctness/classic-bugs']],
+  ['packages', ['correctness/packages']],
+  ['samples', ['correctness/live-samples']],
 ]);
 
 /** It takes an hour and needs four database servers, so it runs only by name. */
@@ -57,7 +57,7 @@ function runAll(names: readonly string[], flags: readonly string[]): number {
   const missed: string[] = [];
   for (const name of names) {
     process.stdout.write(`\n== ${name}\n`);
-    const verdict = run([...(benchmarks.get(name) ?? [name]), ...flags]);
+    const verdict = run([...(benchmarks.get(name) ?? [`correctness/${name}`]), ...flags]);
     broken.push(...verdict.broken.map((what) => `BROKEN: ${name}: ${what}`));
     missed.push(...verdict.missed.map((what) => `MISSED: ${name}: ${what}`));
   }

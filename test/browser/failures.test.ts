@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url';
 import { execa } from 'execa';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
-import { launch } from '../../bench/chromium.ts';
+import { launch } from '../../bench/lib/chromium.ts';
 import { packageRoot } from '../../src/foundation/package.ts';
 import { Lab } from '../commands/lab.ts';
 import { openPage } from './chromium.ts';

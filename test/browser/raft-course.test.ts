@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Page } from 'playwright-core';
 import { afterAll, expect, it } from 'vitest';
-import { launch } from '../../bench/chromium.ts';
+import { launch } from '../../bench/lib/chromium.ts';
 import { Lab } from '../commands/lab.ts';
 import { Course, stages } from '../docs/raft-course.ts';
 import { openPage } from './chromium.ts';

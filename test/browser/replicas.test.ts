@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
-import { launch } from '../../bench/chromium.ts';
+import { launch } from '../../bench/lib/chromium.ts';
 import type { TimelineEvent } from '../../src/timeline/event.ts';
 import { offlinePage } from '../../src/timeline/offline-page.ts';
 import { Lab } from '../commands/lab.ts';

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, expect, it } from 'vitest';
-import { launch } from '../../bench/chromium.ts';
+import { launch } from '../../bench/lib/chromium.ts';
 import { packageRoot } from '../../src/foundation/package.ts';
 import { offlinePage } from '../../src/timeline/offline-page.ts';
 import { Lab } from '../commands/lab.ts';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Browser, Locator, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
-import { launch } from '../../bench/chromium.ts';
+import { launch } from '../../bench/lib/chromium.ts';
 import type { TimelineEvent } from '../../src/timeline/event.ts';
 import { offlinePage } from '../../src/timeline/offline-page.ts';
 import type { StepEvent, TransactionEvent } from '../../src/timeline/program-events.ts';

@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import type { Browser, Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
-import { launch } from '../../bench/chromium.ts';
+import { launch } from '../../bench/lib/chromium.ts';
 import type { TimelineEvent } from '../../src/timeline/event.ts';
 import { offlinePage } from '../../src/timeline/offline-page.ts';
 import { openViewer, type Viewer, type ViewerSource } from '../../src/ui/viewer/server.ts';

@@ -6,7 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
-import { projectWithDrivers } from '../../bench/recipes-drivers.ts';
+import { projectWithDrivers } from '../../bench/correctness/recipes-drivers.ts';
 import { packageRoot } from '../../src/foundation/package.ts';
 import { startCluster, type TestCluster } from '../../src/harness/testing/testing.ts';
 import { eventually } from '../commands/lab.ts';

@@ -114,7 +114,7 @@ export const noPackedLines = everyNode('packed-line', everywhere, (node, _file, 
 const hasOnlyWords = (path: string): boolean =>
   path.startsWith('src/database/etcd/') ||
   path === 'src/ui/cli/usage-error.ts' ||
-  path === 'bench/sequences/terminal.ts';
+  path === 'bench/correctness/sequences/terminal.ts';
 const sentences = /^(message|hint|advice|summary|sentence|sentences)$/;
 const readers = /^(includes|startsWith|endsWith|match|matchAll|indexOf|search|replace|replaceAll)$/;
 

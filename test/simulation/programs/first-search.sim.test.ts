@@ -6,8 +6,8 @@ import { simulate } from '../../../src/simulation/programs/simulate.ts';
 import { failure, out } from './outcomes.ts';
 
 const load = (path: string) => import(new URL(`../../../${path}`, import.meta.url).href);
-const { framing } = await load('bench/classic-bugs/sockets.mjs');
-const { unsyncedAppend } = await load('bench/classic-bugs/files.mjs');
+const { framing } = await load('bench/correctness/classic-bugs/sockets.mjs');
+const { unsyncedAppend } = await load('bench/correctness/classic-bugs/files.mjs');
 const { payment } = await load('templates/samples/mistakes.mjs');
 
 test.each([

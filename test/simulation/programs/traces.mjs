@@ -6,8 +6,10 @@ import { simulate } from '../../../dist/lib/simulation/programs/simulate.js';
 import * as mistakes from '../../../templates/samples/mistakes.mjs';
 
 // Not those with HTTP, because the headers and timeouts of Node.js differ between its versions.
-const { framing, missedEvents } = await import('../../../bench/classic-bugs/sockets.mjs');
-const withRedis = await import('../../../bench/classic-bugs/redis.mjs');
+const { framing, missedEvents } = await import(
+  '../../../bench/correctness/classic-bugs/sockets.mjs'
+);
+const withRedis = await import('../../../bench/correctness/classic-bugs/redis.mjs');
 
 for (const [name, make] of Object.entries({ ...mistakes, framing, missedEvents, ...withRedis })) {
   const [options, test] = make(true);

@@ -1,4 +1,4 @@
-// What takes the place of the package thread-stream. bench/packages tests it with pino.
+// What takes the place of the package thread-stream. bench/correctness/packages tests it with pino.
 
 import { expect, test } from 'vitest';
 import { run, save } from '../scripts.ts';

@@ -1,4 +1,4 @@
-// Database files of `node:sqlite`, which Node.js 20 does not have. bench/packages tests better-sqlite3.
+// Database files of `node:sqlite`, which Node.js 20 does not have. bench/correctness/packages tests better-sqlite3.
 
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';

@@ -1,0 +1,54 @@
+// `npm run bench -- rolling`: runs `dsys rolling-restart` on five nodes under load with consistency
+// `quorum`. No operation may fail within its timeout, which includes retries. Goal: p99 of the
+// latency under 1 s.
+
+import { BenchCluster } from '../lib/cluster.ts';
+import { PartitionLoad, percentile } from '../lib/partition-load.ts';
+import { runProgram } from '../lib/runner.ts';
+
+const partitions = 64;
+const p99MsMax = 1000;
+
+await runProgram({
+  defaults: { seconds: 1, rounds: 1, seed: 'rolling', nodes: 5 },
+  async run({ nodes }, { cleanup }) {
+    const cluster = await BenchCluster.prepare(nodes);
+    cleanup(() => cluster.close());
+    await cluster.up();
+    const db = await cluster.connect();
+    cleanup(() => db.close());
+    const load = new PartitionLoad(db, partitions);
+    load.start();
+    cleanup(() => load.stop());
+    const result = (await cluster.dsys('rolling-restart')) as {
+      nodes: { node: string; downMs: number; caughtUpMs: number }[];
+      durationMs: number;
+    };
+    await load.stop();
+    await load.verify();
+    const latencies = load.takeLatencies();
+    const p99 = percentile(latencies, 0.99);
+    const maxMs = Math.max(0, ...latencies);
+    const { tally, violations, errors } = load;
+    const failed = tally.writes.failed + tally.writes.unknown + tally.readsFailed;
+    const done = tally.writes.acknowledged + tally.reads;
+    return {
+      json: { ...result, p99Ms: p99, maxMs, ...tally, violations },
+      text: [
+        ...result.nodes.map(
+          ({ node, downMs, caughtUpMs }) =>
+            `${node}  down for ${downMs} ms, caught up after ${caughtUpMs} ms`,
+        ),
+        `${done} operations, ${failed} failed; errors: ${JSON.stringify(Object.fromEntries(errors))}`,
+        `latency p50 ${inMs(percentile(latencies, 0.5))}, p99 ${inMs(p99)}, max ${inMs(maxMs)}`,
+      ].join('\n'),
+      broken: [...violations, ...(failed > 0 ? [`${failed} operations failed`] : [])],
+      missed:
+        p99 >= p99MsMax ? [`p99 latency ${p99.toFixed(0)} ms, goal under ${p99MsMax} ms`] : [],
+    };
+  },
+});
+
+function inMs(number: number): string {
+  return `${number.toFixed(0)} ms`;
+}
