@@ -6,8 +6,8 @@ import { clientLane } from '../../../timeline/explain/steps.ts';
 import { gatewayText, leadersText, listOf } from '../../../timeline/format-event.ts';
 import { clusterLane, fieldOf, shortened } from '../../../timeline/program-events.ts';
 import { shortText } from '../../../timeline/replica-event.ts';
-import { linkStates } from './layout.ts';
-import { controlGroup, hasPartialCopies, type ShownGroup } from './shown-group.ts';
+import { linkStates } from './layout/layout.ts';
+import { controlGroup, hasPartialCopies, type ShownGroup } from './state/shown-group.ts';
 
 /** The conditions that count as running. A suspected node responds to dsys, though not to the other nodes. */
 const running: readonly NodeCondition[] = ['up', 'suspect'];

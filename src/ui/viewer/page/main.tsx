@@ -2,15 +2,15 @@
 
 import type { ClusterState } from '../../../timeline/cluster-state.ts';
 import { type PageFacts, unpackEvents } from '../../../timeline/packed-events.ts';
-import { App, showPanel } from './app.tsx';
-import { commandOf, type Result, type RunCommand, send } from './commands.tsx';
-import { type Picture, pictureOf } from './labels.ts';
-import { Motion, type Size } from './layout.ts';
-import type { Reply } from './lesson.tsx';
+import { App, showPanel } from './components/app.tsx';
+import { commandOf, type Result, type RunCommand, send } from './components/commands.tsx';
+import type { Reply } from './components/lesson.tsx';
+import { type Picture, pictureOf } from './layout/labels.ts';
+import { Motion, type Size } from './layout/layout.ts';
 import { render } from './preact.ts';
-import { State } from './shown-state.ts';
-import './style.css';
-import { trafficAt } from './cluster.tsx';
+import { State } from './state/shown-state.ts';
+import './styles/style.css';
+import { trafficAt } from './components/cluster.tsx';
 
 const root = document.getElementById('app') ?? document.body;
 const facts = JSON.parse(document.getElementById('facts')?.textContent ?? '') as PageFacts;

@@ -3,7 +3,7 @@
 import { expect, it } from 'vitest';
 import { fromMoment } from '../../../../src/harness/runs/stored/record-timeline.ts';
 import type { TimelineEvent } from '../../../../src/timeline/event.ts';
-import { State } from '../../../../src/ui/viewer/page/shown-state.ts';
+import { State } from '../../../../src/ui/viewer/page/state/shown-state.ts';
 
 const elected = (t: number, node: string, term: number): TimelineEvent => ({
   t,

@@ -3,9 +3,9 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { neighborsOf } from '../../../../src/harness/maelstrom/workloads.ts';
-import { placeIntervals } from '../../../../src/ui/viewer/page/intervals.ts';
-import { State } from '../../../../src/ui/viewer/page/shown-state.ts';
-import { placesIn } from '../../../../src/ui/viewer/page/topology.ts';
+import { placeIntervals } from '../../../../src/ui/viewer/page/layout/intervals.ts';
+import { placesIn } from '../../../../src/ui/viewer/page/layout/topology.ts';
+import { State } from '../../../../src/ui/viewer/page/state/shown-state.ts';
 import { operationAt, timelineOf, violationOf } from '../../../timeline/script.ts';
 
 function failedRun(): State {
