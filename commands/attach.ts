@@ -1,9 +1,9 @@
 // `dsys attach NAME URL`: adds an etcd cluster that runs elsewhere.
 
 import { formatAdvice } from '../src/foundation/invocation.ts';
+import { selectCluster } from '../src/ui/cli/cluster/selection.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
-import { selectCluster } from '../src/ui/cli/selection.ts';
 
 const timeoutMs = 10_000;
 

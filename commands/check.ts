@@ -11,10 +11,15 @@ import { invalidHistory } from '../src/harness/runs/stored/run-timeline.ts';
 import { saveLastVerdict } from '../src/harness/runs/stored/runs.ts';
 import { withWitnessTimes } from '../src/harness/runs/stored/witness-times.ts';
 import { type ReportingOutput, withArtifacts } from '../src/ui/cli/artifacts.ts';
-import { assertIsolation, checkLimits, isolationFlag, levelNames } from '../src/ui/cli/checking.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import { artifactsFlag, clusterFlag, timeFlag, verboseFlag } from '../src/ui/cli/flags.ts';
 import { type CommandResult, verdictCodes } from '../src/ui/cli/output.ts';
+import {
+  assertIsolation,
+  checkLimits,
+  isolationFlag,
+  levelNames,
+} from '../src/ui/cli/runs/checking.ts';
 import { pageFlag, writePage } from '../src/ui/cli/viewer.ts';
 import { verdictText } from '../src/ui/terminal/text.ts';
 import { summaryBeside } from '../src/verification/artifacts/artifacts.ts';

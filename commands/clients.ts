@@ -3,14 +3,14 @@
 
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { clientWays, streamDirections } from '../src/foundation/faults/fault.ts';
-import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import {
   faultFlags,
   nodesArgument,
   runFault,
   streamFlags,
   withDelay,
-} from '../src/ui/cli/fault.ts';
+} from '../src/ui/cli/cluster/fault.ts';
+import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { numberFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 

@@ -1,8 +1,8 @@
 // `dsys conflicts [KEY]`: shows writes at `one` that collided with another write, and which one won.
 
 import type { Conflict, ConflictingWrite } from '../src/database/client/api.ts';
+import { jsonValue, runOperation } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import { jsonValue, runOperation } from '../src/ui/cli/data.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { columns } from '../src/ui/terminal/columns.ts';

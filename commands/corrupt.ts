@@ -6,8 +6,8 @@ import {
   corruptionWarning,
   describeCorruption,
 } from '../src/harness/cluster/faults/fault-effects.ts';
+import { faultFlags, nodesArgument, runFault } from '../src/ui/cli/cluster/fault.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { faultFlags, nodesArgument, runFault } from '../src/ui/cli/fault.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Corrupt extends DsysCommand<typeof Corrupt> {

@@ -1,7 +1,7 @@
 // `dsys del KEY`: deletes a key; succeeds even if the key does not exist.
 
+import { presentWrite } from '../src/ui/cli/cluster/data.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import { presentWrite } from '../src/ui/cli/data.ts';
 import { dataFlags, fenceFlag, ifVersionFlag, keyArgument } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 

@@ -1,7 +1,7 @@
 // `dsys disk slow|full NODE…`: makes the disk of a node slow or full.
 
+import { faultFlags, nodesArgument, runFault, withDelay } from '../src/ui/cli/cluster/fault.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import { faultFlags, nodesArgument, runFault, withDelay } from '../src/ui/cli/fault.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Disk extends DsysCommand<typeof Disk> {

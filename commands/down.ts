@@ -1,7 +1,7 @@
 // `dsys down [NODE…]`: stops nodes and keeps their data. Active faults remain, so it names them.
 
 import { unmatchedRules } from '../src/harness/cluster/faults/faults.ts';
-import { faultNotice } from '../src/ui/cli/active-faults.ts';
+import { faultNotice } from '../src/ui/cli/cluster/active-faults.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

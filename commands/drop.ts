@@ -2,8 +2,14 @@
 
 import { messageKinds } from '../src/foundation/faults/fault.ts';
 import { linksOf } from '../src/harness/cluster/faults/target.ts';
+import {
+  expectLink,
+  faultFlags,
+  linkArgument,
+  oneWayFlag,
+  runFault,
+} from '../src/ui/cli/cluster/fault.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { expectLink, faultFlags, linkArgument, oneWayFlag, runFault } from '../src/ui/cli/fault.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Drop extends DsysCommand<typeof Drop> {

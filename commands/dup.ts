@@ -1,7 +1,6 @@
 // `dsys dup LINK…`: delivers some of the messages between nodes twice.
 
 import { linksOf } from '../src/harness/cluster/faults/target.ts';
-import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import {
   expectLink,
   faultFlags,
@@ -9,7 +8,8 @@ import {
   oneWayFlag,
   runFault,
   withShare,
-} from '../src/ui/cli/fault.ts';
+} from '../src/ui/cli/cluster/fault.ts';
+import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Dup extends DsysCommand<typeof Dup> {

@@ -3,9 +3,9 @@
 
 import { openCluster } from '../src/harness/cluster/cluster.ts';
 import { withConnection } from '../src/harness/cluster/connection.ts';
+import { holdLock } from '../src/ui/cli/cluster/hold-lock.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
-import { holdLock } from '../src/ui/cli/hold-lock.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
 import { printable } from '../src/ui/terminal/text.ts';

@@ -3,7 +3,6 @@
 import { lossesMax } from '../src/foundation/faults/fault.ts';
 import { flakyLinks } from '../src/foundation/faults/proxy/settings.ts';
 import { linksOf } from '../src/harness/cluster/faults/target.ts';
-import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import {
   expectLink,
   faultFlags,
@@ -12,7 +11,8 @@ import {
   runFault,
   streamFlags,
   withShare,
-} from '../src/ui/cli/fault.ts';
+} from '../src/ui/cli/cluster/fault.ts';
+import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { numberFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 

@@ -6,14 +6,14 @@ import type { ReadResult } from '../src/database/client/api.ts';
 import { dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import { consensusOf, openCluster } from '../src/harness/cluster/cluster.ts';
-import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import {
   type DataFlags,
   evidence,
   jsonValue,
   keyNotFound,
   runOperation,
-} from '../src/ui/cli/data.ts';
+} from '../src/ui/cli/cluster/data.ts';
+import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { dataFlags, fenceFlag, keyArgument } from '../src/ui/cli/flags.ts';
 import type { CommandResult, Output } from '../src/ui/cli/output.ts';
 import { printable } from '../src/ui/terminal/text.ts';

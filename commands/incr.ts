@@ -1,8 +1,8 @@
 // `dsys incr KEY [N]`: adds to an integer exactly once and prints the result.
 
 import { parseWhole } from '../src/foundation/home/settings.ts';
+import { presentWrite } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import { presentWrite } from '../src/ui/cli/data.ts';
 import { dataFlags, fenceFlag, keyArgument } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { brief } from '../src/verification/checkers/evidence.ts';

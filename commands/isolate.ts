@@ -1,7 +1,7 @@
 // `dsys isolate NODE…`: separates nodes from all other nodes.
 
+import { faultFlags, nodesArgument, runFault } from '../src/ui/cli/cluster/fault.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { faultFlags, nodesArgument, runFault } from '../src/ui/cli/fault.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Isolate extends DsysCommand<typeof Isolate> {

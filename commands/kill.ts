@@ -1,9 +1,9 @@
 // `dsys kill TARGET…`: kills processes and returns when they are gone.
 
 import { signalNames } from '../src/harness/cluster/processes/node-process.ts';
+import { runAction } from '../src/ui/cli/cluster/node-action.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { targetArgument, targetFlags } from '../src/ui/cli/flags.ts';
-import { runAction } from '../src/ui/cli/node-action.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Kill extends DsysCommand<typeof Kill> {

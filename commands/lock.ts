@@ -1,8 +1,8 @@
 // `dsys lock NAME [-- COMMAND…]`: runs a command that no other holder of the lock runs at the same time.
 
+import { holdLock } from '../src/ui/cli/cluster/hold-lock.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
-import { holdLock } from '../src/ui/cli/hold-lock.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Lock extends DsysCommand<typeof Lock> {

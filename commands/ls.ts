@@ -17,7 +17,7 @@ export default class Ls extends DsysCommand<typeof Ls> {
   static override examples = ['<%= config.bin %> ls', '<%= config.bin %> ls --runs'];
 
   async execute({ flags, output }: Input<typeof Ls>): Promise<CommandResult> {
-    if (flags.runs) return (await import('../src/ui/cli/runs.ts')).presentRuns();
+    if (flags.runs) return (await import('../src/ui/cli/runs/stored-runs.ts')).presentRuns();
     const { clusterList } = await import('../src/harness/cluster/status/probe.ts');
     const { damagedClusters } = await import('../src/harness/cluster/cluster.ts');
     const damaged = damagedClusters().map(({ name, error: { message } }) => ({ name, message }));

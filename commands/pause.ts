@@ -1,7 +1,7 @@
 // `dsys pause TARGET…`: suspends processes with SIGSTOP, so that they stop responding without
 // exiting.
 
-import { NodeCommand } from '../src/ui/cli/node-action.ts';
+import { NodeCommand } from '../src/ui/cli/cluster/node-action.ts';
 
 export default class Pause extends NodeCommand {
   static override summary = 'pause nodes (SIGSTOP)';

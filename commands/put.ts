@@ -2,8 +2,8 @@
 
 import type { VersionVector } from '../src/core/model/ids.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { presentWrite, readValue } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { presentWrite, readValue } from '../src/ui/cli/data.ts';
 import { dataFlags, fenceFlag, ifVersionFlag, keyArgument, timeFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 

@@ -1,7 +1,6 @@
 // `dsys reorder LINK…`: delivers some of the messages between nodes after newer ones.
 
 import { linksOf } from '../src/harness/cluster/faults/target.ts';
-import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import {
   expectLink,
   faultFlags,
@@ -9,7 +8,8 @@ import {
   oneWayFlag,
   runFault,
   withShare,
-} from '../src/ui/cli/fault.ts';
+} from '../src/ui/cli/cluster/fault.ts';
+import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { timeFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 

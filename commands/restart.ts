@@ -1,6 +1,6 @@
 // `dsys restart TARGET…`: stops and starts nodes.
 
-import { NodeCommand, waitingFlags } from '../src/ui/cli/node-action.ts';
+import { NodeCommand, waitingFlags } from '../src/ui/cli/cluster/node-action.ts';
 
 export default class Restart extends NodeCommand {
   static override summary = 'stop and start nodes';

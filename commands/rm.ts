@@ -35,7 +35,7 @@ export default class Rm extends DsysCommand<typeof Rm> {
 
   async execute({ args, flags, output }: Input<typeof Rm>): Promise<CommandResult> {
     if (flags.runs) {
-      const { removeRuns } = await import('../src/ui/cli/runs.ts');
+      const { removeRuns } = await import('../src/ui/cli/runs/stored-runs.ts');
       const { 'older-than': olderThan, yes } = flags;
       return removeRuns({ name: args.name, olderThan, yes }, output);
     }

@@ -22,9 +22,7 @@ import {
   type ServerSource,
 } from '../src/harness/servers/server-source.ts';
 import { type ReportingOutput, withArtifacts } from '../src/ui/cli/artifacts.ts';
-import { assertIsolation, isolationFlag, levelNames } from '../src/ui/cli/checking.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
-import { showFaults, testApplication } from '../src/ui/cli/fault-run.ts';
 import {
   artifactsFlag,
   numberFlag,
@@ -34,12 +32,14 @@ import {
 } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
 import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
+import { assertIsolation, isolationFlag, levelNames } from '../src/ui/cli/runs/checking.ts';
+import { showFaults, testApplication } from '../src/ui/cli/runs/fault-run.ts';
 import {
   keepCrashes,
   presentReady,
   presentVerdict,
   recordOnServers,
-} from '../src/ui/cli/server-run.ts';
+} from '../src/ui/cli/runs/server-run.ts';
 import {
   faultChoices,
   faultsFlag,
@@ -47,7 +47,7 @@ import {
   planOf,
   rateFlag,
   workloadFlags,
-} from '../src/ui/cli/workload.ts';
+} from '../src/ui/cli/runs/workload.ts';
 import { crashLines } from '../src/ui/terminal/status-view.ts';
 import { paletteFor } from '../src/ui/terminal/text.ts';
 import { parseFaultKinds } from '../src/verification/faults/random-faults.ts';

@@ -3,8 +3,8 @@
 
 import type { Entry } from '../src/database/client/api.ts';
 import { scanVisible } from '../src/redis/storage/effect-log.ts';
+import { type DataFlags, jsonValue, runOperation } from '../src/ui/cli/cluster/data.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { type DataFlags, jsonValue, runOperation } from '../src/ui/cli/data.ts';
 import { dataFlags, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
 import { oneLine, printable } from '../src/ui/terminal/text.ts';

@@ -1,7 +1,7 @@
 // `dsys skew NODE TIME`: shifts the clock of a node.
 
+import { faultFlags, nodesArgument, runFault, withDelay } from '../src/ui/cli/cluster/fault.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { faultFlags, nodesArgument, runFault, withDelay } from '../src/ui/cli/fault.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Skew extends DsysCommand<typeof Skew> {

@@ -2,7 +2,6 @@
 
 import { slowLinks } from '../src/foundation/faults/proxy/settings.ts';
 import { linksOf } from '../src/harness/cluster/faults/target.ts';
-import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import {
   expectLink,
   faultFlags,
@@ -11,7 +10,8 @@ import {
   runFault,
   streamFlags,
   withDelay,
-} from '../src/ui/cli/fault.ts';
+} from '../src/ui/cli/cluster/fault.ts';
+import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { timeFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 

@@ -140,7 +140,7 @@ async function restore(
   },
 ): Promise<CommandResult> {
   const { planRestore, restoreSnapshot } = await import('../src/harness/cluster/data/snapshot.ts');
-  const { selectCluster } = await import('../src/ui/cli/selection.ts');
+  const { selectCluster } = await import('../src/ui/cli/cluster/selection.ts');
   const plan = await planRestore(snapshot, flags.name);
   const { name, exists, redisPort } = plan;
   const question = `replace cluster ${name} and all its data by snapshot ${snapshot}?`;

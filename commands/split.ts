@@ -3,8 +3,8 @@
 import type { LiveEffect } from '../src/foundation/faults/kinds.ts';
 import type { Cluster } from '../src/harness/cluster/cluster.ts';
 import { partitionOf, shapedSplit, shapeNamed } from '../src/harness/cluster/faults/target.ts';
+import { faultFlags, runFault } from '../src/ui/cli/cluster/fault.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { faultFlags, runFault } from '../src/ui/cli/fault.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Split extends DsysCommand<typeof Split> {

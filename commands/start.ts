@@ -1,6 +1,6 @@
 // `dsys start TARGET…`: starts nodes and waits until they respond.
 
-import { NodeCommand, waitingFlags } from '../src/ui/cli/node-action.ts';
+import { NodeCommand, waitingFlags } from '../src/ui/cli/cluster/node-action.ts';
 
 export default class Start extends NodeCommand {
   static override summary = 'start nodes that are down';

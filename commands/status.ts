@@ -2,11 +2,11 @@
 
 import { can } from '../src/database/client/capabilities.ts';
 import { kindOf, openCluster } from '../src/harness/cluster/cluster.ts';
+import { presentStatus, views, watchStatus } from '../src/ui/cli/cluster/status.ts';
+import { showTop } from '../src/ui/cli/cluster/top.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
-import { presentStatus, views, watchStatus } from '../src/ui/cli/status.ts';
-import { showTop } from '../src/ui/cli/top.ts';
 
 export default class Status extends DsysCommand<typeof Status> {
   static override summary = 'show the state of every node';

@@ -1,6 +1,6 @@
 // `dsys stop TARGET…`: drains and stops nodes.
 
-import { NodeCommand, waitingFlags } from '../src/ui/cli/node-action.ts';
+import { NodeCommand, waitingFlags } from '../src/ui/cli/cluster/node-action.ts';
 
 export default class Stop extends NodeCommand {
   static override summary = 'drain and stop nodes';

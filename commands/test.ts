@@ -21,6 +21,7 @@ import {
 import type { ReportingOutput } from '../src/ui/cli/artifacts.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import { artifactsFlag, numberFlag, timeFlag, verboseFlag } from '../src/ui/cli/flags.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import {
   clientsOf,
   clientsRange,
@@ -32,8 +33,7 @@ import {
   shapeOf,
   usesMaelstromFlags,
   withPlainFlags,
-} from '../src/ui/cli/maelstrom.ts';
-import type { CommandResult } from '../src/ui/cli/output.ts';
+} from '../src/ui/cli/runs/maelstrom.ts';
 import { pageFlag, viewerFlags } from '../src/ui/cli/viewer.ts';
 import { isolations } from '../src/verification/checkers/transactions/anomalies.ts';
 import { diskFaultKinds } from '../src/verification/faults/planned-fault.ts';
@@ -205,7 +205,7 @@ async function test(
       output,
     );
   }
-  const { presentTestRun } = await import('../src/ui/cli/test-run.ts');
+  const { presentTestRun } = await import('../src/ui/cli/runs/test-run.ts');
   return presentTestRun(plan, flags, output);
 }
 

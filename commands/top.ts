@@ -1,10 +1,10 @@
 // `dsys top`: watches the cluster in the terminal.
 
 import { openStore } from '../src/harness/cluster/cluster.ts';
+import { showTop } from '../src/ui/cli/cluster/top.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
-import { showTop } from '../src/ui/cli/top.ts';
 
 export default class Top extends DsysCommand<typeof Top> {
   static override summary = 'watch nodes, throughput and events in the terminal';

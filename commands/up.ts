@@ -15,12 +15,12 @@ import type { Cluster } from '../src/harness/cluster/cluster.ts';
 import type { UpResult } from '../src/harness/cluster/lifecycle/up.ts';
 import type { UpOptions, UpPlan } from '../src/harness/cluster/lifecycle/up-plan.ts';
 import { knownBugs } from '../src/harness/cluster/processes/known-bugs.ts';
-import { type FaultNotice, faultNotice } from '../src/ui/cli/active-faults.ts';
+import { type FaultNotice, faultNotice } from '../src/ui/cli/cluster/active-faults.ts';
+import { presentStatus } from '../src/ui/cli/cluster/status.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
-import { presentStatus } from '../src/ui/cli/status.ts';
 import { wrapWords } from '../src/ui/terminal/columns.ts';
 import { removedLine } from '../src/ui/terminal/status-view.ts';
 import { durationText } from '../src/ui/terminal/text.ts';
@@ -144,7 +144,7 @@ async function runUp(request: UpRequest): Promise<CommandResult> {
     const cluster = readCluster(clusterPaths(name));
     if (result === null && redis !== null) await startGateway(cluster, redis);
     if (result === null) return await presentRunning(cluster, request);
-    const { selectCluster } = await import('../src/ui/cli/selection.ts');
+    const { selectCluster } = await import('../src/ui/cli/cluster/selection.ts');
     const shown = presentResult(result, faultNotice(cluster), await selectCluster(name));
     return options.foreground ? await stay(cluster, shown, request) : shown;
   } finally {

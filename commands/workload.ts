@@ -19,7 +19,7 @@ import {
   planOf,
   workloadFlags,
   workloadLines,
-} from '../src/ui/cli/workload.ts';
+} from '../src/ui/cli/runs/workload.ts';
 import { durationText, oneLine } from '../src/ui/terminal/text.ts';
 import type { HistoryResult } from '../src/verification/checkers/result.ts';
 import { workloadNames } from '../src/verification/workloads/workloads.ts';

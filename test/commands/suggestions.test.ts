@@ -8,7 +8,7 @@ import { commands } from '../../commands/entry/commands.ts';
 import { clusterPaths } from '../../src/foundation/home/home.ts';
 import { changeCluster } from '../../src/harness/cluster/cluster.ts';
 import { createCluster } from '../../src/harness/cluster/lifecycle/create.ts';
-import { views } from '../../src/ui/cli/status.ts';
+import { views } from '../../src/ui/cli/cluster/status.ts';
 import { unknownCommand } from '../../src/ui/cli/usage-error.ts';
 import { useTerminal } from '../ui/terminal/terminal.ts';
 import { runCommand } from './run-command.ts';

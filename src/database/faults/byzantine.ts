@@ -25,7 +25,7 @@ import type {
 import type { PbftMessage } from '../../core/pbft/contract.ts';
 import type { Corruption } from '../../foundation/faults/fault.ts';
 import type { NetworkEffect } from '../../foundation/faults/kinds.ts';
-import type { Transport } from '../../foundation/ports.ts';
+import type { Transport } from '../../foundation/io.ts';
 import {
   decodePeerFrame,
   decodeReplies,

@@ -3,7 +3,7 @@
 
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import type { Effect } from '../../foundation/faults/fault.ts';
-import type { Clock, Storage } from '../../foundation/ports.ts';
+import type { Clock, Storage } from '../../foundation/io.ts';
 
 export type DiskEffect = Extract<Effect, { kind: 'disk-slow' | 'disk-full' }>;
 

@@ -14,7 +14,7 @@ import type { Effect, MessageKind } from '../../foundation/faults/fault.ts';
 import type { NetworkEffect } from '../../foundation/faults/kinds.ts';
 import { healthyLink, type LinkState, linkState } from '../../foundation/faults/links.ts';
 import type { LossyFrames } from '../../foundation/faults/losses.ts';
-import type { ClientFrame, Clock, Transport, TransportEvents } from '../../foundation/ports.ts';
+import type { ClientFrame, Clock, Transport, TransportEvents } from '../../foundation/io.ts';
 import { decodePeerFrame, encodePeerFrame, senderOfFrame } from '../../foundation/wire/frame.ts';
 import { ByzantineSender, type Forge, raftForge, type SentFrame } from './byzantine.ts';
 

@@ -20,7 +20,7 @@ import type { Reply } from '../../core/model/operation.ts';
 import { nowhere, refuse } from '../../core/model/refusal.ts';
 import type { Node } from '../../core/node.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
-import type { Storage, Trace, Transport, TransportEvents } from '../../foundation/ports.ts';
+import type { Storage, Trace, Transport, TransportEvents } from '../../foundation/io.ts';
 import {
   decodeRequests,
   encodeRemovalNotice,

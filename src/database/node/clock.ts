@@ -1,6 +1,6 @@
 // The clock of a node.
 
-import type { Clock } from '../../foundation/ports.ts';
+import type { Clock } from '../../foundation/io.ts';
 
 /** Uses a clock that all processes of a machine share. `performance.now()` would also slow down the start. */
 export function monotonicMs(): number {

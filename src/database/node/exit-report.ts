@@ -6,7 +6,7 @@ import { InvariantError } from '../../core/model/assert.ts';
 import type { NodeId } from '../../core/model/ids.ts';
 import type { NodeEvent } from '../../core/model/records.ts';
 import { type Advice, DsysError, exitCodes } from '../../foundation/errors.ts';
-import type { Trace } from '../../foundation/ports.ts';
+import type { Trace } from '../../foundation/io.ts';
 
 export interface ExitReport {
   readonly at: string;

@@ -12,7 +12,7 @@ import {
   type SeenFaults,
 } from '../../foundation/faults/file.ts';
 import { isNetworkEffect, type LiveEffect } from '../../foundation/faults/kinds.ts';
-import type { Clock } from '../../foundation/ports.ts';
+import type { Clock } from '../../foundation/io.ts';
 import type { DiskEffect, FaultyStorage } from '../faults/faulty-storage.ts';
 import type { FaultyTransport } from '../faults/faulty-transport.ts';
 

@@ -3,7 +3,7 @@
 import { limits } from '../../core/model/limits.ts';
 import type { Node } from '../../core/node.ts';
 import type { PbftNode } from '../../core/pbft-node.ts';
-import type { Clock } from '../../foundation/ports.ts';
+import type { Clock } from '../../foundation/io.ts';
 import type { Recorder } from '../events/recorder.ts';
 import { Host, type HostOptions, type Sent } from '../host/host.ts';
 import type { FaultPlayer } from './fault-player.ts';

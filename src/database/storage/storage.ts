@@ -18,7 +18,7 @@ import {
   type RecoveredGroup,
   type StateBatch,
 } from '../../core/model/records.ts';
-import type { Storage } from '../../foundation/ports.ts';
+import type { Storage } from '../../foundation/io.ts';
 import { type EngineRows, type GroupWrite, StorageEngine } from './engine.ts';
 import type { LogMark } from './engine-items.ts';
 import { corrupt, DiskFailure, diskError, type Files, type LogEnd, realFiles } from './files.ts';

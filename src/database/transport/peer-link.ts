@@ -4,7 +4,7 @@
 import type { Member } from '../../core/model/control-row.ts';
 import type { Lane, NodeId } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
-import type { TransportEvents } from '../../foundation/ports.ts';
+import type { TransportEvents } from '../../foundation/io.ts';
 import { type Dealer, newPeerSocket, socketEnd } from './zeromq.ts';
 
 /**

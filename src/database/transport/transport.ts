@@ -5,7 +5,7 @@
 import type { Member } from '../../core/model/control-row.ts';
 import { connectionId, type Lane, type NodeId } from '../../core/model/ids.ts';
 import { DsysError } from '../../foundation/errors.ts';
-import type { ClientFrame, Transport, TransportEvents } from '../../foundation/ports.ts';
+import type { ClientFrame, Transport, TransportEvents } from '../../foundation/io.ts';
 import {
   Admission,
   addDomain,

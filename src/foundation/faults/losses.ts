@@ -3,7 +3,7 @@
 
 import type { ClusterId } from '../../core/model/ids.ts';
 import type { Operation, Reply, Request } from '../../core/model/operation.ts';
-import type { ClientFrame } from '../ports.ts';
+import type { ClientFrame } from '../io.ts';
 import { decodeReplies, decodeRequests, encodeReplies, encodeRequests } from '../wire/frame.ts';
 import { bytesOf, type Pattern, patternOf } from '../wire/key-pattern.ts';
 import type { LossRule } from './fault.ts';

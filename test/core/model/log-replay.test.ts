@@ -21,7 +21,7 @@ import {
   tentative,
   tentativeWrite,
   two,
-} from '../../foundation/ports/storage-data.ts';
+} from '../../foundation/io/storage-data.ts';
 
 const entries = (first: number, last: number, inTerm = 1): LogRecord =>
   entriesRecord(one, entriesBetween(first, last, inTerm));

@@ -19,7 +19,7 @@ import { seededRandom } from '../../../src/core/model/random.ts';
 import { type Forge, lieAbout } from '../../../src/database/faults/byzantine.ts';
 import { FaultyTransport } from '../../../src/database/faults/faulty-transport.ts';
 import type { Corruption } from '../../../src/foundation/faults/fault.ts';
-import type { Transport, TransportEvents } from '../../../src/foundation/ports.ts';
+import type { Transport, TransportEvents } from '../../../src/foundation/io.ts';
 import { reply } from '../../../src/foundation/wire/client-message.ts';
 import {
   decodePeerFrame,

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import { nodeId } from '../../../src/core/model/ids.ts';
 import { FaultyStorage } from '../../../src/database/faults/faulty-storage.ts';
-import type { Storage } from '../../../src/foundation/ports.ts';
+import type { Storage } from '../../../src/foundation/io.ts';
 import { ManualTimer } from './test-network.ts';
 
 const node = nodeId('node1');

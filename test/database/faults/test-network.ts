@@ -13,7 +13,7 @@ import {
 import { seededRandom } from '../../../src/core/model/random.ts';
 import { FaultyTransport, type Timer } from '../../../src/database/faults/faulty-transport.ts';
 import type { NetworkEffect } from '../../../src/foundation/faults/kinds.ts';
-import type { Transport, TransportEvents } from '../../../src/foundation/ports.ts';
+import type { Transport, TransportEvents } from '../../../src/foundation/io.ts';
 import { encodePeerFrame } from '../../../src/foundation/wire/frame.ts';
 
 export const node1 = nodeId('node1');

@@ -3,7 +3,7 @@
 import { describe, expect, it } from 'vitest';
 import { limits } from '../../../src/core/model/limits.ts';
 import { Ticker } from '../../../src/database/node/loop.ts';
-import type { Clock } from '../../../src/foundation/ports.ts';
+import type { Clock } from '../../../src/foundation/io.ts';
 
 /** A clock that the test advances. */
 class ManualClock implements Clock {

@@ -16,7 +16,7 @@ import {
   rowOf,
   stateBatch,
   two,
-} from '../../foundation/ports/storage-data.ts';
+} from '../../foundation/io/storage-data.ts';
 import {
   blocks,
   recoverIn,

@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { logIndex } from '../../../src/core/model/ids.ts';
 import type { Recovered } from '../../../src/core/model/records.ts';
-import type { Storage } from '../../../src/foundation/ports.ts';
+import type { Storage } from '../../../src/foundation/io.ts';
 import {
   dropBatch,
   dropOf,
@@ -19,7 +19,7 @@ import {
   rowsOf,
   shape,
   stateBatch,
-} from '../../foundation/ports/storage-data.ts';
+} from '../../foundation/io/storage-data.ts';
 import { FileHarness } from './file-harness.ts';
 
 describe('a dropped group in the file storage', () => {

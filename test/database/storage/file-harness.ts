@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { type DurableFile, type Files, realFiles } from '../../../src/database/storage/files.ts';
 import { openFileStorage } from '../../../src/database/storage/storage.ts';
-import type { Storage } from '../../../src/foundation/ports.ts';
-import type { StorageHarness } from '../../foundation/ports/storage.contract.ts';
+import type { Storage } from '../../../src/foundation/io.ts';
+import type { StorageHarness } from '../../foundation/io/storage.contract.ts';
 
 export const turn = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
 

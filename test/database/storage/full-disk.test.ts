@@ -15,7 +15,7 @@ import {
   persistBatch,
   point,
   stateBatch,
-} from '../../foundation/ports/storage-data.ts';
+} from '../../foundation/io/storage-data.ts';
 import { unexpected } from './test-directories.ts';
 
 const mounts: string[] = [];

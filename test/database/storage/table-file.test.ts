@@ -18,7 +18,7 @@ import {
   point,
   rowsOf,
   stateBatch,
-} from '../../foundation/ports/storage-data.ts';
+} from '../../foundation/io/storage-data.ts';
 
 vi.mock('node:fs/promises', { spy: true });
 

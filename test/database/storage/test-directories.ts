@@ -17,7 +17,7 @@ import {
   persistBatch,
   tentative,
   two,
-} from '../../foundation/ports/storage-data.ts';
+} from '../../foundation/io/storage-data.ts';
 
 export const blocks = 6;
 const three = groupId(3);

@@ -4,7 +4,7 @@ import { curveKeyPair, Dealer } from 'zeromq';
 import type { Member } from '../../../src/core/model/control-row.ts';
 import { type NodeId, nodeId, storageId } from '../../../src/core/model/ids.ts';
 import { openZeroMqTransport } from '../../../src/database/transport/transport.ts';
-import type { Transport } from '../../../src/foundation/ports.ts';
+import type { Transport } from '../../../src/foundation/io.ts';
 import { freeAddresses } from './free-addresses.ts';
 
 export const names = ['node1', 'node2', 'node3'].map(nodeId);

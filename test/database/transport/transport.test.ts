@@ -4,8 +4,8 @@ import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { curveKeyPair, Dealer } from 'zeromq';
 import { nodeId } from '../../../src/core/model/ids.ts';
-import type { Transport, TransportEvents } from '../../../src/foundation/ports.ts';
-import { transportContract } from '../../foundation/ports/transport.contract.ts';
+import type { Transport, TransportEvents } from '../../../src/foundation/io.ts';
+import { transportContract } from '../../foundation/io/transport.contract.ts';
 import { ClusterFixture } from './fixture.ts';
 
 const node1 = nodeId('node1');

@@ -3,7 +3,7 @@
 // gets a prefix of what was sent: bytes can be late and the connection can break, but there is no gap.
 
 import type { Random } from '../../../core/model/random.ts';
-import type { Clock } from '../../ports.ts';
+import type { Clock } from '../../io.ts';
 
 /** One side of a connection. It never calls back from within a call, and ignores all calls after `reset`. */
 export interface Endpoint {

@@ -1,4 +1,4 @@
-// A simulated disk behind src/foundation/ports.ts. Writes wait in two lanes until the owner calls
+// A simulated disk behind src/foundation/io.ts. Writes wait in two lanes until the owner calls
 // `completeNext` or `completeDue`. A crash loses what was not synced, and may leave a part of the
 // current write.
 //

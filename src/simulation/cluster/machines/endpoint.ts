@@ -5,7 +5,7 @@
 import type { Member } from '../../../core/model/control-row.ts';
 import type { ConnectionId, Lane, NodeId, Tick } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
-import type { ClientFrame, Transport, TransportEvents } from '../../../foundation/ports.ts';
+import type { ClientFrame, Transport, TransportEvents } from '../../../foundation/io.ts';
 import { DefaultMap } from '../observers/observers.ts';
 
 /** The connection to one peer. */

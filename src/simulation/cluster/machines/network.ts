@@ -1,4 +1,4 @@
-// A simulated network behind src/foundation/ports.ts. Frames and connection events wait in a queue
+// A simulated network behind src/foundation/io.ts. Frames and connection events wait in a queue
 // until the owner calls `deliverDue`. The same calls always deliver in the same order.
 //
 //   sendToPeer ─► delivery (loss, copies, delay) ─► queue by (due tick, number) ─► onPeerFrame

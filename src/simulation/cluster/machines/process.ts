@@ -20,7 +20,7 @@ import { type Forge, PbftForge } from '../../../database/faults/byzantine.ts';
 import { FaultyTransport, type Timer } from '../../../database/faults/faulty-transport.ts';
 import { type DrivenNode, Host } from '../../../database/host/host.ts';
 import { Peers } from '../../../database/host/peers.ts';
-import type { Storage, TransportEvents } from '../../../foundation/ports.ts';
+import type { Storage, TransportEvents } from '../../../foundation/io.ts';
 import { isOldCopy } from '../../../foundation/wire/json-file.ts';
 import { hashText } from '../../../foundation/wire/key-hash.ts';
 import {

@@ -11,7 +11,7 @@ import type {
   StateBatch,
 } from '../../../core/model/records.ts';
 import { dotKey, GroupLives } from '../../../core/model/records.ts';
-import type { Storage } from '../../../foundation/ports.ts';
+import type { Storage } from '../../../foundation/io.ts';
 import { decodeLogRecord, encodeDrop, encodeLogRecord } from '../../../foundation/wire/entry.ts';
 import { encodeAppliedPoint, encodeRow, rowKey } from '../../../foundation/wire/state-row.ts';
 import {

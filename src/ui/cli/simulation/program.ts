@@ -25,7 +25,7 @@ import { count, oneLine, verdictText } from '../../terminal/text.ts';
 import type { ReportingOutput } from '../artifacts.ts';
 import { interruptible } from '../interrupt.ts';
 import type { CommandResult } from '../output.ts';
-import { checkLines, presentResult, reportOfTestRun } from '../test-run.ts';
+import { checkLines, presentResult, reportOfTestRun } from '../runs/test-run.ts';
 import { type PageFlags, withPage } from '../viewer.ts';
 import { seedsFrom } from './request.ts';
 

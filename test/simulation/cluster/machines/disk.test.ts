@@ -3,13 +3,10 @@
 
 import { describe, expect, test } from 'vitest';
 import { incarnation, storageId } from '../../../../src/core/model/ids.ts';
-import type { Storage } from '../../../../src/foundation/ports.ts';
+import type { Storage } from '../../../../src/foundation/io.ts';
 import { SimulatedDisk } from '../../../../src/simulation/cluster/machines/disk.ts';
 import { openSimulatedStorage } from '../../../../src/simulation/cluster/machines/storage.ts';
-import {
-  type StorageHarness,
-  storageContract,
-} from '../../../foundation/ports/storage.contract.ts';
+import { type StorageHarness, storageContract } from '../../../foundation/io/storage.contract.ts';
 import {
   entriesRecord,
   entry,
@@ -20,7 +17,7 @@ import {
   rowOf,
   shape,
   stateBatch,
-} from '../../../foundation/ports/storage-data.ts';
+} from '../../../foundation/io/storage-data.ts';
 
 /** Lets everything that already can happen, happen. */
 async function settle(): Promise<void> {

@@ -4,13 +4,13 @@ import { describe, expect, test, vi } from 'vitest';
 import type { Member } from '../../../../src/core/model/control-row.ts';
 import { type NodeId, nodeId, storageId } from '../../../../src/core/model/ids.ts';
 import type { ClientSocket } from '../../../../src/database/client/platform/platform.ts';
-import type { Transport, TransportEvents } from '../../../../src/foundation/ports.ts';
+import type { Transport, TransportEvents } from '../../../../src/foundation/io.ts';
 import {
   type ClientSocketOptions,
   SimulatedNetwork,
   type SimulatedNetworkOptions,
 } from '../../../../src/simulation/cluster/machines/network.ts';
-import { transportContract } from '../../../foundation/ports/transport.contract.ts';
+import { transportContract } from '../../../foundation/io/transport.contract.ts';
 
 const memberOf = (node: NodeId, generation = 1): Member => ({
   node,

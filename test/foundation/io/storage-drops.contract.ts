@@ -3,7 +3,7 @@
 import { beforeEach, describe, expect, test } from 'vitest';
 import { type GroupId, type LogIndex, logIndex } from '../../../src/core/model/ids.ts';
 import type { GroupDrop, PersistBatch, Recovered } from '../../../src/core/model/records.ts';
-import type { Storage } from '../../../src/foundation/ports.ts';
+import type { Storage } from '../../../src/foundation/io.ts';
 import type { StorageHarness } from './storage.contract.ts';
 import {
   dropBatch,

@@ -1,13 +1,13 @@
 // Output of `dsys status`: the report as JSON, or one of the text views.
 
-import { expectCapability } from '../../database/client/capabilities.ts';
-import { commandWords, formatAdviceForProgram } from '../../foundation/invocation.ts';
-import { type Cluster, kindOf, readCluster } from '../../harness/cluster/cluster.ts';
-import type { ClusterReport } from '../../harness/cluster/status/report.ts';
-import { brief } from '../../verification/checkers/evidence.ts';
-import { terminalWidth, wrapWords } from '../terminal/columns.ts';
-import type { Palette } from '../terminal/text.ts';
-import { type CommandResult, noOutput, type Output } from './output.ts';
+import { expectCapability } from '../../../database/client/capabilities.ts';
+import { commandWords, formatAdviceForProgram } from '../../../foundation/invocation.ts';
+import { type Cluster, kindOf, readCluster } from '../../../harness/cluster/cluster.ts';
+import type { ClusterReport } from '../../../harness/cluster/status/report.ts';
+import { brief } from '../../../verification/checkers/evidence.ts';
+import { terminalWidth, wrapWords } from '../../terminal/columns.ts';
+import type { Palette } from '../../terminal/text.ts';
+import { type CommandResult, noOutput, type Output } from '../output.ts';
 
 export const views = [
   'nodes',
@@ -37,7 +37,7 @@ export async function presentStatus(
   request: StatusRequest,
 ): Promise<CommandResult> {
   expectView(cluster, request);
-  const { readStatus } = await import('../../harness/inspection/status.ts');
+  const { readStatus } = await import('../../../harness/inspection/status.ts');
   return presentReport(await readStatus(cluster), request);
 }
 
@@ -51,10 +51,10 @@ async function presentReport(
   request: StatusRequest,
 ): Promise<CommandResult> {
   const shown = await onlyNode(report, request.node);
-  const { paletteFor } = await import('../terminal/text.ts');
+  const { paletteFor } = await import('../../terminal/text.ts');
   const degraded = report.data.unavailable > 0 || report.nodes.some((node) => node.state !== 'up');
-  const { recoverySteps } = await import('../../harness/cluster/status/recovery.ts');
-  const { hintLine } = await import('../terminal/status-view.ts');
+  const { recoverySteps } = await import('../../../harness/cluster/status/recovery.ts');
+  const { hintLine } = await import('../../terminal/status-view.ts');
   const steps = recoverySteps(report);
   const { faultLines = [] } = request;
   const others = steps.slice(faultLines.length > 0 && report.faults.length > 0 ? 1 : 0);
@@ -83,8 +83,8 @@ async function chosenLines(
 }
 
 async function viewLines(report: ClusterReport, view: View, palette: Palette): Promise<string[]> {
-  const others = await import('../terminal/status-view.ts');
-  const summaries = await import('../terminal/summary-views.ts');
+  const others = await import('../../terminal/status-view.ts');
+  const summaries = await import('../../terminal/summary-views.ts');
   const lines = {
     nodes: others.statusLines,
     cluster: summaries.clusterLines,
@@ -100,7 +100,7 @@ async function viewLines(report: ClusterReport, view: View, palette: Palette): P
 
 async function onlyNode(report: ClusterReport, word: string | undefined): Promise<ClusterReport> {
   if (word === undefined) return report;
-  const { expectNode } = await import('../../harness/cluster/faults/target.ts');
+  const { expectNode } = await import('../../../harness/cluster/faults/target.ts');
   const names = report.nodes.map((node) => node.name);
   const name = expectNode(word, names);
   return { ...report, nodes: report.nodes.filter((node) => node.name === name) };
@@ -120,9 +120,9 @@ export async function watchStatus(
   },
 ): Promise<CommandResult> {
   expectView(cluster, options);
-  const { connectIfStore } = await import('../../harness/cluster/connection.ts');
-  const { readStatus } = await import('../../harness/inspection/status.ts');
-  const { pause } = await import('../../harness/cluster/wait-until.ts');
+  const { connectIfStore } = await import('../../../harness/cluster/connection.ts');
+  const { readStatus } = await import('../../../harness/inspection/status.ts');
+  const { pause } = await import('../../../harness/cluster/wait-until.ts');
   const { output } = options;
   const isScreen = process.stdout.isTTY;
   const db = await connectIfStore(cluster);

@@ -1,9 +1,9 @@
 // What the commands that check a history have in common.
 
-import { unknownChoice } from '../../foundation/did-you-mean.ts';
-import { DsysError } from '../../foundation/errors.ts';
-import { isolations } from '../../verification/checkers/transactions/anomalies.ts';
-import { Flags } from './command.ts';
+import { unknownChoice } from '../../../foundation/did-you-mean.ts';
+import { DsysError } from '../../../foundation/errors.ts';
+import { isolations } from '../../../verification/checkers/transactions/anomalies.ts';
+import { Flags } from '../command.ts';
 
 /** The default limits of `dsys check`. */
 export const checkLimits = { timeoutMs: 60_000, memoryBytes: 400_000_000 } as const;

@@ -2,40 +2,40 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
-import { advice, dsys } from '../../foundation/errors.ts';
-import { selectedCluster } from '../../foundation/home/home.ts';
-import { formatAdvice } from '../../foundation/invocation.ts';
-import type { Cluster } from '../../harness/cluster/cluster.ts';
-import { faultWarnings } from '../../harness/cluster/faults/fault-warnings.ts';
-import { keepLogs, withKeptLogs } from '../../harness/cluster/processes/kept-logs.ts';
-import { namesLeader } from '../../harness/cluster/services/placeholders.ts';
-import { crashedNodes } from '../../harness/cluster/status/probe.ts';
-import { assertNotInterrupted, type WaitProgress } from '../../harness/cluster/wait-until.ts';
-import { timelineWithResult } from '../../harness/explain/checked-timeline.ts';
-import { partsOfCluster, reportOfHistory } from '../../harness/explain/failure-reports.ts';
-import { historyOf } from '../../harness/runs/stored/history-file.ts';
-import { programTests } from '../../harness/runs/stored/runs.ts';
+import { advice, dsys } from '../../../foundation/errors.ts';
+import { selectedCluster } from '../../../foundation/home/home.ts';
+import { formatAdvice } from '../../../foundation/invocation.ts';
+import type { Cluster } from '../../../harness/cluster/cluster.ts';
+import { faultWarnings } from '../../../harness/cluster/faults/fault-warnings.ts';
+import { keepLogs, withKeptLogs } from '../../../harness/cluster/processes/kept-logs.ts';
+import { namesLeader } from '../../../harness/cluster/services/placeholders.ts';
+import { crashedNodes } from '../../../harness/cluster/status/probe.ts';
+import { assertNotInterrupted, type WaitProgress } from '../../../harness/cluster/wait-until.ts';
+import { timelineWithResult } from '../../../harness/explain/checked-timeline.ts';
+import { partsOfCluster, reportOfHistory } from '../../../harness/explain/failure-reports.ts';
+import { historyOf } from '../../../harness/runs/stored/history-file.ts';
+import { programTests } from '../../../harness/runs/stored/runs.ts';
 import {
   type NamedPlan,
   runWorkload,
   type WorkloadResult,
-} from '../../harness/runs/workloads/workload.ts';
-import { askRoles } from '../../harness/servers/adapters/roles.ts';
+} from '../../../harness/runs/workloads/workload.ts';
+import { askRoles } from '../../../harness/servers/adapters/roles.ts';
 import {
   clusterUrl,
   type Endpoint,
   endpointOf,
   serversOf,
-} from '../../harness/servers/endpoints.ts';
-import type { Detail } from '../../verification/checkers/evidence.ts';
-import { resultJson, resultLines } from '../../verification/checkers/report.ts';
-import type { HistoryResult } from '../../verification/checkers/result.ts';
-import { terminalWidth, wrapWords } from '../terminal/columns.ts';
-import { crashLines } from '../terminal/status-view.ts';
-import { durationText, oneLine, plain, verdictText } from '../terminal/text.ts';
-import type { ReportingOutput } from './artifacts.ts';
-import { type CommandResult, verdictCodes } from './output.ts';
-import { writePage } from './viewer.ts';
+} from '../../../harness/servers/endpoints.ts';
+import type { Detail } from '../../../verification/checkers/evidence.ts';
+import { resultJson, resultLines } from '../../../verification/checkers/report.ts';
+import type { HistoryResult } from '../../../verification/checkers/result.ts';
+import { terminalWidth, wrapWords } from '../../terminal/columns.ts';
+import { crashLines } from '../../terminal/status-view.ts';
+import { durationText, oneLine, plain, verdictText } from '../../terminal/text.ts';
+import type { ReportingOutput } from '../artifacts.ts';
+import { type CommandResult, verdictCodes } from '../output.ts';
+import { writePage } from '../viewer.ts';
 import { checkRun, workloadLines } from './workload.ts';
 
 export async function presentReady(cluster: Cluster, elapsedMs: number): Promise<CommandResult> {

@@ -1,35 +1,35 @@
 // Runs the test of a program for `dsys test`, and formats its result.
 
-import { advice, dsys } from '../../foundation/errors.ts';
-import { formatAdvice } from '../../foundation/invocation.ts';
-import { type FileLine, Tail } from '../../harness/cluster/processes/tail.ts';
-import { pause } from '../../harness/cluster/wait-until.ts';
-import { explainedTimeline } from '../../harness/explain/checked-timeline.ts';
-import { reportOfHistory } from '../../harness/explain/failure-reports.ts';
-import { turnKindsOf } from '../../harness/maelstrom/fault-turns.ts';
-import { nodeNames } from '../../harness/maelstrom/program-system.ts';
+import { advice, dsys } from '../../../foundation/errors.ts';
+import { formatAdvice } from '../../../foundation/invocation.ts';
+import { type FileLine, Tail } from '../../../harness/cluster/processes/tail.ts';
+import { pause } from '../../../harness/cluster/wait-until.ts';
+import { explainedTimeline } from '../../../harness/explain/checked-timeline.ts';
+import { reportOfHistory } from '../../../harness/explain/failure-reports.ts';
+import { turnKindsOf } from '../../../harness/maelstrom/fault-turns.ts';
+import { nodeNames } from '../../../harness/maelstrom/program-system.ts';
 import {
   createProtocolError,
   logOf,
   runTest,
   type TestPlan,
   type TestResult,
-} from '../../harness/maelstrom/test-run.ts';
-import { historyOf } from '../../harness/runs/stored/history-file.ts';
-import { followRun } from '../../harness/runs/stored/run-timeline.ts';
-import type { Run } from '../../harness/runs/stored/runs.ts';
-import { writtenBy } from '../../harness/runs/stored/verdicts.ts';
-import { type FailureReport, reportOfError } from '../../verification/artifacts/artifacts.ts';
-import { countsText, type Detail } from '../../verification/checkers/evidence.ts';
-import { resultJson, resultLines } from '../../verification/checkers/report.ts';
-import { terminalWidth, wrapWords } from '../terminal/columns.ts';
-import { count, oneLine, verdictText } from '../terminal/text.ts';
-import type { Viewer } from '../viewer/server.ts';
-import type { ReportingOutput } from './artifacts.ts';
-import { interruptible, untilAborted } from './interrupt.ts';
-import { printLines } from './log-output.ts';
-import { type CommandResult, noOutput, verdictCodes } from './output.ts';
-import { type PageFlags, pageLines, showViewer, writePage } from './viewer.ts';
+} from '../../../harness/maelstrom/test-run.ts';
+import { historyOf } from '../../../harness/runs/stored/history-file.ts';
+import { followRun } from '../../../harness/runs/stored/run-timeline.ts';
+import type { Run } from '../../../harness/runs/stored/runs.ts';
+import { writtenBy } from '../../../harness/runs/stored/verdicts.ts';
+import { type FailureReport, reportOfError } from '../../../verification/artifacts/artifacts.ts';
+import { countsText, type Detail } from '../../../verification/checkers/evidence.ts';
+import { resultJson, resultLines } from '../../../verification/checkers/report.ts';
+import { terminalWidth, wrapWords } from '../../terminal/columns.ts';
+import { count, oneLine, verdictText } from '../../terminal/text.ts';
+import type { Viewer } from '../../viewer/server.ts';
+import type { ReportingOutput } from '../artifacts.ts';
+import { interruptible, untilAborted } from '../interrupt.ts';
+import { printLines } from '../log-output.ts';
+import { type CommandResult, noOutput, verdictCodes } from '../output.ts';
+import { type PageFlags, pageLines, showViewer, writePage } from '../viewer.ts';
 
 const logEveryMs = 100;
 

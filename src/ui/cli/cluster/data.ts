@@ -2,16 +2,16 @@
 // result.
 
 import { fstatSync } from 'node:fs';
-import type { Db, Fence } from '../../database/client/api.ts';
-import { can } from '../../database/client/capabilities.ts';
-import { advice, DsysError, dsys, exitCodes } from '../../foundation/errors.ts';
-import { kindOf, openCluster } from '../../harness/cluster/cluster.ts';
-import { withConnection } from '../../harness/cluster/connection.ts';
-import { expectNode } from '../../harness/cluster/faults/target.ts';
-import { withExplainHint } from '../../harness/cluster/status/failed-operations.ts';
-import { asDsysError } from '../terminal/error-text.ts';
-import { printable } from '../terminal/text.ts';
-import type { CommandResult } from './output.ts';
+import type { Db, Fence } from '../../../database/client/api.ts';
+import { can } from '../../../database/client/capabilities.ts';
+import { advice, DsysError, dsys, exitCodes } from '../../../foundation/errors.ts';
+import { kindOf, openCluster } from '../../../harness/cluster/cluster.ts';
+import { withConnection } from '../../../harness/cluster/connection.ts';
+import { expectNode } from '../../../harness/cluster/faults/target.ts';
+import { withExplainHint } from '../../../harness/cluster/status/failed-operations.ts';
+import { asDsysError } from '../../terminal/error-text.ts';
+import { printable } from '../../terminal/text.ts';
+import type { CommandResult } from '../output.ts';
 
 export interface DataFlags {
   readonly name: string | undefined;
@@ -147,7 +147,7 @@ export function keyNotFound(key: string): DsysError {
 export async function readValue(argument: string | undefined, key: string): Promise<Uint8Array> {
   if (argument !== undefined && argument !== '-') return new TextEncoder().encode(argument);
   if (argument === '-' || hasPipedInput()) return readStandardInput();
-  const { askText, canAsk } = await import('../terminal/prompts.ts');
+  const { askText, canAsk } = await import('../../terminal/prompts.ts');
   if (!canAsk()) throw missingValue(key);
   return new TextEncoder().encode(await askText(`value of ${key}`));
 }

@@ -1,26 +1,26 @@
 // What `dsys workload` and `dsys run --workload` have in common: their flags, and part of their output.
 
-import { DsysError } from '../../foundation/errors.ts';
-import { containingCharsMax } from '../../foundation/faults/fault.ts';
-import { faultName } from '../../foundation/faults/kinds.ts';
-import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
-import { freshSeed } from '../../harness/cluster/faults/target.ts';
-import { resolveFaultTargets } from '../../harness/runs/fault-targets.ts';
-import type { FoundHistory } from '../../harness/runs/stored/history-file.ts';
-import { invalidHistory } from '../../harness/runs/stored/run-timeline.ts';
-import { saveLastVerdict } from '../../harness/runs/stored/runs.ts';
-import { withWitnessTimes } from '../../harness/runs/stored/witness-times.ts';
-import type { NamedPlan, WorkloadResult } from '../../harness/runs/workloads/workload.ts';
-import { checkText } from '../../verification/checkers/check.ts';
-import { countsText } from '../../verification/checkers/evidence.ts';
-import { type HistoryResult, withFindings } from '../../verification/checkers/result.ts';
-import { parseFaultKinds, randomFaultKinds } from '../../verification/faults/random-faults.ts';
-import { settleMsDefault, workloadNames } from '../../verification/workloads/workloads.ts';
-import { terminalWidth } from '../terminal/columns.ts';
-import { count, oneLine } from '../terminal/text.ts';
+import { DsysError } from '../../../foundation/errors.ts';
+import { containingCharsMax } from '../../../foundation/faults/fault.ts';
+import { faultName } from '../../../foundation/faults/kinds.ts';
+import type { ServerFacts } from '../../../foundation/wire/server-facts.ts';
+import { freshSeed } from '../../../harness/cluster/faults/target.ts';
+import { resolveFaultTargets } from '../../../harness/runs/fault-targets.ts';
+import type { FoundHistory } from '../../../harness/runs/stored/history-file.ts';
+import { invalidHistory } from '../../../harness/runs/stored/run-timeline.ts';
+import { saveLastVerdict } from '../../../harness/runs/stored/runs.ts';
+import { withWitnessTimes } from '../../../harness/runs/stored/witness-times.ts';
+import type { NamedPlan, WorkloadResult } from '../../../harness/runs/workloads/workload.ts';
+import { checkText } from '../../../verification/checkers/check.ts';
+import { countsText } from '../../../verification/checkers/evidence.ts';
+import { type HistoryResult, withFindings } from '../../../verification/checkers/result.ts';
+import { parseFaultKinds, randomFaultKinds } from '../../../verification/faults/random-faults.ts';
+import { settleMsDefault, workloadNames } from '../../../verification/workloads/workloads.ts';
+import { terminalWidth } from '../../terminal/columns.ts';
+import { count, oneLine } from '../../terminal/text.ts';
+import { Flags } from '../command.ts';
+import { numberFlag, timeFlag } from '../flags.ts';
 import { checkLimits } from './checking.ts';
-import { Flags } from './command.ts';
-import { numberFlag, timeFlag } from './flags.ts';
 
 const defaults = { rate: 200, clients: 8, timeMs: 10_000 };
 
@@ -113,7 +113,7 @@ export async function fitted(
 ): Promise<NamedPlan> {
   const targets = resolveFaultTargets(flags.target, cluster);
   if (cluster.servers === undefined) return { ...plan, targets };
-  const { possibleFaults } = await import('../../harness/runs/workloads/workload.ts');
+  const { possibleFaults } = await import('../../../harness/runs/workloads/workload.ts');
   return {
     ...plan,
     targets,

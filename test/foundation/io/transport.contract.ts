@@ -1,4 +1,4 @@
-// The contract of src/foundation/ports.ts. The same tests run with the real transport and with the
+// The contract of src/foundation/io.ts. The same tests run with the real transport and with the
 // simulated one.
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
@@ -6,7 +6,7 @@ import type { Member } from '../../../src/core/model/control-row.ts';
 import type { ConnectionId, NodeId } from '../../../src/core/model/ids.ts';
 import { nodeId } from '../../../src/core/model/ids.ts';
 import { limits } from '../../../src/core/model/limits.ts';
-import type { Transport, TransportEvents } from '../../../src/foundation/ports.ts';
+import type { Transport, TransportEvents } from '../../../src/foundation/io.ts';
 
 export interface ContractClient {
   send(frame: Uint8Array): void;

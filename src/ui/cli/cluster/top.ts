@@ -1,10 +1,10 @@
 // `dsys top`, which `dsys status --watch` shows as well: redraws the screen until `q` or Ctrl-C, and leaves
 // the terminal as it was.
 
-import type { Cluster } from '../../harness/cluster/cluster.ts';
-import type { TopScreen, TopView } from '../terminal/top-view.ts';
-import { interruptible } from './interrupt.ts';
-import { type CommandResult, noOutput, type Output } from './output.ts';
+import type { Cluster } from '../../../harness/cluster/cluster.ts';
+import type { TopScreen, TopView } from '../../terminal/top-view.ts';
+import { interruptible } from '../interrupt.ts';
+import { type CommandResult, noOutput, type Output } from '../output.ts';
 
 const enter = '\u001B[?1049h\u001B[?25l';
 const leave = '\u001B[?25h\u001B[?1049l';
@@ -15,10 +15,10 @@ const endOfScreen = '\u001B[J';
 const plainMs = 1000;
 
 export async function showTop(cluster: Cluster, output: Output): Promise<CommandResult> {
-  const { followTimeline } = await import('../../harness/inspection/timelines.ts');
-  const { monotonicMs } = await import('../../harness/inspection/timelines.ts');
-  const { TopView } = await import('../terminal/top-view.ts');
-  const { paletteFor } = await import('../terminal/text.ts');
+  const { followTimeline } = await import('../../../harness/inspection/timelines.ts');
+  const { monotonicMs } = await import('../../../harness/inspection/timelines.ts');
+  const { TopView } = await import('../../terminal/top-view.ts');
+  const { paletteFor } = await import('../../terminal/text.ts');
   const view = new TopView();
   const palette = paletteFor(process.stdout);
   let shownAt = Number.NEGATIVE_INFINITY;

@@ -52,7 +52,7 @@ export interface Transport {
 /**
  * The durable storage of a node. There are two implementations: files and an embedded engine in
  * database/storage/, and a simulated disk that can lose unsynced writes in simulation/. Both pass the tests
- * in test/foundation/ports/storage.contract.ts.
+ * in test/foundation/io/storage.contract.ts.
  */
 export interface Storage {
   /**

@@ -11,7 +11,7 @@ import type {
   PersistBatch,
   RecoveredGroup,
 } from '../../../src/core/model/records.ts';
-import type { Storage } from '../../../src/foundation/ports.ts';
+import type { Storage } from '../../../src/foundation/io.ts';
 import type { StorageHarness } from './storage.contract.ts';
 import {
   allRows,

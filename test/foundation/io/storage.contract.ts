@@ -1,10 +1,10 @@
-// The contract of src/foundation/ports.ts. The same tests run with the real storage and with the
+// The contract of src/foundation/io.ts. The same tests run with the real storage and with the
 // simulated one.
 
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { groupId, logIndex } from '../../../src/core/model/ids.ts';
 import type { Recovered } from '../../../src/core/model/records.ts';
-import type { Storage } from '../../../src/foundation/ports.ts';
+import type { Storage } from '../../../src/foundation/io.ts';
 import {
   entriesBetween,
   entriesRecord,

@@ -1,13 +1,13 @@
 // Makes a new cluster the default for later commands, and tells the user if another one was the default.
 
-import { advice, dsys } from '../../foundation/errors.ts';
+import { advice, dsys } from '../../../foundation/errors.ts';
 import {
   defaultBefore,
   keepDefaultVariable,
   selectedInstead,
   useCluster,
-} from '../../foundation/home/home.ts';
-import { formatAdvice } from '../../foundation/invocation.ts';
+} from '../../../foundation/home/home.ts';
+import { formatAdvice } from '../../../foundation/invocation.ts';
 
 /** Returns a note on which cluster later commands use, or no lines if the user needs none. */
 export async function selectCluster(name: string): Promise<readonly string[]> {

@@ -1,17 +1,17 @@
 // `dsys ls --runs` and `dsys rm --runs`.
 
-import { advice, DsysError, dsys } from '../../foundation/errors.ts';
-import { formatAdvice } from '../../foundation/invocation.ts';
+import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { formatAdvice } from '../../../foundation/invocation.ts';
 import {
   deleteRun,
   type ListedRun,
   listRuns,
   runsNamed,
-} from '../../harness/runs/stored/run-list.ts';
-import { columns } from '../terminal/columns.ts';
-import { confirmOrRefuse } from '../terminal/prompts.ts';
-import { count, printable, sizeText, uptimeText } from '../terminal/text.ts';
-import type { CommandResult, Output } from './output.ts';
+} from '../../../harness/runs/stored/run-list.ts';
+import { columns } from '../../terminal/columns.ts';
+import { confirmOrRefuse } from '../../terminal/prompts.ts';
+import { count, printable, sizeText, uptimeText } from '../../terminal/text.ts';
+import type { CommandResult, Output } from '../output.ts';
 
 export function presentRuns(): CommandResult {
   const runs = listRuns();

@@ -3,17 +3,17 @@
 // client.clj, and from Jepsen's cli.clj.
 
 import { existsSync } from 'node:fs';
-import { didYouMean } from '../../foundation/did-you-mean.ts';
-import { DsysError } from '../../foundation/errors.ts';
-import { parseWhole } from '../../foundation/home/settings.ts';
-import type { TestPlan } from '../../harness/maelstrom/test-run.ts';
+import { didYouMean } from '../../../foundation/did-you-mean.ts';
+import { DsysError } from '../../../foundation/errors.ts';
+import { parseWhole } from '../../../foundation/home/settings.ts';
+import type { TestPlan } from '../../../harness/maelstrom/test-run.ts';
 import {
   type Isolation,
   isolationNamed,
   isolations,
-} from '../../verification/checkers/transactions/anomalies.ts';
-import { Flags, type Interfaces } from './command.ts';
-import { numberFlag, timeFlag } from './flags.ts';
+} from '../../../verification/checkers/transactions/anomalies.ts';
+import { Flags, type Interfaces } from '../command.ts';
+import { numberFlag, timeFlag } from '../flags.ts';
 
 export const nodesRange = { min: 1, max: 25 } as const;
 export const clientsRange = { min: 1, max: 1000 } as const;

@@ -1,25 +1,25 @@
 // What `dsys run --faults` prints without a workload: events as they happen, and the application's verdict.
 
-import { assertNever } from '../../core/model/assert.ts';
-import { DsysError } from '../../foundation/errors.ts';
-import { describeEffect } from '../../foundation/faults/description.ts';
-import { monotonicMs } from '../../foundation/real-time.ts';
-import type { Cluster } from '../../harness/cluster/cluster.ts';
-import { keepLogs } from '../../harness/cluster/processes/kept-logs.ts';
-import { assertNotInterrupted } from '../../harness/cluster/wait-until.ts';
-import { partsOfCluster } from '../../harness/explain/failure-reports.ts';
+import { assertNever } from '../../../core/model/assert.ts';
+import { DsysError } from '../../../foundation/errors.ts';
+import { describeEffect } from '../../../foundation/faults/description.ts';
+import { monotonicMs } from '../../../foundation/real-time.ts';
+import type { Cluster } from '../../../harness/cluster/cluster.ts';
+import { keepLogs } from '../../../harness/cluster/processes/kept-logs.ts';
+import { assertNotInterrupted } from '../../../harness/cluster/wait-until.ts';
+import { partsOfCluster } from '../../../harness/explain/failure-reports.ts';
 import {
   type ApplicationResult,
   checkApplication,
   type FaultPlan,
   type FaultRunEvent,
   injectUntilAborted,
-} from '../../harness/runs/applications/fault-run.ts';
-import { countsText, secondsText } from '../../verification/checkers/evidence.ts';
-import { terminalWidth, wrapWords } from '../terminal/columns.ts';
-import { oneLine, verdictText } from '../terminal/text.ts';
-import type { ReportingOutput } from './artifacts.ts';
-import { type CommandResult, type Output, verdictCodes } from './output.ts';
+} from '../../../harness/runs/applications/fault-run.ts';
+import { countsText, secondsText } from '../../../verification/checkers/evidence.ts';
+import { terminalWidth, wrapWords } from '../../terminal/columns.ts';
+import { oneLine, verdictText } from '../../terminal/text.ts';
+import type { ReportingOutput } from '../artifacts.ts';
+import { type CommandResult, type Output, verdictCodes } from '../output.ts';
 
 interface FaultOutput<Kind extends Output> {
   readonly output: Kind;
