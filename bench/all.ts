@@ -1,6 +1,6 @@
 // `npm run bench [-- NAME … FLAGS]`: runs all benchmarks, or the named ones, one after the other, and lists
 // the goals that they missed. Exits with 1 if something is wrong, and otherwise with 2 if a goal was
-// missed.
+// missed. With --json, stdout has only the results.
 
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
@@ -53,16 +53,21 @@ function run([program, ...flags]: readonly string[]): Verdict {
 }
 
 function runAll(names: readonly string[], flags: readonly string[]): number {
+  const asJson = flags.includes('--json');
+  const text = asJson ? process.stderr : process.stdout;
+  const results: Record<string, Verdict> = {};
   const broken: string[] = [];
   const missed: string[] = [];
   for (const name of names) {
-    process.stdout.write(`\n== ${name}\n`);
+    text.write(`\n== ${name}\n`);
     const verdict = run([...(benchmarks.get(name) ?? [`correctness/${name}`]), ...flags]);
+    results[name] = verdict;
     broken.push(...verdict.broken.map((what) => `BROKEN: ${name}: ${what}`));
     missed.push(...verdict.missed.map((what) => `MISSED: ${name}: ${what}`));
   }
   const counts = `benchmarks: ${names.length}, errors: ${broken.length}, missed goals: ${missed.length}`;
-  process.stdout.write(`\n== summary\n${[...broken, ...missed, counts].join('\n')}\n`);
+  text.write(`\n== summary\n${[...broken, ...missed, counts].join('\n')}\n`);
+  if (asJson) process.stdout.write(`${JSON.stringify({ schema: 1, results, broken, missed })}\n`);
   return broken.length > 0 ? 1 : missed.length > 0 ? 2 : 0;
 }
 

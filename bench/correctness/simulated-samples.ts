@@ -23,7 +23,7 @@ const bugs: Record<string, (isRight: boolean) => [SimulateOptions, Program]> = a
 const raftBugs = ['await-vote', 'forget-vote', 'longest-log', 'log-and', 'old-term'];
 /** The factors by which the timers of that Raft are multiplied. */
 const slownesses = [1, 5, 20];
-/** Of raft.mjs. samples.ts looks for them in real time, where finding them takes luck. */
+/** Of raft.mjs. live-samples.ts looks for them in real time, where finding them takes luck. */
 const splitBugs = ['stale-cache', 'split-brain'];
 
 const roundsInFull = 1000;
