@@ -1,8 +1,8 @@
-// `node dist/bench/correctness/command-sequences.js --seed 1 --rounds 100 --jobs 3`: a model-based test of the command
-// line. Each round runs a random sequence of lifecycle, fault, membership and data commands on real
-// processes. No command may crash or hang, and the printed hints alone must lead back to a healthy cluster
-// with every acknowledged key. After the loss of disks, they must lead to one with all that a rescue
-// promises. The seed selects the commands, but real processes have real timing, so a sequence may
+// `node dist/bench/correctness/command-sequences.js --seed 1 --rounds 100 --jobs 3`: a model-based test of
+// the command line. Each round runs a random sequence of lifecycle, fault, membership and data commands on
+// real processes. No command may crash or hang, and the printed hints alone must lead back to a healthy
+// cluster with every acknowledged key. After the loss of disks, they must lead to one with all that a
+// rescue promises. The seed selects the commands, but real processes have real timing, so a sequence may
 // take another course when it is repeated.
 
 import { mkdtemp, realpath } from 'node:fs/promises';

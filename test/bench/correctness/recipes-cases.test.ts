@@ -6,7 +6,7 @@ import { recipeCases } from '../../../bench/correctness/recipes-cases.ts';
 
 test('the benchmark runs exactly the commands of the guides that give a verdict', () => {
   const commands = ['recipes', 'failover', 'power-cuts', 'servers']
-    .map((name) => readFileSync(new URL(`../../docs/guide/${name}.md`, import.meta.url), 'utf8'))
+    .map((name) => readFileSync(new URL(`../../../docs/guide/${name}.md`, import.meta.url), 'utf8'))
     .join('')
     .replaceAll(/\\\n +/g, '')
     .matchAll(/^ +(?:\$ )?dsys run (.*--(?:workload|time).*)$/gm);

@@ -1,4 +1,5 @@
-// Native addons, with a small one that is compiled here. bench/correctness/packages tests the well-known ones.
+// Native addons, with a small one that is compiled here. bench/correctness/packages tests the well-known
+// ones.
 
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
