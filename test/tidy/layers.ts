@@ -32,6 +32,19 @@ export const folderOrders: Readonly<Partial<Record<Layer, readonly string[]>>> =
     'cluster',
     'programs',
   ],
+  'src/harness': [
+    'cluster',
+    'servers',
+    'node-managers.ts',
+    'proxy',
+    'inspection',
+    'runs',
+    'maelstrom',
+    'explain',
+    'testing',
+    'lessons',
+    'bench',
+  ],
 };
 
 /** null for files outside the layers, such as tests. */
