@@ -4,7 +4,7 @@ import { withOrigins } from '../guest/origins.ts';
 import { inRuntime } from '../runtime/runtime.ts';
 import type { RunOptions, RunRecord } from './execution/contract.ts';
 import { execute } from './execution/execution.ts';
-import type { Observations } from './execution/injection/injection-points.ts';
+import type { Observations } from './execution/injection/points.ts';
 import { type ProgramPlan, type ProposedPlan, SearchRun } from './plans/search-run.ts';
 import type { Settings } from './settings.ts';
 import { checkRun, type RunVerdict } from './verdicts/run-verdict.ts';

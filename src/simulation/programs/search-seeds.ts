@@ -5,7 +5,7 @@ import { inRuntime } from '../runtime/runtime.ts';
 import { consecutiveSeeds } from '../search/run-seeds.ts';
 import { search } from '../search/search.ts';
 import { baselineSeed, type SearchTarget } from '../search/target.ts';
-import type { Observations } from './execution/injection/injection-points.ts';
+import type { Observations } from './execution/injection/points.ts';
 import type { ProgramPlan } from './plans/search-run.ts';
 import { simplerPlans } from './plans/shrink-faults.ts';
 import { Sweep } from './plans/sweep.ts';

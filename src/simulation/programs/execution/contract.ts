@@ -8,7 +8,7 @@ import type { UseLog } from '../../guest/leftover-state.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
 import type { Step, Transaction } from '../../trace/steps.ts';
 import type { FaultName } from '../types.ts';
-import type { Observations, Visit } from './injection/injection-points.ts';
+import type { Observations, Visit } from './injection/points.ts';
 import type { UsageProblem } from './services/service.ts';
 
 /** Follows one run, and decides which faults it gets. */

@@ -16,7 +16,7 @@ import type { FaultName } from '../types.ts';
 import type { Chooser, Ending, Excuse, RunOptions, RunRecord } from './contract.ts';
 import { Conditions } from './eventually.ts';
 import { type Delay, FaultHistory } from './excuses/fault-history.ts';
-import type { InjectionPoint } from './injection/injection-points.ts';
+import type { InjectionPoint } from './injection/points.ts';
 import { Visits } from './injection/visits.ts';
 import { Machines } from './machines.ts';
 import { Recovery } from './recovery.ts';

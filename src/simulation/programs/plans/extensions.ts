@@ -6,11 +6,7 @@ import { pick, type Random, seededRandom } from '../../../core/model/random.ts';
 import type { CallFault } from '../../../verification/faults/planned-fault.ts';
 import type { Extension } from '../../search/corpus.ts';
 import { extensionTuning } from '../../search/tuning.ts';
-import {
-  nameOfFault,
-  type Observations,
-  type Visit,
-} from '../execution/injection/injection-points.ts';
+import { nameOfFault, type Observations, type Visit } from '../execution/injection/points.ts';
 import type { Settings } from '../settings.ts';
 import type { FaultName } from '../types.ts';
 import { faultAt } from './fault-chooser.ts';

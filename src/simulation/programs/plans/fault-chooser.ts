@@ -12,7 +12,7 @@
 import { pick, type Random, seededRandom } from '../../../core/model/random.ts';
 import type { CallFault, CallTrigger } from '../../../verification/faults/planned-fault.ts';
 import { seedTuning, sweepTuning } from '../../search/tuning.ts';
-import type { Observations, Visit } from '../execution/injection/injection-points.ts';
+import type { Observations, Visit } from '../execution/injection/points.ts';
 import type { Settings } from '../settings.ts';
 import type { FaultName } from '../types.ts';
 import { breakingKinds, weightedKinds } from './fault-weights.ts';

@@ -14,7 +14,7 @@ import type {
 } from '../../../verification/faults/planned-fault.ts';
 import { memberNames } from '../../cluster/machines/initial-cluster.ts';
 import { detailTuning, durationTuning } from '../../search/tuning.ts';
-import { classOf, type Observations, type Site } from '../execution/injection/injection-points.ts';
+import { classOf, type Observations, type Site } from '../execution/injection/points.ts';
 import { lagMsMax } from '../execution/services/redis-data.ts';
 import type { FaultName } from '../types.ts';
 import { spread } from './sweep.ts';

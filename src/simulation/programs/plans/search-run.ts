@@ -8,7 +8,7 @@ import { baselineSeed } from '../../search/target.ts';
 import { extensionTuning } from '../../search/tuning.ts';
 import type { Step } from '../../trace/steps.ts';
 import type { Chooser } from '../execution/contract.ts';
-import type { Observations, Visit } from '../execution/injection/injection-points.ts';
+import type { Observations, Visit } from '../execution/injection/points.ts';
 import type { Settings } from '../settings.ts';
 import { behaviorOf } from './behavior.ts';
 import { ExtensionFinder, type Proposal, proposeMilder, proposeMissed } from './extensions.ts';

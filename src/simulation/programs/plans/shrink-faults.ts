@@ -3,7 +3,7 @@
 import type { PlannedFault } from '../../../verification/faults/planned-fault.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
 import { shrinkTuning } from '../../search/tuning.ts';
-import type { ReachedPoints } from '../execution/injection/injection-points.ts';
+import type { ReachedPoints } from '../execution/injection/points.ts';
 import type { FaultName } from '../types.ts';
 
 /** Returns candidate plans. `baseline` holds the points that the fault-free run reached. */

@@ -10,7 +10,7 @@ import {
   clockReadBy,
   type Observations,
   type ReachedPoint,
-} from '../execution/injection/injection-points.ts';
+} from '../execution/injection/points.ts';
 import type { FaultName } from '../types.ts';
 import { breakingKinds } from './fault-weights.ts';
 

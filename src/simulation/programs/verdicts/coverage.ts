@@ -1,7 +1,7 @@
 // What a search has reached: its injection points, the faults that each has had, and whether new points were
 // still turning up when it ended.
 
-import type { Observations } from '../execution/injection/injection-points.ts';
+import type { Observations } from '../execution/injection/points.ts';
 import type { Coverage, FaultName } from '../types.ts';
 
 interface Point {

@@ -7,7 +7,7 @@ import type { FaultSite, Location, ProgramEvent } from '../../../trace/steps.ts'
 import type { FaultName } from '../../types.ts';
 import type { Excuses } from '../excuses/excuses.ts';
 import type { FaultHistory } from '../excuses/fault-history.ts';
-import type { InjectionPoint } from './injection-points.ts';
+import type { InjectionPoint } from './points.ts';
 
 export interface SiteContext {
   readonly guest: Guest;

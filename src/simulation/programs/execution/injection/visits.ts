@@ -2,12 +2,7 @@
 
 import type { CallFault, PlannedFault } from '../../../../verification/faults/planned-fault.ts';
 import type { Chooser } from '../contract.ts';
-import {
-  classOf,
-  type InjectionPoint,
-  nameOfFault,
-  type ReachedPoint,
-} from './injection-points.ts';
+import { classOf, type InjectionPoint, nameOfFault, type ReachedPoint } from './points.ts';
 
 /** Timers, timeouts and TTLs that are longer than a day are ignored. */
 const durationMsMax = 86_400_000;
