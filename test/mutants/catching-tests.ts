@@ -2,7 +2,7 @@
 // share one run of vitest, because its start takes longer than most tests.
 
 import { join } from 'node:path';
-import { startVitest } from 'vitest/node';
+import { createVitest } from 'vitest/node';
 import type { Bug } from './bug.ts';
 import { type BuildPaths, bundle } from './build.ts';
 
@@ -14,23 +14,30 @@ export async function runCatchingTests(
   const cases = bugs.flatMap((bug) => (bug.test ? [{ bug, ...bug.test }] : []));
   if (cases.length === 0) return [];
   const pathOf = (id: string) => join(folder, `${id.replaceAll('/', '-')}.test.mjs`);
-  for (const file of new Set(cases.map(({ file }) => file)))
-    await bundle(root, file, pathOf(file), null);
+  const files = [...new Set(cases.map(({ file }) => file))];
+  for (const file of files) await bundle(root, file, pathOf(file), null);
   for (const { file, bug } of cases) await bundle(root, file, pathOf(bug.id), bug);
   const { exitCode } = process;
-  const vitest = await startVitest('test', [], {
+  const vitest = await createVitest('test', {
     root: folder,
     config: false,
     watch: false,
-    isolate: false,
     reporters: [{}],
     testTimeout: 300_000,
     testNamePattern: cases.map(({ name }) => name).join('|'),
     server: { deps: { external: [/\.test\.mjs$/] } },
   });
+  const project = vitest.getRootProject();
+  const { testModules } = await vitest.runTestSpecifications([
+    ...files.map((file) => project.createSpecification(pathOf(file))),
+    ...cases.map(({ bug, name }) =>
+      project.createSpecification(pathOf(bug.id), { testNamePattern: new RegExp(name) }),
+    ),
+  ]);
+  await vitest.close();
   // vitest sets the exit code when tests fail, but these failures are expected.
   process.exitCode = exitCode;
-  const tests = vitest.state.getTestModules().flatMap(({ children }) => [...children.allTests()]);
+  const tests = testModules.flatMap(({ children }) => [...children.allTests()]);
   return cases.flatMap(({ bug, file, name }) => {
     const stateIn = (id: string) =>
       tests.find((test) => test.module.moduleId === pathOf(id) && test.name.match(name))?.result()

@@ -65,7 +65,7 @@ export interface Send {
 }
 
 export interface NetworkFailure {
-  readonly during: 'connect' | 'connection';
+  readonly during: 'lookup' | 'connect' | 'connection';
   readonly peer: string;
   readonly code: string;
   /** The address on which the peer listens instead, if that explains the failure. */

@@ -46,6 +46,14 @@ export class ProcessSockets {
     this.#observer.onOpen(target, isByFetch);
   }
 
+  /** The IP address of a host. The observer is told if there is no such host. */
+  lookUp(peer: string): string | undefined {
+    const host = this.network.hostNamed(peer);
+    if (host === undefined)
+      this.#observer.onFailure({ during: 'lookup', peer, code: 'ENOTFOUND' }, null);
+    return host?.ip;
+  }
+
   /**
    * Starts a connection attempt, which `attempt` identifies in `dialing`. `onResult` may be called outside
    * the guest's events. `pathError` is set if the path of a Unix domain socket does not lead to a socket.

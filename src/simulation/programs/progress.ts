@@ -45,6 +45,12 @@ export class Progress {
     this.#dueMs = nowMs + lineMs;
   }
 
+  /** Prints a failure at once, because the timeout of a test runner may end the search while it shrinks. */
+  onShrink(heading: string): void {
+    this.erase();
+    process.stderr.write(`simulate is shrinking the failure of ${heading}\n`);
+  }
+
   erase(): void {
     if (this.#isShown) process.stderr.write(eraseLine);
     this.#isShown = false;

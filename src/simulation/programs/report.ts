@@ -18,12 +18,13 @@ import { searchSeeds } from './search-seeds.ts';
 import type { Settings } from './settings.ts';
 import type { NotedCall } from './test-runner.ts';
 import type { SimulateOptions, SimulateResult } from './types.ts';
+import { describeExcuse, type ExcuseKind } from './verdicts/excuse-counts.ts';
 import {
   createFailureError,
   expectSimulated,
   type ProgramAttempt,
 } from './verdicts/failure-error.ts';
-import { pass } from './verdicts/search-verdict.ts';
+import { createResult, expectProof, type Finding, formatPass } from './verdicts/search-verdict.ts';
 import { expectSameInWorker } from './workers/workers.ts';
 
 export async function searchAndReport(
@@ -35,7 +36,10 @@ export async function searchAndReport(
   let parts: Partial<FailureReport> = {};
   try {
     const found = await searchSeeds({ args, ...caller }, settings);
-    if (found.run.verdict === 'valid') return pass(found);
+    if (found.run.verdict === 'valid')
+      return await pass(found, settings, (kind) =>
+        saveExcuse(kind, settings, { ...caller, args: args('test') }, out),
+      );
     expectSimulated(found, settings);
     const test = { ...caller, args: args('test') };
     const save = async (attempt: ProgramAttempt, count: number) => {
@@ -57,6 +61,36 @@ export async function searchAndReport(
     );
     const report = reportOfError(`simulate ${caller.test}`.trim(), error);
     throw await errorWithArtifacts(error, directory, { ...report, ...parts, configuration });
+  }
+}
+
+async function pass(
+  found: Finding,
+  settings: Settings,
+  save: (kind: ExcuseKind) => Promise<string | null>,
+): Promise<SimulateResult> {
+  expectProof(found);
+  const excused = [];
+  for (const kind of found.totals.excuses.kinds)
+    excused.push(describeExcuse(kind, await save(kind)));
+  const result = createResult(found, excused);
+  for (const line of formatPass(result, found.totals, settings)) process.stderr.write(`${line}\n`);
+  return result;
+}
+
+/** Returns the path of the replay file. A directory that cannot be written must not fail a correct test. */
+async function saveExcuse(
+  { plan }: ExcuseKind,
+  settings: Settings,
+  test: TestCall,
+  out: string | undefined,
+): Promise<string | null> {
+  const run = await inRuntime(() => runProgramPlan(plan, settings));
+  const text = formatProgramReplay({ plan: run.plan, run }, test);
+  try {
+    return saveReplay(text, 'json', out);
+  } catch {
+    return null;
   }
 }
 

@@ -2,6 +2,7 @@
 
 import { withOrigins } from '../guest/origins.ts';
 import { inRuntime } from '../runtime/runtime.ts';
+import { baselineSeed } from '../search/target.ts';
 import type { RunOptions, RunRecord } from './execution/contract.ts';
 import { execute } from './execution/execution.ts';
 import type { Observations } from './execution/injection/points.ts';
@@ -9,10 +10,7 @@ import { type ProgramPlan, type ProposedPlan, SearchRun } from './plans/search-r
 import type { Settings } from './settings.ts';
 import { checkRun, type RunVerdict } from './verdicts/run-verdict.ts';
 
-export interface ProgramRunResult
-  extends RunVerdict,
-    Observations,
-    Pick<RunRecord, 'plan' | 'uses'> {
+export interface ProgramRunResult extends RunVerdict, Observations, Pick<RunRecord, 'uses'> {
   readonly extensions: readonly ProposedPlan[];
 }
 
@@ -30,12 +28,14 @@ export async function runProgramPlan(
   const record = await execute(replayable, chooser, settings, options);
   if (record === null)
     return runProgramPlan({ ...given, withoutCluster: false }, settings, options);
+  if (record.lackedRoles && given.seed === baselineSeed && record.ending.kind === 'return')
+    // Start over with what this run has learned, so that it waits exactly as long as all later ones.
+    return runProgramPlan({ permanentServers: [], ...record.plan }, settings, options);
   const checked = checkRun(record, settings, options);
-  const { plan, uses, durationsMs, elapsedMs } = record;
+  const { uses, durationsMs, elapsedMs } = record;
   const extensions = chooser.proposeExtensions(checked.verdict === 'unknown');
   return {
     ...checked,
-    plan,
     uses,
     durationsMs,
     elapsedMs,

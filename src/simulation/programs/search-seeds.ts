@@ -13,6 +13,7 @@ import { Progress } from './progress.ts';
 import { type ProgramRunResult, runProgramPlan } from './run-plan.ts';
 import type { Settings } from './settings.ts';
 import type { NotedCall } from './test-runner.ts';
+import { headingOf } from './verdicts/failure-error.ts';
 import { type Finding, Totals } from './verdicts/search-verdict.ts';
 import { Workers } from './workers/workers.ts';
 
@@ -56,13 +57,12 @@ export async function searchSeeds(
   }
 }
 
-async function runSeedsOn(workers: Workers | null, settings: Settings): Promise<Finding> {
+export async function runSeedsOn(workers: Workers | null, settings: Settings): Promise<Finding> {
   const { firstSeed, seedCount, budgetMs, keepGoing, hasChosenSeed } = settings;
   const totals = new Totals();
   const progress = new Progress(settings);
   const endMs = monotonicMs() + (budgetMs ?? Number.POSITIVE_INFINITY);
   const isOutOfTime = (): boolean => monotonicMs() >= endMs;
-  const sweepSeedsOf = (baseline: Observations) => new Sweep(baseline, settings.faults).seeds;
   const turns = new Turns();
   const runHere = (plan: ProgramPlan, isExamined: boolean): Promise<ProgramRunResult> =>
     turns.take(() =>
@@ -91,19 +91,23 @@ async function runSeedsOn(workers: Workers | null, settings: Settings): Promise<
         const search = { baseline: observationsOf(baseline), depth, ...(target && { target }) };
         return { ...others, plan: { ...run.plan, faults, search } };
       }),
-    sweepSeedsOf,
+    sweepSeedsOf: (baseline) => new Sweep(baseline, settings.faults).seeds,
     variants: ({ plan }, { points }) => simplerPlans(plan, points, settings.faults),
   };
   const found = await search(target, consecutiveSeeds(firstSeed, seedCount), {
     keepGoing,
     runsFirstFamily: hasChosenSeed,
     onRun: (run, family) => totals.addRun(run, family),
+    onShrink: (run) => progress.onShrink(headingOf({ plan: run.plan, run })),
     isOutOfTime,
   })
     .catch((error) => Promise.reject(workers?.explain(error) ?? error))
     .finally(() => turns.close())
     .finally(() => progress.erase());
-  if (isOutOfTime()) totals.coverage.onOutOfTime(Math.min(seedCount, sweepSeedsOf(found.baseline)));
+  totals.coverage.finish(
+    new Sweep(found.baseline, settings.faults),
+    isOutOfTime() && found.seeds < seedCount,
+  );
   return { ...found, totals };
 }
 

@@ -1,10 +1,12 @@
 // Checks the options of `simulate`, which may come from JavaScript without types.
 
 import { availableParallelism } from 'node:os';
+import { types } from 'node:util';
 import { DsysError } from '../../foundation/errors.ts';
 import { namesIn } from '../../foundation/faults/kinds.ts';
 import { expectAmong, wrongArgument } from '../../foundation/input/arguments.ts';
 import { nodesRange } from '../cluster/plans/plan-file.ts';
+import type { ErrorPattern } from './execution/expected-errors.ts';
 import type { ServiceInstance } from './execution/services/service.ts';
 import { type ServiceName, serviceNames, services } from './execution/services/services.ts';
 import { resolveGivenFile } from './given-file.ts';
@@ -34,6 +36,8 @@ export interface Settings
       | 'budgetMs'
       | 'workers'
       | 'exceptFaults'
+      | 'strict'
+      | 'expectedErrors'
       | 'out'
       | 'artifacts'
       | 'programs'
@@ -49,6 +53,8 @@ export interface Settings
   readonly seedCount: number;
   readonly budgetMs: number | null;
   readonly workers: number;
+  /** Null if the rules in execution/excuses/ decide instead. */
+  readonly expectedErrors: readonly ErrorPattern[] | null;
   readonly test: Program;
   readonly programs: Readonly<Record<string, Program | FileProgram>>;
   /** False if `faults` is the default. */
@@ -76,6 +82,7 @@ const optionNames: readonly (keyof SimulateOptions)[] = [
   'faults',
   'exceptFaults',
   'strict',
+  'expectedErrors',
   'addons',
   'timeMs',
   'out',
@@ -94,7 +101,7 @@ export function parseSettings(
   if (typeof options !== 'object' || options === null)
     throw wrongArgument('the options', 'an object', options);
   for (const name of Object.keys(options)) expectAmong('option', name, optionNames);
-  const { programs = {}, setup = () => undefined, strict = false, keepGoing = false } = options;
+  const { programs = {}, setup = () => undefined, keepGoing = false } = options;
   const enabled = serviceNames.filter(
     (name) => options[name] !== undefined && options[name] !== false,
   );
@@ -113,7 +120,7 @@ export function parseSettings(
   return {
     setup,
     faults: parseFaults(options),
-    strict,
+    expectedErrors: parseExpectedErrors(options),
     keepGoing,
     addons: parseAddons(options),
     sharedDisk: parseSharedDisk(options, names),
@@ -157,6 +164,20 @@ function parseProgram(
 }
 
 const untilFinished: Program = ({ finished }) => finished();
+
+function parseExpectedErrors({ expectedErrors: given, strict }: SimulateOptions) {
+  if (given === undefined) return strict ? [] : null;
+  const isPattern = (each: unknown) =>
+    types.isRegExp(each) || (typeof each === 'string' && each !== '');
+  if (!Array.isArray(given) || !given.every(isPattern))
+    throw wrongArgument(
+      'expectedErrors',
+      'a list of non-empty strings and regular expressions',
+      given,
+    );
+  if (strict && given.length > 0) throw wrongArgument('expectedErrors', 'empty with strict', given);
+  return given;
+}
 
 function parseAddons({ addons = [] }: SimulateOptions): readonly string[] {
   if (Array.isArray(addons) && addons.every((name) => typeof name === 'string')) return addons;

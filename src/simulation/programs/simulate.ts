@@ -12,14 +12,11 @@ import { wrongArgument } from '../../foundation/input/arguments.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import { setImmediate } from '../../foundation/real-time.ts';
 import { noEvidence } from '../../verification/checkers/evidence.ts';
-import { awaitDebugger } from '../runtime/debugger.ts';
-import { inRuntime, installRuntime } from '../runtime/runtime.ts';
+import { installRuntime } from '../runtime/runtime.ts';
 import { hashOf } from '../search/search.ts';
-import { decodePlan } from '../search/stored-plan.ts';
 import { currentWorld, sometimes } from './execution/current-world.ts';
+import { replayPlan } from './replay.ts';
 import { searchAndReport } from './report.ts';
-import { recordPlan, runProgramPlan } from './run-plan.ts';
-import { baselinePlan } from './search-seeds.ts';
 import { parseSettings, type Settings } from './settings.ts';
 import { type NotedCall, noteCall, replayRequest, roleInReplay } from './test-runner.ts';
 import type { Program, SimulateOptions, SimulateResult } from './types.ts';
@@ -35,6 +32,7 @@ export type {
 export type {
   Coverage,
   CoveredPoint,
+  ExcusedError,
   FaultName,
   PostgresOptions,
   Program,
@@ -107,9 +105,10 @@ const skipped: SimulateResult = {
   undecided: 0,
   excusedCrashes: 0,
   mostCommonCause: null,
+  excused: [],
   traceHash: '',
   evidence: noEvidence,
-  coverage: { points: {}, isStillGrowing: false },
+  coverage: { points: {}, isStillGrowing: false, pairs: 0, triedPairs: 0, seedsNeeded: 0 },
   sometimes: {},
 };
 
@@ -146,17 +145,8 @@ async function replay(
       message: 'this call failed in the original run',
     });
   try {
-    const plan = decodePlan(request.plan);
-    // Do the fault-free run first, as the search did, so that packages have filled their caches and pools.
-    await inRuntime(() => runProgramPlan(baselinePlan(), settings));
-    if (request.port !== null) awaitDebugger(request.port);
-    const { cause, uses, excuses, usageProblems, extensions, ...run } = await recordPlan(
-      plan,
-      settings,
-    );
-    request.respond({
-      run: { ...run, unreachedFaults: plan.faults.length - run.plan.faults.length },
-    });
+    const run = await replayPlan(request, settings);
+    request.respond({ run });
     const undecided = Number(run.verdict === 'unknown');
     return {
       ...skipped,

@@ -18,6 +18,8 @@ export interface ReplayRequest {
   readonly caller: TestCall;
   /** The plan in its stored form, because the test may import a different release of dsys. */
   readonly plan: StoredPlan;
+  /** The hashes of the steps, if the file has them. */
+  readonly steps?: string | undefined;
   /** The port on which to wait for a debugger, or null for none. */
   readonly port: number | null;
 }

@@ -59,6 +59,8 @@ export interface World {
    * Ends all faults and injects no further ones. Resolves when the cluster works and servers listen again.
    */
   heal(): Promise<void>;
+  /** Ends all faults, waits until the servers listen, and runs `work`. Then faults resume. */
+  withoutFaults<Result>(work: () => Result): Promise<Awaited<Result>>;
   /**
    * Resolves when the named programs have returned or, for files, listen or have exited. Default: all other
    * programs.
@@ -133,6 +135,11 @@ export interface SimulateOptions {
   /** If true, an uncaught error fails the test even if a fault caused it. */
   readonly strict?: boolean;
   /**
+   * Uncaught errors to excuse after a fault: a code, a part of the message, or a pattern for either.
+   * An exit without an error has the message `exit code N`. Default: dsys guesses.
+   */
+  readonly expectedErrors?: readonly (string | RegExp)[];
+  /**
    * How much simulated time a run may take after its last fault, not counting long sleeps. Default:
    * 300,000.
    */
@@ -162,6 +169,12 @@ export interface Coverage {
   readonly points: Readonly<Record<string, CoveredPoint>>;
   /** True if the last tenth of the seeds has still reached a new point. */
   readonly isStillGrowing: boolean;
+  /** The pairs of an injection point and an allowed fault in the run without faults. */
+  readonly pairs: number;
+  /** How many of them a run with a verdict has tried. */
+  readonly triedPairs: number;
+  /** How many seeds it takes to give each pair its turns. */
+  readonly seedsNeeded: number;
 }
 
 export interface CoveredPoint {
@@ -171,6 +184,17 @@ export interface CoveredPoint {
   readonly possibleFaults: readonly FaultName[];
   /** How often each kind has been injected there. */
   readonly faults: Readonly<Partial<Record<FaultName, number>>>;
+}
+
+/** A kind of error that was excused because of a fault. */
+export interface ExcusedError {
+  readonly program: string;
+  readonly message: string;
+  readonly location: string | null;
+  readonly count: number;
+  readonly faults: readonly FaultName[];
+  /** The path of a replay file that fails at this error, or null if it could not be written. */
+  readonly replay: string | null;
 }
 
 export interface SimulateResult {
@@ -183,6 +207,8 @@ export interface SimulateResult {
   readonly excusedCrashes: number;
   /** The most common cause of the undecided runs and excused crashes, or null if there are none. */
   readonly mostCommonCause: string | null;
+  /** Up to 20 kinds, the most common first. */
+  readonly excused: readonly ExcusedError[];
   /** A hash of all steps. It is the same whenever the programs behave the same. */
   readonly traceHash: string;
   /**

@@ -29,8 +29,14 @@ export class Failures<Plan extends SearchPlan, Run extends RunResult> {
   runs = 0;
   readonly #target: SearchTarget<Plan, Run>;
   readonly #baseline: Attempt<Plan, Run>;
+  readonly #onShrink: ((run: Run) => void) | undefined;
 
-  constructor(target: SearchTarget<Plan, Run>, baseline: Attempt<Plan, Run>) {
+  constructor(
+    target: SearchTarget<Plan, Run>,
+    baseline: Attempt<Plan, Run>,
+    onShrink?: (run: Run) => void,
+  ) {
+    this.#onShrink = onShrink;
     this.#target = target;
     this.#baseline = baseline;
   }
@@ -38,6 +44,7 @@ export class Failures<Plan extends SearchPlan, Run extends RunResult> {
   /** Counts the failure of a seed, and shrinks it if it is of a new kind. */
   async add(failure: Attempt<Plan, Run>): Promise<void> {
     if (this.#countIfKnown(failure)) return;
+    this.#onShrink?.(failure.run);
     // Repeat the fault-free run too, because a crash can leave a module in a state that fails every later
     // run.
     if (this.#target.suspects) await this.#repeat(this.#baseline);

@@ -51,6 +51,8 @@ export interface RecordedResult extends RunResult {
   readonly events: readonly TimelineEvent[];
   /** For `simulate`: the faults of the plan whose injection points the run has not reached. */
   readonly unreachedFaults?: number;
+  /** For `simulate`: the search that followed a pass. If it has failed, the result is that of its failure. */
+  readonly search?: { readonly faults: readonly string[]; readonly seeds: number };
   /** For `simulate`: all steps, with as much detail as those of the counterexample. */
   readonly fullTrace?: string;
 }

@@ -57,6 +57,8 @@ export interface SearchOptions<Run> {
   readonly onSeed?: (run: Run) => void;
   /** Called for a seed's own run, and for each of its extensions. */
   readonly onRun?: (run: Run, family: Family) => void;
+  /** Called before a failure is shrunk, which can take longer than finding it. */
+  readonly onShrink?: (run: Run) => void;
   /** If true, a failure does not end the search. */
   readonly keepGoing?: boolean;
   /** If true, all extensions of the first seed run, so a failure that it has had in any search repeats. */
@@ -71,7 +73,7 @@ interface Executed<Plan, Run> extends Attempt<Plan, Run> {
   readonly again: Run | null;
 }
 
-/** How many runs for each seed must reach a verdict for the search to have one. */
+/** The share of the seeds whose own run must reach a verdict. Extensions may have milder faults. */
 const decidedShareMin = 0.1;
 
 /**
@@ -102,8 +104,6 @@ class Search<Plan extends SearchPlan, Run extends RunResult> {
   #runs = 2;
   #runsUntilFailure: number | null = null;
   #undecided = 0;
-  /** The runs with a verdict, including extensions. */
-  #decided = 0;
   #evidence = noEvidence;
   #unresponsive: Attempt<Plan, Run> | undefined;
 
@@ -115,7 +115,7 @@ class Search<Plan extends SearchPlan, Run extends RunResult> {
     this.#target = target;
     this.#baseline = baseline;
     this.#options = options;
-    this.#failures = new Failures(target, baseline);
+    this.#failures = new Failures(target, baseline, options.onShrink);
     this.#latest = { valid: baseline, invalid: baseline, unknown: baseline };
   }
 
@@ -199,7 +199,6 @@ class Search<Plan extends SearchPlan, Run extends RunResult> {
     this.#hash.update(run.trace);
     this.#options.onRun?.(run, job.family);
     this.#latest[run.verdict] = { plan, run };
-    this.#decided += Number(run.verdict !== 'unknown');
     if (job.extension !== null) return;
     this.#seeds += 1;
     this.#undecided += Number(run.verdict === 'unknown');
@@ -210,7 +209,7 @@ class Search<Plan extends SearchPlan, Run extends RunResult> {
   #example(): Attempt<Plan, Run> {
     const [{ plan, run } = this.#baseline] = this.#failures.kinds;
     if (this.#failures.kinds.length > 0 || run.isEndless) return { plan, run };
-    const isDecided = this.#decided >= this.#seeds * decidedShareMin;
+    const isDecided = this.#seeds - this.#undecided >= this.#seeds * decidedShareMin;
     return this.#unresponsive ?? this.#latest[isDecided ? 'valid' : 'unknown'];
   }
 }

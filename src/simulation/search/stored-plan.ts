@@ -24,11 +24,14 @@ export interface FaultPlan extends ServerRoles {
   readonly faults: readonly PlannedFault[];
   /** For `simulate`: true if the programs did not use the cluster, so none is started. */
   readonly withoutCluster?: boolean;
+  /** For `simulate`: the run fails at the first error after this many excused ones, so a replay shows it. */
+  readonly excusesMax?: number;
 }
 
 export interface StoredPlan extends ServerRoles {
   readonly seed: string;
   readonly trial?: unknown;
+  readonly excusesMax?: number;
   readonly withoutCluster?: boolean;
   readonly faults: readonly (StoredCallFault | StoredClusterFault)[];
 }
@@ -67,6 +70,7 @@ export function encodePlan(plan: FaultPlan): StoredPlan {
     seed,
     ...(test !== undefined && { trial: test }),
     ...(withoutCluster && { withoutCluster }),
+    ...(plan.excusesMax !== undefined && { excusesMax: plan.excusesMax }),
     ...(temporaryServers && { temporaryServers }),
     ...(permanentServers && { permanentServers }),
     faults: faults.map(encodeFault),

@@ -1,5 +1,5 @@
 // The tunable numbers of the search. They decide which bugs are found how soon, and never a run's verdict.
-// Changing one changes what seeds mean, but not replay files, which list their faults. Measure a change with
+// Changing one changes what seeds mean. Replay files depend only on `crashesMax`. Measure a change with
 // `npm run bench -- classic-bugs` and `npm run bench -- packages`.
 //
 // A number whose name ends in `Chance` is a probability. From a list, one value is picked at random.
@@ -87,6 +87,12 @@ export const sweepTuning = {
   shortMessageBytes: 64,
   /** How many messages one run delivers in pieces. */
   cutsMax: 6,
+  /** The default number of seeds tries this many pairs of a cycle. With more, their order matters. */
+  usualPairs: 75,
+  /** Then one seed in this many is for the start of the servers. */
+  startEvery: 8,
+  /** Of the others, one in this many is for a point that writes nothing, until all writes were tried. */
+  otherEvery: 3,
 } as const;
 
 /** Which faults a seed's own run gets. */
@@ -108,6 +114,8 @@ export const seedTuning = {
   beforeChance: 0.35,
   /** A program that holds a lock is paused instead of getting the chosen fault. */
   pauseHolderChance: 0.6,
+  /** All faults end when they have crashed a file this often, because its start is most of a run's cost. */
+  crashesMax: 3,
 } as const;
 
 /** The further runs after new behavior. */

@@ -56,6 +56,7 @@ export function formatNetworkFailure(
   purpose: Purpose,
 ): string {
   const why = boundTo === undefined ? '' : `, because it listens only on ${boundTo}`;
+  if (during === 'lookup') return `look up ${peer} → ${code}`;
   if (during === 'connect') return `connect to ${peer} → ${code}${why}`;
   const what = request === null ? `connection to ${peer}` : textOf(request, purpose);
   return `${what} → ${code === 'EOF' ? 'connection closed' : code}`;

@@ -105,6 +105,10 @@ export class TriggerNemesis {
     this.#isDisarmed = true;
   }
 
+  rearm(): void {
+    this.#isDisarmed = false;
+  }
+
   /** Ends all active faults. */
   async heal(): Promise<void> {
     this.disarm();

@@ -9,7 +9,7 @@ import net from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { type Program, simulate } from '../../../src/simulation/programs/simulate.ts';
-import { failure, out } from './outcomes.ts';
+import { countUndecided, failure, out } from './outcomes.ts';
 
 const ignore = (): void => undefined;
 const respond: http.RequestListener = (_, response) => response.end('hello');
@@ -96,7 +96,7 @@ describe('a fault excuses', () => {
       },
     ],
   ])('%s', async (_, program) => {
-    expect((await simulate(resets, program)).undecided).toBeGreaterThan(0);
+    expect(await countUndecided(resets, program)).toBeGreaterThan(0);
   });
 
   test.each<[string, Program]>([
@@ -119,7 +119,7 @@ describe('a fault excuses', () => {
     const proxy: Program = () =>
       http.createServer((_, response) => void get().then(() => response.end())).listen(80);
     const programs = { web, proxy };
-    const { undecided } = await simulate({ seeds: 60, programs }, async () => {
+    const undecided = await countUndecided({ seeds: 60, programs }, async () => {
       await once(http.get('http://proxy', { signal: AbortSignal.timeout(200) }), 'response');
     });
     expect(undecided).toBeGreaterThan(0);
@@ -508,7 +508,7 @@ describe('after the faults', () => {
 describe('a pass', () => {
   const options = { seeds: 20, faults: ['reset'] } as const;
 
-  test('says in one line what was excused, and nothing if nothing was', async () => {
+  test('says what was excused, and nothing if nothing was', async () => {
     const write = vi.spyOn(process.stderr, 'write').mockReturnValue(true);
     const job: Program = () => get();
     const result = await simulate({ ...options, programs: { web, job } }, async ({ finished }) => {
@@ -521,10 +521,11 @@ describe('a pass', () => {
     expect(Math.min(result.undecided, result.excusedCrashes)).toBeGreaterThan(0);
     expect(result.mostCommonCause).toMatch(/^"fetch failed: .*" in \w+, \d+ times, after reset$/);
     expect(clean).toMatchObject({ excusedCrashes: 0, mostCommonCause: null });
-    expect(lines).toEqual([
+    expect(lines.filter((line) => String(line).startsWith('simulate passed'))).toEqual([
       `simulate passed with ${result.undecided} of 20 runs undecided and ${result.excusedCrashes} ` +
-        `excused crashes; most common cause: ${result.mostCommonCause}\n`,
+        'excused crashes:\n',
     ]);
+    expect(lines.join('')).toContain(result.mostCommonCause);
   });
 
   test('needs the situations of sometimes in runs with a verdict', async () => {
@@ -535,4 +536,53 @@ describe('a pass', () => {
     });
     expect(message).toMatch(/has reached: "a request fails" \(\d+ undecided runs do not count\)/);
   });
+});
+
+describe('an assertion belongs to its own request', () => {
+  const serving = (status: number) => {
+    const api: Program = ({ sleep }) =>
+      http
+        .createServer((request, response) => {
+          request.resume().on('end', async () => {
+            // Both requests go on in the same millisecond.
+            await sleep(100 - performance.now());
+            try {
+              assert.equal(request.url, '/down', 'negative balance');
+              response.writeHead(500).end();
+            } catch {
+              if (status === 500) await get();
+              response.writeHead(status).end();
+            }
+          });
+        })
+        .listen(80);
+    return { out, seeds: 6, faults: [], programs: { web, api } };
+  };
+
+  test('which fails only after a rollback', async () => {
+    const { message } = await failure(serving(500), () => get('http://api/pay'));
+    expect(message).toContain('negative balance');
+  });
+
+  test('and not to another one that fails at the same time', async () => {
+    const both = () => Promise.all(['pay', 'down'].map((path) => get(`http://api/${path}`)));
+    expect((await simulate(serving(400), both)).undecided).toBe(0);
+  });
+});
+
+test('an exit later in a start that a fault has hit is excused, if the next start works', async () => {
+  const starting = (name: string, atRestart: string) => {
+    const source = `import fs from 'node:fs'; import http from 'node:http';
+      const mark = process.env.DSYS_DIR + '/failed';
+      if (fs.existsSync(mark)) { ${atRestart} }
+      const created = await fetch('http://web/create').catch(() => null);
+      while (!(await fetch('http://web/read').catch(() => null)));
+      if (!created) { fs.writeFileSync(mark, ''); process.exit(1); }
+      http.createServer().listen(80);`;
+    const programs = { web, app: { file: fileWith(name, source) } };
+    return { out, seeds: 8, faults: ['reset'], programs } as const;
+  };
+  expect((await simulate(starting('again.mjs', ''))).excusedCrashes).toBeGreaterThan(0);
+  const { message } = await failure(starting('never.mjs', 'process.exit(0)'));
+  expect(message).toContain('app does not start after the faults');
 });

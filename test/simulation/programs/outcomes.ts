@@ -29,3 +29,11 @@ export async function outcomes(options: SimulateOptions, program: Program): Prom
   );
   return [...seen].sort();
 }
+
+/** How many seeds ended with an excused error, even if they are too many for a pass. A failure rejects. */
+export function countUndecided(options: SimulateOptions, program: Program): Promise<number> {
+  return simulate({ out, ...options }, program).then(
+    ({ undecided }) => undecided,
+    (error) => error.details.undecided ?? Promise.reject(error),
+  );
+}

@@ -109,7 +109,9 @@ test('a budget that ends the search before each fault was tried gets a warning',
     return coverage.isStillGrowing;
   };
   expect([await isGrowing(1), await isGrowing(30_000)]).toEqual([true, false]);
-  expect(written).toEqual([expect.stringMatching(/^budgetMs ended simulate after 1 of \d+ seeds/)]);
+  expect(written.filter((line) => line.includes('budgetMs'))).toEqual([
+    expect.stringMatching(/raise budgetMs, which ended it after 1 of \d+ seeds/),
+  ]);
 });
 
 test('a terminal gets a progress line, which is erased at the end', async () => {
@@ -140,10 +142,22 @@ test.each([
   'in 20 seeds, a point that is new in seed %i (%s) gives a warning: %s',
   (first, name, isWarned) => {
     const counts = new CoverageCounts();
-    const point = { count: 1, weight: 1, kinds: [], injected: [], bytesMin: null };
+    const point = {
+      name,
+      isWrite: false,
+      startCount: 0,
+      count: 1,
+      weight: 1,
+      kinds: [],
+      injected: [],
+      bytesMin: null,
+    };
     for (let seed = 1; seed <= 20; seed++)
-      counts.add({ points: seed < first ? {} : { [name]: point } }, seed);
-    expect([counts.warning !== null, counts.coverage.isStillGrowing]).toEqual([isWarned, isWarned]);
+      counts.add({ verdict: 'valid', points: seed < first ? {} : { [name]: point } }, seed);
+    expect([counts.format(false).length > 0, counts.coverage.isStillGrowing]).toEqual([
+      isWarned,
+      isWarned,
+    ]);
   },
 );
 

@@ -59,7 +59,7 @@ function resolve4(guest: Guest, name: string): readonly unknown[] {
 function addressOf(guest: Guest, name: string, isV6: boolean): string | undefined {
   if (isIP(name) !== 0) return name;
   if (/^localhost$/i.test(name)) return isV6 ? '::1' : '127.0.0.1';
-  return isV6 ? undefined : socketsOf(guest, 'dns.lookup').network.hostNamed(name)?.ip;
+  return isV6 ? undefined : socketsOf(guest, 'dns.lookup').lookUp(name);
 }
 
 function notFound(syscall: string, hostname: string, errno: number | undefined): Error {

@@ -1,10 +1,13 @@
 // Recognizes the first line of an HTTP/1 request or response.
 
 import { METHODS } from 'node:http';
-import { type Content, excerptOf } from './message.ts';
+import { type Content, excerptOf, type Message } from './message.ts';
 
 const safeMethods = ['GET', 'HEAD', 'OPTIONS'];
 const lineBytesMax = 4096;
+const segmentsMax = 8;
+/** A version, or words as programmers join them. Any other segment of a path is taken for an id. */
+const fixedSegment = /^(?=.{1,40}$)(v\d+|[._]?[A-Z]?[a-z]+([._-][A-Z]?[a-z]+|[A-Z][a-z]+)*)$/;
 
 /** Describes the request that these bytes begin, or returns null if they do not begin one. */
 export function httpRequestIn(bytes: Buffer): Content | null {
@@ -16,9 +19,23 @@ export function httpRequestIn(bytes: Buffer): Content | null {
   const [resource = '/'] = /^\/[A-Za-z._-]{0,24}(?=[/?]|$)/.exec(target) ?? [];
   return {
     name: `${method} ${resource}`,
+    route: `${method} ${routeOf(target) || resource}`,
     text: `${method} ${excerptOf(target, 48)}`,
     isRead: safeMethods.includes(method),
   };
+}
+
+function routeOf(target: string): string {
+  const segments = target
+    .replace(/\?.*/, '')
+    .split('/')
+    .slice(1, 1 + segmentsMax);
+  const route = segments.map((each) => (fixedSegment.test(each) ? `/${each}` : '/*')).join('');
+  return route.replace(/(\/\*)+$/, '');
+}
+
+export function isServerError({ route, result = '' }: Message): boolean {
+  return route !== undefined && /^5\d\d$/.test(result);
 }
 
 /** Returns the status of the response that these bytes begin, or null if they do not begin one. */

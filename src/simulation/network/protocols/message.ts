@@ -7,6 +7,8 @@ export interface Message {
   readonly role: 'request' | 'response' | 'data';
   /** A name without ids or values, suitable for an injection point: `POST /orders`, `RPUSH`. */
   readonly name: string;
+  /** Only for HTTP: the method and the whole path, with an asterisk for each id in its middle. */
+  readonly route?: string;
   /**
    * A readable description: `POST /orders/7/pay`, `RPUSH jobs a`. A response has the name and text of its
    * request.
@@ -49,7 +51,7 @@ export interface SqlError {
 export const handshake = 'handshake';
 
 /** The fields of a message that can be derived from its bytes alone. */
-export type Content = Pick<Message, 'name' | 'text' | 'isRead' | 'ttlMs' | 'sql'>;
+export type Content = Pick<Message, 'name' | 'route' | 'text' | 'isRead' | 'ttlMs' | 'sql'>;
 
 /** Shortens text from the network, and replaces binary data by its size. */
 export function excerptOf(latin1: string, lengthMax: number): string {

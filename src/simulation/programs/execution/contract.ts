@@ -8,6 +8,7 @@ import type { UseLog } from '../../guest/leftover-state.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
 import type { Step, Transaction } from '../../trace/steps.ts';
 import type { FaultName } from '../types.ts';
+import type { ErrorText } from './expected-errors.ts';
 import type { Observations, Visit } from './injection/points.ts';
 import type { UsageProblem } from './services/service.ts';
 
@@ -35,6 +36,8 @@ export interface RunRecord extends Omit<Observations, 'behaviors'> {
   /** The plan that repeats the run, with the faults that were injected. */
   readonly plan: FaultPlan;
   readonly ending: Ending;
+  /** True if `withoutFaults` had to wait for all programs, because the plan did not say which are servers. */
+  readonly lackedRoles: boolean;
   /** The time at which the first program started. Steps count from there. */
   readonly startMs: number;
   readonly steps: readonly Step[];
@@ -71,6 +74,9 @@ export interface ErrorEnding {
   readonly message: string;
   /** Null for an exit without a known reason. */
   readonly thrown: { readonly error: unknown; readonly location: string | null } | null;
+  readonly text: ErrorText;
+  /** True if the rules in excuses/ blame a fault, whether or not the options let them decide. */
+  readonly hasCause: boolean;
   readonly isExcused: boolean;
   readonly isCheckAfterFault: boolean;
 }
@@ -79,5 +85,7 @@ export interface ErrorEnding {
 export interface Excuse {
   readonly program: string;
   readonly message: string;
+  readonly text: ErrorText;
+  readonly location: string | null;
   readonly fault: FaultName;
 }

@@ -27,6 +27,8 @@ import type { Controls } from './world.ts';
 const settleMs = 20;
 /** How long to wait for ports that a restarted server is not required to reopen. */
 const optionalPortsMs = 30_000;
+/** How long to wait for a first start, because a program may never listen, or only when the test says so. */
+const startMsMax = 30_000;
 
 /** Returns null if a program needs a cluster, and the plan has none. */
 export async function execute(
@@ -51,8 +53,9 @@ class Execution implements Controls {
 
   constructor(options: RunStateOptions) {
     const { setup, test, services, programs } = options.settings;
+    const endFaultsSoon = () => void run.scheduler.after(0, () => void this.#endFaults());
     const run: RunState = new RunState(options, {
-      onLongFaults: () => run.scheduler.after(0, () => void this.#endFaults()),
+      onLongFaults: endFaultsSoon,
       onHang: (what) => this.#onHang(what),
       isClusterAwaited: () => this.#all.some(({ waitsForCluster }) => waitsForCluster),
       stopPrograms: () => {
@@ -65,7 +68,7 @@ class Execution implements Controls {
       shutdownOf: (name) => this.#programs.get(name)?.shutdownFault ?? null,
     };
     this.#run = run;
-    this.#supervisor = new Supervisor(run);
+    this.#supervisor = new Supervisor(run, endFaultsSoon);
     this.#setup = new SimulatedProgram('setup', setup, run, owner);
     this.#test = new SimulatedProgram('test', test, run, owner);
     this.#services = Array.from(services, ([name, service]) => {
@@ -125,6 +128,18 @@ class Execution implements Controls {
     }
     run.recovery.onHealed();
     run.history.onHealed();
+  }
+
+  async suspendFaults(caller: string): Promise<void> {
+    const run = this.#run;
+    const { permanentServers: servers } = run.plan;
+    const isAwaited = ({ name, hasListened, hasReturned }: SimulatedProgram): boolean =>
+      name !== caller && !hasListened && (servers?.includes(name) ?? !hasReturned);
+    run.lackedRoles = servers === undefined;
+    await this.heal(caller);
+    const untilMs = run.isSetUp ? run.scheduler.nowMs + startMsMax : 0;
+    while (run.scheduler.nowMs < untilMs && [...this.#programs.values()].some(isAwaited))
+      await run.scheduler.sleep(settleMs);
   }
 
   async finished(names: readonly string[], caller: string): Promise<void> {

@@ -17,24 +17,37 @@ interface Description {
   readonly step: Omit<Step, 't'> & { readonly event: { kind: 'failure'; message: string } };
 }
 
-export function describeEnd(who: string, end: Omit<ProcessEnd, 'cause'>): Description {
+export function describeEnd(who: string, end: ProcessEnd): Description {
   const { error, exitCode, isCheckAfterFault = false } = end;
-  const common = { kind: 'error', isExcused: false, isCheckAfterFault } as const;
+  const common = {
+    kind: 'error',
+    isExcused: false,
+    hasCause: end.cause !== null,
+    isCheckAfterFault,
+  } as const;
   const exit = exitCode === null ? null : `${who} has exited with code ${exitCode}`;
   if (exit !== null && error === undefined)
     return {
-      ending: { ...common, message: exit, thrown: null },
+      ending: {
+        ...common,
+        message: exit,
+        text: { message: `exit code ${exitCode}`, code: null, isExit: true },
+        thrown: null,
+      },
       step: { who, event: { kind: 'failure', message: exit } },
     };
   const { message = inspect(error), stack = '', cause } = Object(error) as Partial<Error>;
   const text = stripVTControlCharacters(String(message));
+  const code = ['string', 'number'].includes(typeof Object(error).code)
+    ? String(Object(error).code)
+    : null;
   const why = exit === null ? text : `${exit}: ${text}`;
   const location = locationIn(String(stack));
   // Add the message of the cause, because `fetch failed` alone explains nothing.
   const reason: unknown = Object(cause).message;
   const told = typeof reason === 'string' && reason !== text ? `${why}: ${reason}` : why;
   return {
-    ending: { ...common, message: why, thrown: { error, location } },
+    ending: { ...common, message: why, text: { message: text, code }, thrown: { error, location } },
     step: { who, event: { kind: 'failure', message: told }, location },
   };
 }

@@ -35,6 +35,8 @@ interface Server {
   hasServed: boolean;
   /** True if the server exited with code 0 in response to a failure, before it ever listened. */
   hasGivenUp: boolean;
+  /** True if a failed start was excused on the condition that a later one works. */
+  owesStart: boolean;
   /**
    * True if another program has taken over the server's port. The server may then come back as a standby that
    * does not listen.
@@ -72,6 +74,7 @@ export class Recovery {
       needed: [],
       hasServed: false,
       hasGivenUp: false,
+      owesStart: false,
       isReplaced: false,
     });
   }
@@ -103,6 +106,7 @@ export class Recovery {
     }
     server.isReplaced = false;
     server.hasGivenUp = false;
+    server.owesStart = false;
     this.#findReplacedServers();
     for (const listener of this.#listeners.splice(0)) listener();
   }
@@ -184,7 +188,8 @@ export class Recovery {
     return fault ? { fault, resource: program, isOwnRequest: true, closedPort: port } : null;
   }
 
-  onExcused({ resource, closedPort }: Cause): void {
+  onExcused(program: string, { resource, closedPort, isFailedStart }: Cause): void {
+    if (isFailedStart) this.#serverOf(program).owesStart = true;
     const server = this.#servers.get(resource ?? '');
     if (closedPort === undefined || server === undefined) return;
     // Require the server to reopen this port, unless it already has or the system chose the port for it. A
@@ -210,6 +215,7 @@ export class Recovery {
     const [local] = lacking(needed.filter(isPublic), open.filter(isPublic));
     if (local !== undefined)
       return `accepts only its own connections on ${nameOf(local)} after the faults`;
+    if (server.owesStart) return 'does not start after the faults';
     const standbys = [...this.#servers.values()].filter((other) => !this.#isPermanent(other));
     return hasGivenUp && !standbys.some(({ takenOver }) => takenOver.size > 0)
       ? 'has exited with code 0 after a failure, and has never listened'

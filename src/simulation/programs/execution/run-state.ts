@@ -65,7 +65,10 @@ export class RunState implements ServiceRun {
   startMs = 0;
   aheadMs = 0;
   isSetUp = false;
-  isHealed = false;
+  latestFault: FaultName | null = null;
+  lackedRoles = false;
+  /** The calls of `heal` that have not been undone. */
+  #heals = 0;
   readonly #options: RunStateOptions;
   readonly #owner: RunOwner;
   readonly #tally = new Tally();
@@ -96,6 +99,14 @@ export class RunState implements ServiceRun {
     });
   }
 
+  get plan(): FaultPlan {
+    return this.#options.plan;
+  }
+
+  get isHealed(): boolean {
+    return this.#heals > 0;
+  }
+
   get hasCluster(): boolean {
     return this.cluster !== null;
   }
@@ -123,6 +134,7 @@ export class RunState implements ServiceRun {
   onFault(kind: FaultName, program: string, durationMs: number, delayMs = durationMs): void {
     if (this.#resolve === null) return;
     this.history.addFault(kind, program, delayMs);
+    this.latestFault = kind;
     this.#tally.addFault(kind);
     this.watchdog.onFault(durationMs);
   }
@@ -150,13 +162,18 @@ export class RunState implements ServiceRun {
 
   /** Ends the faults of the network and the services, and injects no further ones. */
   heal(): void {
-    this.isHealed = true;
+    this.#heals += 1;
     this.watchdog.onHeal();
     this.history.onFaultsEnded();
     this.cluster?.nemesis.disarm();
     this.record({ who: '', event: { kind: 'heal' } });
     this.network.heal();
     for (const end of this.#faultEnds.splice(0)) end();
+  }
+
+  /** Undoes one call of `heal`. */
+  resumeFaults(): void {
+    if (--this.#heals === 0) this.cluster?.nemesis.rearm();
   }
 
   /** Ends the run without a record, for example because a program needs something that is not simulated. */
@@ -175,8 +192,9 @@ export class RunState implements ServiceRun {
     const { points, durationsMs, injected } = this.visits;
     const hasFaults = this.settings.faults.length > 0;
     return {
-      plan: { ...this.#options.plan, faults: injected, ...this.recovery.learnedRoles },
+      plan: { ...this.plan, faults: injected, ...this.recovery.learnedRoles },
       ending,
+      lackedRoles: this.lackedRoles,
       startMs,
       elapsedMs: this.scheduler.nowMs - startMs,
       steps: this.#steps,
@@ -207,6 +225,7 @@ export class RunState implements ServiceRun {
   #onClusterFault(event: NemesisEvent): void {
     const { kind, effect } = event;
     const name = faultName(effect.kind) as FaultName;
+    this.latestFault = name;
     if (kind === 'fault-start')
       this.#clusterFaults.set(effect, this.history.addFault(name, '', Infinity));
     else this.history.endDelay(this.#clusterFaults.get(effect), electionMs);

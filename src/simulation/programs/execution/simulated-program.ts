@@ -55,6 +55,7 @@ export class SimulatedProgram implements Resident {
   readonly returned: Promise<void>;
   /** When its latest process started. */
   startMs = 0;
+  hasReturned = false;
   readonly #program: Program | FileProgram;
   readonly #run: RunState;
   readonly #owner: ProgramOwner;
@@ -86,8 +87,15 @@ export class SimulatedProgram implements Resident {
     run.recovery.add(this.#host);
     this.#machine = run.machines.place(name, this);
     this.returned = new Promise((resolve) => {
-      this.#onReturn = resolve;
+      this.#onReturn = () => {
+        this.hasReturned = true;
+        resolve();
+      };
     });
+  }
+
+  get hasListened(): boolean {
+    return this.#host.hasListened;
   }
 
   get waitsForCluster(): boolean {
@@ -115,9 +123,11 @@ export class SimulatedProgram implements Resident {
       history: run.history,
       canExit: typeof this.#program !== 'function',
       onShutdown: (fault) => run.recovery.onDown(this.name, fault),
+      isStarting: () =>
+        run.plan.permanentServers?.includes(this.name) === true && !this.#process?.hasListened,
       isListening: () => this.#host.isListening,
     });
-    const loggedBugs = new LoggedBugs(run.scheduler, (error) => this.#onBug(error));
+    const loggedBugs = new LoggedBugs(run.scheduler, excuses, (error) => this.#onBug(error));
     const pid = this.#machine.processes?.createPid();
     const guest = this.#launch(excuses, loggedBugs, pid);
     const site = this.#siteOf(guest, excuses);
@@ -128,6 +138,10 @@ export class SimulatedProgram implements Resident {
       onListen: (port) => this.#onListen(site, port),
       onOpen: (target) => {
         for (const usage of run.usages) usage.onConnect(this.name, target);
+      },
+      onRequest: (sender) => {
+        run.recovery.onRequest(this.name);
+        if (sender === 'test' && !this.#isService) run.visits.onRequest();
       },
       onServerError: (status) => loggedBugs.onServerError(status),
       shutdownOf: (name) => (run.history.isHealed ? null : this.#owner.shutdownOf(name)),
@@ -278,6 +292,7 @@ export class SimulatedProgram implements Resident {
     this.#run.recovery.onListen(this.name);
     this.#onProgress('hasListened');
     if (this.#isService || this.name === 'test' || this.name === 'setup') return;
+    this.#run.visits.onListen();
     // Leave the port out of the name, because it may differ between runs.
     const name = `${this.name}: listen`;
     // Crash in a separate event, so that the program can finish starting first.
@@ -312,7 +327,7 @@ export class SimulatedProgram implements Resident {
 
   /** Called for a bug that did not end the process, such as a logged assertion failure. */
   #onBug(error: Error): void {
-    const { ending, step } = describeEnd(this.name, { error, exitCode: null });
+    const { ending, step } = describeEnd(this.name, { error, exitCode: null, cause: null });
     this.#run.record(step);
     this.#run.end(ending);
   }

@@ -1,14 +1,19 @@
 // Restarts the programs that a fault has brought down, as systemd or Kubernetes would. Any other end of a
 // process ends the run.
 
+import { unsettledAwait } from '../../runtime/process/script-process.ts';
+import { seedTuning } from '../../search/tuning.ts';
 import type { Step } from '../../trace/steps.ts';
 import type { ErrorEnding } from './contract.ts';
 import type { Cause } from './excuses/event-causes.ts';
+import { isExpected } from './expected-errors.ts';
 import { describeEnd, type ProcessEnd } from './process-end.ts';
 import type { RunState } from './run-state.ts';
 import type { SimulatedProgram } from './simulated-program.ts';
 
+/** The delay doubles with each further crash of a program. */
 export const restartMs = 300;
+const restartMsMax = 5000;
 /**
  * How long after the faults programs may keep crashing. One exit can cause the next, but programs that
  * still do this to each other after this time will never recover.
@@ -17,10 +22,13 @@ const restartsMs = 30_000;
 
 export class Supervisor {
   readonly #run: RunState;
+  readonly #onTooManyCrashes: () => void;
+  readonly #crashes = new Map<string, number>();
   /** For each program that has crashed long after the faults, the server that refused it. */
   readonly #waitsFor = new Map<string, string>();
 
-  constructor(run: RunState) {
+  constructor(run: RunState, onTooManyCrashes: () => void) {
+    this.#onTooManyCrashes = onTooManyCrashes;
     this.#run = run;
   }
 
@@ -28,26 +36,53 @@ export class Supervisor {
   onEnd(program: SimulatedProgram, end: ProcessEnd): ErrorEnding | null {
     const run = this.#run;
     const { name } = program;
-    const { cause, exitCode } = end;
+    const { exitCode } = end;
     const { ending, step } = describeEnd(name, end);
     const canRestart = Object.hasOwn(run.settings.programs, name);
     if (run.recovery.isBystander(name)) {
       if (canRestart) program.crash(restartMs, 'crash', createCrashEvent(exitCode));
       return null;
     }
-    const isExcused =
-      cause !== null && !this.#keepsCrashing(program, cause) && !run.settings.strict;
+    const cause = this.#findExcuse(end, ending);
+    const isExcused = cause !== null && !this.#keepsCrashing(program, cause);
     if (isExcused) {
-      run.excuses.push({ program: name, message: step.event.message, fault: cause.fault });
-      run.recovery.onExcused(cause);
+      const { text, thrown } = ending;
+      const { message } = step.event;
+      run.excuses.push({
+        program: name,
+        message,
+        text,
+        location: thrown?.location ?? null,
+        fault: cause.fault,
+      });
+      run.recovery.onExcused(name, cause);
     }
     if (!isExcused || !canRestart) {
       run.record(step);
       return { ...ending, isExcused };
     }
-    run.history.addDelay(cause.fault, name, restartMs);
-    program.crash(restartMs, cause.fault, createCrashEvent(exitCode));
+    this.#restart(program, cause, exitCode);
     return null;
+  }
+
+  #findExcuse({ cause, exitCode }: ProcessEnd, { text }: ErrorEnding): Cause | null {
+    const { settings, plan, excuses, latestFault: fault } = this.#run;
+    if (excuses.length === plan.excusesMax) return null;
+    if (settings.expectedErrors === null) return cause;
+    if (fault === null || exitCode === unsettledAwait) return null;
+    return isExpected(text, settings.expectedErrors) ? (cause ?? { fault, resource: null }) : null;
+  }
+
+  #restart(program: SimulatedProgram, { fault }: Cause, exitCode: number | null): void {
+    const run = this.#run;
+    const { name } = program;
+    const crashes = (this.#crashes.get(name) ?? 0) + 1;
+    const delayMs = Math.min(restartMs * 2 ** (crashes - 1), restartMsMax);
+    this.#crashes.set(name, crashes);
+    run.history.addDelay(fault, name, delayMs);
+    program.crash(delayMs, fault, createCrashEvent(exitCode));
+    const loadsModules = typeof run.settings.programs[name] !== 'function';
+    if (loadsModules && crashes === seedTuning.crashesMax) this.#onTooManyCrashes();
   }
 
   /**

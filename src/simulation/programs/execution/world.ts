@@ -11,6 +11,8 @@ export interface Controls {
   crash(target: string): Promise<void>;
   advance(time: string | number): Promise<void>;
   heal(caller: string): Promise<void>;
+  /** Like `heal`, and also waits for servers that are still starting. */
+  suspendFaults(caller: string): Promise<void>;
   finished(names: readonly string[], caller: string): Promise<void>;
 }
 
@@ -37,6 +39,16 @@ export function createWorld(guest: Guest, own: OwnParts, run: RunState, controls
       ask(() => controls.crash(target)),
     advance: (time) => ask(() => controls.advance(time)),
     heal: () => ask(() => controls.heal(own.name)),
+    async withoutFaults<Result>(work: () => Result): Promise<Awaited<Result>> {
+      if (typeof work !== 'function')
+        throw wrongArgument('the argument of withoutFaults', 'a function', work);
+      await ask(() => controls.suspendFaults(own.name));
+      try {
+        return await work();
+      } finally {
+        run.resumeFaults();
+      }
+    },
     finished: (...names) => ask(() => controls.finished(names, own.name)),
     eventually: (label, condition) => run.conditions.waitFor(guest, own.name, label, condition),
     sometimes(label, condition) {

@@ -17,7 +17,7 @@ import type { Settings } from '../settings.ts';
 import type { FaultName } from '../types.ts';
 import { breakingKinds, weightedKinds } from './fault-weights.ts';
 import { generateFault } from './point-faults.ts';
-import { positionOf, Sweep, type Target } from './sweep.ts';
+import { isOnlyAtStart, positionOf, Sweep, type Target } from './sweep.ts';
 
 /** Faults after which a program usually retries the same operation. */
 const retried: readonly FaultName[] = [
@@ -84,6 +84,8 @@ export class FaultChooser {
   readonly #isPlain: boolean;
   /** The probability of a fault at the first visit of a point that the fault-free run did not reach. */
   readonly #curiosity: number;
+  /** True if random targets avoid the start of the servers. */
+  readonly #sparesStart: boolean;
   readonly #swept: readonly Target[];
   /** The targets that the run has yet to reach. */
   readonly #targets: Target[];
@@ -108,8 +110,9 @@ export class FaultChooser {
       random.chance(seedTuning.plainChance[this.#position === null ? 'random' : 'sweep']);
     this.#curiosity = this.#isPlain ? 0 : pick(random, seedTuning.curiosities);
     this.#possible = possible;
-    this.#swept =
-      this.#position === null ? [] : new Sweep(baseline, faults).targetsAt(this.#position);
+    const sweep = new Sweep(baseline, faults);
+    this.#sparesStart = sweep.isLong && !random.chance(1 / sweepTuning.startEvery);
+    this.#swept = this.#position === null ? [] : sweep.targetsAt(this.#position);
     if (only !== undefined) this.#targets = [only];
     else if (this.#swept.length > 0) this.#targets = [...this.#swept];
     else this.#targets = this.#randomTargets(pick(random, seedTuning.targetCounts));
@@ -157,8 +160,11 @@ export class FaultChooser {
       const candidates = Object.entries(baseline.points)
         .filter(([, { kinds }]) => kinds.includes(kind))
         .flatMap((entry) => Array<typeof entry>(entry[1].weight).fill(entry));
-      const [group, { count }] = pick(random, candidates);
-      return { group, count: random.between(1, count), kind };
+      const later = this.#sparesStart
+        ? candidates.filter(([, point]) => !isOnlyAtStart(point))
+        : [];
+      const [group, { count, startCount }] = pick(random, later.length > 0 ? later : candidates);
+      return { group, count: random.between(later.length > 0 ? startCount + 1 : 1, count), kind };
     });
   }
 

@@ -25,7 +25,10 @@ function withOneReset(plan: FaultPlan, baseline: ReachedPoints): readonly FaultP
     if (effect.kind !== 'connection' || trigger.kind !== 'call') return false;
     if (effect.how === 'reset') return effect.afterBytes > 0;
     // A refusal can also hit an attempt to connect, where there is nothing to reset.
-    if (effect.how === 'refuse') return baseline[trigger.point]?.kinds.includes('reset') ?? false;
+    if (effect.how === 'refuse')
+      return Object.values(baseline).some(
+        ({ name, kinds }) => name === trigger.point && kinds.includes('reset'),
+      );
     return effect.how === 'lose' || effect.how === 'half-open';
   };
   return plan.faults.flatMap((fault, at) =>
@@ -73,10 +76,10 @@ function withCrashAlone(plan: FaultPlan, baseline: ReachedPoints): readonly Faul
   if (plan.faults.length < 2 || crash?.trigger.kind !== 'call') return [];
   const { trigger } = crash;
   const ofProgram = trigger.point.slice(0, trigger.point.indexOf(': ') + 1);
-  return Object.entries(baseline)
-    .filter(([point]) => point.startsWith(ofProgram))
+  return Object.values(baseline)
+    .filter(({ name }) => name.startsWith(ofProgram))
     .reverse()
-    .flatMap(([point, { count }]) =>
+    .flatMap(({ name: point, count }) =>
       visitsUpTo(count).flatMap((occurrence) =>
         (['before', 'after'] as const).map((when) => ({
           ...plan,

@@ -31,6 +31,8 @@ interface Slot {
   /** A pair that can hit in many ways has several slots in the cycle. */
   readonly copy: number;
   readonly copies: number;
+  /** The number of first visits that are left to the random seeds. */
+  readonly skipped?: number;
 }
 
 const slotsByKind: Partial<Record<FaultName, number>> = sweepTuning.slotsByKind;
@@ -67,8 +69,8 @@ export class Sweep {
     const order = shuffled(seededRandom('sweep'), slots).toSorted(
       (a, b) => a.copy / a.copies - b.copy / b.copies,
     );
-    this.#breaking = order.filter(({ kind }) => breakingKinds.includes(kind));
-    this.#timing = order.filter(({ kind }) => !breakingKinds.includes(kind));
+    this.#breaking = prioritize(order.filter(({ kind }) => breakingKinds.includes(kind)));
+    this.#timing = prioritize(order.filter(({ kind }) => !breakingKinds.includes(kind)));
   }
 
   /** How many consecutive seeds cover both cycles. */
@@ -77,9 +79,53 @@ export class Sweep {
     return Math.ceil((positions * sweepTuning.randomEvery) / (sweepTuning.randomEvery - 1));
   }
 
+  get pairs(): readonly Pick<Target, 'group' | 'kind'>[] {
+    return [...this.#breaking, ...this.#timing].filter(isFirst);
+  }
+
+  /** True if the default number of seeds cannot try all pairs. */
+  get isLong(): boolean {
+    return isLong(this.#breaking) || isLong(this.#timing);
+  }
+
   targetsAt(position: number): readonly Target[] {
     return [this.#breaking, this.#timing].flatMap((cycle) => targetIn(cycle, position) ?? []);
   }
+}
+
+const isFirst = ({ copy }: Slot): boolean => copy === 0;
+const isLong = (cycle: readonly Slot[]): boolean =>
+  cycle.filter(isFirst).length > sweepTuning.usualPairs;
+
+export function isOnlyAtStart({ startCount, count }: ReachedPoint): boolean {
+  return startCount === count;
+}
+
+/** Most points of a large service belong to its start, but most of its bugs are in requests that write. */
+function prioritize(cycle: readonly Slot[]): readonly Slot[] {
+  if (!isLong(cycle)) return cycle;
+  const start = cycle.filter(({ point }) => isOnlyAtStart(point));
+  const later = cycle
+    .filter(({ point }) => !isOnlyAtStart(point))
+    .map((slot) => ({ ...slot, skipped: slot.point.startCount }));
+  const writes = later.filter((slot) => isFirst(slot) && slot.point.isWrite);
+  const others = later.filter((slot) => !isFirst(slot) || !slot.point.isWrite);
+  return interleave(
+    interleave(writes, others, sweepTuning.otherEvery),
+    start,
+    sweepTuning.startEvery,
+  );
+}
+
+/** Takes one slot in `every` from `rare`, until one of the lists ends. */
+function interleave(
+  common: readonly Slot[],
+  rare: readonly Slot[],
+  every: number,
+): readonly Slot[] {
+  const run = every - 1;
+  const mixed = rare.flatMap((slot, at) => [...common.slice(at * run, (at + 1) * run), slot]);
+  return [...mixed, ...common.slice(rare.length * run)];
 }
 
 function slotsOf(group: string, point: ReachedPoint, kind: FaultName): readonly Slot[] {
@@ -93,12 +139,13 @@ function slotsOf(group: string, point: ReachedPoint, kind: FaultName): readonly 
 function targetIn(cycle: readonly Slot[], position: number): Target | null {
   const slot = cycle[position % cycle.length];
   if (slot === undefined) return null;
-  const { group, point, kind, copy, copies } = slot;
+  const { group, point, kind, copy, copies, skipped = 0 } = slot;
+  const visits = point.count - skipped;
   const attempt = Math.floor(position / cycle.length) * copies + copy;
   // Vary the visit and the turn together. Each visit still gets every turn, one after the other.
-  const visit = attempt % point.count;
-  const turn = Math.floor(attempt / point.count) + visit;
-  return { group, kind, count: 1 + spread(visit, point.count), turn };
+  const visit = attempt % visits;
+  const turn = Math.floor(attempt / visits) + visit;
+  return { group, kind, count: skipped + 1 + spread(visit, visits), turn };
 }
 
 /**

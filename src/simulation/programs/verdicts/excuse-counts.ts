@@ -1,42 +1,107 @@
-// Counts the errors that were excused in a search, and describes them if it has passed.
+// Sorts the errors that were excused in a search into kinds, so that a pass can list them.
 
+import { inspect } from 'node:util';
+import { dsys } from '../../../foundation/errors.ts';
+import { formatAdvice } from '../../../foundation/invocation.ts';
 import { shortened } from '../../../timeline/program-events.ts';
-import { withoutNumbers } from '../../search/search.ts';
+import type { FaultPlan } from '../../search/stored-plan.ts';
 import type { Excuse } from '../execution/contract.ts';
-import type { FaultName, SimulateResult } from '../types.ts';
+import type { ErrorText } from '../execution/expected-errors.ts';
+import type { ExcusedError, FaultName } from '../types.ts';
 
-/** The excuses of all runs of a search. */
+export interface ExcuseKind {
+  readonly first: Excuse;
+  readonly faults: Set<FaultName>;
+  count: number;
+  /** True if its messages differ, in their numbers or ids. */
+  varies: boolean;
+  /** The simplest known run, changed so that it fails at this error. */
+  plan: FaultPlan;
+}
+
+/** A word with a digit, such as a port, a duration or an id. */
+const value = /[\w-]*\d[\w-]*/;
+const patternLengthMax = 80;
+/** Each kind costs a run and a file, and messages that quote data can have any number of kinds. */
+const kindsMax = 20;
+
 export class ExcuseCounts {
   excusedCrashes = 0;
-  /** The excuses, grouped by program and by message with its numbers removed. */
-  readonly #groups = new Map<string, { first: Excuse; faults: Set<FaultName>; count: number }>();
+  /** The excuses beyond `kindsMax` kinds. */
+  #unlisted = 0;
+  readonly #kinds = new Map<string, ExcuseKind>();
 
-  add(excuses: readonly Excuse[]): void {
-    for (const excuse of excuses) {
-      const key = `${excuse.program} ${withoutNumbers(excuse.message)}`;
-      const group = this.#groups.get(key) ?? { first: excuse, faults: new Set(), count: 0 };
-      this.#groups.set(key, group);
-      group.faults.add(excuse.fault);
-      group.count += 1;
-      this.excusedCrashes += Number(excuse.program !== 'test');
+  add(excuses: readonly Excuse[], run: FaultPlan): void {
+    for (const [at, excuse] of excuses.entries()) {
+      const { program, location, text, fault } = excuse;
+      const key = [program, location, formatPattern(text, true)].join('\n');
+      const plan = { ...run, excusesMax: at };
+      const kind = this.#kinds.get(key) ?? {
+        first: excuse,
+        faults: new Set(),
+        count: 0,
+        varies: false,
+        plan,
+      };
+      if (this.#kinds.size < kindsMax) this.#kinds.set(key, kind);
+      if (plan.faults.length < kind.plan.faults.length) kind.plan = plan;
+      kind.faults.add(fault);
+      kind.count += 1;
+      kind.varies ||= formatPattern(text) !== formatPattern(kind.first.text);
+      this.#unlisted += Number(!this.#kinds.has(key));
+      this.excusedCrashes += Number(program !== 'test');
     }
   }
 
-  get mostCommonCause(): string | null {
-    const [group] = [...this.#groups.values()].sort((a, b) => b.count - a.count);
-    if (group === undefined) return null;
-    const { program, message } = group.first;
-    const faults = [...group.faults].sort().join(', ');
-    const text = shortened(message.split('\n')[0]?.replaceAll(/\p{Cc}/gu, ' ') ?? '', 80);
-    return `${JSON.stringify(text)} in ${program}, ${group.count} times, after ${faults}`;
+  /** The most common first. */
+  get kinds(): readonly ExcuseKind[] {
+    return [...this.#kinds.values()].sort((a, b) => b.count - a.count);
+  }
+
+  /** The lines of a pass. `listed` describes `kinds`. */
+  format(listed: readonly ExcusedError[], suggestsOption: boolean): readonly string[] {
+    const patterns = new Set(
+      this.kinds.map(({ first, varies }) => formatPattern(first.text, varies)),
+    );
+    const suggestion = [
+      '  dsys has guessed that faults caused these errors. To accept only these, pass',
+      `  expectedErrors: [${[...patterns].join(', ')}]`,
+    ];
+    return [
+      ...listed.flatMap((each) => [
+        `  ${formatExcuse(each)}${each.location === null ? '' : ` (${each.location})`}`,
+        ...(each.replay === null ? [] : [`    ${formatAdvice(dsys`replay ${each.replay}`)}`]),
+      ]),
+      ...(this.#unlisted > 0 ? [`  and ${this.#unlisted} of other kinds`] : []),
+      ...(suggestsOption ? suggestion : []),
+    ];
   }
 }
 
-export function formatPass(
-  result: Pick<SimulateResult, 'seeds' | 'undecided' | 'excusedCrashes' | 'mostCommonCause'>,
-): string {
-  const { seeds, undecided, excusedCrashes, mostCommonCause } = result;
-  const crashes = `${excusedCrashes} excused ${excusedCrashes === 1 ? 'crash' : 'crashes'}`;
-  const runs = `${undecided} of ${seeds} runs undecided`;
-  return `simulate passed with ${runs} and ${crashes}; most common cause: ${mostCommonCause}`;
+export function describeExcuse(
+  { first, count, faults }: ExcuseKind,
+  replay: string | null,
+): ExcusedError {
+  const { program, message, location } = first;
+  return { program, message, location, count, faults: [...faults].sort(), replay };
+}
+
+export function formatExcuse({ program, message, count, faults }: ExcusedError): string {
+  const text = shortened(message.split('\n')[0]?.replaceAll(/\p{Cc}/gu, ' ') ?? '', 80);
+  const times = count === 1 ? 'once' : `${count} times`;
+  return `${JSON.stringify(text)} in ${program}, ${times}, after ${faults.join(', ')}`;
+}
+
+/** The source text of an entry of `expectedErrors` that matches the error, with any values if it `varies`. */
+export function formatPattern({ message, code }: ErrorText, varies = false): string {
+  // Many different errors share a code such as ERR_ASSERTION, so only those of system calls stand for one.
+  if (code !== null && /^E[A-Z]+$/.test(code)) return inspect(code);
+  const [line = ''] = message
+    .trim()
+    .slice(0, patternLengthMax)
+    .split(/\p{Cc}/u);
+  if (line === '') return code === null ? String(/^\s*$/) : inspect(code);
+  if (!varies) return inspect(line);
+  const parts = line.split(value).map((part) => part.replaceAll(/[\\^$.*+?()[\]{}|]/g, '\\$&'));
+  return String(new RegExp(parts.join('\\S+')));
 }

@@ -47,6 +47,7 @@ export function createFailureError(
     details: Object.defineProperties(details, {
       story: { value: story },
       evidence: { value: evidence },
+      ...(verdict === 'unknown' && { undecided: { value: undecided } }),
       runs: { value: runs },
       runsUntilFailure: { value: runsUntilFailure },
       coverage: { value: totals.coverage.coverage },
@@ -56,7 +57,7 @@ export function createFailureError(
   });
 }
 
-function headingOf({ plan, run }: ProgramAttempt): string {
+export function headingOf({ plan, run }: ProgramAttempt): string {
   return `seed ${plan.seed}: ${run.why.split('\n')[0]?.replaceAll(/\p{Cc}/gu, ' ')}`;
 }
 

@@ -16,33 +16,40 @@ import { baselineSeed } from '../../search/target.ts';
 import { formatCounterexample, formatFullTrace, formatTrace } from '../../trace/counterexample.ts';
 import { eventsOfSteps, eventsOfTransactions } from '../../trace/step-events.ts';
 import type { Ending, RunOptions, RunRecord } from '../execution/contract.ts';
+import { isExpected } from '../execution/expected-errors.ts';
 import { serviceNames } from '../execution/services/services.ts';
 import type { Settings } from '../settings.ts';
 import type { FaultName } from '../types.ts';
+import { formatPattern } from './excuse-counts.ts';
+import { findFailingRoutes } from './failing-routes.ts';
 
 export interface RunVerdict
   extends RecordedResult,
-    Pick<RunRecord, 'points' | 'situations' | 'excuses' | 'usageProblems'> {
+    Pick<RunRecord, 'plan' | 'points' | 'situations' | 'excuses' | 'usageProblems'> {
+  /** The number of the last step of the trace that injects a fault, or 0. */
+  readonly lastFaultStep: number;
   /** What the user may have to know about the failure. */
   readonly note?: string;
   /** What the program has thrown. */
   readonly cause?: unknown;
 }
 
-type Conclusion = Pick<RunVerdict, 'verdict' | 'why' | 'symptom' | 'note' | 'cause'>;
+type Conclusion = Pick<RunVerdict, 'verdict' | 'why' | 'symptom' | 'cause'>;
 
 const checkNote =
-  'If this error only reports the fault, give it the original error as its `cause`.';
+  'If this error only reports the fault, give it the original error as its `cause`, or use expectedErrors.';
 
 export function checkRun(
   record: RunRecord,
   settings: Settings,
   { detail }: RunOptions,
 ): RunVerdict {
-  const { ending, steps, points, situations, excuses, usageProblems } = record;
+  const { plan, ending, steps, points, situations, excuses, usageProblems } = record;
+  const checksRoutes = plan.seed === baselineSeed && settings.faults.length > 0;
+  const traced = steps.filter(({ event }) => event.kind !== 'log');
   const conclusion = conclude(ending);
   const verdict: RunVerdict = {
-    note: describeRefusal(record),
+    note: adviseOnError(ending, settings) ?? describeRefusal(record),
     ...conclusion,
     isEndless: ending.kind === 'hang',
     evidence: collectEvidence(record, requestedFaults(record, settings, conclusion)),
@@ -52,7 +59,9 @@ export function checkRun(
     points,
     situations,
     excuses,
-    usageProblems,
+    plan,
+    lastFaultStep: traced.findLastIndex(({ event }) => event.kind === 'program-fault') + 1,
+    usageProblems: [...usageProblems, ...(checksRoutes ? findFailingRoutes(steps) : [])],
   };
   if (detail !== 'recorded') return verdict;
   return {
@@ -76,13 +85,15 @@ function conclude(ending: Ending): Conclusion {
   if (ending.thrown === null) return { verdict, why, symptom: 'exits' };
   const { error, location } = ending.thrown;
   const symptom = error instanceof DsysError ? error.code : (location ?? withoutNumbers(why));
-  return {
-    verdict,
-    why,
-    symptom,
-    cause: error,
-    ...(ending.isCheckAfterFault && { note: checkNote }),
-  };
+  return { verdict, why, symptom, cause: error };
+}
+
+function adviseOnError(ending: Ending, { expectedErrors }: Settings): string | null {
+  if (ending.kind !== 'error' || ending.isExcused) return null;
+  if (expectedErrors === null) return ending.isCheckAfterFault ? checkNote : null;
+  if (expectedErrors.length === 0 || isExpected(ending.text, expectedErrors)) return null;
+  if (!ending.hasCause && !ending.isCheckAfterFault) return null;
+  return `If this error only reports the fault, add ${formatPattern(ending.text)} to expectedErrors.`;
 }
 
 /**

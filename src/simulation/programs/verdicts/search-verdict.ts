@@ -5,9 +5,10 @@ import { missedAllFaults } from '../../../verification/checkers/evidence.ts';
 import type { Family } from '../../search/schedule.ts';
 import type { SearchResult } from '../../search/search.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
-import type { SimulateResult } from '../types.ts';
+import type { Settings } from '../settings.ts';
+import type { ExcusedError, SimulateResult } from '../types.ts';
 import { CoverageCounts } from './coverage.ts';
-import { ExcuseCounts, formatPass } from './excuse-counts.ts';
+import { ExcuseCounts, formatExcuse } from './excuse-counts.ts';
 import type { RunVerdict } from './run-verdict.ts';
 
 export type Finding = SearchResult<FaultPlan, RunVerdict> & { readonly totals: Totals };
@@ -28,7 +29,7 @@ export class Totals {
     this.seeds += Number(!this.#counted.has(family));
     this.#counted.set(family, counted);
     this.failed += Number(run.verdict === 'invalid' && !family.hasFailed);
-    this.excuses.add(run.excuses);
+    this.excuses.add(run.excuses, run.plan);
     this.coverage.add(run, this.seeds);
     // A run without a verdict has ended before its assertions, so it has not tested a situation even if it
     // has reached it.
@@ -40,23 +41,42 @@ export class Totals {
   }
 }
 
-/** Returns the result of a search without a failure, or throws if it has proved nothing. */
-export function pass(found: Finding): SimulateResult {
-  const { seeds, runs, undecided, traceHash, evidence, totals } = found;
+/** Throws if a search without a failure has proved nothing. */
+export function expectProof(found: Finding): void {
   expectEvidence(found);
-  if (seeds > 1) expectSituations(found);
-  const { excusedCrashes, mostCommonCause } = totals.excuses;
-  const { coverage, warning } = totals.coverage;
-  const counts = { seeds, runs, undecided, excusedCrashes, mostCommonCause };
-  if (mostCommonCause !== null) process.stderr.write(`${formatPass(counts)}\n`);
-  if (warning !== null) process.stderr.write(`${warning}\n`);
+  if (found.seeds > 1) expectSituations(found);
+}
+
+export function createResult(found: Finding, excused: readonly ExcusedError[]): SimulateResult {
+  const { seeds, runs, undecided, traceHash, evidence, totals } = found;
   return {
-    ...counts,
+    seeds,
+    runs: runs + excused.length,
+    undecided,
+    excusedCrashes: totals.excuses.excusedCrashes,
+    mostCommonCause: excused[0] === undefined ? null : formatExcuse(excused[0]),
+    excused,
     traceHash,
     evidence,
-    coverage,
+    coverage: totals.coverage.coverage,
     sometimes: Object.fromEntries(totals.situations),
   };
+}
+
+/** What a pass has covered, and what it has excused. */
+export function formatPass(
+  { seeds, undecided, excusedCrashes, excused }: SimulateResult,
+  { coverage, excuses }: Totals,
+  { expectedErrors }: Settings,
+): readonly string[] {
+  const covered = coverage.format(undecided > 0);
+  if (excused.length === 0) return covered;
+  const crashes = `${excusedCrashes} excused ${excusedCrashes === 1 ? 'crash' : 'crashes'}`;
+  return [
+    ...covered,
+    `simulate passed with ${undecided} of ${seeds} runs undecided and ${crashes}:`,
+    ...excuses.format(excused, expectedErrors === null),
+  ];
 }
 
 function expectEvidence({ evidence, seeds, baseline }: Finding): void {

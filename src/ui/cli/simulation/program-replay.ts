@@ -33,7 +33,10 @@ export async function replayProgram(
   const caller = saved.caller && { ...saved.caller, args: saved.caller.args.map(locate) };
   return interruptible(async (signal) => {
     if (caller !== null)
-      return replayInTest({ caller, plan: encodePlan(plan), port }, { command, directory, signal });
+      return replayInTest(
+        { caller, plan: encodePlan(plan), steps: saved.steps, port },
+        { command, directory, signal },
+      );
     const { test } = plan as SimulatedTestPlan;
     const words = command.length > 0 ? command : ['node', ...test.command.map(locate)];
     const { run, played } = await recordPlan(
@@ -89,6 +92,7 @@ export function presentProgramReplay(
     before: { message: before.why },
     traceHash,
     evidence,
+    ...(run.search && { search: run.search }),
   };
   return {
     json: { ...json, ...comparison },
@@ -125,6 +129,7 @@ function describe(comparison: Comparison, run: RecordedResult): readonly string[
     ...(unreachedFaults > 0
       ? [`${count(unreachedFaults, 'fault')} of the file never happened`]
       : []),
+    ...describeSearch(run),
   ];
   if (changed === null) return [...lines, 'try all seeds again'];
   if (changed.length === 0)
@@ -139,6 +144,13 @@ function describe(comparison: Comparison, run: RecordedResult): readonly string[
     ...lines,
     `changed: ${changed.slice(0, namesShown).join(', ')}${more}; try all seeds again`,
   ];
+}
+
+function describeSearch({ search, verdict }: RecordedResult): readonly string[] {
+  if (search === undefined) return [];
+  const seeds = `${count(search.seeds, 'seed')} with ${search.faults.join(', ')}`;
+  const result = verdict === 'valid' ? 'no failure' : 'the run above';
+  return [`the saved faults may have missed; a search of ${seeds} found ${result}`];
 }
 
 /**

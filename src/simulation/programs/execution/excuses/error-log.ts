@@ -11,6 +11,7 @@ import { runInThisContext } from 'node:vm';
 import { currentGuest, type Guest, outside } from '../../../guest/guest.ts';
 import { replace } from '../../../guest/replacement.ts';
 import type { Cause } from './event-causes.ts';
+import { responseOfEvent, whileHandling } from './request-context.ts';
 
 export interface Sighting {
   readonly error: unknown;
@@ -115,7 +116,9 @@ function startWatching(): () => void {
   const { emit } = EventEmitter.prototype;
   function watchedEmit(this: EventEmitter, ...given: Parameters<typeof emit>): boolean {
     if (given[0] === 'error') logHere()?.add(given[1]);
-    return Reflect.apply(emit, this, given);
+    const response = responseOfEvent(this, given);
+    if (response === undefined) return Reflect.apply(emit, this, given);
+    return whileHandling(response, () => Reflect.apply(emit, this, given));
   }
   EventEmitter.prototype.emit = watchedEmit;
   // `ErrorLog.read` adds handlers to promises that may already have been reported as unhandled rejections.

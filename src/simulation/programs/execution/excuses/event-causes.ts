@@ -19,6 +19,8 @@ export interface Cause {
   readonly isOwnRequest?: boolean;
   /** The port of `resource` that has refused a connection because its server does not listen. */
   readonly closedPort?: number;
+  /** True if it is only known that the fault hit this start of a server. */
+  readonly isFailedStart?: boolean;
 }
 
 /** How an event got its cause. */

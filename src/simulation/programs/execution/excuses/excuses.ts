@@ -1,6 +1,6 @@
 // Decides whether a fault excuses the end of a process: an error that nothing has caught, or an exit with a
 // code other than 0. A correct program cannot prevent a broken connection, and may leave the rest to its
-// supervisor. The decision never depends on the name or the text of an error.
+// supervisor. These rules guess, so the option `expectedErrors` replaces them.
 //
 //   FaultHistory ─► EventCauses ─► ErrorLog ─► Excuses ◄─ bugs.ts
 //   (the run)       (this event)   (each error)
@@ -42,6 +42,8 @@ interface ExcusesOptions {
   readonly history: FaultHistory;
   /** True if the program is a file. A function cannot exit. */
   readonly canExit: boolean;
+  /** True if the program is a server, and this process has not listened yet. */
+  readonly isStarting: () => boolean;
   readonly isListening: () => boolean;
   /** Called when the process stops listening in response to a failure. */
   readonly onShutdown: (fault: FaultName) => void;
@@ -71,7 +73,10 @@ export class Excuses {
   readonly #callers: Error[] = [];
   /** One cause for each host to which a fault has broken a connection that the process has not reopened. */
   readonly #lostConnections: Cause[] = [];
-  #causedMs = Number.NEGATIVE_INFINITY;
+  /** The first connection, call or file operation of the process that a fault made fail. */
+  #firstFailure: Cause | null = null;
+  /** The time of the latest event that a fault caused. */
+  causedMs = Number.NEGATIVE_INFINITY;
   #exitRequest: ExitRequest | null = null;
 
   constructor(options: ExcusesOptions) {
@@ -135,7 +140,7 @@ export class Excuses {
    */
   async decideError(error: unknown): Promise<Decision> {
     const cause = this.events.current;
-    return this.#decide({ error, cause }, await this.errors.read());
+    return this.#orFailedStart(this.#decide({ error, cause }, await this.errors.read()));
   }
 
   /**
@@ -143,6 +148,22 @@ export class Excuses {
    */
   async decideExit(code: number): Promise<Decision> {
     if (code === unsettledAwait) return { cause: null, error: undefined };
+    return this.#orFailedStart(await this.#decideRequestedExit());
+  }
+
+  /** A server may notice only later in its start that a step has failed. A supervisor then restarts it. */
+  #orFailedStart(decision: Decision): Decision {
+    const { cause, error } = decision;
+    if (cause !== null || this.#firstFailure === null || !this.#options.isStarting())
+      return decision;
+    if (isVerdict(error) || hidesBug(error)) return decision;
+    return {
+      error,
+      cause: { fault: this.#firstFailure.fault, resource: null, isFailedStart: true },
+    };
+  }
+
+  async #decideRequestedExit(): Promise<Decision> {
     const { cause, pending, trace } = this.#exitRequest ?? this.#describeExit();
     const direct = cause ?? (this.#isSoonAfterCause ? (pending ?? this.shutdown) : null);
     const sightings = await this.errors.read();
@@ -161,7 +182,7 @@ export class Excuses {
   }
 
   get #isSoonAfterCause(): boolean {
-    return this.#options.scheduler.nowMs - this.#causedMs <= shutdownMsMax;
+    return this.#options.scheduler.nowMs - this.causedMs <= shutdownMsMax;
   }
 
   #describeExit(): ExitRequest {
@@ -171,7 +192,8 @@ export class Excuses {
   #onCause(cause: Cause): void {
     const { scheduler, isListening, onShutdown } = this.#options;
     this.errors.watchPromises();
-    this.#causedMs = scheduler.nowMs;
+    this.causedMs = scheduler.nowMs;
+    if (cause.resource !== null) this.#firstFailure ??= cause;
     if (isListening())
       scheduler.after(0, () => {
         this.shutdown = isListening() ? null : cause;
@@ -238,12 +260,13 @@ export class Excuses {
   }
 
   /**
-   * Does the stack trace show a database driver or a Node.js socket rejecting a call from the user's code?
+   * Does the stack trace show a Node.js socket rejecting a call, or a driver rejecting one of the user?
    * They do that when they have lost their connection, possibly long after the fault that broke it.
    */
   #isRefusalOfDriver([top, ...callers]: readonly Frame[]): boolean {
-    if (top === undefined || !callers.some(({ owner }) => owner === 'user')) return false;
+    if (top === undefined || callers.every(({ owner }) => owner === 'runtime')) return false;
     if (top.owner === 'runtime') return /^node:(net|internal\/(errors|streams))/.test(top.path);
+    if (!callers.some(({ owner }) => owner === 'user')) return false;
     return this.#callers.some(({ stack = '' }) =>
       framesIn(stack).some((frame) => top.package !== null && frame.package === top.package),
     );

@@ -35,6 +35,8 @@ const outages: readonly FaultName[] = ['refuse', 'split', 'half-open', 'power-cu
  * without the delay too.
  */
 const waitPerDelayMax = 20;
+/** Work that a fault has destroyed takes about as long again. */
+const waitPerLostWorkMax = 2;
 
 export class FaultHistory {
   readonly #scheduler: Scheduler;
@@ -77,8 +79,7 @@ export class FaultHistory {
   addFault(fault: FaultName, program: string, durationMs: number): Delay | undefined {
     if (fault === 'skew') return undefined;
     const { nowMs } = this.#scheduler;
-    const fromMs = destructive.includes(fault) ? 0 : nowMs;
-    const delay = { fault, program, fromMs, untilMs: nowMs + durationMs };
+    const delay = { fault, program, fromMs: nowMs, untilMs: nowMs + durationMs };
     this.#delays.push(delay);
     this.#faults.push(delay);
     this.#healedMs = Number.POSITIVE_INFINITY;
@@ -133,7 +134,12 @@ export class FaultHistory {
       if (last === undefined || delay.untilMs >= last.untilMs) last = delay;
     }
     if (last === undefined) return null;
-    return nowMs - last.untilMs < waitPerDelayMax * delayedMs ? last.fault : null;
+    const loss = this.#faults.findLast(
+      (delay) => destructive.includes(delay.fault) && counts(delay),
+    );
+    const lostMs = Math.max(0, (loss?.fromMs ?? 0) - sinceMs);
+    const waitMsMax = waitPerDelayMax * delayedMs + waitPerLostWorkMax * lostMs;
+    return nowMs - last.untilMs < waitMsMax ? last.fault : null;
   }
 
   /**

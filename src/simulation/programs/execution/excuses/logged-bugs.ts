@@ -2,23 +2,39 @@
 // This finds such bugs in the log and the responses of one process.
 //
 // A program may also catch and log an assertion on purpose, for example to repeat a request. So a bug that
-// the user's own code logs counts only together with a response of status 500 or above. An assertion that is
+// the user's own code logs counts only if its request gets a status of 500 or above. An assertion that is
 // not logged counts only with the status 500, which is what frameworks send.
 
+import type { ServerResponse } from 'node:http';
 import { outside } from '../../../guest/guest.ts';
 import type { Scheduler } from '../../../guest/scheduler.ts';
 import { framesIn, stackHere } from '../../../guest/source-locations.ts';
 import { isFailedAssertion, isUsersBug } from './bugs.ts';
+import { currentResponse } from './request-context.ts';
+
+interface Suspect {
+  readonly error: Error;
+  readonly isLogged: boolean;
+  readonly atMs: number;
+  /** Null if its request is unknown. It then belongs to any response of the same millisecond. */
+  readonly response: ServerResponse | null;
+}
 
 export class LoggedBugs {
   readonly #scheduler: Scheduler;
+  readonly #faults: { readonly causedMs: number };
   readonly #onBug: (error: Error) => void;
-  #latest: { readonly error: Error; readonly atMs: number } | null = null;
-  #assertion: { readonly error: Error; readonly atMs: number } | null = null;
+  #suspects: Suspect[] = [];
   #serverErrorMs = -1;
 
-  constructor(scheduler: Scheduler, onBug: (error: Error) => void) {
+  /** `faults.causedMs` is the time at which a fault last reached the process. */
+  constructor(
+    scheduler: Scheduler,
+    faults: { readonly causedMs: number },
+    onBug: (error: Error) => void,
+  ) {
     this.#scheduler = scheduler;
+    this.#faults = faults;
     this.#onBug = onBug;
   }
 
@@ -28,22 +44,40 @@ export class LoggedBugs {
    */
   onLog(error: Error, isAfterFault: boolean): void {
     if (!isAfterFault && !isFailedAssertion(error)) return;
-    const { nowMs } = this.#scheduler;
     const isLoggedByUser = framesIn(stackHere()).some(({ owner }) => owner === 'user');
-    this.#latest = { error, atMs: nowMs };
-    if (!isLoggedByUser || this.#serverErrorMs === nowMs) this.#report(error);
+    const { response, atMs } = this.#add(error, true);
+    const hasFailed = response === null ? this.#serverErrorMs === atMs : response.statusCode >= 500;
+    if (!isLoggedByUser || hasFailed) this.#report(error);
   }
 
   onAssertion(error: Error): void {
-    this.#assertion = { error, atMs: this.#scheduler.nowMs };
+    this.#add(error, false);
   }
 
-  onServerError(status: number): void {
+  onServerError(sent: number): void {
     this.#serverErrorMs = this.#scheduler.nowMs;
-    const { error, atMs } = this.#assertion ?? {};
-    if (error && status === 500 && atMs === this.#serverErrorMs && isUsersBug(error))
-      this.#report(error);
-    if (this.#latest?.atMs === this.#serverErrorMs) this.#report(this.#latest.error);
+    const bug = this.#remaining.findLast(({ error, isLogged, response }) => {
+      const status = response?.statusCode ?? sent;
+      return isLogged ? status >= 500 : status === 500 && isUsersBug(error);
+    });
+    if (bug !== undefined) this.#report(bug.error);
+  }
+
+  /** Once a fault has reached the process, a request may fail because of that instead of an earlier error. */
+  get #remaining(): Suspect[] {
+    return this.#suspects.filter(
+      ({ atMs, response }) =>
+        atMs === this.#scheduler.nowMs ||
+        (response?.destroyed === false && this.#faults.causedMs <= atMs),
+    );
+  }
+
+  #add(error: Error, isLogged: boolean): Suspect {
+    const response = currentResponse();
+    const suspect = { error, isLogged, response, atMs: this.#scheduler.nowMs };
+    const isOther = (each: Suspect) => each.response !== response || each.isLogged !== isLogged;
+    this.#suspects = [suspect, ...this.#remaining.filter(isOther)];
+    return suspect;
   }
 
   /** Reports the bug in a separate event, so that a process that is about to exit can do so first. */

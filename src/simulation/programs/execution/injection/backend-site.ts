@@ -41,7 +41,13 @@ export class BackendSite implements SessionObserver {
     const { name } = message;
     const site = { kind: sessionState.test(name) ? 'session-state' : 'statement' } as const;
     const weight = site.kind === 'session-state' ? pointWeights.sessionState : 1;
-    for (const fault of this.#context.reach({ name, kinds: ['terminate'], site, weight })) {
+    for (const fault of this.#context.reach({
+      name,
+      kinds: ['terminate'],
+      site,
+      weight,
+      isWrite: !message.isRead,
+    })) {
       const hit = (): void => this.#hit(fault, session, message);
       if (fault.trigger.when === 'before') hit();
       else this.#deferred.set(session, hit);

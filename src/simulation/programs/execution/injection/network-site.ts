@@ -15,6 +15,7 @@ import type {
   ObservedConnection,
   Send,
 } from '../../../network/observer.ts';
+import { isServerError } from '../../../network/protocols/http.ts';
 import { handshake, type Message } from '../../../network/protocols/message.ts';
 import { pointWeights } from '../../../search/tuning.ts';
 import type { FaultName } from '../../types.ts';
@@ -34,6 +35,7 @@ interface NetworkSiteOptions {
   readonly host: string;
   readonly recovery: Recovery;
   readonly onListen: NetworkObserver['onListen'];
+  readonly onRequest: (sender: string) => void;
   readonly onOpen: (target: string) => void;
   /** Called when the process responds to an HTTP request with a status of 500 or above. */
   readonly onServerError: (status: number) => void;
@@ -124,7 +126,9 @@ export class NetworkSite implements NetworkObserver {
     // Messages within one host are never lost.
     const isLocal = hosts[0] === hosts[1];
     const faults = context.reach({
-      name: nameOf(message),
+      name: nameOf(message, message.name),
+      group: nameOf(message, message.route ?? message.name),
+      isWrite: !message.isRead && message.name !== handshake,
       kinds: [
         ...(isLocal ? [] : [...messageKinds, ...linkKinds]),
         ...(bytes > 1 ? ['slice' as const] : []),
@@ -163,7 +167,7 @@ export class NetworkSite implements NetworkObserver {
       this.#recordMessage(message);
       return;
     }
-    this.#options.recovery.onRequest(this.#host);
+    this.#options.onRequest(sender);
     if (afterMs > 2 * transitMs) this.#context.record({ kind: 'late-message', message, afterMs });
   }
 
@@ -202,12 +206,7 @@ export class NetworkSite implements NetworkObserver {
   }
 }
 
-/** Is this an HTTP response with a 5xx status? Only HTTP messages have a path in their name. */
-function isServerError({ name, result = '' }: Message): boolean {
-  return name.includes(' /') && /^5\d\d$/.test(result);
-}
-
-function nameOf({ role, name, peer }: Message): string {
+function nameOf({ role, peer }: Message, name: string): string {
   return role === 'response' ? `response to ${name}` : `${name} to ${peer}`;
 }
 

@@ -18,6 +18,8 @@ export interface InjectionPoint {
   readonly site: Site;
   /** How many times as often as an ordinary point the search picks this one. Default: 1. */
   readonly weight?: number;
+  /** True for a message that can change data, and for its response. */
+  readonly isWrite?: boolean;
 }
 
 /** The facts about one visit of an injection point that are needed to generate a fault for it. */
@@ -49,6 +51,11 @@ export interface Visit {
 }
 
 export interface ReachedPoint {
+  /** The name that plans use for it. */
+  readonly name: string;
+  readonly isWrite: boolean;
+  /** How many of its visits came while the servers were starting. */
+  readonly startCount: number;
   /** The highest weight of its visits. */
   readonly weight: number;
   readonly count: number;
@@ -78,7 +85,7 @@ export function classOf(ms: number): number {
   return Math.round(Math.log2(ms));
 }
 
-export function nameOfFault({ effect }: CallFault): FaultName {
+export function nameOfFault({ effect }: Pick<CallFault, 'effect'>): FaultName {
   if (effect.kind === 'connection' || effect.kind === 'file' || effect.kind === 'backend')
     return effect.how;
   return faultName(effect.kind.replace(/-program$/, '')) as FaultName;

@@ -15,6 +15,7 @@ export class Visits {
   readonly #occurrences = new Map<string, number>();
   /** The longest duration in each class. */
   readonly #durationsMs = new Map<number, number>();
+  #hasRequests = false;
 
   constructor(planned: readonly PlannedFault[], chooser: Chooser) {
     this.#planned = planned;
@@ -39,13 +40,40 @@ export class Visits {
     return faults;
   }
 
+  /** The start lasts until the last of the user's programs listens, or until the test has reached one. */
+  onListen(): void {
+    if (this.#hasRequests) return;
+    for (const [group, point] of Object.entries(this.points))
+      this.points[group] = { ...point, startCount: point.count };
+  }
+
+  onRequest(): void {
+    this.#hasRequests = true;
+  }
+
   noteDuration(ms: number): void {
     if (ms > 1 && ms <= durationMsMax && ms > (this.#durationsMs.get(classOf(ms)) ?? 0))
       this.#durationsMs.set(classOf(ms), ms);
   }
 
-  #countInGroup({ name, group = name, kinds, site, weight = 1 }: InjectionPoint): ReachedPoint {
-    const known = this.points[group] ?? { count: 0, bytesMin: null, kinds, weight, injected: [] };
+  #countInGroup({
+    name,
+    group = name,
+    kinds,
+    site,
+    weight = 1,
+    isWrite = false,
+  }: InjectionPoint): ReachedPoint {
+    const known = this.points[group] ?? {
+      name,
+      isWrite: isWrite || site.kind === 'commit',
+      startCount: 0,
+      count: 0,
+      bytesMin: null,
+      kinds,
+      weight,
+      injected: [],
+    };
     const added = kinds.filter((kind) => !known.kinds.includes(kind));
     this.points[group] = {
       ...known,

@@ -1,0 +1,49 @@
+// Runs the plan of a replay file. A plan names its faults by point and visit, so after an edit they can miss,
+// or hit something else. A pass then proves nothing, and a search with the same kinds of faults decides.
+
+import { awaitDebugger } from '../runtime/debugger.ts';
+import { inRuntime } from '../runtime/runtime.ts';
+import { firstDifferentStep } from '../search/fingerprints.ts';
+import type { RecordedResult } from '../search/replay-file.ts';
+import { decodePlan, type FaultPlan } from '../search/stored-plan.ts';
+import { nameOfFault } from './execution/injection/points.ts';
+import { type ProgramRunResult, recordPlan, runProgramPlan } from './run-plan.ts';
+import { baselinePlan, runSeedsOn } from './search-seeds.ts';
+import type { Settings } from './settings.ts';
+import type { ReplayRequest } from './test-runner.ts';
+
+/** A test that names one seed still gets a whole search. */
+const seedsMin = 100;
+
+export async function replayPlan(
+  { plan: stored, steps, port }: ReplayRequest,
+  settings: Settings,
+): Promise<RecordedResult> {
+  const plan = decodePlan(stored);
+  // Do the fault-free run first, as the search did, so that packages have filled their caches and pools.
+  await inRuntime(() => runProgramPlan(baselinePlan(), settings));
+  if (port !== null) awaitDebugger(port);
+  const run = await recordPlan(plan, settings);
+  const unreachedFaults = plan.faults.length - run.plan.faults.length;
+  const differsAt = steps === undefined ? null : firstDifferentStep(steps, run.trace);
+  const mayHaveMissed =
+    unreachedFaults > 0 || (differsAt !== null && differsAt <= run.lastFaultStep);
+  const result = { ...withoutInternals(run), unreachedFaults };
+  if (run.verdict !== 'valid' || !mayHaveMissed) return result;
+  return { ...result, ...(await searchAgain(plan, settings)) };
+}
+
+async function searchAgain(plan: FaultPlan, settings: Settings): Promise<Partial<RecordedResult>> {
+  const faults = [...new Set(plan.faults.map(nameOfFault))];
+  const seedCount = Math.max(seedsMin, settings.seedCount);
+  const narrowed = { ...settings, faults, seedCount, workers: 1, keepGoing: false };
+  const found = await inRuntime(() => runSeedsOn(null, narrowed));
+  const search = { faults, seeds: found.seeds };
+  if (found.run.verdict === 'valid') return { search };
+  return { ...withoutInternals(await recordPlan(found.plan, narrowed)), search };
+}
+
+function withoutInternals(run: ProgramRunResult): RecordedResult {
+  const { cause, uses, excuses, usageProblems, extensions, ...data } = run;
+  return data;
+}
