@@ -6,15 +6,11 @@
 import type { ControlRow, Member } from '../../../core/model/control-row.ts';
 import { nodeId } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
-import type { TentativeWrite } from '../../../core/model/operation.ts';
 import type { ControlState, Db } from '../../../database/client/api.ts';
 import { expectCapability } from '../../../database/client/capabilities.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
-import { nodePaths } from '../../../foundation/home/home.ts';
-import { nodeProgram } from '../../../foundation/package.ts';
 import { monotonicMs, wallMs } from '../../../foundation/real-time.ts';
 import { withMember, withoutMember } from '../../../foundation/wire/cluster-file.ts';
-import { decodeLogRecord } from '../../../foundation/wire/entry.ts';
 import { type Cluster, changeCluster, kindOf, readCluster } from '../cluster.ts';
 import { withConnection, withRunningNodes } from '../connection.ts';
 import { recordEvent } from '../events.ts';
@@ -25,10 +21,8 @@ import { portsOf } from '../lifecycle/start.ts';
 import { lockMember } from '../lock-files.ts';
 import { storeManagerOf } from '../nodes/store-nodes.ts';
 import { assertPortsFree } from '../ports/port-blocks.ts';
-import { runProgram } from '../processes/child-process.ts';
 import { liveProcess, signalProcess, waitForCondition } from '../processes/node-process.ts';
-import { nodeArguments, recordedProcess } from '../processes/processes.ts';
-import { exitReason } from '../status/failed-operations.ts';
+import { recordedProcess } from '../processes/processes.ts';
 import { assertRepairable, probeCluster } from '../status/probe.ts';
 import type { ClusterReport } from '../status/report.ts';
 import { type WaitLimit, type WaitProgress, waitUntil } from '../wait-until.ts';
@@ -43,7 +37,7 @@ import {
   setAside,
 } from './join.ts';
 import { isOutdated, waitFailed, waitForControl } from './pending-moves.ts';
-import { sendRecovered } from './recovered-writes.ts';
+import { readWrites, sendRecovered } from './recovered-writes.ts';
 
 interface LeaveOptions {
   /** A TARGET that selects one node. */
@@ -450,7 +444,6 @@ function memberOf({ file }: Cluster, node: string): Member {
 // removes them, or the removal is old. Writes that only their disks have are recovered.
 
 const askMs = 500;
-const readMs = 60_000;
 
 export type Warn = (text: string) => void;
 
@@ -537,22 +530,6 @@ async function rescueWrites(cluster: Cluster, node: string, warn: Warn): Promise
   }
 }
 
-async function readWrites(cluster: Cluster, node: string): Promise<TentativeWrite[]> {
-  const args = [nodeProgram(), ...nodeArguments(cluster.paths.root, node), '--unmerged'];
-  const read = await runProgram({
-    file: process.execPath,
-    args,
-    timeoutMs: readMs,
-    only: 'stdout',
-  });
-  if (!read.ok) throw unreadable(cluster, node, read.output);
-  const records = read.output.split('\n').filter((line) => line !== '');
-  return records.flatMap((line) => {
-    const record = decodeLogRecord(Buffer.from(line, 'base64'));
-    return record.kind === 'tentative' ? [record.write] : [];
-  });
-}
-
 function notRecovered(node: string, cause: unknown): string {
   const reason = cause instanceof Error ? cause.message : String(cause);
   const advice = cause instanceof DsysError && cause.hint !== '' ? `; ${cause.hint}` : '';
@@ -565,17 +542,6 @@ function stillRunning(node: string, pid: number): DsysError {
     message: `${node} is still running (pid ${pid})`,
     hint: advice`force it to stop: ${dsys`kill ${node}`}; then recover them: ${dsys`start ${node}`}`,
     details: { node, pid },
-  });
-}
-
-function unreadable(cluster: Cluster, node: string, output: string): DsysError {
-  const reason = exitReason(output.trim().split('\n'), nodePaths(cluster.paths, node).root);
-  return new DsysError({
-    // `storage-locked` means that another command is reading the disk.
-    code: reason?.code === 'storage-locked' ? 'storage-locked' : 'storage-corrupt',
-    message: `cannot read the disk of ${node}: ${reason?.message ?? output}`,
-    hint: 'keep its directory: it may still contain them',
-    details: { node },
   });
 }
 
