@@ -108,6 +108,12 @@ function runnerFlags(flags: readonly string[]): readonly string[] {
   });
 }
 
+/** Recognizes Jest and Mocha, vitest, and `node:test`. */
+export function hasTestRunner(): boolean {
+  if ('afterEach' in globalThis || '__vitest_worker__' in globalThis) return true;
+  return Reflect.get(process, 'moduleLoadList').includes('NativeModule test');
+}
+
 /** Decides whether this call is replayed, skipped or made to fail when `wanted` is being replayed. */
 export function roleInReplay(
   { test, call, place }: Pick<NotedCall, 'test' | 'call' | 'place'>,

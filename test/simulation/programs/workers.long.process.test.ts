@@ -134,6 +134,18 @@ test.each([
   expect(found.cause).toBe('still reserved');
 });
 
+test('workers run the hooks that clean up, but not the rest of their test', async () => {
+  const file = `${shop}
+    import { after, test } from 'node:test';
+    after(() => fs.appendFileSync('log', 'after '));
+    test('own', async () => {
+      await simulate({ workers: 2, seeds: 2, faults: [] }, ({ sleep }) => sleep(1));
+      fs.appendFileSync('log', 'rest');
+      report(fs.readFileSync('log', 'utf8'));
+    });`;
+  expect(await reportOf({ 'a.mjs': file }, ['a.mjs'])).toBe('after after rest');
+});
+
 test('a worker that differs only after a fault fails the search', async () => {
   const found = await reportOfScript(`
     const isFirst = !fs.existsSync('started');

@@ -5,8 +5,14 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { createServer, type Server, type Socket } from 'node:net';
 import { stripVTControlCharacters } from 'node:util';
 import { DsysError, quoted } from '../../../foundation/errors.ts';
-import { clearInterval, setInterval } from '../../../foundation/real-time.ts';
+import {
+  clearInterval,
+  clearTimeout,
+  setInterval,
+  setTimeout,
+} from '../../../foundation/real-time.ts';
 import type { ProgramPlan } from '../plans/search-run.ts';
+import { hasTestRunner } from '../test-runner.ts';
 import {
   heartbeatMs,
   onMessages,
@@ -33,6 +39,8 @@ const supervisor = '("$@" </dev/null; echo "(exit code $?)"; kill -9 0) & read -
 const { NODE_TEST_CONTEXT, ...startEnvironment } = process.env;
 const outputLengthMax = 10_000;
 const outputLines = 12;
+/** How long a worker may take to run the `after` hooks of its test file, before it is killed. */
+const cleanupMsMax = 10_000;
 
 export class WorkerProcess {
   readonly #launch: WorkerLaunch;
@@ -81,10 +89,13 @@ export class WorkerProcess {
   async close(): Promise<void> {
     clearInterval(this.#clock);
     this.#server.close();
-    this.#child.stdin?.destroy();
+    this.#socket?.destroy();
+    const kill = () => this.#child.stdin?.destroy();
+    const deadline = setTimeout(kill, this.#failure === null && hasTestRunner() ? cleanupMsMax : 0);
     await this.#ended;
+    clearTimeout(deadline);
     // A process that has left the group could keep these open, and with them this process alive.
-    for (const stream of [this.#socket, this.#child.stdout, this.#child.stderr]) stream?.destroy();
+    for (const stream of this.#child.stdio) stream?.destroy();
   }
 
   #onConnection(socket: Socket): void {

@@ -4,11 +4,12 @@ import { readFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { dirname, join } from 'node:path';
 import { DsysError } from '../../../foundation/errors.ts';
-import { setInterval } from '../../../foundation/real-time.ts';
+import { clearInterval, setInterval } from '../../../foundation/real-time.ts';
 import { inRuntime } from '../../runtime/runtime.ts';
 import type { ProgramPlan } from '../plans/search-run.ts';
 import { runProgramPlan } from '../run-plan.ts';
 import type { Settings } from '../settings.ts';
+import { hasTestRunner } from '../test-runner.ts';
 import { dataOf } from './earlier-calls.ts';
 import {
   heartbeatMs,
@@ -23,21 +24,35 @@ import {
 // Programs must see the same environment as without workers, and their own child processes are no workers.
 const socketPath = process.env[socketVariable];
 delete process.env[socketVariable];
+/** Once the search has ended, all further calls of `simulate` fail with this. */
+let ending: DsysError | null = null;
 
 /** Returns what this process is to do as a worker, or null if it is none. */
 export function workerRequest(): WorkerRequest | null {
   if (!socketPath) return null;
+  if (ending !== null) throw ending;
   return JSON.parse(readFileSync(join(dirname(socketPath), requestFile), 'utf8'));
 }
 
-/** Never settles, because the rest of the test must not run here. The search kills its workers at its end. */
-export function serve(settings: Settings): Promise<never> {
+/**
+ * Runs plans until the search closes the socket. Then it rejects, because the rest of the test must not run
+ * here, but the hooks that clean up after it must. A plain script has no hooks, and is killed.
+ */
+export async function serve(settings: Settings): Promise<never> {
   const socket = connect(String(socketPath));
-  setInterval(() => send(socket, { isAlive: true }), heartbeatMs);
-  return inRuntime(() => {
-    onMessages<ProgramPlan>(socket, async (plan) => send(socket, await execute(plan, settings)));
-    return new Promise(() => undefined);
+  const heartbeat = setInterval(() => send(socket, { isAlive: true }), heartbeatMs);
+  await inRuntime(async () => {
+    let running: Promise<void> | undefined;
+    onMessages<ProgramPlan>(socket, (plan) => {
+      running = execute(plan, settings).then((message) => send(socket, message));
+    });
+    await new Promise((resolve) => socket.on('close', resolve));
+    await running;
   });
+  clearInterval(heartbeat);
+  if (!hasTestRunner()) return new Promise(() => undefined);
+  ending = new DsysError({ code: 'interrupted', message: 'the search of this worker has ended' });
+  throw ending;
 }
 
 async function execute(plan: ProgramPlan, settings: Settings): Promise<WorkerMessage> {
