@@ -49,6 +49,8 @@ export interface StepEvent extends Moment {
   readonly isLost: boolean;
   /** For a step of an SQL statement: the name of its connection, such as `api#2`. */
   readonly connection?: string;
+  /** The whole statement, if `text` has only a part of it. */
+  readonly sql?: string;
   /** Set if the statement begins to wait for a lock: the connection that holds it. */
   readonly waitsFor?: string;
   /** How long its fault lasts; null: it starts none. */

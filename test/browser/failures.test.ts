@@ -58,6 +58,8 @@ async function expectInView(element: Locator): Promise<void> {
 interface Failure {
   readonly name: string;
   readonly make: () => Promise<string>;
+  /** The class of the row that is selected at first, if it is not the failure. */
+  readonly opensAt?: string;
   readonly why: RegExp;
   readonly findings: readonly RegExp[];
   /** The client and the bar of the operation that fails. */
@@ -127,6 +129,7 @@ const failures: readonly Failure[] = [
         1,
       ),
     why: /^the order was charged twice$/,
+    opensAt: 'of-fault',
     findings: [
       /POST \/charge\?order=7 → response lost, connection reset/,
       /^const charge = \(\) => fetch/,
@@ -162,7 +165,7 @@ const failures: readonly Failure[] = [
   },
 ];
 
-describe.each(failures)('$name', ({ name, make, why, findings, bar }) => {
+describe.each(failures)('$name', ({ name, make, why, findings, bar, opensAt }) => {
   let address = '';
 
   beforeAll(async () => {
@@ -177,7 +180,7 @@ describe.each(failures)('$name', ({ name, make, why, findings, bar }) => {
       await expectInView(region(page, 'Verdict').getByText(/^checked: \d+ of \d+ operations/));
       for (const finding of findings)
         await expectInView(region(page, 'Cause').getByText(finding).first());
-      await expectInView(page.locator('.row.failing[aria-selected="true"]'));
+      await expectInView(page.locator(`.row.${opensAt ?? 'failing'}[aria-selected="true"]`));
       await expectInView(page.getByLabel('Moment'));
       if (bar !== undefined) {
         await expectInView(region(page, 'Violation').getByText(bar[0]).last());

@@ -128,6 +128,16 @@ it('shows overlaps, outcomes, and who waits for whom', async () => {
   expect(errors).toEqual([]);
 });
 
+it('opens at the fault, with its outcome in view and the whole statement in Details', async () => {
+  const reads = Array.from({ length: 80 }, (_, t) => step(t, 'api#1', 'SELECT 1'));
+  const text = `UPDATE … WHERE ${'a = 1 AND '.repeat(30)}true → response lost`;
+  const fault = step(30, 'api#1', text, { role: 'fault', sql: 'UPDATE orders\nSET paid' });
+  const { page } = await open([...reads, fault]);
+  await page.locator('.details').getByText('UPDATE orders SET paid').waitFor();
+  const outcome = page.getByRole('option', { selected: true }).getByText('→ response lost');
+  expect(await outcome.evaluate((each) => each.scrollWidth - each.clientWidth)).toBe(0);
+});
+
 it.each([1280, 390])(
   'fits 30 busy connections into %i pixels, and keeps names as text',
   async (width) => {

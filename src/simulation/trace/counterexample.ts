@@ -3,6 +3,7 @@
 
 import { stripVTControlCharacters } from 'node:util';
 import { handshake, type Message } from '../network/protocols/message.ts';
+import { withoutMiddle } from '../network/protocols/sql.ts';
 import { shownConnection } from './format-network.ts';
 import { formatProgramEvent } from './format-step.ts';
 import { mostRelevant } from './relevant-steps.ts';
@@ -69,10 +70,13 @@ function subjectOf({ who, event }: Step): string {
   return connection?.startsWith(`${who}#`) ? connection : who;
 }
 
-/** Formats all steps, without logs and locations, which differ between machines and Node.js versions. */
+/**
+ * Formats all steps, without logs and locations, which differ between machines and Node.js versions. The
+ * reset of a clock follows from the other steps, and the hashes in replay files do not include it.
+ */
 export function formatTrace(steps: readonly Step[]): string {
   const lines = steps
-    .filter(({ event }) => event.kind !== 'log')
+    .filter(({ event }) => event.kind !== 'log' && event.kind !== 'clock-reset')
     .map(({ t, who, event }) => `${t} ms ${who} ${formatProgramEvent(event, 'trace')}`);
   return lines.join('\n');
 }
@@ -129,7 +133,8 @@ function textOf(step: Step): string {
 
 export function sentenceOf(step: Step): string {
   const line = wholeSentenceOf(step);
-  return line.length > textLengthMax ? `${line.slice(0, textLengthMax)}…` : line;
+  // A statement is already as short as it can be. Other lines keep their end, which has the outcome.
+  return messageOf(step.event)?.sql === undefined ? withoutMiddle(line, textLengthMax) : line;
 }
 
 function wholeSentenceOf({ event }: Step): string {

@@ -50,8 +50,10 @@ export function formatProgramEvent(event: ProgramEvent, purpose: Purpose = 'read
       return 'all faults end';
     case 'advance':
       return `the time jumps by ${exactDuration(event.byMs)}`;
+    case 'clock-reset':
+      return `its clock jumps by ${offsetOf(event.byMs)} to the correct time`;
     case 'log':
-      return `logs: ${event.line.replaceAll(/\n +at .*/g, '')}`;
+      return `logs: ${withMessageFirst(event.line).replaceAll(/\n +at .*/g, '')}`;
     case 'call':
       return formatCall(event.call, event.result);
     case 'pending-call':
@@ -90,6 +92,19 @@ export function formatProgramEvent(event: ProgramEvent, purpose: Purpose = 'read
     }
     default:
       return assertNever(event);
+  }
+}
+
+/** Loggers such as pino write JSON that begins with what the step already says, and ends with the message. */
+function withMessageFirst(line: string): string {
+  if (!line.startsWith('{"')) return line;
+  try {
+    const fields = JSON.parse(line, (key, value) => (key === 'stack' ? undefined : value));
+    const key = 'msg' in fields ? 'msg' : 'message';
+    const { [key]: message, time, timestamp, pid, hostname, ...rest } = fields;
+    return typeof message === 'string' ? `${message} ${JSON.stringify(rest)}` : line;
+  } catch {
+    return line;
   }
 }
 

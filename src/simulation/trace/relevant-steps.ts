@@ -1,6 +1,8 @@
 // Chooses the steps of a run that a counterexample shows. Steps that only repeat earlier ones, such as polls
-// and keep-alives, are left out first. Of the others, those nearest to a fault or to the end stay.
+// and keep-alives, are left out first. Of the others, those nearest to a fault or to the end stay. Requests
+// and writes get lines of their own, because an ORM can put hundreds of reads between them and the failure.
 
+import type { Message } from '../network/protocols/message.ts';
 import { formatProgramEvent } from './format-step.ts';
 import { connectionOf, messageOf, roleOf, type Step } from './steps.ts';
 
@@ -29,14 +31,24 @@ const equalMin = 4;
 const similarMin = 12;
 /** This many steps before and after a fault or the failure are never left out as repeats. */
 const contextSteps = 2;
+/** How many lines are reserved for each kind of step in `outline`. */
+const outlineSteps = 6;
+/** A request is a poll if it finds nothing at this many different seconds. */
+const pollSecondsMin = 3;
+const emptyResult = /^(nil|no rows|(UPDATE|DELETE) 0|\[[0 ]*\])$/;
 
 export function mostRelevant(all: readonly Step[]): readonly ShownStep[] {
   const repeats = all.length > stepsMax ? findRepeats(all) : new Map<Step, Likeness>();
-  const steps = all.filter((step) => !repeats.has(step));
+  const busy = all.length > stepsMax ? withoutPolls(all) : all;
+  const steps = busy.filter((step) => !repeats.has(step));
   const isLong = repeats.size > stepsMax || steps.some(connectionOf);
-  const kept = new Set(nearest(steps, isLong ? moreStepsMax : stepsMax));
+  const count = isLong ? moreStepsMax : stepsMax;
+  const near = nearest(steps, count);
+  const kept = new Set([...near.slice(0, count / 2), ...near.filter(isAnchor)]);
+  for (const step of outline(steps)) kept.add(step);
+  for (const step of near) if (kept.size < count) kept.add(step);
   // Steps that differ only in their numbers may still matter, so they get the lines that are left.
-  const distinct = all.filter((step) => repeats.get(step) !== 'equal');
+  const distinct = busy.filter((step) => repeats.get(step) !== 'equal');
   for (const step of nearest(distinct, stepsMax)) if (kept.size < stepsMax) kept.add(step);
   const shown: ShownStep[] = [];
   let gap = { skipped: 0, areRepeats: true };
@@ -49,10 +61,60 @@ export function mostRelevant(all: readonly Step[]): readonly ShownStep[] {
   return shown;
 }
 
+/** Returns a few HTTP requests, SQL writes, and statements on the table that the test has checked last. */
+function outline(steps: readonly Step[]): readonly Step[] {
+  const nameOf = (step: Step): string => responseIn(step)?.name ?? '';
+  const tableOf = (step: Step) => connectionOf(step) && nameOf(step).split(' ')[1];
+  const check = steps.findLast((step) => step.who === 'test' && tableOf(step));
+  const kinds = [
+    (step: Step) => /^\S+ \//.test(nameOf(step)),
+    (step: Step) => /^(INSERT|UPDATE|DELETE|MERGE) \w/.test(nameOf(step)),
+    (step: Step) => check !== undefined && tableOf(step) === tableOf(check),
+  ];
+  return kinds.flatMap((isOfKind) => {
+    const candidates = steps.filter((step) => isAnchor(step) || isOfKind(step));
+    return nearest(candidates, candidates.length).filter(isOfKind).slice(0, outlineSteps);
+  });
+}
+
+/** Leaves out the polls that find nothing, except the first of each kind after the last fault. */
+function withoutPolls(steps: readonly Step[]): readonly Step[] {
+  const requests = new Map<string, Step>();
+  const polls = new Map<string, { request: Step | undefined; response: Step }[]>();
+  for (const step of steps) {
+    if (step.event.kind !== 'message') continue;
+    const { role, text, result = '' } = step.event.message;
+    const key = `${step.who} ${text}`;
+    if (role === 'request') requests.set(key, step);
+    if (!emptyResult.test(result)) continue;
+    const alike = polls.get(patternOf(key)) ?? [];
+    alike.push({ request: requests.get(key), response: step });
+    polls.set(patternOf(key), alike);
+    requests.delete(key);
+  }
+  const faultMs = steps.findLast(({ event }) => roleOf(event) === 'fault')?.t ?? 0;
+  const idle = new Set<Step | undefined>();
+  for (const alike of polls.values()) {
+    const seconds = new Set(alike.map(({ response }) => Math.floor(response.t / 1000)));
+    if (seconds.size < pollSecondsMin) continue;
+    for (const { request, response } of alike) idle.add(request).add(response);
+    idle.delete(alike.find(({ response }) => response.t >= faultMs)?.response);
+  }
+  return steps.filter((step, at) => !idle.has(step) || isNearAnchor(steps, at));
+}
+
+function responseIn({ event }: Step): Message | undefined {
+  return event.kind === 'message' && event.message.role === 'response' ? event.message : undefined;
+}
+
+function patternOf(text: string): string {
+  return text.replaceAll(/\b[\da-f]{2}\b|\d+/g, '#');
+}
+
 /** Returns the routine steps, except the first of each kind since the latest fault. */
 function findRepeats(steps: readonly Step[]): ReadonlyMap<Step, Likeness> {
   const texts = steps.map(({ who, event }) => `${who} ${formatProgramEvent(event)}`);
-  const patterns = texts.map((text) => text.replaceAll(/\b[\da-f]{2}\b|\d+/g, '#'));
+  const patterns = texts.map(patternOf);
   const textCounts = countEach(texts);
   const patternCounts = countEach(patterns);
   const repeats = new Map<Step, Likeness>();
@@ -62,10 +124,8 @@ function findRepeats(steps: readonly Step[]): ReadonlyMap<Step, Likeness> {
     const pattern = patterns[at] as string;
     const isEqual = seen.has(text) && (textCounts.get(text) ?? 0) >= equalMin;
     const isSimilar = seen.has(pattern) && (patternCounts.get(pattern) ?? 0) >= similarMin;
-    const isNearAnchor = steps
-      .slice(Math.max(0, at - contextSteps), at + contextSteps + 1)
-      .some(isAnchor);
-    if ((isEqual || isSimilar) && !isNearAnchor) repeats.set(step, isEqual ? 'equal' : 'similar');
+    if ((isEqual || isSimilar) && !isNearAnchor(steps, at))
+      repeats.set(step, isEqual ? 'equal' : 'similar');
     if (isAnchor(step)) seen.clear();
     seen.add(text).add(pattern);
   }
@@ -80,6 +140,10 @@ function countEach(texts: readonly string[]): ReadonlyMap<string, number> {
 
 function isAnchor({ event }: Step): boolean {
   return remoteness[roleOf(event)] === 0;
+}
+
+function isNearAnchor(steps: readonly Step[], at: number): boolean {
+  return steps.slice(Math.max(0, at - contextSteps), at + contextSteps + 1).some(isAnchor);
 }
 
 function nearest(steps: readonly Step[], count: number): readonly Step[] {

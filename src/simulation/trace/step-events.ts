@@ -4,6 +4,7 @@ import type { TimelineEvent } from '../../timeline/event.ts';
 import {
   clusterLane,
   type StepEvent,
+  shortened,
   type TransactionEvent,
 } from '../../timeline/program-events.ts';
 import type { CallFault } from '../../verification/faults/planned-fault.ts';
@@ -11,10 +12,18 @@ import { Sources } from '../guest/source-lines.ts';
 import type { Message } from '../network/protocols/message.ts';
 import { isRedundant, placeOf, sentenceOf } from './counterexample.ts';
 import { mostRelevant } from './relevant-steps.ts';
-import { connectionOf, type FaultSite, roleOf, type Step, type Transaction } from './steps.ts';
+import {
+  connectionOf,
+  type FaultSite,
+  messageOf,
+  roleOf,
+  type Step,
+  type Transaction,
+} from './steps.ts';
 
-/** How many steps get a source location. Finding more would make a long run slow to open. */
+/** How many steps get their location and whole statement. More would make a long run slow to open. */
 const locatedMax = 2000;
+const sqlLengthMax = 20_000;
 
 type Arrow = Pick<StepEvent, 'from' | 'to' | 'isLost'>;
 
@@ -34,11 +43,14 @@ export function eventsOfSteps(
     const place = isLocated ? placeOf(step) : null;
     const stack = place === null ? [] : [place];
     const connection = connectionOf(step);
+    const text = sentenceOf(step).replace(/^logs: /, '');
+    const sql = (isLocated && messageOf(event)?.sql) || '';
     const shown: StepEvent = {
       t,
       kind: 'step',
       role: role === 'read' || role === 'write' ? 'action' : role,
-      text: sentenceOf(step).replace(/^logs: /, ''),
+      text,
+      ...(!text.includes(sql) && { sql: shortened(sql, sqlLengthMax) }),
       ...arrowOf(step, programs),
       ms: event.kind === 'program-fault' ? lengthOf(event.fault) : null,
       ...(connection !== undefined && { connection }),

@@ -31,6 +31,8 @@ export type ProgramEvent =
   | { readonly kind: 'shared-power-cut' }
   | { readonly kind: 'restart' | 'return' | 'heal' }
   | { readonly kind: 'advance'; readonly byMs: number }
+  /** The end of the faults has corrected a skewed clock. */
+  | { readonly kind: 'clock-reset'; readonly byMs: number }
   | { readonly kind: 'log'; readonly line: string }
   | { readonly kind: 'call'; readonly call: Call; readonly result: CallResult }
   | { readonly kind: 'pending-call'; readonly call: Call }
@@ -159,6 +161,7 @@ export function roleOf(event: ProgramEvent): Role {
     case 'fault-start':
     case 'fault-end':
     case 'program-fault':
+    case 'clock-reset':
     case 'crash':
     case 'shared-power-cut':
     case 'data-loss':

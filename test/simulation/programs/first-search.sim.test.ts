@@ -1,6 +1,7 @@
 // One bug each of sockets, files and the store, so that the quick tests cover `simulate` from end to end. The long
 // tests beside this file cover its options and faults.
 
+import assert from 'node:assert/strict';
 import { expect, test } from 'vitest';
 import { simulate } from '../../../src/simulation/programs/simulate.ts';
 import { failure, out } from './outcomes.ts';
@@ -24,4 +25,20 @@ test.each([
   const [correctedOptions, corrected] = create(true);
   const result = await simulate({ ...correctedOptions, out, seeds: 10 }, corrected);
   expect(result).toMatchObject({ seeds: 10, undecided: 0 });
+});
+
+test('the headline of assert.equal has its values', async () => {
+  const { message } = await failure({}, () => assert.equal(2, 1));
+  expect(message).toMatch(/^seed 1: .*equal: 2 !== 1\n/);
+});
+
+test('a counterexample shows that heal() sets a skewed clock back', async () => {
+  const { message } = await failure({ faults: ['skew'] }, async ({ heal, sleep }) => {
+    const startMs = Date.now();
+    await sleep(10);
+    const skewedMs = Date.now();
+    await heal();
+    assert.ok(Date.now() >= skewedMs, `began at ${startMs}`);
+  });
+  expect(message).toMatch(/jumps by \+(\S+ m?s) .*jumps by -\1 to the correct time/s);
 });

@@ -1,6 +1,7 @@
 // Describes an SQL statement: a name for injection points, and a short text for counterexamples. It only
 // looks at keywords, so it needs no grammar and accepts any text.
 
+import { shortened } from '../../../timeline/program-events.ts';
 import type { Content } from './message.ts';
 
 /** Comments, and the quoted parts inside which nothing is a comment or a keyword. */
@@ -22,19 +23,37 @@ const synonyms: Readonly<Record<string, string>> = {
 const readVerbs = ['SELECT', 'TABLE', 'SHOW', 'SET', 'RESET', 'FETCH', 'DEALLOCATE', 'EXPLAIN'];
 
 /** Only this much of a statement is examined, which bounds the time for a large `INSERT`. */
-const examinedLengthMax = 4000;
-const headLength = 60;
-const tailLength = 30;
+const examinedLengthMax = { name: 4000, text: 40_000 };
+const shortLength = 90;
+/** Conditions often are the bug, so they are cut only if they would fill several lines. */
+const conditionsLengthMax = 400;
+
+const longList = String.raw`(?:(?!\b(?:SELECT|FROM|WHERE|SET|RETURNING|ON CONFLICT)\b).){20,}`;
+/** What a long statement loses until it is short enough, least important first. */
+const omissions: readonly (readonly [RegExp, string])[] = [
+  [new RegExp(String.raw`\b(SELECT) ${longList}(?= FROM )`, 'gi'), '$1 …'],
+  [new RegExp(`( RETURNING) ${longList}$`, 'i'), '$1 …'],
+  [/\b(INTO [^ (]+ ?)\([^()]{20,}\)/gi, '$1(…)'],
+  [/(\$\d+)(?:, ?\$\d+){3,}(?=, ?\$)/g, '$1, …'],
+  [new RegExp(String.raw`\b(VALUES ?)\(${longList}\)`, 'gi'), '$1(…)'],
+  [new RegExp(`( JOIN [^ (]+) ${longList}(?= WHERE )`, 'gi'), '$1 …'],
+  [new RegExp(String.raw`( SET \S+ ?= ?[^ ,(]+,)${longList}(?= WHERE | FROM |$)`, 'gi'), '$1 …'],
+];
 
 export function describeSql(sql: string): Content {
-  const text = sql
-    .slice(0, examinedLengthMax)
+  const start = normalize(sql.slice(0, examinedLengthMax.name));
+  const code = start.replaceAll(quotesAndComments, (part) => (part.startsWith('"') ? part : "''"));
+  const isLong = sql.length > examinedLengthMax.name;
+  const text = isLong ? normalize(shortened(sql, examinedLengthMax.text)) : start;
+  return { ...classify(code), text: abbreviate(text) };
+}
+
+function normalize(sql: string): string {
+  return sql
     .replaceAll(quotesAndComments, (part) => (/^[-/]/.test(part) ? ' ' : part))
     .replaceAll(/[\s\p{Cc}]+/gu, ' ')
     .trim()
     .replace(/ ?;$/, '');
-  const code = text.replaceAll(quotesAndComments, (part) => (part.startsWith('"') ? part : "''"));
-  return { ...classify(code), text: abbreviate(text, sql.length > examinedLengthMax) };
 }
 
 /** Names a statement by its verb and its first table, as in `UPDATE stock`. */
@@ -52,16 +71,22 @@ function classify(code: string): Omit<Content, 'text'> {
   return { name: named(verb, from ?? called), isRead: called === undefined && !rowLock.test(code) };
 }
 
-/** Leaves out a long list of columns first, and then the middle, because the end has the conditions. */
-function abbreviate(text: string, isCutOff: boolean): string {
-  const lengthMax = headLength + tailLength;
-  if (text.length <= lengthMax) return isCutOff ? `${text}…` : text;
-  const shorter = text
-    .replace(/^(SELECT) .{20,}? (FROM) /i, '$1 … $2 ')
-    .replace(/ (RETURNING) .{20,}$/i, ' $1 …');
-  if (isCutOff) return `${shorter.slice(0, lengthMax)}…`;
-  if (shorter.length <= lengthMax) return shorter;
-  const head = shorter.slice(0, headLength + 1).replace(/ \S*$/, '');
-  const tail = shorter.slice(-tailLength - 1).replace(/^\S* /, '');
+function abbreviate(whole: string): string {
+  let text = whole;
+  for (const [part, rest] of omissions)
+    if (text.length > shortLength) text = text.replace(part, rest);
+  const at = text.search(/ (WHERE|ON CONFLICT)\b|$/i);
+  return (
+    withoutMiddle(text.slice(0, at), shortLength) +
+    withoutMiddle(text.slice(at), conditionsLengthMax)
+  );
+}
+
+/** Shortens a text between two words, and keeps its end. */
+export function withoutMiddle(text: string, lengthMax: number): string {
+  if (text.length <= lengthMax) return text;
+  const tailLength = Math.floor(lengthMax / 3);
+  const head = text.slice(0, lengthMax - tailLength + 1).replace(/ \S{0,30}$/, '');
+  const tail = text.slice(-tailLength - 1).replace(/^\S{0,30} /, '');
   return `${head} … ${tail}`;
 }

@@ -202,6 +202,8 @@ export class SimulatedProgram implements Resident {
   }
 
   heal(): void {
+    const byMs = -this.#machine.clockOffMs;
+    if (byMs !== 0) this.#record({ kind: 'clock-reset', byMs });
     this.#machine.clockOffMs = 0;
     this.#process?.clients?.heal();
     this.#recover?.();

@@ -1,6 +1,8 @@
 // The error with which `simulate` rejects if a run has failed, or if too few have had a verdict.
 
+import { stripVTControlCharacters } from 'node:util';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { shortened } from '../../../timeline/program-events.ts';
 import { faultKindsOf } from '../../search/failures.ts';
 import { hashOf } from '../../search/search.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
@@ -58,7 +60,11 @@ export function createFailureError(
 }
 
 export function headingOf({ plan, run }: ProgramAttempt): string {
-  return `seed ${plan.seed}: ${run.why.split('\n')[0]?.replaceAll(/\p{Cc}/gu, ' ')}`;
+  const why = stripVTControlCharacters(run.why);
+  const [first = ''] = why.split('\n');
+  // The first line of `assert.equal` only announces the values.
+  const text = first.endsWith(':') ? shortened(why.replaceAll(/\s+/g, ' ').trim(), 200) : first;
+  return `seed ${plan.seed}: ${text.replaceAll(/\p{Cc}/gu, ' ')}`;
 }
 
 function formatFailure({ run }: ProgramAttempt, heading: string): readonly string[] {

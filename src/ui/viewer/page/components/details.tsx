@@ -43,6 +43,8 @@ export function DetailsPanel(props: {
 }
 
 function textsOf({ text, event }: Row): readonly string[] {
+  if (event.kind === 'step' && event.sql !== undefined)
+    return [text, event.sql.replaceAll(/\s+/g, ' ')];
   if (event.kind !== 'operation') return [text];
   return [text, event.fullText ?? '', event.why === null ? '' : `error: ${event.why}`].filter(
     Boolean,

@@ -29,7 +29,7 @@ export function Sequence({ state, clusterState }: SequenceProps) {
   const first = Math.max(0, Math.min(top, rows.length - inView) - spareRows);
   const last = first + inView + 2 * spareRows;
   const layout = useMemo(() => layOutTracks(rows, state.transactions), [rows, state.version]);
-  useLayoutEffect(() => reveal(frame.current, current), [rows, rows[current]]);
+  useLayoutEffect(() => reveal(frame.current, current, rows[current]), [rows, rows[current]]);
   const onKeyDown = (event: KeyboardEvent): void => {
     const step = stepOfKey(event.key, Math.max(1, inView - 3), rows.length);
     if (step === undefined) return;
@@ -85,8 +85,8 @@ function stepOfKey(key: string, page: number, all: number): number | undefined {
   return { ArrowDown: 1, ArrowUp: -1, PageDown: page, PageUp: -page, Home: -all, End: all }[key];
 }
 
-/** Scrolls only if the row is out of view. */
-function reveal(frame: HTMLElement | null, at: number): void {
+/** Scrolls only if the row is out of view. Shows what follows a fault, and what precedes other rows. */
+function reveal(frame: HTMLElement | null, at: number, row: Row | undefined): void {
   if (frame === null || at === -1) return;
   const header = frame.querySelector('.lanes')?.clientHeight ?? 0;
   const y = at * rowHeight;
@@ -95,7 +95,7 @@ function reveal(frame: HTMLElement | null, at: number): void {
   if (y >= frame.scrollTop && beyond <= 0) return;
   if (beyond > 0 && beyond <= rowHeight) frame.scrollTop += beyond;
   else if (beyond < 0 && frame.scrollTop - y <= rowHeight) frame.scrollTop = y;
-  else frame.scrollTop = y - 0.75 * height;
+  else frame.scrollTop = y - (row?.kind === 'fault' ? 0.25 : 0.75) * height;
 }
 
 const choices: readonly (readonly [RowKind, string])[] = [
@@ -217,9 +217,22 @@ function RowMark(props: {
       <time>{timeText(t, state.eventStore.latest.opening, 3)}</time>
       <div>
         <i />
-        <span class={isLate ? 'late' : ''}>{text}</span>
+        <span class={isLate ? 'late' : ''}>
+          {row.event.kind === 'step' ? <StepLabel text={text} /> : text}
+        </span>
       </div>
     </div>
+  );
+}
+
+/** If the label is too long, the request is cut instead of its outcome. */
+function StepLabel({ text }: { readonly text: string }) {
+  const at = text.search(/ → | waits for the lock |$/);
+  return (
+    <>
+      <code>{text.slice(0, at)}</code>
+      <samp>{text.slice(at)}</samp>
+    </>
   );
 }
 

@@ -107,7 +107,11 @@ export class State {
     this.cause = causeOf(verdict, run);
     this.showsCauseOnly = true;
     if (this.story === null) this.show('sequence');
-    this.#goTo([...this.cause.failing].at(-1) ?? null, verdict.t);
+    // The simulator has removed the faults that a program's failure does not need, so it begins at the first.
+    const fault = this.cause.rows.find(
+      ({ kind, event }) => kind === 'fault' && event.kind === 'step',
+    );
+    this.#goTo(fault ?? [...this.cause.failing].at(-1) ?? null, verdict.t);
   }
 
   /**
