@@ -69,7 +69,7 @@ export function shareOutputIn(folder: string): void {
 const outputs = new Map<string, Output[]>();
 
 export function emit(path: string, project: Project, compiler: Compiler): Emitted {
-  const name = path.replace(/ts$/, 'js');
+  const name = outputName(path);
   const known = outputs.get(project.path) ?? [];
   outputs.set(project.path, known);
   const earlier = known.find(({ files }) => name in files)?.files[name];
@@ -82,6 +82,10 @@ export function emit(path: string, project: Project, compiler: Compiler): Emitte
     `${path}, for which TypeScript ${compiler.version} has no output,`,
     `make it compile with \`tsc -p ${project.path}\`, which says: ${output.messages}`,
   );
+}
+
+function outputName(source: string): string {
+  return source.replace(/tsx?$/, 'js');
 }
 
 function sharedOutput(project: Project, compiler: Compiler, outsider: string | null): Output {
@@ -113,10 +117,12 @@ function compile(project: Project, compiler: Compiler, outsider: string | null):
     });
     const said = String(result.error ?? result.stdout + result.stderr).trim();
     // The compiler emits its best guess for a file with a syntax error, so such output is discarded.
-    const broken = new Set(said.match(syntaxErrors)?.map((file) => join(realProcess.cwd(), file)));
+    const broken = new Set(
+      said.match(syntaxErrors)?.map((file) => outputName(join(realProcess.cwd(), file))),
+    );
     // A compiler that was killed may have left half of a file.
     const written = result.status === null ? [] : readOutput(outDir);
-    const files = written.filter(([name]) => !broken.has(name.replace(/js$/, 'ts')));
+    const files = written.filter(([name]) => !broken.has(name));
     return { files: Object.fromEntries(files), messages: said.split('\n', 5).join('\n') };
   } finally {
     void folder.remove();
@@ -147,6 +153,7 @@ function overrides({ options }: Project, { version }: Compiler): object {
     declarationMap: false,
     emitDeclarationOnly: false,
     ...(isAtLeast5(6) && { noCheck: true }),
+    ...(options.jsx !== 'react' && { jsx: 'react-jsx' }),
     // This target would keep syntax that Node.js does not have, such as standard decorators.
     ...(options.target?.toLowerCase() === 'esnext' && { target: 'es2022' }),
     // The other files of such a project only lose their types, so all must keep their imports and exports.

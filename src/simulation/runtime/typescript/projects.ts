@@ -2,6 +2,7 @@
 
 import { realpathSync, statSync } from 'node:fs';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import {
   createFilesMatcher,
   createPathsMatcher,
@@ -9,6 +10,7 @@ import {
   type TsConfigJson,
   type TsConfigResult,
 } from 'get-tsconfig';
+import { resolve as resolveUrl } from 'import-meta-resolve';
 import { remembered } from '../modules/remembered.ts';
 
 export interface Project {
@@ -24,16 +26,26 @@ export interface Project {
 }
 
 export function isTypeScript(path: string): boolean {
-  return /\.[cm]?ts$/.test(path);
+  return /\.([cm]?ts|tsx)$/.test(path);
 }
 
-/** Returns the nearest project, or the one of its `references` that includes the file. */
+/** The projects of the files so far. Those of a file's importers are among them. */
+const usedProjects = new Set<Project>();
+
+/**
+ * Returns the project that includes the file: the nearest, one of its `references`, or one beside the file,
+ * as with `"include": ["../common"]`. If none does, returns the nearest.
+ */
 export const projectOf = remembered((file: string): Project | undefined => {
-  const path = file.includes('/node_modules/') ? undefined : nearestConfig(dirname(file));
-  if (path === undefined) return undefined;
-  const nearest = readProject(path);
-  const candidates = [nearest, ...nearest.references.map((each) => readProject(each))];
-  return candidates.find((each) => each.includes(file)) ?? nearest;
+  if (file.includes('/node_modules/')) return undefined;
+  const path = nearestConfig(dirname(file));
+  const nearest = path === undefined ? undefined : readProject(path);
+  const referenced = nearest?.references.map((each) => readProject(each)) ?? [];
+  const beside = [...usedProjects].filter((each) => !file.startsWith(`${dirname(each.path)}/`));
+  const project =
+    [nearest, ...referenced, ...beside].find((each) => each?.includes(file)) ?? nearest;
+  if (project !== undefined) usedProjects.add(project);
+  return project;
 });
 
 /**
@@ -57,20 +69,32 @@ export function locateTyped(name: string, parent: string): string | undefined {
     : locateAlias(name, parent);
 }
 
-/** Resolves a name through `paths` and `baseUrl`. Targets that only lead to types are skipped. */
+/** Resolves a name through `paths`, `baseUrl` and `imports`. Targets that only lead to types are skipped. */
 export function locateAlias(name: string, parent: string): string | undefined {
   if (isAbsolute(name) || /^(\.|file:)/.test(name)) return undefined;
-  return projectOf(parent)
-    ?.targetsOf(name)
+  return [...(projectOf(parent)?.targetsOf(name) ?? []), ...missingImport(name, parent)]
     .map(typedFile)
     .find((file) => file !== undefined && !/\/node_modules\/|\.d\.[cm]?ts$/.test(file));
 }
 
+/** Returns the path that `imports` of package.json gives for a name, unless Node.js can load it as it is. */
+function missingImport(name: string, parent: string): readonly string[] {
+  if (!name.startsWith('#')) return [];
+  try {
+    const path = fileURLToPath(resolveUrl(name, pathToFileURL(parent).href));
+    return isFile(path) ? [] : [path];
+  } catch {
+    return [];
+  }
+}
+
 /** Finds the file for a TypeScript import, which may name the compiled file or omit the extension. */
 function typedFile(path: string): string | undefined {
-  const indexes = ['index.ts', 'index.js'].map((name) => join(path, name));
-  const files = [path, path.replace(/js$/, 'ts'), `${path}.ts`, `${path}.js`, ...indexes];
-  const found = files.find(isFile);
+  const sources = [path.replace(/js$/, 'ts'), path.replace(/jsx?$/, 'tsx')];
+  const completed = [path, join(path, 'index')].flatMap((stem) =>
+    ['.ts', '.tsx', '.js'].map((extension) => stem + extension),
+  );
+  const found = [path, ...sources, ...completed].find(isFile);
   return found && realpathSync(found);
 }
 

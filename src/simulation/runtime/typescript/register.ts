@@ -18,7 +18,7 @@ shareOutputIn(folder);
 const hooks = join(packageRoot(), 'dist/src/simulation/runtime/typescript/import-hooks.js');
 nodeModule.register(pathToFileURL(hooks), { data: folder });
 
-for (const extension of ['.ts', '.cts', '.mts'])
+for (const extension of ['.ts', '.cts', '.mts', '.tsx'])
   nodeModule._extensions[extension] = (module, path) => {
     const { text, isModule } = hostModule(path);
     module._compile(isModule ? toCommonJs(text) : text, path, 'commonjs');

@@ -5,10 +5,10 @@
 
 import { dirname } from 'node:path';
 import * as acorn from 'acorn';
-import { transform } from 'sucrase';
+import { type Options, transform } from 'sucrase';
 import { type Layout, loadedLayouts } from '../../guest/source-positions.ts';
 import { remembered } from '../modules/remembered.ts';
-import { CompilerProblem, compilerIn, emit } from './compiler.ts';
+import { type Compiler, CompilerProblem, compilerIn, emit } from './compiler.ts';
 import { restoreLayout } from './layout.ts';
 import { projectOf } from './projects.ts';
 
@@ -23,7 +23,7 @@ export function loadCompiled(text: string, path: string): Layout | null {
 /** True if the project has a compiler, whose output may differ from the text without its types. */
 function prefersCompiler(text: string, path: string): boolean {
   const project = projectOf(path);
-  if (project?.problem !== null || compilerIn(dirname(path)) === undefined) return false;
+  if (project?.problem !== null || compilerOf(path) === undefined) return false;
   const { options } = project;
   if (options.experimentalDecorators) return true;
   const definesFields =
@@ -45,12 +45,29 @@ export function tracedJavaScript(text: string, path: string): string {
 
 export function withoutTypes(text: string, filePath: string): string {
   const options = { filePath, disableESTransforms: true, preserveDynamicImport: true };
-  return transform(text, { transforms: ['typescript'], ...options }).code;
+  const jsx = filePath.endsWith('.tsx') && jsxOptions(filePath);
+  return transform(text, { transforms: ['typescript'], ...options, ...jsx }).code;
+}
+
+function jsxOptions(path: string): Options {
+  const { jsx, jsxFactory, jsxFragmentFactory, jsxImportSource } = projectOf(path)?.options ?? {};
+  return {
+    transforms: ['typescript', 'jsx'],
+    production: true,
+    jsxRuntime: jsx === 'react' ? 'classic' : 'automatic',
+    jsxPragma: jsxFactory ?? 'React.createElement',
+    jsxFragmentPragma: jsxFragmentFactory ?? 'React.Fragment',
+    jsxImportSource: jsxImportSource ?? 'react',
+  };
+}
+
+function compilerOf(path: string): Compiler | undefined {
+  return compilerIn(dirname(projectOf(path)?.path ?? path)) ?? compilerIn(dirname(path));
 }
 
 const compile = remembered((text: string, path: string): Layout => {
   const project = projectOf(path);
-  const compiler = compilerIn(dirname(path));
+  const compiler = compilerOf(path);
   const refuse = (hint: string): CompilerProblem =>
     new CompilerProblem(`the decorator in line ${decoratorLine(text, path)} of ${path}`, hint);
   if (project === undefined)

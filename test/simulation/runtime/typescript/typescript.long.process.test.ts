@@ -141,3 +141,29 @@ test('a file with a syntax error is refused with the words of the compiler', asy
     hint: expect.stringContaining("',' expected"),
   });
 });
+
+test('a folder beside the project gets the options of the tsconfig that includes it', async () => {
+  const compilerOptions = { target: 'es2021', paths: { '@/*': ['../common/*'] } };
+  const main = save({
+    'server/main.ts': `import { User } from '@/index'; console.log(Object.keys(new User()));`,
+    'server/tsconfig.json': JSON.stringify({ compilerOptions, include: ['.', '../common'] }),
+    'common/index.ts': `export * from '@/user';`,
+    'common/user.ts': 'export class User { name!: string; }',
+  });
+  symlinkSync(join(packageRoot(), 'node_modules'), join(dirname(main), 'node_modules'));
+  expect(await run(main)).toMatchObject({ status: 0, stdout: '[]\n' });
+});
+
+test.each([
+  { jsx: 'react', jsxFactory: 'String', experimentalDecorators: false },
+  { jsx: 'react-jsx', jsxImportSource: '@', experimentalDecorators: false },
+  { jsx: 'preserve', jsxImportSource: '@' },
+])('"imports" of package.json finds a source with JSX: $jsx', async (options) => {
+  const files = {
+    'src/main.ts': `import { mail } from '#src/mail'; console.log(mail);`,
+    'src/mail.tsx': 'export const mail: unknown = <p />;',
+    'src/jsx-runtime.ts': 'export const jsx = String;',
+    'package.json': JSON.stringify({ imports: { '#src/*': './src/*.js' } }),
+  };
+  expect(await run(saveProject(files, options))).toMatchObject({ status: 0, stdout: 'p\n' });
+});
