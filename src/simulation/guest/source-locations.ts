@@ -35,7 +35,9 @@ export interface Frame {
   readonly column: number;
 }
 
-const framePattern = /^ +at (?:.*? \(|async )?((?:file:\/\/|node:|\/).*):(\d+):(\d+)\)?$/gm;
+/** The prefix `dsys:` comes from code-coverage.ts. */
+const framePattern =
+  /^ +at (?:.*? \(|async )?(?:dsys:)?((?:file:\/\/|node:|\/).*):(\d+):(\d+)\)?$/gm;
 
 /** Parses all frames of a stack trace, innermost first. */
 function allFramesIn(stack: string): readonly Frame[] {

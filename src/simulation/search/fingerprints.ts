@@ -86,7 +86,9 @@ function loadedFiles(): readonly string[] {
   // script none of whose functions are still in use.
   const files = new Set(Object.keys(nodeModule.createRequire(import.meta.url).cache));
   session.connect();
-  session.on('Debugger.scriptParsed', ({ params: { url } }) => {
+  session.on('Debugger.scriptParsed', ({ params }) => {
+    // The prefix comes from code-coverage.ts.
+    const url = params.url.replace(/^dsys:/, '');
     files.add(url.startsWith('file://') ? fileURLToPath(url) : url);
   });
   session.post('Debugger.enable');

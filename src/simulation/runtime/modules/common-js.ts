@@ -13,7 +13,7 @@ import { type Guest, outside } from '../../guest/guest.ts';
 import { loadJson } from './json-modules.ts';
 import { explainMissing, isMissingModule, usableSource } from './module-limits.ts';
 import { type NodeModule, nodeModule } from './node-module.ts';
-import { locate, locateFrom, searchPathsOf, warningOf } from './sources.ts';
+import { type Format, formatOf, locate, locateFrom, searchPathsOf, warningOf } from './sources.ts';
 import { findWritten, moduleText } from './written-modules.ts';
 
 export interface CommonJsModule {
@@ -27,7 +27,7 @@ export interface CommonJsModule {
   loaded: boolean;
   require(name: string): unknown;
   load(filename: string): void;
-  _compile(text: string, filename: string): unknown;
+  _compile(text: string, filename: string, format?: string): unknown;
 }
 
 type Parent = CommonJsModule | null | undefined;
@@ -106,7 +106,8 @@ export class CommonJs {
   #statics(): object {
     const { guest } = this.#host;
     const extensions: Record<string, Extension> = {
-      '.js': (module, filename) => module._compile(moduleText(guest, filename), filename),
+      '.js': (module, filename) =>
+        module._compile(moduleText(guest, filename), filename, formatOf(filename)),
       '.json': (module, filename) => {
         module.exports = loadJson(guest, filename);
       },
@@ -145,8 +146,8 @@ export class CommonJs {
         loader.#extensionFor(filename)(this, filename);
         this.loaded = true;
       },
-      _compile(this: CommonJsModule, text, filename) {
-        return loader.#compile(this, text, filename);
+      _compile(this: CommonJsModule, text, filename, format) {
+        return loader.#compile(this, text, filename, format === 'module' ? format : 'detect');
       },
     };
   }
@@ -238,9 +239,9 @@ export class CommonJs {
     return _extensions['.js'] as Extension;
   }
 
-  #compile(module: CommonJsModule, text: string, filename: string): unknown {
+  #compile(module: CommonJsModule, text: string, filename: string, format: Format): unknown {
     const host = this.#host;
-    const source = usableSource(host.guest, filename, text);
+    const source = usableSource(host.guest, filename, text, format);
     if (source.format === 'commonjs') {
       const variables = this.variablesOf(module, filename);
       return source.run.call(module.exports, ...variables, host.importFrom(filename));

@@ -5,7 +5,7 @@ import { isAbsolute } from 'node:path';
 import type { Guest } from '../../guest/guest.ts';
 import { CompilerProblem } from '../typescript/compiler.ts';
 import { projectOf } from '../typescript/projects.ts';
-import { type Source, sourceOf } from './sources.ts';
+import { type Format, type Source, sourceOf } from './sources.ts';
 import { moduleText } from './written-modules.ts';
 
 const compileHint = 'compile the program, for example with tsc, and simulate the result';
@@ -14,8 +14,13 @@ const compileHint = 'compile the program, for example with tsc, and simulate the
  * Compiles a module, or refuses it if it is not supported. `text` may have been transformed by a `require`
  * hook.
  */
-export function usableSource(guest: Guest, path: string, text = moduleText(guest, path)): Source {
-  const source = sourceOrRefusal(guest, path, text);
+export function usableSource(
+  guest: Guest,
+  path: string,
+  text = moduleText(guest, path),
+  format?: Format,
+): Source {
+  const source = sourceOrRefusal(guest, path, text, format);
   // The types are removed together with all namespaces, which does no harm unless one holds values.
   for (const name of source.namespaces)
     guest.decline(`the namespace ${name} in ${path}`, compileHint, (error) => {
@@ -31,9 +36,9 @@ export function usableSource(guest: Guest, path: string, text = moduleText(guest
   return source;
 }
 
-function sourceOrRefusal(guest: Guest, path: string, text: string): Source {
+function sourceOrRefusal(guest: Guest, path: string, text: string, format?: Format): Source {
   try {
-    return sourceOf(path, text);
+    return sourceOf(path, text, format);
   } catch (error) {
     throw error instanceof CompilerProblem ? guest.refuse(error.message, error.hint) : error;
   }

@@ -22,6 +22,7 @@ import {
   tracedJavaScript,
   withoutTypes,
 } from '../typescript/typescript.ts';
+import { hideFromCoverage } from './code-coverage.ts';
 import {
   importName,
   type ModuleHooks,
@@ -131,25 +132,31 @@ export const textOf = remembered((path: string) =>
   readFileSync(path, 'utf8').replace(/^\uFEFF/, ''),
 );
 
-/** Compiled modules, by path and then by text, because a `require` hook can change the text. */
-const compiled = new Map<string, Map<string, () => Source>>();
+/** `module` if the extension or package.json says so. Otherwise the syntax decides, as in Node.js. */
+export type Format = 'module' | 'detect';
 
-export function sourceOf(path: string, text = textOf(path)): Source {
-  const versions = compiled.get(path) ?? new Map();
-  compiled.set(path, versions);
-  if (!versions.has(text)) versions.set(text, outcomeOf(compileFile, path, text));
+export const formatOf = remembered(
+  (path: string): Format => (isDeclaredModule(path) ? 'module' : 'detect'),
+);
+
+/** Compiled modules, by path and then by text, because a `require` hook can change the text. */
+const compiled: Record<Format, Map<string, Map<string, () => Source>>> = {
+  module: new Map(),
+  detect: new Map(),
+};
+
+export function sourceOf(path: string, text = textOf(path), format = formatOf(path)): Source {
+  const versions = compiled[format].get(path) ?? new Map();
+  compiled[format].set(path, versions);
+  if (!versions.has(text)) versions.set(text, outcomeOf(compileFile, path, text, format));
   return versions.get(text)();
 }
 
-/**
- * Compiles a module. As in Node.js, its format follows from the extension, then package.json, then the
- * syntax.
- */
-function compileFile(path: string, saved: string): Source {
+function compileFile(path: string, saved: string, format: Format): Source {
   const extension = extname(path);
   const isTyped = isTypeScript(path);
   const output = isTyped && isOnDisk(path, saved) ? loadCompiled(saved, path) : null;
-  const isModule = output?.isModule !== false && isDeclaredModule(path);
+  const isModule = output?.isModule !== false && format === 'module';
   const declared = isTyped && !output ? saved.matchAll(/^(?:export )?namespace (\w+)/gm) : [];
   const namespaces = [...declared].map(([, name = '']) => name);
   const evaluatesImport = /\b(?:Function|eval)\([^)]{0,200}\bimport\(/.test(saved);
@@ -202,7 +209,11 @@ const { eval: evalInOwnContext } = globalThis;
 /** Compiles a function from its head and body. `filename` is the name that stack traces show. */
 export function compile(head: string, body: string, path: string, filename: string): AnyFunction {
   const code = `(${head}${body}\n})`;
-  if (isMainContext) return runInThisContext(code, { filename, columnOffset: -head.length - 1 });
+  if (isMainContext)
+    return runInThisContext(hideFromCoverage(code, path), {
+      filename,
+      columnOffset: -head.length - 1,
+    });
   return evalInOwnContext(`${code}\n//# sourceURL=${pathToFileURL(path)}`);
 }
 

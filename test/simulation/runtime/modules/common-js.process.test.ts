@@ -152,3 +152,11 @@ test('the exports of a package that the program has written are refused', async 
   });
   await expect(run(main)).rejects.toMatchObject({ code: 'not-simulated' });
 });
+
+test('_compile runs a text without a file as CommonJS, also in a package of ES modules', () =>
+  expectSameAsNode({
+    'main.cjs': `const made = new module.constructor();
+      made._compile('exports.port = 80;', __dirname + '/config.js');
+      console.log(made.exports);`,
+    'package.json': '{ "type": "module" }',
+  }));
