@@ -107,6 +107,11 @@ export class Guest {
     return this.#isAlive;
   }
 
+  /** All guests of a run have the same scheduler. */
+  get scheduler(): Scheduler {
+    return this.#options.scheduler;
+  }
+
   get addons(): readonly string[] {
     return this.#options.addons ?? [];
   }

@@ -102,7 +102,11 @@ function watchingWork(call: () => unknown, onReturn: () => void) {
   }
 }
 
-function deliver<Result>(guest: Guest, name: string, work: Promise<Result>): Promise<Result> {
+export function deliver<Result>(
+  guest: Guest,
+  name: string,
+  work: Promise<Result>,
+): Promise<Result> {
   const random = delays.get(guest) ?? guest.random.stream('addons');
   delays.set(guest, random);
   const delayMs = random.between(1, resultMsMax);

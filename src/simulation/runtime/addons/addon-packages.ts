@@ -3,7 +3,8 @@
 import crypto from 'node:crypto';
 import { isAbsolute } from 'node:path';
 import { type AnyFunction, type Replacement, replace } from '../../guest/replacement.ts';
-import { callAddon, replaceAddonCalls } from './addon-calls.ts';
+import type { Scheduler } from '../../guest/scheduler.ts';
+import { callAddon, deliver, replaceAddonCalls } from './addon-calls.ts';
 
 const saltBytes = 16;
 
@@ -19,6 +20,45 @@ export function replaceHashSalts(exports: object, name: string): void {
     return callAddon(name, call, given);
   };
   replace(exports, { hash, hashSync: hash, hashRaw: hash, hashRawSync: hash });
+  replaceAddonCalls(exports, name);
+}
+
+const hashesMax = 10_000;
+const saltCounts = new WeakMap<Scheduler, number>();
+
+/**
+ * bcrypt is slow on purpose, and every run hashes the same passwords. So its results are cached, and the
+ * salts of a run are consecutive numbers, which are the same for all seeds.
+ */
+export function replaceBcrypt(exports: object, name: string): void {
+  const salt: Replacement = (call, ...given: unknown[]) => {
+    const count = (saltCounts.get(call.guest.scheduler) ?? 0) + 1;
+    saltCounts.set(call.guest.scheduler, count);
+    const bytes = Buffer.alloc(saltBytes);
+    bytes.writeUInt32LE(count);
+    return callAddon(name, call, given.with(2, bytes));
+  };
+  replace(exports, { gen_salt: salt, gen_salt_sync: salt });
+  for (const method of ['encrypt', 'compare']) {
+    const compute: AnyFunction = Reflect.get(exports, `${method}_sync`);
+    const results = new Map<string, unknown>();
+    const cached = (...given: unknown[]): unknown => {
+      const key = JSON.stringify(given);
+      if (results.size > hashesMax) results.clear();
+      if (!results.has(key)) results.set(key, compute(...given));
+      return results.get(key);
+    };
+    const later: Replacement = (call, password: unknown, setting: unknown, done: AnyFunction) => {
+      try {
+        const result = deliver(call.guest, name, Promise.resolve(cached(password, setting)));
+        void result.then((value) => process.nextTick(done, undefined, value));
+      } catch {
+        // Let the addon report an invalid argument in its own way.
+        callAddon(name, call, [password, setting, done]);
+      }
+    };
+    replace(exports, { [method]: later, [`${method}_sync`]: (_, ...given) => cached(...given) });
+  }
   replaceAddonCalls(exports, name);
 }
 

@@ -11,12 +11,12 @@ import { inspect } from 'node:util';
 import { currentGuest, type Guest, outside } from '../../guest/guest.ts';
 import { replaceBetterSqlite } from '../sqlite/better-sqlite.ts';
 import { replaceAddonCalls } from './addon-calls.ts';
-import { replaceHashSalts, replaceSharp } from './addon-packages.ts';
+import { replaceBcrypt, replaceHashSalts, replaceSharp } from './addon-packages.ts';
 
 /** The packages whose addons are always allowed, each with the function that prepares its exports. */
 const knownAddons = new Map<string, (exports: object, name: string) => void>([
   ['argon2', replaceAddonCalls],
-  ['bcrypt', replaceAddonCalls],
+  ['bcrypt', replaceBcrypt],
   ['@node-rs/argon2', replaceHashSalts],
   ['@node-rs/bcrypt', replaceHashSalts],
   ['sharp', replaceSharp],
@@ -26,6 +26,8 @@ const knownAddons = new Map<string, (exports: object, name: string) => void>([
 
 /** For each loaded addon by its path, a copy of its exports from before its package could change them. */
 const loaded = new Map<string, unknown>();
+/** The package whose addon each guest was last denied. */
+const declined = new WeakMap<Guest, string>();
 let isInstalled = false;
 
 type Dlopen = (module: { exports: unknown }, path: string, ...flags: number[]) => void;
@@ -74,6 +76,7 @@ function expectAllowed(guest: Guest, path: string): void {
   const name = packageOf(path);
   if (knownAddons.has(name) || guest.addons.includes(name)) return;
   const [folder = path] = /^.*\/node_modules\/(@[^/]+\/)?[^/]+\//.exec(path) ?? [];
+  declined.set(guest, name);
   const triedMs = guest.uptimeMs();
   const hint =
     `if it only computes, pass the option addons: ['${name}'] to simulate; ` +
@@ -81,6 +84,13 @@ function expectAllowed(guest: Guest, path: string): void {
   throw guest.decline(`the native addon ${path}`, hint, (error) =>
     inspect(error).includes(guest.uptimeMs() === triedMs ? folder : path),
   );
+}
+
+/** A package's fallback may be refused in turn: Next.js starts npm to download its compiler. */
+export function declinedAddonHint(guest: Guest): string {
+  const name = declined.get(guest);
+  if (name === undefined) return '';
+  return `; if this is a fallback for the native addon of ${name}, pass the option addons: ['${name}']`;
 }
 
 /** Many addons come in a package for each platform, such as `@node-rs/crc32-linux-x64-gnu`. */
