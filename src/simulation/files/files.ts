@@ -74,7 +74,7 @@ function replaceWatchers(): void {
   });
 }
 
-function nativeBinding(name: string): Record<string, AnyFunction> {
+export function nativeBinding(name: string): Record<string, AnyFunction> {
   return Object((Reflect.get(process, 'binding') as AnyFunction | undefined)?.(name));
 }
 

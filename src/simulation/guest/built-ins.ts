@@ -188,16 +188,24 @@ export const mixedModules: Readonly<Record<string, Members>> = {
   wasi: { refused: { wasi: '*' } },
   worker_threads: {
     pure: `MessagePort getEnvironmentData isMarkedAsUntransferable markAsUncloneable markAsUntransferable`,
+    simulated: 'BroadcastChannel',
     refused: { processes: '*' },
   },
 };
 
 /**
  * Objects nested in a module or a global. Their members are not listed completely, but all refused ones are.
+ * The prototypes stop the objects and functions that a package has kept from before the simulation.
  */
 export const innerObjects: Readonly<Record<string, Members>> = {
   Atomics: { refused: { timers: 'wait waitAsync' } },
+  'BroadcastChannel.prototype': { refused: { channels: 'postMessage' } },
+  'child_process.ChildProcess.prototype': { refused: { processes: 'spawn' } },
+  'dgram.Socket.prototype': { refused: { udp: 'bind connect send' } },
+  'dns.Resolver.prototype': { refused: { dns: '*' } },
+  'dns.promises.Resolver.prototype': { refused: { dns: '*' } },
   'navigator.locks': { refused: { processes: 'query request' } },
+  'navigator.locks.constructor.prototype': { refused: { processes: 'query request' } },
   'process.finalization': { refused: { host: 'register registerBeforeExit' } },
   'process.report': { real: 'getReport', refused: { host: 'writeReport' } },
 };
@@ -217,12 +225,12 @@ export const globals: Members = {
     WritableStream WritableStreamDefaultController WritableStreamDefaultWriter atob btoa decodeURI
     decodeURIComponent encodeURI encodeURIComponent escape eval isFinite isNaN parseFloat parseInt
     structuredClone undefined unescape Atomics navigator`,
-  simulated: `AbortSignal CompressionStream Crypto CustomEvent Date DecompressionStream Event EventSource
-    File FinalizationRegistry Intl Math PerformanceMark PerformanceObserver SubtleCrypto Temporal WeakRef
-    WebAssembly WebSocket clearImmediate clearInterval clearTimeout console crypto fetch global globalThis
-    performance process queueMicrotask setImmediate setInterval setTimeout`,
+  simulated: `AbortSignal BroadcastChannel CompressionStream Crypto CustomEvent Date DecompressionStream Event
+    EventSource File FinalizationRegistry Intl Math PerformanceMark PerformanceObserver SubtleCrypto Temporal
+    WeakRef WebAssembly WebSocket clearImmediate clearInterval clearTimeout console crypto fetch global
+    globalThis performance process queueMicrotask setImmediate setInterval setTimeout`,
   refused: {
-    channels: 'BroadcastChannel MessageChannel',
+    channels: 'MessageChannel',
     processes: 'Worker',
     storage: 'localStorage sessionStorage',
   },

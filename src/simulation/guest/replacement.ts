@@ -19,18 +19,35 @@ export type Replacement = (call: Call, ...given: never[]) => unknown;
 
 const proxies = new WeakSet<object>();
 
+type Replacements = Readonly<Record<string | symbol, Replacement>>;
+
+/** Node.js attaches these variants to functions such as `os.hostname`. They call the original directly. */
+const variants: readonly PropertyKey[] = [Symbol.toPrimitive, 'withoutStackTrace'];
+
 /** Skips what this version of Node.js does not have, and what is replaced already. */
-export function replace(owner: object, replacements: Readonly<Record<string, Replacement>>): void {
-  for (const [name, replacement] of Object.entries(replacements)) {
+export function replace(owner: object, replacements: Replacements): void {
+  for (const name of Reflect.ownKeys(replacements)) {
     const original: unknown = Reflect.get(owner, name);
     if (typeof original !== 'function' || proxies.has(original)) continue;
-    const proxy = proxyOf(original as AnyFunction, replacement);
+    const proxy = proxyOf(original as AnyFunction, replacements[name] as Replacement);
     proxies.add(proxy);
     Reflect.defineProperty(owner, name, { value: proxy, writable: true, configurable: true });
     // Point the prototype's `constructor` at the proxy too, so that `new Date().constructor === Date` holds.
     if (original.prototype?.constructor === original)
       Reflect.set(original.prototype, 'constructor', proxy);
+    // A function can also refer to itself, as every result of `promisify` does.
+    for (const key of Reflect.ownKeys(original))
+      if (
+        variants.includes(key) ||
+        Object.getOwnPropertyDescriptor(original, key)?.value === original
+      )
+        Reflect.defineProperty(original, key, { value: proxy });
   }
+}
+
+/** Like `replace`, for the only instance of a class, whose methods can also be taken from its prototype. */
+export function replaceMethods(instance: object, replacements: Replacements): void {
+  for (const owner of [Object.getPrototypeOf(instance), instance]) replace(owner, replacements);
 }
 
 /** Like `replace`, but also wraps any function that is later assigned to the property. */

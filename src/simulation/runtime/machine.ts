@@ -40,11 +40,6 @@ export function replaceMachine(): void {
     getPriority,
     setPriority,
   });
-  // Converting one of these functions to a primitive, as in `${os.hostname}`, gives its result. Make that
-  // conversion call the replacement instead of the real function.
-  for (const [name, value] of Object.entries(os))
-    if (typeof value === 'function' && Symbol.toPrimitive in value)
-      Reflect.set(value, Symbol.toPrimitive, () => Reflect.get(os, name)());
   replace(v8, {
     getHeapStatistics: (call) => ({ ...Object(zeros(call)), ...heap }),
     getHeapSpaceStatistics: zeros,

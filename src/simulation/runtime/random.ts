@@ -7,7 +7,13 @@
 import crypto from 'node:crypto';
 import type { Random } from '../../core/model/random.ts';
 import type { Guest } from '../guest/guest.ts';
-import { type AnyFunction, type Call, type Replacement, replace } from '../guest/replacement.ts';
+import {
+  type AnyFunction,
+  type Call,
+  type Replacement,
+  replace,
+  replaceMethods,
+} from '../guest/replacement.ts';
 
 /**
  * A request for at least this many random bytes is assumed to fill a buffer that a package draws from later.
@@ -18,7 +24,7 @@ const poolBytesMin = 256;
 export function replaceRandomness(): void {
   const randomBytes = withCallback((call, size: number) => fill(call, Buffer.alloc(size)));
   replace(Math, { random: ({ guest }) => fraction(guest, guest.random) });
-  replace(crypto.webcrypto, { getRandomValues: fill, randomUUID });
+  replaceMethods(crypto.webcrypto, { getRandomValues: fill, randomUUID });
   replace(crypto, {
     randomUUID,
     randomUUIDv7,

@@ -3,7 +3,13 @@
 
 import crypto from 'node:crypto';
 import zlib from 'node:zlib';
-import { type AnyFunction, type Call, type Replacement, replace } from '../guest/replacement.ts';
+import {
+  type AnyFunction,
+  type Call,
+  type Replacement,
+  replace,
+  replaceMethods,
+} from '../guest/replacement.ts';
 
 let compressionHandles: readonly object[] | undefined;
 
@@ -19,7 +25,7 @@ export function replaceThreadPool(): void {
 }
 
 function replaceAll(owner: object, names: readonly string[], replacement: Replacement): void {
-  replace(owner, Object.fromEntries(names.map((name) => [name, replacement])));
+  replaceMethods(owner, Object.fromEntries(names.map((name) => [name, replacement])));
 }
 
 function withPromise({ guest, real }: Call, ...given: unknown[]): Promise<unknown> {

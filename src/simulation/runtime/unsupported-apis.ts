@@ -5,9 +5,13 @@
 // never use.
 
 import { createHook } from 'node:async_hooks';
+import tls from 'node:tls';
+import { promisify } from 'node:util';
 import { runInThisContext } from 'node:vm';
+import threads from 'node:worker_threads';
 import { DsysError } from '../../foundation/errors.ts';
 import { setImmediate } from '../../foundation/real-time.ts';
+import { nativeBinding } from '../files/files.ts';
 import {
   globals,
   hints,
@@ -19,9 +23,10 @@ import {
   wholeModules,
 } from '../guest/built-ins.ts';
 import { currentGuest, outside } from '../guest/guest.ts';
-import { type Call, replace } from '../guest/replacement.ts';
+import { type Call, isReplacement, replace } from '../guest/replacement.ts';
 import { packageIn, stackHere } from '../guest/source-locations.ts';
 import { isAddonWork } from './addons/addon-calls.ts';
+import { declinedAddonHint } from './addons/addons.ts';
 import { replaceInspector, replaceInspectorPromises } from './engine.ts';
 import { replaceNodeTest } from './node-test.ts';
 import { replaceSqlite } from './sqlite/node-sqlite.ts';
@@ -42,6 +47,8 @@ const loadedOnDemand = ['repl', 'test'];
  * exports.
  */
 const replacedOnLoad: Readonly<Record<string, (exports: object) => unknown>> = {
+  _tls_wrap: (exports) =>
+    Object.assign(exports, { connect: tls.connect, TLSSocket: tls.TLSSocket }),
   inspector: replaceInspector,
   'inspector/promises': replaceInspectorPromises,
   sqlite: replaceSqlite,
@@ -69,10 +76,25 @@ export function refuseUnsupportedApis(): void {
     if (!loadedOnDemand.includes(name) || loaded.includes(`NativeModule ${name}`)) guardIfAny(name);
   refuse('process.', process, mixedModules.process ?? {});
   for (const [path, members] of Object.entries(innerObjects)) {
-    const owner = path.split('.').reduce((outer, name) => Object(outer)[name], globalThis);
+    const [first = '', ...rest] = path.split('.');
+    const root: unknown = Reflect.get(globalThis, first) ?? builtIns.get(first);
+    const owner = rest.reduce((outer, name) => Object(outer)[name], root);
     refuse(`${path}.`, Object(owner), members);
   }
   refuse('', globalThis, globals);
+  // `execSync` and its relatives end in this binding, even if a package took them before dsys was imported.
+  refuseCall('child_process.', nativeBinding('spawn_sync'), 'spawn', hints.processes);
+  for (const owner of [globalThis, threads])
+    replace(owner, { BroadcastChannel: createClosedChannel });
+}
+
+/** msw creates a channel when it is imported. A closed one receives nothing, and sending is refused. */
+function createClosedChannel({ real }: Call, ...given: unknown[]): unknown {
+  return outside(() => {
+    const channel = real(...given) as threads.BroadcastChannel;
+    channel.close();
+    return channel;
+  });
 }
 
 /** The exports of a built-in module, by its name without `node:`. */
@@ -146,13 +168,22 @@ function unlistedFunctions(owner: object, members: Members): readonly string[] {
 function refuseCall(prefix: string, owner: object, name: string, hint: string): void {
   // Name `Worker` and the channel classes without their module, because that is how programs know them.
   const isGlobal = /^(Worker|\w+Channel)$/.test(name) && prefix === 'worker_threads.';
-  replace(owner, {
-    [name]: ({ guest, isNew }: Call) => {
-      const isTransport = name === 'Worker' && packageIn(stackHere()) === 'thread-stream';
-      const what = `${isNew ? 'new ' : ''}${isGlobal ? '' : prefix}${name}`;
-      throw guest.refuse(what, isTransport ? hints.transports : hint);
-    },
-  });
+  const refusal = ({ guest, isNew }: Call): never => {
+    const isTransport = name === 'Worker' && packageIn(stackHere()) === 'thread-stream';
+    const what = `${isNew ? 'new ' : ''}${isGlobal ? '' : prefix}${name}`;
+    throw guest.refuse(what, isTransport ? hints.transports : hint + declinedAddonHint(guest));
+  };
+  const original = Reflect.get(owner, name);
+  if (original?.[promisify.custom] && !isReplacement(original)) {
+    // The promise form calls the original directly. It is read-only, so it can only be replaced on a copy.
+    const copy = Object.defineProperties(original.bind(owner), {
+      name: { value: name },
+      [promisify.custom]: { value: original[promisify.custom], configurable: true },
+    });
+    replace(copy, { [promisify.custom]: refusal });
+    Reflect.set(owner, name, copy);
+  }
+  replace(owner, { [name]: refusal });
 }
 
 /**

@@ -6,7 +6,7 @@ import os from 'node:os';
 import hooks from 'node:perf_hooks';
 import { runInThisContext } from 'node:vm';
 import { currentGuest, type Guest } from '../guest/guest.ts';
-import { type AnyFunction, type Call, replace } from '../guest/replacement.ts';
+import { type AnyFunction, type Call, replace, replaceMethods } from '../guest/replacement.ts';
 
 export function replaceClocks(): void {
   replaceCalendar();
@@ -73,7 +73,7 @@ function replacePerformance(): void {
     return { idle, active: 0, utilization: 0 };
   };
   const timerify = (_: Call, timed: unknown): unknown => timed;
-  replace(performance, {
+  replaceMethods(performance, {
     now: ({ guest }) => guest.uptimeMs(),
     eventLoopUtilization,
     timerify,

@@ -6,7 +6,7 @@ import { addAbortListener } from 'node:events';
 import timers from 'node:timers';
 import promises from 'node:timers/promises';
 import type { Guest, Resource } from '../guest/guest.ts';
-import { type AnyFunction, type Call, replace } from '../guest/replacement.ts';
+import { type AnyFunction, type Call, replace, replaceMethods } from '../guest/replacement.ts';
 
 export function replaceTimers(): void {
   for (const owner of [globalThis, timers])
@@ -33,7 +33,7 @@ export function replaceTimers(): void {
       wait(call.guest, { value, options }, () => call.real(value, options)),
     setInterval: intervalTicks,
   });
-  replace(promises.scheduler, {
+  replaceMethods(promises.scheduler, {
     wait: ({ guest, real }, ms: unknown, options?: Abortable) =>
       wait(guest, { ms, options }, () => real(ms, options)),
     yield: ({ guest, real }) => wait(guest, {}, real),

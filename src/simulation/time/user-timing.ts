@@ -2,7 +2,7 @@
 // entries.
 
 import type { Guest } from '../guest/guest.ts';
-import { type Call, replace } from '../guest/replacement.ts';
+import { type Call, replaceMethods } from '../guest/replacement.ts';
 import { type Entry, publishEntry, replaceObservers } from './performance-observers.ts';
 
 /** A time, or the name of a mark. */
@@ -18,7 +18,7 @@ interface MeasureOptions {
 const timelines = new WeakMap<Guest, Entry[]>();
 
 export function replaceUserTiming(): void {
-  replace(performance, {
+  replaceMethods(performance, {
     mark,
     measure,
     getEntries: ({ guest }) => entriesOf(guest),

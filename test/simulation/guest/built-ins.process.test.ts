@@ -3,6 +3,7 @@
 import { execFileSync } from 'node:child_process';
 import { isBuiltin } from 'node:module';
 import { expect, onTestFinished, test } from 'vitest';
+import { packageRoot } from '../../../src/foundation/package.ts';
 import {
   globals,
   listedNames,
@@ -49,6 +50,50 @@ test('every module, member and global of this Node.js is in built-ins.ts', () =>
   expect(unlisted).toEqual([]);
 });
 
+test('no property or prototype of a built-in leads around a replacement', () => {
+  const script = `${packageRoot()}/test/simulation/guest/bypasses.mjs`;
+  expect(execFileSync(process.execPath, ['--no-warnings', script], { encoding: 'utf8' })).toBe('');
+});
+
+test('a function that was taken before dsys was imported starts no process', () => {
+  const main = save({
+    'main.mjs': `const { execFile, execFileSync } = process.getBuiltinModule('child_process');
+      const { simulate } = await import('${packageRoot()}/dist/src/simulation/programs/simulate.js');
+      let thrown;
+      for (const start of [execFile, execFileSync])
+        await simulate(() => {
+          try { start('./missing'); } catch (error) { thrown = error; }
+        }).catch(() => console.log(thrown?.details?.call));`,
+  });
+  expect(execFileSync(process.execPath, [main], { encoding: 'utf8' })).toBe(
+    'child_process.ChildProcess.prototype.spawn\nchild_process.spawn\n',
+  );
+});
+
+test('what a script patches in global objects ends with it', async () => {
+  const main = save({
+    'main.js': `const patched = [[Math, 'random'], [crypto, 'randomUUID'], [Date.prototype, 'toJSON']];
+      for (const [owner, name] of patched) {
+        if (owner.isPatched || owner[name].name === 'wrapper') console.log(name);
+        const inner = owner[name];
+        owner[name] = function wrapper() { return inner.call(this); };
+        owner.isPatched = true;
+      }`,
+  });
+  await run(main);
+  expect(await run(main)).toMatchObject({ status: 0, stdout: '' });
+});
+
+test('a refusal names the addon that the program had to do without', async () => {
+  const main = save({
+    'main.js': `try { require('fast/a.node'); } catch { require('child_process').spawn(); }`,
+    'node_modules/fast/a.node': '',
+  });
+  await expect(run(main)).rejects.toMatchObject({
+    hint: expect.stringContaining("addons: ['fast']"),
+  });
+});
+
 test('a script can import every module, and look for every global', async () => {
   const modules = [...listedNames(wholeModules), ...Object.keys(mixedModules)]
     .map((name) => `node:${name}`)
@@ -61,6 +106,8 @@ test('a script can import every module, and look for every global', async () => 
 });
 
 const uses: readonly (readonly [call: string, code: string, isAvailable?: boolean])[] = [
+  ['child_process.execFile', `load('util').promisify(load('child_process').execFile)()`],
+  ['BroadcastChannel.prototype.postMessage', `new BroadcastChannel('a').unref().postMessage(1)`],
   ['cluster.fork', `load('cluster').fork()`],
   ['crypto.setFips', `load('crypto').setFips(false)`],
   ['inspector.open', `load('inspector').open()`],

@@ -1,6 +1,7 @@
 // `fetch`, `WebSocket` and `EventSource` for guests are Node's own, down to the socket. Each process has its
 // own global dispatcher (guest/dispatchers.ts), and with it its own connections.
 
+import http from 'node:http';
 import { performance } from 'node:perf_hooks';
 import { hasDispatcher, setDispatcherFactory } from '../../guest/dispatchers.ts';
 import type { Guest } from '../../guest/guest.ts';
@@ -24,6 +25,8 @@ export function replaceFetch(): void {
     WebSocket: connect('WebSocket'),
     EventSource: connect('EventSource'),
   });
+  if ('WebSocket' in http && 'WebSocket' in globalThis)
+    Reflect.defineProperty(http, 'WebSocket', { value: Reflect.get(globalThis, 'WebSocket') });
 }
 
 function connect(name: string): Replacement {

@@ -1,6 +1,6 @@
-// All guests share the built-in modules. A program that is a file changes them again at each start, as
-// instrumentation does with `http`, so its changes are undone when the last such program has ended. Its
-// subscriptions and hooks end with its own process.
+// All guests share the built-in modules and objects. A program that is a file changes them again at each
+// start, as instrumentation does with `http` and Next.js with `Math`, so its changes are undone when the last
+// such program has ended. Its subscriptions and hooks end with its own process.
 
 import hooks from 'node:async_hooks';
 import channels from 'node:diagnostics_channel';
@@ -8,6 +8,7 @@ import dns from 'node:dns';
 import { EventEmitter } from 'node:events';
 import fs from 'node:fs';
 import net from 'node:net';
+import { namesIn } from '../../guest/built-ins.ts';
 import type { Guest } from '../../guest/guest.ts';
 import {
   type AnyFunction,
@@ -37,6 +38,11 @@ const inUse = new Set<object>();
 const earlierListeners = new Map<EventEmitter, ReadonlySet<unknown>>();
 /** An emitter keeps its listeners here. Restoring these would bring back listeners that were removed. */
 const emitterFields: readonly Name[] = ['_events', '_eventsCount'];
+/** `Reflect` is left out, because the test's modules rely on the polyfill of whoever loads it first. */
+const sharedGlobals =
+  namesIn(`AbortController AbortSignal Array BigInt Buffer Crypto Date Error EventTarget
+  Function Intl JSON Map Math Number Object Performance Promise RegExp Set String SubtleCrypto URL
+  URLSearchParams crypto performance`);
 let processes = 0;
 
 /**
@@ -44,8 +50,7 @@ let processes = 0;
  */
 export function undoChangesAtEnd(guest: Guest): void {
   processes += 1;
-  // Packages for source maps change how all stack traces look.
-  preserve(Error);
+  for (const name of sharedGlobals) preserve(Reflect.get(globalThis, name) ?? {});
   guest.atEnd(() => {
     if (--processes > 0) return;
     removeAddedListeners();
@@ -104,12 +109,14 @@ function restore(snapshot: Snapshot): void {
   if (isCurrent(snapshot)) return;
   const { owner, names, values } = snapshot;
   for (const [name, descriptor] of values)
-    if (!isReplacement(owner[name])) Reflect.defineProperty(owner, name, descriptor);
-  // Of the properties that were added since the snapshot, delete only functions. Other values may have been
-  // added by Node.js itself, and must stay.
+    if (owner[name] !== descriptor.value && !isReplacement(owner[name]))
+      Reflect.defineProperty(owner, name, descriptor);
+  // Of the properties that were added since the snapshot, delete only functions, and the flags that say
+  // "already patched". Other values may have been added by Node.js itself, and must stay.
   for (const name of Reflect.ownKeys(owner).filter((each) => !names.includes(each))) {
     const { value } = Object.getOwnPropertyDescriptor(owner, name) ?? {};
-    if (typeof value === 'function' && !isReplacement(value)) Reflect.deleteProperty(owner, name);
+    if (value === true || (typeof value === 'function' && !isReplacement(value)))
+      Reflect.deleteProperty(owner, name);
   }
 }
 
