@@ -152,7 +152,7 @@ sanitizers='cc -fsanitize=address,undefined -fno-sanitize-recover=all'
 
 stage_postgres() {
   need postgres cc
-  cc -O2 -Wall -Wextra -Werror -fPIC -c -o /dev/null src/simulation/postgres/lockstep.c
+  cc -O2 -Wall -Wextra -Werror -fPIC -shared -o /dev/null src/simulation/postgres/*.c
   vitest test/peers/vitest.config.ts test/peers/postgres/
   CC=$sanitizers vitest test/peers/vitest.config.ts test/peers/postgres/lockstep
   bench correctness/classic-bugs --rounds 10 --only postgres

@@ -12,7 +12,7 @@ import { SimulatedClients } from './clients/clients.ts';
 import { isElastic, Operator, QuorumGuard } from './clients/operator.ts';
 import { SimulatedDisk } from './machines/disk.ts';
 import { bootstrapOf, SimulatedClusterFile, storageOf } from './machines/initial-cluster.ts';
-import { globalTimeMs, Machine, Machines, Schedule } from './machines/machine.ts';
+import { defaultEpochMs, globalTimeMs, Machine, Machines, Schedule } from './machines/machine.ts';
 import { LinkConditions, SimulatedNetwork } from './machines/network.ts';
 import { TickNemesis } from './nemesis.ts';
 import { combine, type Observer, observerHooks } from './observers/observers.ts';
@@ -23,9 +23,12 @@ interface EnvironmentOptions {
   /** The origin of all random streams of the environment. */
   readonly random: Random;
   readonly observers: readonly Observer[];
+  /** The time of day at tick 0. */
+  readonly epochMs?: number;
 }
 
 export class Environment {
+  readonly epochMs: number;
   readonly observer: Required<Observer>;
   readonly network: SimulatedNetwork;
   readonly machines: Machines;
@@ -39,7 +42,8 @@ export class Environment {
   readonly #verify = rememberingVerify();
   #crash: { readonly error: unknown } | null = null;
 
-  constructor({ plan, random, observers }: EnvironmentOptions) {
+  constructor({ plan, random, observers, epochMs = defaultEpochMs }: EnvironmentOptions) {
+    this.epochMs = epochMs;
     const bootstrap = bootstrapOf(plan);
     const conditions = new LinkConditions({
       random: random.stream('network'),
@@ -71,7 +75,7 @@ export class Environment {
       limits: { ...limits, ...plan.limits },
       partitions: plan.partitions,
       pbft: plan.pbft !== undefined,
-      wallMs: () => globalTimeMs(this.now, limits.tickMs),
+      wallMs: () => globalTimeMs(this.now, limits.tickMs, epochMs),
     });
     this.operator = new Operator({
       db: this.clients.open({ name: 'operator' }),
@@ -129,7 +133,7 @@ export class Environment {
       network: this.network,
       effects: () => this.nemesis.effects,
       observer: this.observer,
-      clock: { tickMs: limits.tickMs, offMsMax: plan.clocks.offMsMax },
+      clock: { epochMs: this.epochMs, tickMs: limits.tickMs, offMsMax: plan.clocks.offMsMax },
       onCrash: (error) => {
         this.#crash ??= { error };
       },

@@ -27,7 +27,12 @@ export interface TurnResult {
 }
 
 export interface Wait {
-  /** The type and name of PostgreSQL's wait event, such as `Lock:tuple`, or `Commit:` before a commit. */
+  /** The backend's time of day at the end of the turn. */
+  readonly nowUs: number;
+  /**
+   * The type and name of PostgreSQL's wait event, such as `Lock:tuple`. It is `Commit:` before a commit, and
+   * `Step:` inside a statement (pauses.c).
+   */
   readonly reason: string;
   /** The time at which a sleep or a timeout ends, or infinity. */
   readonly dueUs: number;
@@ -125,9 +130,10 @@ export class Backend {
 
 function decodeWait(body: Buffer): Wait {
   return {
-    dueUs: body.readDoubleLE(0) || Number.POSITIVE_INFINITY,
-    isInTransaction: body.readInt32LE(8) !== 0,
-    blocker: body.readInt32LE(12),
-    reason: body.toString('latin1', 16, body.indexOf(0, 16)),
+    nowUs: body.readDoubleLE(0),
+    dueUs: body.readDoubleLE(8) || Number.POSITIVE_INFINITY,
+    isInTransaction: body.readInt32LE(16) !== 0,
+    blocker: body.readInt32LE(20),
+    reason: body.toString('latin1', 24, body.indexOf(0, 24)),
   };
 }

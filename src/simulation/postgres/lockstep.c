@@ -15,6 +15,7 @@
 #include <string.h>
 #include <sys/epoll.h>
 #include <sys/prctl.h>
+#include <sys/select.h>
 #include <sys/shm.h>
 #include <sys/socket.h>
 #include <sys/time.h>
@@ -22,12 +23,16 @@
 #include <time.h>
 #include <unistd.h>
 
+#include "lockstep.h"
+
 static void *find(void *where, const char *name) {
   void *symbol = dlsym(where, name);
   if (symbol != NULL) return symbol;
   fprintf(stderr, "this build of PostgreSQL lacks the symbol %s\n", name);
   _exit(1);
 }
+
+void *server_symbol(const char *name) { return find(RTLD_DEFAULT, name); }
 
 // Evaluates to the function that this library has replaced.
 #define REAL(name) \
@@ -48,7 +53,7 @@ static struct {
   const char *(*pgstat_get_wait_event)(uint32_t);
 } pg;
 
-#define LOAD(name) pg.name = find(RTLD_DEFAULT, #name)
+#define LOAD(name) pg.name = server_symbol(#name)
 
 // The values of XactEvent in access/xact.h.
 enum { XACT_COMMIT = 0, XACT_ABORT = 2, XACT_PRE_COMMIT = 5 };
@@ -133,19 +138,35 @@ static int32_t find_blocker(void) {
 // Ends this turn, and returns when the next one begins. `type` and `name` say what the backend waits for.
 static void wait_for(const char *type, const char *name, int64_t due_us) {
   struct {
-    double due_us;
+    double now_us, due_us;
     int32_t is_in_transaction, blocker;
     char reason[96];
-  } wait = {due_us, pg.IsTransactionState(), strcmp(type, "Lock") == 0 ? find_blocker() : 0, ""};
+  } wait = {now_us, due_us, pg.IsTransactionState(), strcmp(type, "Lock") == 0 ? find_blocker() : 0, ""};
   snprintf(wait.reason, sizeof wait.reason, "%s:%s", type, name);
   report('W', &wait, sizeof wait);
+  if (strcmp(type, "Client") == 0) reset_steps();
   await_turn();
+}
+
+// Runs the timeouts that have become due while the backend was stopped outside epoll_wait.
+static void raise_due_alarm(void) {
+  if (alarm_us == 0 || alarm_us > now_us) return;
+  alarm_us = 0;
+  raise(SIGALRM);
+}
+
+void offer_pause(void) {
+  if (client < 0) return;
+  wait_for("Step", "", 0);
+  raise_due_alarm();
+  pg.ProcessInterrupts();
 }
 
 static void on_transaction(int event, void *unused) {
   (void)unused;
   if (event == XACT_COMMIT) report('C', "", 0);
   if (event == XACT_ABORT) report('A', "", 0);
+  reset_steps();
   // Let other backends run before a write is committed. Otherwise each statement would be atomic, and races
   // between single statements could not happen.
   if (event == XACT_PRE_COMMIT && pg.GetTopTransactionIdIfAny() != 0) {
@@ -159,7 +180,7 @@ static void on_backend_exit(void) {
   flush();
 }
 
-// A backend does all its waiting here: for its client, for a lock, or for the end of a sleep.
+// A backend does nearly all its waiting here: for its client, for a lock, or for the end of a sleep.
 int epoll_wait(int set, struct epoll_event *events, int count, int ms) {
   // In a run, background processes must not wake up by themselves, because their timing would be real.
   if (ms == 0 || (client < 0 && !is_setup_backend))
@@ -182,6 +203,25 @@ int epoll_wait(int set, struct epoll_event *events, int count, int ms) {
   raise(SIGALRM);
   errno = EINTR;
   return -1;
+}
+
+// A backend polls for the exit of others, as in CREATE DATABASE, with sleeps of 100 ms. Its other sleeps stay
+// real: they may wait for a spinlock of a background process, which takes no turns.
+static bool simulate_sleep(int64_t us) {
+  if (client < 0 || us != 100000) return false;
+  wait_for("Timeout", "Poll", now_us + us);
+  raise_due_alarm();
+  return true;
+}
+
+// Version 15 sleeps with select, and later ones with nanosleep.
+int select(int count, fd_set *reads, fd_set *writes, fd_set *errors, struct timeval *time) {
+  if (count == 0 && time != NULL && simulate_sleep(time->tv_sec * 1000000 + time->tv_usec)) return 0;
+  return REAL(select)(count, reads, writes, errors, time);
+}
+
+int nanosleep(const struct timespec *time, struct timespec *left) {
+  return simulate_sleep(time->tv_sec * 1000000 + time->tv_nsec / 1000) ? 0 : REAL(nanosleep)(time, left);
 }
 
 ssize_t send(int fd, const void *bytes, size_t count, int flags) {
@@ -236,8 +276,8 @@ int setitimer(__itimer_which_t which, const struct itimerval *timer, struct itim
 
 int clock_gettime(clockid_t clock, struct timespec *time) {
   if (client < 0 && (mode == OTHER || clock != CLOCK_REALTIME)) return REAL(clock_gettime)(clock, time);
-  // The setup has no turns, so its clock advances whenever it is read.
-  now_us += is_setup_backend;
+  // A backend's time of day advances whenever it is read, so clock_timestamp() never repeats a value.
+  if (clock == CLOCK_REALTIME && (client >= 0 || is_setup_backend)) now_us++;
   *time = (struct timespec){now_us / 1000000, now_us % 1000000 * 1000};
   return 0;
 }
@@ -287,6 +327,12 @@ void uuid_generate_time(unsigned char uuid[16]) {
 
 int accept(int fd, __SOCKADDR_ARG address, socklen_t *restrict length) {
   return accepted = REAL(accept)(fd, address, length);
+}
+
+// The server deletes its caches of the catalog when it starts. Those of the snapshot are still valid, and the
+// first backend would take as long to rebuild them as for all its other work.
+int unlink(const char *path) {
+  return mode == RUN && client < 0 && strstr(path, "/pg_internal.init") != NULL ? 0 : REAL(unlink)(path);
 }
 
 // Marks shared memory for removal at once, so that the kernel frees it however the server ends.
@@ -349,6 +395,7 @@ __attribute__((constructor)) static void supervise(void) {
   LOAD(ProcessInterrupts), LOAD(BackendPidGetProc), LOAD(DirectFunctionCall1Coll), LOAD(pg_blocking_pids);
   LOAD(my_wait_event_info), LOAD(pgstat_get_wait_event_type), LOAD(pgstat_get_wait_event);
   find(RTLD_NEXT, "RAND_bytes");
+  watch_steps();
   // Adopt the processes of a killed server, so that `stop` can wait for them.
   prctl(PR_SET_CHILD_SUBREAPER, 1);
   pid_t server = 0;
@@ -359,6 +406,7 @@ __attribute__((constructor)) static void supervise(void) {
     if (write(STDERR_FILENO, "", 1) != 1) break;
     if (command != 's' && command != 'r') continue;
     mode = command == 's' ? SETUP : RUN;
+    if (mode == RUN) restore_snapshot();
     if ((server = fork_server()) == 0) return;
   }
   stop(server, SIGKILL);

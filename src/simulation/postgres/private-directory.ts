@@ -2,7 +2,7 @@
 // however it ends. PostgreSQL refuses to run as root, so under root its programs run as `nobody`.
 
 import { type ChildProcess, spawn } from 'node:child_process';
-import { lchownSync, statSync } from 'node:fs';
+import { lchownSync, readdirSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { DsysError } from '../../foundation/errors.ts';
@@ -13,18 +13,18 @@ const nobody = 65_534;
 const parentLengthMax = 60;
 
 export class PrivateDirectory {
-  readonly path: string;
   readonly #user = process.getuid?.() === 0 ? { uid: nobody, gid: nobody } : null;
   readonly #directory = this.#create();
+  readonly path = this.#directory.path;
 
-  constructor() {
-    this.path = this.#directory.path;
-    this.handOver(this.path);
-  }
-
-  /** Makes the server's user the owner of a file that this process has created. */
-  handOver(path: string): void {
-    if (this.#user !== null) lchownSync(path, this.#user.uid, this.#user.gid);
+  /**
+   * Gives the directory and its files to the server's user. This process must not open files in it
+   * afterwards, because any process of that user can replace them with links.
+   */
+  handOver(): void {
+    if (this.#user === null) return;
+    for (const name of [...readdirSync(this.path), '.'])
+      lchownSync(join(this.path, name), this.#user.uid, this.#user.gid);
   }
 
   /** Starts a program of the server, with pipes for its standard streams and only the variables in `env`. */

@@ -11,8 +11,9 @@ export interface Refusal {
 /** How much real processor time a backend may use without waiting. */
 export const processorSecondsMax = 10;
 
-export const extensionHint =
-  'install the extension for this PostgreSQL, for example with sudo apt install postgresql-17-pgvector';
+export function extensionHint(name: string): string {
+  return `install the extension for the version that dsys doctor shows; find it with apt search ${name}`;
+}
 
 export const missingExtension = /extension "([^"]*)" is not available/;
 /** The field with the SQLSTATE feature_not_supported, as it appears in an ErrorResponse. */
@@ -20,7 +21,7 @@ const notSupported = '\0C0A000\0M';
 
 /** The waits that only the client, the clock or another backend can end. */
 const simulatedWaits =
-  /^(Client|Lock|Timeout|BufferPin|Commit):|^IPC:(SafeSnapshot|BackendTermination)$/;
+  /^(Client|Lock|Timeout|BufferPin|Commit|Step):|^IPC:(SafeSnapshot|BackendTermination)$/;
 
 /** Returns null if the backend has done nothing that cannot be simulated. */
 export function refusalOfTurn(output: Buffer, waitReason: string | undefined): Refusal | null {
@@ -29,7 +30,7 @@ export function refusalOfTurn(output: Buffer, waitReason: string | undefined): R
   if (extension !== undefined)
     return {
       message: `needs the extension ${extension}, which is not installed`,
-      hint: extensionHint,
+      hint: extensionHint(extension),
     };
   return waitReason === undefined ? null : refusalOfWait(waitReason);
 }

@@ -5,7 +5,6 @@
 //   every run:   kill ─► restore the snapshot ─► start ─► backends take turns (backend.ts, lockstep.c)
 
 import { once } from 'node:events';
-import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { DsysError } from '../../foundation/errors.ts';
 import { buildNativeCode, type NativeCode } from '../../foundation/native-code.ts';
@@ -14,12 +13,18 @@ import { Backend, type Turn, type TurnResult } from './backend.ts';
 import { findInstallation } from './installation.ts';
 import { PrivateDirectory } from './private-directory.ts';
 import { processorSecondsMax, type Refusal } from './refusals.ts';
-import { account, port, runSetup, type Setup } from './setup.ts';
-import { Snapshot } from './snapshot.ts';
+import { runSetup, type Setup } from './setup.ts';
 import { Supervisor } from './supervisor.ts';
+import { account, port } from './variables.ts';
 
+const folder = 'src/simulation/postgres';
 const lockstep: NativeCode = {
-  sources: ['src/simulation/postgres/lockstep.c'],
+  sources: [
+    `${folder}/lockstep.c`,
+    `${folder}/lockstep.h`,
+    `${folder}/pauses.c`,
+    `${folder}/snapshot.c`,
+  ],
   flags: ['-shared', '-fPIC', '-ldl'],
   errorCode: 'not-simulated',
 };
@@ -27,7 +32,6 @@ const lockstep: NativeCode = {
 const settings = {
   listen_addresses: '',
   port,
-  timezone: 'UTC',
   // No process may work on the data without a turn.
   autovacuum: 'off',
   bgwriter_lru_maxpages: 0,
@@ -63,7 +67,7 @@ const stuckSeconds = 120;
 
 interface Prepared {
   readonly supervisor: Supervisor;
-  readonly snapshot: Snapshot;
+  readonly mainDatabase: string;
   readonly socketPath: string;
 }
 
@@ -83,19 +87,19 @@ export class PostgresServer {
     this.#startMs = startMs;
   }
 
+  /** The database that a client gets if it asks for `postgres`. */
+  get mainDatabase(): string {
+    return this.#prepared?.mainDatabase ?? account;
+  }
+
   /** Gives the next run a fresh server. It starts in the background, while the run's programs are loading. */
   async reset(): Promise<void> {
     this.#prepared ??= await this.#prepare();
-    const { supervisor, snapshot } = this.#prepared;
+    const { supervisor } = this.#prepared;
     await this.#started;
     await supervisor.stop('kill');
     this.#closeBackends();
-    snapshot.restore();
-    // The server deletes its caches of the catalog when it starts. They are still valid, and the first
-    // backend would take as long to rebuild them as for all its other work.
-    this.#started = supervisor
-      .start('run')
-      .then(() => snapshot.restoreFilesNamed('pg_internal.init'));
+    this.#started = supervisor.start('run');
     // The first turn or the next reset reports a failure.
     this.#started.catch(() => undefined);
   }
@@ -144,7 +148,7 @@ export class PostgresServer {
     const library = join(directory.path, 'lockstep.so');
     const data = join(directory.path, 'data');
     await buildNativeCode(lockstep, library);
-    directory.handOver(library);
+    directory.handOver();
     await createDataDirectory(directory, initdb, data);
     // Version 18 would otherwise read through worker processes.
     const all = { ...settings, ...(Number.parseInt(version, 10) >= 18 && { io_method: 'sync' }) };
@@ -158,13 +162,9 @@ export class PostgresServer {
     const supervisor = new Supervisor(child);
     this.#supervisor = supervisor;
     await supervisor.start('setup');
-    await runSetup(this.#setup, { psql, directory: directory.path });
+    const mainDatabase = await runSetup(this.#setup, { psql, directory: directory.path });
     await supervisor.stop('shutDown');
-    // Each run begins without statistics, so the server does not have to load them.
-    rmSync(join(data, 'pg_stat/pgstat.stat'), { force: true });
-    const copy = join(directory.path, 'snapshot');
-    const snapshot = new Snapshot(data, copy, (path) => directory.handOver(path));
-    return { supervisor, snapshot, socketPath: join(directory.path, `.s.PGSQL.${port}`) };
+    return { supervisor, mainDatabase, socketPath: join(directory.path, `.s.PGSQL.${port}`) };
   }
 }
 
@@ -176,7 +176,7 @@ async function createDataDirectory(
   // A run restores the segment of the log that it has written to, so small segments are faster.
   const flags = ['--auth=trust', '--no-sync', '--wal-segsize=1', '--encoding=UTF8'];
   const args = ['-D', data, '-U', account, '--locale=C.UTF-8', ...flags];
-  // With a given time zone, initdb does not search for the one of the machine.
+  // initdb makes this the server's default time zone.
   const child = directory.spawn(initdb, args, { TZ: 'UTC' });
   let errors = '';
   child.stdout?.resume();

@@ -2,14 +2,14 @@
 // server. It runs once, outside the simulation.
 
 import { execFile } from 'node:child_process';
-import { readFileSync, statSync } from 'node:fs';
-import { dirname, relative } from 'node:path';
+import { relative } from 'node:path';
 import { runInThisContext } from 'node:vm';
-import { readGivenFile } from '../../foundation/atomic-files.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { setTimeout } from '../../foundation/real-time.ts';
 import { usersLocationIn } from '../guest/source-locations.ts';
 import { extensionHint, missingExtension, processorSecondsMax } from './refusals.ts';
+import { findErrorOfDump, planSqlFile, type Script } from './sql-file.ts';
+import { account, setupUrl, setupVariables, unusedHost } from './variables.ts';
 
 /** The absolute path of an SQL file, or a function. */
 export type Setup = string | ((url: string) => unknown);
@@ -20,39 +20,53 @@ interface Target {
   readonly directory: string;
 }
 
-/** The user, the password and the database. The server accepts any password. */
-export const account = 'postgres';
-export const port = 5432;
-/**
- * The URL of the setup names the directory of the socket in its parameter `host`. A driver that ignores that
- * parameter must not reach a real server instead, so the URL's own host is a name that never resolves.
- */
-const unusedHost = 'dsys.invalid';
 const closingAttempts = 40;
 const closingPauseMs = 50;
 const errorLinesMax = 8;
+const logBytesMax = 64 << 20;
 
-/** The environment variables that lead drivers and tools to the server. */
-export function connectionVariables(url: string, host: string): Record<string, string> {
-  const names = { PGUSER: account, PGPASSWORD: account, PGDATABASE: account };
-  return { DATABASE_URL: url, PGHOST: host, PGPORT: String(port), ...names };
-}
-
-export async function runSetup(setup: Setup | null, target: Target): Promise<void> {
-  if (typeof setup === 'string') await runFile(setup, target);
+/** Returns the name of the main database. */
+export async function runSetup(setup: Setup | null, target: Target): Promise<string> {
+  const database = typeof setup === 'string' ? await runFile(setup, target) : account;
   if (typeof setup === 'function') await runFunction(setup, target);
   // Connect in any case. A backend then saves its cache of the catalog, which speeds up all later ones.
   await expectNoClients(target);
+  if (setup !== null) await warnOfIgnoredSettings(target);
+  return database;
 }
 
-async function runFile(path: string, target: Target): Promise<void> {
-  // Pass the text instead of the path, because psql cannot read every encoding that editors save.
-  const { errors } = await psql(target, readGivenFile(path, 'an SQL file'), dirname(path));
-  if (errors === null) return;
-  const lines = errors.replaceAll('psql:<stdin>:', `${relative('.', path)}:`).split('\n');
+/** Returns the name of the main database. */
+async function runFile(path: string, target: Target): Promise<string> {
+  const { isDump, ...script } = await planSqlFile(path);
+  const { log, hasFailed } = await psql(target, script);
   // Notices of earlier statements come before the error.
-  const from = lines.findIndex((line) => /(ERROR|FATAL|error): |server closed/.test(line));
-  throw setupFailed(lines.slice(Math.max(0, from)).join('\n'), 'correct the SQL file');
+  const from = Math.max(0, log.search(/^.*((ERROR|FATAL|error): |server closed)/m));
+  const error = (isDump && findErrorOfDump(log)) || (hasFailed && log.slice(from));
+  if (error) {
+    const place = `${relative('.', path)}:`;
+    throw setupFailed(
+      error.replaceAll('psql:<stdin>:', place).replaceAll(`psql:${path}:`, place),
+      isDump
+        ? 'dump with --no-tablespaces and without --clean, from the version that dsys doctor shows'
+        : 'correct the SQL file',
+    );
+  }
+  return isDump ? findDumpedDatabase(target) : account;
+}
+
+/** The output of `pg_dump --create` and of pg_dumpall fills a database with a name of its own. */
+async function findDumpedDatabase(target: Target): Promise<string> {
+  const sql = `SELECT min(datname) FROM pg_database WHERE NOT datistemplate AND datname <> '${account}'
+    HAVING count(*) = 1 AND NOT EXISTS (TABLE pg_stat_user_tables)`;
+  return (await query(target, sql)) || account;
+}
+
+async function warnOfIgnoredSettings(target: Target): Promise<void> {
+  const sql = `SELECT string_agg(name, ', ') FROM pg_file_settings file JOIN pg_settings USING (name)
+    WHERE file.sourcefile LIKE '%.auto.conf' AND source = 'command line'
+    AND file.setting <> current_setting(name)`;
+  const names = await query(target, sql);
+  if (names !== '') process.stderr.write(`ALTER SYSTEM cannot change ${names} in a simulation\n`);
 }
 
 /** Setups change the environment of the process, so they run one after another. */
@@ -60,8 +74,8 @@ let previous: Promise<unknown> = Promise.resolve();
 
 async function runFunction(setup: (url: string) => unknown, target: Target): Promise<void> {
   const { directory } = target;
-  const url = `postgres://${account}:${account}@${unusedHost}/${account}?host=${directory}`;
-  const done = previous.then(() => withVariables(setupVariables(url, directory), () => setup(url)));
+  const url = setupUrl(directory);
+  const done = previous.then(() => withVariables(setupVariables(directory), () => setup(url)));
   previous = done.catch(() => undefined);
   await done.catch((cause) => {
     const { message = cause, stack = '' } = Object(cause);
@@ -70,32 +84,11 @@ async function runFunction(setup: (url: string) => unknown, target: Target): Pro
     throw setupFailed(text, 'run the setup against a database of your own to debug it', cause);
   });
   // The query counts its own session too.
-  const { output } = await psql(target, 'SELECT sum(sessions) FROM pg_stat_database');
-  if (Number(output) < 2)
+  if (Number(await query(target, 'SELECT sum(sessions) FROM pg_stat_database')) < 2)
     throw setupFailed(
       'it has not connected to the database',
       'connect to the URL that setup gets, and return a promise that resolves when it is done',
     );
-}
-
-/**
- * Returns the variables for a setup function; undefined removes one. Tools read the address of their
- * database from many variables, so every one that holds a PostgreSQL URL is redirected, also in `.env`.
- * Loaders of that file leave a variable alone if it is set.
- */
-function setupVariables(url: string, directory: string): NodeJS.ProcessEnv {
-  const saved = statSync('.env', { throwIfNoEntry: false })?.isFile()
-    ? readFileSync('.env', 'utf8')
-    : '';
-  const given = Object.entries(process.env).map(([name, value]) => `${name}=${value}`);
-  const withUrl = /^\s*(?:export\s+)?(\w+)\s*=\s*["'`]?postgres(?:ql)?:\/\//gm;
-  const redirected = [...[saved, ...given].join('\n').matchAll(withUrl)].map(([, name]) => name);
-  const ofLibpq = Object.keys(process.env).filter((name) => /^PG[A-Z]+$/.test(name));
-  return {
-    ...Object.fromEntries(ofLibpq.map((name) => [name, undefined])),
-    ...Object.fromEntries(redirected.map((name) => [name, url])),
-    ...connectionVariables(url, directory),
-  };
 }
 
 async function withVariables(variables: NodeJS.ProcessEnv, work: () => unknown): Promise<void> {
@@ -118,34 +111,34 @@ async function withVariables(variables: NodeJS.ProcessEnv, work: () => unknown):
 
 /** Waits briefly for connections that are being closed. An open one may still have uncommitted work. */
 async function expectNoClients(target: Target): Promise<void> {
-  const query = `SELECT count(*) - 1 FROM pg_stat_activity WHERE backend_type = 'client backend'`;
+  const sql = `SELECT count(*) - 1 FROM pg_stat_activity WHERE backend_type = 'client backend'`;
   for (let attempt = 1; attempt <= closingAttempts; attempt++) {
-    const { output, errors } = await psql(target, query);
-    if (errors !== null)
-      throw setupFailed(errors, `keep the user and the database ${account}, which dsys needs`);
-    if (Number(output) === 0) return;
+    if (Number(await query(target, sql)) === 0) return;
     await new Promise((resolve) => setTimeout(resolve, closingPauseMs));
   }
   throw setupFailed('it has left a connection open', 'close it, as with await pool.end()');
 }
 
-/** Runs a script. `errors` is null if it has succeeded. */
+async function query(target: Target, sql: string): Promise<string> {
+  const { output, log, hasFailed } = await psql(target, { args: [`--command=${sql}`] });
+  if (!hasFailed) return output.trim();
+  throw setupFailed(log, `keep the user and the database ${account}, which dsys needs`);
+}
+
 function psql(
   target: Target,
-  script: string,
-  cwd = '/',
-): Promise<{ output: string; errors: string | null }> {
-  const args = ['--no-psqlrc', '--quiet', '--tuples-only', '--set=ON_ERROR_STOP=1', '--file=-'];
-  const { PATH, LD_LIBRARY_PATH } = process.env;
-  const variables = connectionVariables('', target.directory);
-  const env = { PATH, LD_LIBRARY_PATH, ...variables, PGCLIENTENCODING: 'UTF8' };
+  { args, input, cwd }: Script,
+): Promise<{ output: string; log: string; hasFailed: boolean }> {
+  const all = ['--no-psqlrc', '--quiet', '--tuples-only', ...args];
+  const variables = setupVariables(target.directory);
+  const env = { ...process.env, ...variables, PGCLIENTENCODING: 'UTF8', LANGUAGE: 'C' };
   return new Promise((resolve) => {
-    const options = { cwd, env, maxBuffer: Number.POSITIVE_INFINITY };
-    const child = execFile(target.psql, args, options, (error, output, errors) =>
-      resolve({ output, errors: error && (errors.trim() || error.message) }),
+    const options = { cwd, env, maxBuffer: logBytesMax };
+    const child = execFile(target.psql, all, options, (error, output, log) =>
+      resolve({ output, log: log || (error?.message ?? ''), hasFailed: error !== null }),
     );
-    // psql stops reading at the first error, which its exit code reports.
-    child.stdin?.on('error', () => undefined).end(script);
+    // psql may stop reading at an error, which its exit code reports.
+    child.stdin?.on('error', () => undefined).end(input);
   });
 }
 
@@ -160,7 +153,13 @@ function setupFailed(why: string, hint: string, cause?: unknown): DsysError {
 }
 
 function hintFor(why: string): string | null {
-  if (missingExtension.test(why)) return extensionHint;
+  const [, extension] = missingExtension.exec(why) ?? [];
+  if (extension !== undefined) return extensionHint(extension);
+  if (/does not support (SSL|TLS)/.test(why))
+    return 'turn TLS off in the setup, as with ssl: false; it connects through a Unix socket';
+  if (/database \S+ does not exist/i.test(why) && !why.includes('\\connect'))
+    return 'create that database in the setup, or use DATABASE_URL if it is the main one';
+  if (why.includes('invalid byte sequence')) return 'save the file as UTF-8';
   if (/server closed the connection|Connection terminated unexpectedly/.test(why))
     return `a backend has crashed, or has computed for ${processorSecondsMax} s; check that statement`;
   if (!why.includes(unusedHost)) return null;

@@ -34,7 +34,7 @@ export class Supervisor {
     child.stderr?.setEncoding('utf8').on('data', (text) => this.#onLog(text));
   }
 
-  /** Starts a server. Resolves when it accepts connections. */
+  /** Starts a server, for a run from the snapshot. Resolves when it accepts connections. */
   async start(mode: 'setup' | 'run'): Promise<void> {
     await this.#send(commands[mode]);
     const isReady = () => this.#log.includes('ready to accept connections');
@@ -109,7 +109,7 @@ export class Supervisor {
     return new DsysError({
       code: 'start-failed',
       message: [`PostgreSQL ${what}`, ...lines].join('\n  '),
-      hint: 'check that TMPDIR has free space, and that the setup sets no invalid option with ALTER SYSTEM',
+      hint: 'check that TMPDIR has free space, and that the setup adds no tablespace, link or bad setting',
     });
   }
 }

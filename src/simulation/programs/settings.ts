@@ -5,6 +5,7 @@ import { types } from 'node:util';
 import { DsysError } from '../../foundation/errors.ts';
 import { namesIn } from '../../foundation/faults/kinds.ts';
 import { expectAmong, wrongArgument } from '../../foundation/input/arguments.ts';
+import { defaultEpochMs } from '../cluster/machines/machine.ts';
 import { nodesRange } from '../cluster/plans/plan-file.ts';
 import type { ErrorPattern } from './execution/expected-errors.ts';
 import type { ServiceInstance } from './execution/services/service.ts';
@@ -34,6 +35,7 @@ export interface Settings
       | 'seed'
       | 'seeds'
       | 'budgetMs'
+      | 'startDate'
       | 'workers'
       | 'exceptFaults'
       | 'strict'
@@ -52,6 +54,8 @@ export interface Settings
   /** Infinite if only the budget ends the search. */
   readonly seedCount: number;
   readonly budgetMs: number | null;
+  /** The time of day at which each run begins. */
+  readonly epochMs: number;
   readonly workers: number;
   /** Null if the rules in execution/excuses/ decide instead. */
   readonly expectedErrors: readonly ErrorPattern[] | null;
@@ -85,6 +89,7 @@ const optionNames: readonly (keyof SimulateOptions)[] = [
   'expectedErrors',
   'addons',
   'timeMs',
+  'startDate',
   'out',
   'artifacts',
 ];
@@ -117,7 +122,9 @@ export function parseSettings(
   for (const [name, program] of Object.entries({ setup, test }))
     if (typeof program !== 'function') throw wrongArgument(name, 'a function', program);
   if (typeof keepGoing !== 'boolean') throw wrongArgument('keepGoing', 'true or false', keepGoing);
+  const epochMs = parseStartDate(options);
   return {
+    epochMs,
     setup,
     faults: parseFaults(options),
     expectedErrors: parseExpectedErrors(options),
@@ -125,7 +132,7 @@ export function parseSettings(
     addons: parseAddons(options),
     sharedDisk: parseSharedDisk(options, names),
     test,
-    services: new Map(enabled.map((name) => [name, services[name].create(options[name])])),
+    services: new Map(enabled.map((name) => [name, services[name].create(options[name], epochMs)])),
     programs: Object.fromEntries(
       Object.entries(programs).map(([name, program]) => [
         name,
@@ -226,6 +233,19 @@ function parseSeeds({ seed, seeds, budgetMs }: SimulateOptions) {
       : whole('seeds', seeds === undefined ? usual : seeds, 1, seedsMax),
     budgetMs: budgetMs === undefined ? null : whole('budgetMs', budgetMs, 1, budgetMsMax),
   };
+}
+
+function parseStartDate({ startDate }: SimulateOptions): number {
+  if (startDate === undefined) return defaultEpochMs;
+  const text = String(types.isDate(startDate) ? startDate.toJSON() : startDate);
+  // A time without a zone would depend on the machine.
+  const [, year, day] = /^(\d{4})-\d\d-(\d\d)(?:T.+(?:Z|[+-]\d\d:\d\d))?$/.exec(text) ?? [];
+  const isRealDay = new Date(text.slice(0, 10)).getUTCDate() === Number(day);
+  const ms = Date.parse(text);
+  // PostgreSQL counts from 2000, and its microseconds must stay safe integers.
+  if (isRealDay && ms > 0 && Number(year) > 2000 && Number(year) <= 2200) return ms;
+  const expected = "a date from 2001 to 2200, such as '2027-01-31' or '2027-01-31T23:59Z'";
+  throw wrongArgument('startDate', expected, startDate);
 }
 
 function parseWorkers({ workers }: SimulateOptions): number {

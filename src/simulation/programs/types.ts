@@ -144,6 +144,11 @@ export interface SimulateOptions {
    * 300,000.
    */
   readonly timeMs?: number;
+  /**
+   * When all clocks begin in each run, such as `'2027-01-31'` or `'2027-01-31T23:59Z'`. Use a fixed date, or
+   * a replay may differ. Default: 14 November 2023.
+   */
+  readonly startDate?: string | Date;
   /** Directory for the file that repeats a failure. Default: `test.replays` in DSYS_HOME. */
   readonly out?: string;
   /** Directory that keeps the page, trace and replay file of a failure. Default: DSYS_ARTIFACTS, or none. */

@@ -140,3 +140,48 @@ test('a counterexample has connections, parameters, lock waits, SQLSTATEs and so
     'test#2  INSERT INTO items VALUES (2, 5) → ERROR 23505: duplicate key value violates unique constraint "items_pkey" @',
   );
 });
+
+test('a restart refuses connections, then rejects them with 57P03, and ends with heal', () =>
+  once({}, async ({ crash, heal }) => {
+    const attempt = () =>
+      connect().then(
+        () => 'connected',
+        ({ code }) => code,
+      );
+    await crash('postgres');
+    let result = await attempt();
+    expect(result).toBe('ECONNREFUSED');
+    while (result === 'ECONNREFUSED') result = await attempt();
+    expect(result).toBe('57P03');
+    await heal();
+    expect(await ask(await connect(), 'SELECT 1')).toBe('1');
+  }));
+
+test('57P03 during a restart is excused', async () => {
+  const app = async ({ starts, crash, sleep }: World) => {
+    if (starts === 1) await crash('postgres').then(() => sleep(250));
+    await careless('SELECT 1')();
+  };
+  const { mostCommonCause } = await once({ programs: { app } }, undefined);
+  expect(mostCommonCause).toMatch(/starting up.* after crash$/);
+});
+
+test.each([
+  [
+    'upserts',
+    (a: number, b: number) =>
+      `INSERT INTO items VALUES (${a}), (${b}) ON CONFLICT (id) DO UPDATE SET n = 1`,
+  ],
+  ['functions', (a: number, b: number) => `DO $$ BEGIN LOCK t${a}; LOCK t${b}; END $$`],
+])('two %s can deadlock, but only if their orders differ', async (_, statement) => {
+  const tables = withSchema(
+    'CREATE TABLE items (id int PRIMARY KEY, n int); CREATE TABLE t1 (); CREATE TABLE t2 ()',
+  );
+  const seen = await outcomes({ ...tables, faults: ['slow-commit'], seeds: 12 }, async () => {
+    const [a, b] = await connectMany(2);
+    const race = async (sql: string) =>
+      (await Promise.all([ask(a, statement(1, 2)), ask(b, sql)])).join('') || 'ok';
+    return [await race(statement(2, 1)), await race(statement(1, 2))];
+  });
+  expect(seen).toEqual(['40P01,ok', 'ok,ok']);
+});

@@ -17,7 +17,8 @@ type Result = Pick<Operation, 'outcome' | 'output'>;
 const seeds = 10;
 const clients = 5;
 const transactionsPerClient = 16;
-const keys = [0, 1, 2, 3, 4, 5];
+const keys = [0, 1, 2, 3, 4, 5, 6, 7];
+const hotKeys = 2;
 
 const schema = withSchema(`CREATE TABLE lists (key int PRIMARY KEY, list int[]);
   INSERT INTO lists SELECT key, '{}' FROM generate_series(0, ${keys.length - 1}) key`);
@@ -66,8 +67,14 @@ class Workload {
   }
 
   #generateSteps(): readonly Step[] {
+    // Lost updates and write skew are rare among random steps, but common between two of these.
+    if (randomBelow(4) === 0)
+      return [
+        ['r', randomBelow(hotKeys), null],
+        ['append', randomBelow(hotKeys), ++this.#elements],
+      ];
     return Array.from({ length: 2 + randomBelow(3) }, (): Step => {
-      const key = randomBelow(keys.length);
+      const key = hotKeys + randomBelow(keys.length - hotKeys);
       return randomBelow(3) === 0 ? ['append', key, ++this.#elements] : ['r', key, null];
     });
   }

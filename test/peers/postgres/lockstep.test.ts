@@ -43,7 +43,7 @@ test('a seed repeats all values, also in another search, and another seed has ot
 });
 
 test('the clock is that of the simulation, and the rows of the setup are a little older', () =>
-  once(schema, async ({ advance }) => {
+  once({ ...schema, startDate: '2031-05-01' }, async ({ advance }) => {
     const client = await connect();
     const behindMs = async (sql: string) => Date.now() - (await client.query(sql)).rows[0].at;
     expect(await behindMs('SELECT max(at) AS at FROM jobs')).toBeGreaterThan(0);
@@ -150,4 +150,19 @@ test('a restart keeps what is committed, and aborts open and waiting transaction
     const client = await connect();
     expect(await ask(client, 'SELECT array_agg(name)::text FROM names')).toBe('{committed}');
     expect(await ask(client, 'UPDATE accounts SET n = n RETURNING n')).toBe('0');
+  }));
+
+test('clock_timestamp() advances within a statement, and never goes back', () =>
+  once({}, async () => {
+    const [a, b] = await connectMany(2);
+    await ask(a, 'CREATE TABLE times AS SELECT clock_timestamp() t FROM generate_series(1, 20000)');
+    expect(await ask(b, 'SELECT count(DISTINCT t), max(t) < now() FROM times')).toBe('20000 true');
+  }));
+
+test('CREATE DATABASE waits for the sessions of its template to end', () =>
+  once({}, async ({ sleep }) => {
+    const user = await connect({ connectionString: 'postgres://postgres@postgres/template1' });
+    const created = ask(await connect(), 'CREATE DATABASE copy');
+    await sleep(300).then(() => user.end());
+    expect(await created).toBe('');
   }));

@@ -1,8 +1,8 @@
 // The `setup` of the option `postgres`, and statements that cannot be simulated.
 
 import { execFileSync } from 'node:child_process';
-import { chmodSync, readFileSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { chmodSync, readFileSync, statSync, symlinkSync } from 'node:fs';
+import { dirname, relative } from 'node:path';
 import pg from 'pg';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { outside } from '../../../src/simulation/guest/guest.ts';
@@ -57,6 +57,53 @@ test('a program that is a file gets the simulated server, whatever the environme
   });
 });
 
+test('a file runs as with psql -f, and ALTER SYSTEM takes effect or causes a warning', async () => {
+  onTestFinished(() => void vi.unstubAllEnvs().restoreAllMocks());
+  const write = vi.stubEnv('ZONE', 'Asia/Tokyo').spyOn(process.stderr, 'write');
+  const options = withSchema(`\\i ${relative('.', fileWith('CREATE TABLE notes (body text)'))}
+    INSERT INTO notes VALUES ('a\r\nb');
+    \\getenv zone ZONE
+    ALTER SYSTEM SET timezone = :'zone'; ALTER SYSTEM SET jit = on;`);
+  await once(options, async () => {
+    const found = await ask(await connect(), `SELECT body, current_setting('timezone') FROM notes`);
+    expect(found).toBe('a\r\nb Asia/Tokyo');
+  });
+  expect(write).toHaveBeenCalledWith('ALTER SYSTEM cannot change jit in a simulation\n');
+});
+
+const dump = (...lines: string[]) =>
+  fileWith(['--', '-- PostgreSQL database dump', ...lines].join('\n'));
+
+test('a dump of another server loads with its roles and its database', async () => {
+  const setup = dump(
+    'CREATE ROLE postgres;',
+    `CREATE DATABASE shop WITH TEMPLATE = template0 LOCALE = 'xx_XX.utf8';`,
+    '\\connect shop',
+    'SET transaction_timeout = 0;',
+    'ALTER TABLE ONLY public.names DROP CONSTRAINT names_pkey;',
+    'DROP TABLE public.names;',
+    sql,
+    'ALTER TABLE public.names OWNER TO "Shop, ""Inc""";',
+    'CREATE POLICY own ON public.names TO ann, bob USING (true);',
+    'GRANT SELECT ON TABLE public.names TO PUBLIC;',
+  );
+  await once({ postgres: { setup } }, expectName);
+});
+
+test('a link in the data directory is not followed', async () => {
+  const target = fileWith('private');
+  const { mtimeMs } = statSync(target);
+  const setup = async (url: string) => {
+    const client = await connect({ connectionString: url });
+    symlinkSync(target, `${await ask(client, 'SHOW data_directory')}/link`);
+    await client.end();
+  };
+  expect((await failure({ postgres: { setup } }, expectName)).message).toMatch(
+    'cannot restore link',
+  );
+  expect(statSync(target).mtimeMs).toBe(mtimeMs);
+});
+
 const leaveOpen = (url: string) => new pg.Client(url).on('error', nothing).connect();
 
 test.each([
@@ -77,6 +124,8 @@ test.each([
     /:1: .*\n(.*\n)*.*computed for 10 s/,
   ],
   ['a timeout', fileWith('SET statement_timeout = 5; SELECT pg_sleep(999);'), /statement timeout/],
+  ['a broken dump', dump('DROP TABLE a;', 'TABLE b;', 'SELECT 1;'), /sql:4: ERROR: +relation "b"/],
+  ['TLS', (url: string) => connect({ connectionString: url, ssl: true }), /turn TLS off/],
   ['no connection', nothing, /it has not connected to the database/],
   ['an open connection', leaveOpen, /it has left a connection open/],
 ])('a setup with %s is an error', async (_, setup, message) => {

@@ -371,10 +371,11 @@ function codeOf(error: unknown): string {
 // The clock of a simulated machine: true time plus an error. It also counts the ticks of the node
 // as the real ticker does: an idle node gets several ticks at once, and none is lost.
 
-/** Time of day at which every run starts. */
-const epochMs = 1_700_000_000_000;
+/** Time of day at which a run starts by default. */
+export const defaultEpochMs = 1_700_000_000_000;
 
 interface ClockOptions {
+  readonly epochMs: number;
   readonly tickMs: number;
   /** The maximum clock error, even if several faults add up to more. */
   readonly offMsMax: number;
@@ -397,9 +398,9 @@ class MachineClock {
   }
 
   get wallMs(): number {
-    const { tickMs, offMsMax } = this.#options;
+    const { epochMs, tickMs, offMsMax } = this.#options;
     const offMs = Math.max(-offMsMax, Math.min(offMsMax, this.skewMs + this.#jumpedMs));
-    return globalTimeMs(this.#now, tickMs) + offMs;
+    return globalTimeMs(this.#now, tickMs, epochMs) + offMs;
   }
 
   /** Makes the clock jump. The error remains until `reset`. */
@@ -441,7 +442,7 @@ class MachineClock {
   }
 }
 
-export function globalTimeMs(now: number, tickMs: number): number {
+export function globalTimeMs(now: number, tickMs: number, epochMs = defaultEpochMs): number {
   return epochMs + now * tickMs;
 }
 

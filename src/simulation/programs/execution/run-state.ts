@@ -5,7 +5,6 @@ import { seededRandom } from '../../../core/model/random.ts';
 import { faultName } from '../../../foundation/faults/kinds.ts';
 import type { NemesisEvent } from '../../../verification/faults/nemesis.ts';
 import { type CallFault, isClusterEffect } from '../../../verification/faults/planned-fault.ts';
-import { globalTimeMs } from '../../cluster/machines/machine.ts';
 import { UseLog } from '../../guest/leftover-state.ts';
 import { Scheduler } from '../../guest/scheduler.ts';
 import { Network } from '../../network/network.ts';
@@ -118,7 +117,7 @@ export class RunState implements ServiceRun {
   }
 
   wallMs(): number {
-    return globalTimeMs(this.scheduler.nowMs, 1) + this.aheadMs;
+    return this.settings.epochMs + this.scheduler.nowMs + this.aheadMs;
   }
 
   record(step: Omit<Step, 't'>): void {
@@ -216,6 +215,7 @@ export class RunState implements ServiceRun {
       scheduler: this.scheduler,
       seed: this.seed,
       nodes: this.settings.nodes,
+      epochMs: this.settings.epochMs,
       isRecorded: this.#options.detail === 'recorded',
       isAwaited: () => this.#owner.isClusterAwaited(),
       onFault: (event) => this.#onClusterFault(event),

@@ -21,6 +21,7 @@ interface SimulatedClusterOptions {
   readonly scheduler: Scheduler;
   readonly seed: string;
   readonly nodes: number;
+  readonly epochMs: number;
   /** True if timeline events are recorded for the web UI. */
   readonly isRecorded: boolean;
   /** True while a program waits for the cluster, which may then wake it at any time. */
@@ -43,7 +44,8 @@ export class SimulatedCluster {
   /** The number of dsys's own pending queries to the cluster. Their timers are not on the scheduler. */
   #questions = 0;
 
-  constructor({ scheduler, seed, nodes, isRecorded, isAwaited, onFault }: SimulatedClusterOptions) {
+  constructor(options: SimulatedClusterOptions) {
+    const { scheduler, seed, nodes, epochMs, isRecorded, isAwaited, onFault } = options;
     const usual = planOf({ nodes, consensus: 'raft' }, seed);
     // Give the cluster an instant network and disks, because the programs are under test and the nodes are
     // not.
@@ -57,6 +59,7 @@ export class SimulatedCluster {
       plan,
       random: seededRandom(`${seed}/world`),
       observers: [observer],
+      epochMs,
     });
     this.system = new SimulatedSystem(this.environment, 'raft', observer);
     this.nemesis = new TriggerNemesis(this.system, scheduler, onFault);

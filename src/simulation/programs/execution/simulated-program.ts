@@ -181,7 +181,7 @@ export class SimulatedProgram implements Resident {
     history.markBroken(network.connectionsOf(this.name), fault);
     recovery.onDown(this.name, fault);
     this.stop();
-    this.#recoverAfter(forMs, () => this.start());
+    this.#recoverAfter(this.#service?.onCrash?.(forMs) ?? forMs, () => this.start());
   }
 
   onSharedPowerCut(durationMs: number): void {

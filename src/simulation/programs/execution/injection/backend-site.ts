@@ -55,14 +55,11 @@ export class BackendSite implements SessionObserver {
   }
 
   beforeCommit(session: Session): number {
-    const message = statementOf(session);
-    if (message === undefined || !this.#context.guest.isAlive) return 0;
-    const name = `commit of ${message.name}`;
-    const faults = this.#context.reach({ name, kinds: ['slow-commit'], site: { kind: 'commit' } });
-    for (const fault of faults) this.#hit(fault, session, message);
-    const pause = faults.find(({ effect }) => effect.kind === 'backend');
-    if (pause !== undefined) this.#run.atHeal(() => this.#sessions.resumeCommit(session));
-    return pause?.durationMs ?? 0;
+    return this.#offerPause(session, 'commit');
+  }
+
+  beforeStep(session: Session): number {
+    return this.#offerPause(session, 'middle');
   }
 
   afterTurn(session: Session, { wait, outcomes, output }: TurnResult): void {
@@ -80,6 +77,17 @@ export class BackendSite implements SessionObserver {
       this.#deferred.delete(session);
       this.#context.guest.after(afterResponseMs, deferred);
     }
+  }
+
+  #offerPause(session: Session, place: 'commit' | 'middle'): number {
+    const message = statementOf(session);
+    if (message === undefined || !this.#context.guest.isAlive) return 0;
+    const name = `${place} of ${message.name}`;
+    const faults = this.#context.reach({ name, kinds: ['slow-commit'], site: { kind: 'commit' } });
+    for (const fault of faults) this.#hit(fault, session, message);
+    const pause = faults.find(({ effect }) => effect.kind === 'backend');
+    if (pause !== undefined) this.#run.atHeal(() => this.#sessions.resume(session));
+    return pause?.durationMs ?? 0;
   }
 
   #hit(fault: CallFault, session: Session, message: Message): void {

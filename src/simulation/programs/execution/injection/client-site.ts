@@ -52,7 +52,7 @@ export class ClientSite {
     this.#context = context;
     this.#cluster = cluster;
     this.#scheduler = scheduler;
-    this.#link = new GuestLink(context.guest, scheduler);
+    this.#link = new GuestLink(context.guest, scheduler, cluster.environment.epochMs);
   }
 
   get openCalls(): readonly Call[] {

@@ -14,7 +14,6 @@ import type {
 import { decodeReplies, decodeRequests } from '../../../../foundation/wire/frame.ts';
 import type { CallFault, CallTrigger } from '../../../../verification/faults/planned-fault.ts';
 import { simulatedCluster } from '../../../cluster/machines/initial-cluster.ts';
-import { globalTimeMs } from '../../../cluster/machines/machine.ts';
 import { type Guest, outside } from '../../../guest/guest.ts';
 import type { Scheduler } from '../../../guest/scheduler.ts';
 
@@ -23,17 +22,19 @@ export class GuestLink {
   readonly faults = new Map<CallFault, () => void>();
   readonly #guest: Guest;
   readonly #scheduler: Scheduler;
+  readonly #epochMs: number;
   readonly #sockets: ClientSocket[] = [];
 
-  constructor(guest: Guest, scheduler: Scheduler) {
+  constructor(guest: Guest, scheduler: Scheduler, epochMs: number) {
     this.#guest = guest;
     this.#scheduler = scheduler;
+    this.#epochMs = epochMs;
   }
 
   readonly adapt = (platform: ClientPlatform): ClientPlatform => ({
     ...platform,
     nowMs: () => this.#scheduler.nowMs,
-    wallMs: () => globalTimeMs(this.#scheduler.nowMs, 1),
+    wallMs: () => this.#epochMs + this.#scheduler.nowMs,
     startTimer: (ms, callback) => this.#guest.after(Math.max(1, Math.ceil(ms)), callback),
     nextTurn: (callback) => void this.#guest.after(0, callback),
     openSocket: (options) => outside(() => this.#open(platform, options)),

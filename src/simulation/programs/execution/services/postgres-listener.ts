@@ -1,5 +1,5 @@
 // Accepts the simulated connections to PostgreSQL, and does what a real server does before a session begins:
-// it negotiates encryption, and passes cancel requests on.
+// it negotiates encryption, passes cancel requests on, and rejects clients while it is starting up.
 
 import net, { type Socket } from 'node:net';
 import tls from 'node:tls';
@@ -7,6 +7,7 @@ import type { Guest } from '../../../guest/guest.ts';
 import type { Connection } from '../../../network/connection.ts';
 import type { Network } from '../../../network/network.ts';
 import { openingHeaderBytes, openingIn } from '../../../network/protocols/postgres-frames.ts';
+import { account } from '../../../postgres/variables.ts';
 import type { Sessions } from './postgres-sessions.ts';
 
 interface ListenerOptions {
@@ -15,7 +16,12 @@ interface ListenerOptions {
   readonly guest: Guest;
   readonly network: Network;
   readonly sessions: Sessions;
+  readonly mainDatabase: string;
+  isStartingUp(): boolean;
 }
+
+export const cannotConnectNow = '57P03';
+const startingUp = `SFATAL\0VFATAL\0C${cannotConnectNow}\0Mthe database system is starting up\0\0`;
 
 /**
  * The server notices a client that has lost power through keep-alive probes, and then releases its locks.
@@ -66,14 +72,34 @@ function startSession(
   socket: Socket,
   connection: Connection,
   startup: Buffer,
-  { guest, sessions }: ListenerOptions,
+  { guest, sessions, mainDatabase, isStartingUp }: ListenerOptions,
 ): void {
+  if (isStartingUp()) {
+    socket.end(Buffer.concat([Buffer.from('E'), withLength(Buffer.from(startingUp))]));
+    return;
+  }
   // Turns end outside the process of the service, so its socket is used in a later event.
-  const session = sessions.open(connection, startup, {
+  const session = sessions.open(connection, withMainDatabase(startup, mainDatabase), {
     write: (bytes) => guest.after(0, () => socket.writable && socket.write(bytes)),
     close: () => guest.after(0, () => socket.destroySoon()),
   });
   const onGone = (): void => sessions.onClientGone(session);
   socket.on('data', (bytes) => sessions.onInput(session, bytes));
   socket.on('end', onGone).on('close', onGone);
+}
+
+/** Makes a startup message that asks for the database `postgres` ask for the main database. */
+function withMainDatabase(received: Buffer, mainDatabase: string): Buffer {
+  if (mainDatabase === account) return received;
+  const end = received.readInt32BE();
+  const body = received
+    .toString('utf8', 4, end)
+    .replace(`database\0${account}\0`, () => `database\0${mainDatabase}\0`);
+  return Buffer.concat([withLength(Buffer.from(body)), received.subarray(end)]);
+}
+
+function withLength(body: Buffer): Buffer {
+  const framed = Buffer.concat([Buffer.alloc(4), body]);
+  framed.writeInt32BE(framed.length);
+  return framed;
 }

@@ -28,8 +28,8 @@ export interface Session {
   hasNews: boolean;
   /** What it has been waiting for since its latest turn. Null before the first turn. */
   wait: Wait | null;
-  /** The time of day, in microseconds, until which it stands before a commit. Null at all other times. */
-  commitUs: number | null;
+  /** The time of day, in microseconds, until which it is paused at a commit or a step, or else null. */
+  resumeUs: number | null;
 }
 
 /** Records what the backends do, and injects faults. */
@@ -38,6 +38,8 @@ export interface SessionObserver {
   beforeInput(session: Session): void;
   /** Called when a session is about to commit a write. Returns how long a fault delays that. */
   beforeCommit(session: Session): number;
+  /** Called between two steps of a statement. Returns how long a fault delays the next one. */
+  beforeStep(session: Session): number;
   afterTurn(session: Session, result: TurnResult): void;
 }
 
@@ -74,7 +76,7 @@ export class Sessions {
 
   open(connection: Connection, startup: Buffer, client: Client): Session {
     const pid = ++this.#lastPid;
-    const state = { isClientGone: false, hasNews: false, wait: null, commitUs: null };
+    const state = { isClientGone: false, hasNews: false, wait: null, resumeUs: null };
     const session = {
       pid,
       connection,
@@ -123,9 +125,9 @@ export class Sessions {
       else this.terminate(session);
   }
 
-  /** Ends the pause before a commit early. */
-  resumeCommit(session: Session): void {
-    if (session.commitUs !== null) session.commitUs = 0;
+  /** Ends a pause early. */
+  resume(session: Session): void {
+    if (session.resumeUs !== null) session.resumeUs = 0;
     this.#wakeUpAfter(0);
   }
 
@@ -147,8 +149,8 @@ export class Sessions {
   }
 
   /** Returns the time of day at which a session needs its next turn. */
-  #dueUs({ hasNews, signals, wait, commitUs }: Session): number {
-    if (commitUs !== null) return signals.has(terminateSignal) ? 0 : commitUs;
+  #dueUs({ hasNews, signals, wait, resumeUs }: Session): number {
+    if (resumeUs !== null) return signals.has(terminateSignal) ? 0 : resumeUs;
     return hasNews || wait === null ? 0 : wait.dueUs;
   }
 
@@ -175,9 +177,7 @@ export class Sessions {
 
   async #takeTurn(session: Session): Promise<Refusal | null> {
     const { pid, isClientGone, client } = session;
-    // Each turn has a later time than the one before, so that timestamps show the order of events.
     const nowUs = this.#nowUs;
-    this.#clockUs = nowUs + 1;
     const input = Buffer.concat(session.input.splice(0));
     const turn = { nowUs, input, isClientGone, signals: [...session.signals] };
     session.signals.clear();
@@ -185,21 +185,31 @@ export class Sessions {
     const result = await this.#server.takeTurn(pid, this.#seed, turn);
     if ('hint' in result) return result;
     const { output, signals, wait } = result;
+    // Each turn has a later time than the one before, so that timestamps show the order of events.
+    this.#clockUs = (wait?.nowUs ?? nowUs) + 1;
     const refusal = refusalOfTurn(output, wait?.reason);
     if (refusal !== null) return refusal;
     this.observer?.afterTurn(session, result);
     session.wait = wait;
-    session.commitUs = null;
+    session.resumeUs = null;
     for (const each of signals) this.#signal(each.pid, each.signal);
     if (output.length > 0) client.write(output);
     if (wait === null) {
       this.#sessions.delete(pid);
       client.close();
     } else if (wait.reason === 'Commit:') {
-      const ms = commitMs + (this.observer?.beforeCommit(session) ?? 0);
-      session.commitUs = (this.#run.wallMs() + ms) * 1000;
+      this.#pause(session, commitMs + (this.observer?.beforeCommit(session) ?? 0));
+    } else if (wait.reason === 'Step:') {
+      // With a single session, as in a migration, such a pause shows no more than one before the commit.
+      const ms = this.#sessions.size > 1 ? (this.observer?.beforeStep(session) ?? 0) : 0;
+      if (ms === 0) return this.#takeTurn(session);
+      this.#pause(session, ms);
     }
     return null;
+  }
+
+  #pause(session: Session, ms: number): void {
+    session.resumeUs = (Math.floor(this.#nowUs / 1000) + ms) * 1000;
   }
 
   #refuse({ connection }: Session, { code = 'not-simulated', message, hint }: Refusal): void {

@@ -3,7 +3,7 @@
 // would then pass without testing anything.
 
 import { handshake, type Message } from '../../../network/protocols/message.ts';
-import { port } from '../../../postgres/setup.ts';
+import { port } from '../../../postgres/variables.ts';
 import type { Step } from '../../../trace/steps.ts';
 import type { UsageObserver, UsageProblem } from './service.ts';
 

@@ -6,18 +6,21 @@
 //                                                      injection/backend-site.ts (faults and steps)
 
 import { expectAmong, wrongArgument } from '../../../../foundation/input/arguments.ts';
-import { globalTimeMs } from '../../../cluster/machines/machine.ts';
 import { PostgresServer } from '../../../postgres/server.ts';
-import { account, connectionVariables, port, type Setup } from '../../../postgres/setup.ts';
+import type { Setup } from '../../../postgres/setup.ts';
+import { account, connectionVariables, port } from '../../../postgres/variables.ts';
 import { resolveGivenFile } from '../../given-file.ts';
 import { BackendSite } from '../injection/backend-site.ts';
-import { listenAsPostgres } from './postgres-listener.ts';
+import { cannotConnectNow, listenAsPostgres } from './postgres-listener.ts';
 import { Sessions } from './postgres-sessions.ts';
 import { PostgresUsage } from './postgres-usage.ts';
 import type { Service } from './service.ts';
 
 const host = 'postgres';
 const url = `postgres://${account}:${account}@${host}:${port}/${account}`;
+
+/** For this last part of its outage, a server that has crashed listens, but is still starting up. */
+const startupShare = 0.4;
 
 const adminShutdown = '57P01';
 /** The SQLSTATEs of the timeouts for statements, locks, idle transactions, transactions and idle sessions. */
@@ -27,19 +30,35 @@ export const postgres: Service = {
   title: 'PostgreSQL',
   url,
   variables: connectionVariables(url, host),
-  create(option) {
-    const server = new PostgresServer(parseSetup(option), globalTimeMs(0, 1));
+  create(option, epochMs) {
+    const server = new PostgresServer(parseSetup(option), epochMs);
     return {
       reset: () => server.reset(),
       close: () => server.close(),
       createProgram(run) {
         const sessions = new Sessions(server, run);
+        let readyMs = 0;
         return {
           usage: new PostgresUsage(host),
+          onCrash(outageMs) {
+            readyMs = run.scheduler.nowMs + outageMs;
+            run.atHeal(() => {
+              readyMs = 0;
+            });
+            return outageMs - Math.floor(outageMs * startupShare);
+          },
           serve(_, site) {
             sessions.observer = new BackendSite(site, sessions, run);
             site.guest.atEnd(() => sessions.terminateAll());
-            listenAsPostgres({ host, port, guest: site.guest, network: run.network, sessions });
+            listenAsPostgres({
+              host,
+              port,
+              guest: site.guest,
+              network: run.network,
+              sessions,
+              mainDatabase: server.mainDatabase,
+              isStartingUp: () => run.scheduler.nowMs < readyMs,
+            });
           },
         };
       },
@@ -47,6 +66,7 @@ export const postgres: Service = {
   },
   explainError({ error }, connection, history) {
     if (error?.code === adminShutdown) return history.faultThatBroke(connection);
+    if (error?.code === cannotConnectNow && error.isFatal) return 'crash';
     // NOWAIT fails with the same code as lock_timeout, but has not waited for anything.
     if (!error || !timeouts.includes(error.code) || error.text.includes('could not obtain lock'))
       return null;

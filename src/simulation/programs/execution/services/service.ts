@@ -18,7 +18,7 @@ export interface Service {
   /** The environment variables in which programs that are files find the service. */
   readonly variables: Readonly<Record<string, string>>;
   /** Checks the service's option, which is neither false nor undefined. Starts nothing yet. */
-  create(option: unknown): ServiceInstance;
+  create(option: unknown, epochMs: number): ServiceInstance;
   /** Returns the fault that has made the service send this message as an error, or null if none has. */
   explainError(
     message: Message,
@@ -59,6 +59,8 @@ export interface ServiceRun {
 export interface ServiceProgram {
   /** Called in the service's process, at the start of the run and after each crash. */
   serve(world: World, site: SiteContext): unknown;
+  /** Returns how long after a crash its process starts again. Default: at the end of the outage. */
+  onCrash?(outageMs: number): number;
   /** Called when `advance` has moved the time of day. */
   onAdvance?(): void;
   readonly usage?: UsageObserver;

@@ -1,0 +1,16 @@
+// What the files of the preloaded library call in each other. PostgreSQL does not see these names.
+
+#pragma GCC visibility push(hidden)
+
+// lockstep.c
+void *server_symbol(const char *name);
+void offer_pause(void);
+
+// pauses.c
+void watch_steps(void);
+void reset_steps(void);
+
+// snapshot.c
+void restore_snapshot(void);
+
+#pragma GCC visibility pop

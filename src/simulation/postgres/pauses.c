@@ -1,0 +1,67 @@
+// Lets a backend stop inside a statement, where it may take its next lock. Otherwise a statement would take
+// all its free locks at once, and two single statements could never deadlock. A step is writing or locking
+// a row, or a command such as ALTER TABLE inside a function.
+
+#include <stdbool.h>
+#include <stdint.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#include "lockstep.h"
+
+// The wrapped functions take up to ten pointers and integers, which are passed on as words.
+typedef uintptr_t word;
+#define PARAMETERS word a, word b, word c, word d, word e, word f, word g, word h, word i, word j
+#define ARGUMENTS a, b, c, d, e, f, g, h, i, j
+typedef word (*function)(PARAMETERS);
+
+// Positions in TableAmRoutine of access/tableam.h. PostgreSQL has no hook for rows.
+enum { INDEX_DELETE = 19, INSERT = 20, INSERT_SPECULATIVE = 21, DELETE = 24, UPDATE = 25, LOCK = 26 };
+// The values of ProcessUtilityContext in tcop/utility.h.
+enum { UTILITY_QUERY = 1, UTILITY_QUERY_NONATOMIC = 2 };
+
+static function real_methods[LOCK + 1];
+static function real_utility;
+static uint64_t steps;
+static bool has_just_locked;
+
+void reset_steps(void) {
+  steps = 0;
+  has_just_locked = false;
+}
+
+// Stops after 1, 2, 4, 8, … steps, so that a large statement needs only a few more turns.
+static void before_step(void) {
+  if (__builtin_popcountll(steps++) == 1) offer_pause();
+}
+
+static void before_method(int method) {
+  // An upsert locks its row and then updates it, which is one step.
+  if (method != UPDATE || !has_just_locked) before_step();
+  has_just_locked = method == LOCK;
+}
+
+#define WRAPPER(method) \
+  static word on_##method(PARAMETERS) { return before_method(method), real_methods[method](ARGUMENTS); }
+WRAPPER(INSERT) WRAPPER(INSERT_SPECULATIVE) WRAPPER(DELETE) WRAPPER(UPDATE) WRAPPER(LOCK)
+
+static word on_utility(PARAMETERS) {
+  int context = d;
+  if (context == UTILITY_QUERY || context == UTILITY_QUERY_NONATOMIC) before_step();
+  return real_utility(ARGUMENTS);
+}
+
+#define WRAP(method) real_methods[method] = methods[method], methods[method] = on_##method
+
+void watch_steps(void) {
+  function *(*get_methods)(void) = server_symbol("GetHeapamTableAmRoutine");
+  function *methods = get_methods();
+  // This neighbor of the wrapped methods is exported, so it confirms their positions.
+  if (methods[INDEX_DELETE] != server_symbol("heap_index_delete_tuples")) abort();
+  word page = (word)methods & -(word)getpagesize();
+  if (mprotect((void *)page, (word)&methods[LOCK + 1] - page, PROT_READ | PROT_WRITE) != 0) abort();
+  WRAP(INSERT), WRAP(INSERT_SPECULATIVE), WRAP(DELETE), WRAP(UPDATE), WRAP(LOCK);
+  real_utility = server_symbol("standard_ProcessUtility");
+  *(function *)server_symbol("ProcessUtility_hook") = on_utility;
+}
