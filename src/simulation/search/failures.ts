@@ -44,7 +44,7 @@ export class Failures<Plan extends SearchPlan, Run extends RunResult> {
   /** Counts the failure of a seed, and shrinks it if it is of a new kind. */
   async add(failure: Attempt<Plan, Run>): Promise<void> {
     if (this.#countIfKnown(failure)) return;
-    this.#onShrink?.(failure.run);
+    if (failure.plan.faults.length > 0) this.#onShrink?.(failure.run);
     // Repeat the fault-free run too, because a crash can leave a module in a state that fails every later
     // run.
     if (this.#target.suspects) await this.#repeat(this.#baseline);

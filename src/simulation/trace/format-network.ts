@@ -36,7 +36,8 @@ export function formatBackendFault(
   purpose: Purpose,
 ): string {
   const text = textOf(message, purpose);
-  if (how === 'slow-commit') return `${text} → paused for ${timeOf(durationMs)} before the commit`;
+  const place = trigger.point.includes(': middle of ') ? 'mid-statement' : 'before the commit';
+  if (how === 'slow-commit') return `${text} → paused for ${timeOf(durationMs)} ${place}`;
   return `its backend is terminated ${trigger.when} \`${text}\``;
 }
 
