@@ -295,3 +295,27 @@ test('a failure of simulate is repeated in its test, also for a debugger', async
   expect(attached.exitCode).toBe(7);
   expect(JSON.parse((await debugged).stdout)).toMatchObject({ traceHash });
 });
+
+test('a replay whose fault misses searches again, and passes only a service that works', async () => {
+  const source = (path: string, handle: string) => `import http from 'node:http';
+    import assert from 'node:assert';
+    import { simulate } from '${inProject('dist/lib/simulation/programs/simulate.js')}';
+    let paid;
+    const api = () => http.createServer(async (_, response) => { ${handle}; response.end(); }).listen(80);
+    const pay = () => fetch('http://api/${path}', { method: 'POST' });
+    await simulate({ programs: { api }, faults: ['reset'], setup: () => (paid = 0) }, async () => {
+      await pay().catch(pay).catch(() => null);
+      assert.ok(paid < 2, 'paid twice');
+    }).catch(({ details }) => console.log(details.replay));`;
+  const script = written({ 'moved.mjs': source('charge', 'paid++') });
+  const { stdout: file } = await execa(process.execPath, [script], {
+    env: { DSYS_HOME: lab.home },
+  });
+  const broken = "await fetch('http://nowhere').catch(() => response.writeHead(500))";
+  const codes = [];
+  for (const handle of ['paid = 1', 'paid++', broken]) {
+    writeFileSync(script, source('pay', handle));
+    codes.push((await lab.run(['replay', file])).code);
+  }
+  expect(codes).toEqual([0, 1, 2]);
+});

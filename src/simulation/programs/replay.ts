@@ -21,7 +21,7 @@ export async function replayPlan(
 ): Promise<RecordedResult> {
   const plan = decodePlan(stored);
   // Do the fault-free run first, as the search did, so that packages have filled their caches and pools.
-  await inRuntime(() => runProgramPlan(baselinePlan(), settings));
+  const baseline = await inRuntime(() => runProgramPlan(baselinePlan(), settings));
   if (port !== null) awaitDebugger(port);
   const run = await recordPlan(plan, settings);
   const unreachedFaults = plan.faults.length - run.plan.faults.length;
@@ -29,8 +29,10 @@ export async function replayPlan(
   const mayHaveMissed =
     unreachedFaults > 0 || (differsAt !== null && differsAt <= run.lastFaultStep);
   const result = { ...withoutInternals(run), unreachedFaults };
-  if (run.verdict !== 'valid' || !mayHaveMissed) return result;
-  return { ...result, ...(await searchAgain(plan, settings)) };
+  if (run.verdict !== 'valid') return result;
+  const why = baseline.usageProblems[0]?.message;
+  if (why !== undefined) return { ...result, verdict: 'unknown', why, story: [...run.story, why] };
+  return mayHaveMissed ? { ...result, ...(await searchAgain(plan, settings)) } : result;
 }
 
 async function searchAgain(plan: FaultPlan, settings: Settings): Promise<Partial<RecordedResult>> {

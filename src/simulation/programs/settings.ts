@@ -174,15 +174,12 @@ const untilFinished: Program = ({ finished }) => finished();
 
 function parseExpectedErrors({ expectedErrors: given, strict }: SimulateOptions) {
   if (given === undefined) return strict ? [] : null;
-  const isPattern = (each: unknown) =>
-    types.isRegExp(each) || (typeof each === 'string' && each !== '');
-  if (!Array.isArray(given) || !given.every(isPattern))
-    throw wrongArgument(
-      'expectedErrors',
-      'a list of non-empty strings and regular expressions',
-      given,
-    );
-  if (strict && given.length > 0) throw wrongArgument('expectedErrors', 'empty with strict', given);
+  if (!Array.isArray(given)) throw wrongArgument('expectedErrors', 'a list', given);
+  for (const each of given)
+    if (!types.isRegExp(each) && (typeof each !== 'string' || each === ''))
+      throw wrongArgument('each of expectedErrors', 'a non-empty string or a RegExp', each);
+  if (strict && given.length > 0)
+    throw wrongArgument('strict', 'left out beside expectedErrors', strict);
   return given;
 }
 

@@ -564,6 +564,21 @@ describe('an assertion belongs to its own request', () => {
     expect(message).toContain('negative balance');
   });
 
+  test('also if a fault has led to it', async () => {
+    const api: Program = ({ sleep }) =>
+      http
+        .createServer((_, response) => {
+          void get()
+            .catch(() => assert.fail('money is lost'))
+            .catch(() => sleep(50).then(() => response.writeHead(500)))
+            .then(() => response.end());
+        })
+        .listen(80);
+    const options = { seeds: 8, faults: ['reset'], programs: { web, api } } as const;
+    const { message } = await failure(options, () => get('http://api').catch(ignore));
+    expect(message).toContain('money is lost');
+  });
+
   test('and not to another one that fails at the same time', async () => {
     const both = () => Promise.all(['pay', 'down'].map((path) => get(`http://api/${path}`)));
     expect((await simulate(serving(400), both)).undecided).toBe(0);

@@ -74,6 +74,31 @@ describe('expectedErrors', () => {
     expect(message).toMatch(/^seed \d+: down/);
   });
 
+  test('does not excuse an assertion that only quotes the error', async () => {
+    const options = { ...resets, programs: { web }, expectedErrors: ['fetch failed', /failed/] };
+    const run = () => post().catch(({ message }) => assert.deepEqual([message], []));
+    expect((await failure(options, run)).details.verdict).toBe('invalid');
+  });
+
+  test('does not excuse a request of the test that fails after heal', async () => {
+    const broken: Program = (world) =>
+      world.starts === 1
+        ? web(world)
+        : http.createServer(({ socket }) => socket.destroy()).listen(80);
+    const options = {
+      seeds: 1,
+      faults: [],
+      programs: { web: broken },
+      expectedErrors: ['fetch failed'],
+    };
+    const { details } = await failure(options, ({ crash, heal }) =>
+      crash('web')
+        .then(heal)
+        .then(() => post()),
+    );
+    expect(details.verdict).toBe('invalid');
+  });
+
   test('knows an exit by its exact code, and never accepts an await that hangs', async () => {
     const exiting = (name: string, end: string) => {
       const source = `await fetch('http://web').catch(() => {});

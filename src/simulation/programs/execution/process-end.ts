@@ -4,6 +4,7 @@ import { inspect, stripVTControlCharacters } from 'node:util';
 import { locationIn } from '../../guest/source-locations.ts';
 import type { Step } from '../../trace/steps.ts';
 import type { ErrorEnding } from './contract.ts';
+import { isFailedAssertion } from './excuses/bugs.ts';
 import type { Decision } from './excuses/excuses.ts';
 
 /** An error that nothing has caught, or an exit with a code other than 0. */
@@ -47,7 +48,12 @@ export function describeEnd(who: string, end: ProcessEnd): Description {
   const reason: unknown = Object(cause).message;
   const told = typeof reason === 'string' && reason !== text ? `${why}: ${reason}` : why;
   return {
-    ending: { ...common, message: why, text: { message: text, code }, thrown: { error, location } },
+    ending: {
+      ...common,
+      message: why,
+      text: { message: text, code, isAssertion: isFailedAssertion(error) },
+      thrown: { error, location },
+    },
     step: { who, event: { kind: 'failure', message: told }, location },
   };
 }

@@ -127,7 +127,11 @@ export class SimulatedProgram implements Resident {
         run.plan.permanentServers?.includes(this.name) === true && !this.#process?.hasListened,
       isListening: () => this.#host.isListening,
     });
-    const loggedBugs = new LoggedBugs(run.scheduler, excuses, (error) => this.#onBug(error));
+    const loggedBugs = new LoggedBugs(
+      run.scheduler,
+      (ms) => excuses.isHitSince(ms),
+      (error) => this.#onBug(error),
+    );
     const pid = this.#machine.processes?.createPid();
     const guest = this.#launch(excuses, loggedBugs, pid);
     const site = this.#siteOf(guest, excuses);

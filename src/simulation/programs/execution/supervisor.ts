@@ -43,7 +43,7 @@ export class Supervisor {
       if (canRestart) program.crash(restartMs, 'crash', createCrashEvent(exitCode));
       return null;
     }
-    const cause = this.#findExcuse(end, ending);
+    const cause = this.#findExcuse(name, end, ending);
     const isExcused = cause !== null && !this.#keepsCrashing(program, cause);
     if (isExcused) {
       const { text, thrown } = ending;
@@ -65,11 +65,13 @@ export class Supervisor {
     return null;
   }
 
-  #findExcuse({ cause, exitCode }: ProcessEnd, { text }: ErrorEnding): Cause | null {
-    const { settings, plan, excuses, latestFault: fault } = this.#run;
+  #findExcuse(name: string, { cause, exitCode }: ProcessEnd, { text }: ErrorEnding): Cause | null {
+    const { settings, plan, excuses, history, latestFault: fault } = this.#run;
     if (excuses.length === plan.excusesMax) return null;
     if (settings.expectedErrors === null) return cause;
     if (fault === null || exitCode === unsettledAwait) return null;
+    // What the test begins after `heal()` is its check that the programs have recovered.
+    if (name === 'test' && history.isHealed && cause === null) return null;
     return isExpected(text, settings.expectedErrors) ? (cause ?? { fault, resource: null }) : null;
   }
 

@@ -99,7 +99,8 @@ function expectEvidence({ evidence, seeds, baseline }: Finding): void {
     throw unknown(
       `none of the requested faults took effect in a run with a verdict (${requested})`,
       'crash and power-cut hit only programs, not the test; most others need calls to the cluster, ' +
-        'connections between programs, or files; to test without faults, pass faults: []',
+        'connections between programs, or files, before heal() and outside withoutFaults(); ' +
+        'to test without faults, pass faults: []',
     );
 }
 

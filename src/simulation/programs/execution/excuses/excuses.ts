@@ -75,8 +75,7 @@ export class Excuses {
   readonly #lostConnections: Cause[] = [];
   /** The first connection, call or file operation of the process that a fault made fail. */
   #firstFailure: Cause | null = null;
-  /** The time of the latest event that a fault caused. */
-  causedMs = Number.NEGATIVE_INFINITY;
+  #causedMs = Number.NEGATIVE_INFINITY;
   #exitRequest: ExitRequest | null = null;
 
   constructor(options: ExcusesOptions) {
@@ -103,6 +102,11 @@ export class Excuses {
   onOpenConnection(isByFetch: boolean): void {
     this.events.onCommunication();
     if (!isByFetch && this.#callers.length < callersMax) this.#callers.push(traceHere());
+  }
+
+  /** Has a fault reached the process after this time? One that had ended by then does not count. */
+  isHitSince(ms: number): boolean {
+    return this.#causedMs > ms && this.#options.history.hasFaultAfter(ms);
   }
 
   onConnected(peer: string): void {
@@ -182,7 +186,7 @@ export class Excuses {
   }
 
   get #isSoonAfterCause(): boolean {
-    return this.#options.scheduler.nowMs - this.causedMs <= shutdownMsMax;
+    return this.#options.scheduler.nowMs - this.#causedMs <= shutdownMsMax;
   }
 
   #describeExit(): ExitRequest {
@@ -192,7 +196,7 @@ export class Excuses {
   #onCause(cause: Cause): void {
     const { scheduler, isListening, onShutdown } = this.#options;
     this.errors.watchPromises();
-    this.causedMs = scheduler.nowMs;
+    this.#causedMs = scheduler.nowMs;
     if (cause.resource !== null) this.#firstFailure ??= cause;
     if (isListening())
       scheduler.after(0, () => {

@@ -70,6 +70,11 @@ export class FaultHistory {
     return own?.fault ?? this.latestFault;
   }
 
+  /** A message that arrives in pieces makes nothing fail, so it does not count. */
+  hasFaultAfter(ms: number): boolean {
+    return this.#faults.some(({ fault, untilMs }) => fault !== 'slice' && untilMs > ms);
+  }
+
   /** True once `heal()` has returned, unless the test has crashed something since then. */
   get isHealed(): boolean {
     return this.#scheduler.nowMs >= this.#healedMs;

@@ -22,19 +22,18 @@ interface Suspect {
 
 export class LoggedBugs {
   readonly #scheduler: Scheduler;
-  readonly #faults: { readonly causedMs: number };
+  readonly #isHitSince: (ms: number) => boolean;
   readonly #onBug: (error: Error) => void;
   #suspects: Suspect[] = [];
   #serverErrorMs = -1;
 
-  /** `faults.causedMs` is the time at which a fault last reached the process. */
   constructor(
     scheduler: Scheduler,
-    faults: { readonly causedMs: number },
+    isHitSince: (ms: number) => boolean,
     onBug: (error: Error) => void,
   ) {
     this.#scheduler = scheduler;
-    this.#faults = faults;
+    this.#isHitSince = isHitSince;
     this.#onBug = onBug;
   }
 
@@ -68,7 +67,7 @@ export class LoggedBugs {
     return this.#suspects.filter(
       ({ atMs, response }) =>
         atMs === this.#scheduler.nowMs ||
-        (response?.destroyed === false && this.#faults.causedMs <= atMs),
+        (response?.destroyed === false && !this.#isHitSince(atMs)),
     );
   }
 
