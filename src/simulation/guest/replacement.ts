@@ -47,7 +47,9 @@ export function replace(owner: object, replacements: Replacements): void {
 
 /** Like `replace`, for the only instance of a class, whose methods can also be taken from its prototype. */
 export function replaceMethods(instance: object, replacements: Replacements): void {
-  for (const owner of [Object.getPrototypeOf(instance), instance]) replace(owner, replacements);
+  // The `performance` of fake timers has no prototype.
+  replace(Object.getPrototypeOf(instance) ?? {}, replacements);
+  replace(instance, replacements);
 }
 
 /** Like `replace`, but also wraps any function that is later assigned to the property. */
