@@ -46,9 +46,9 @@ export class Progress {
   }
 
   /** Prints a failure at once, because the timeout of a test runner may end the search while it shrinks. */
-  onShrink(heading: string): void {
+  onShrink(seed: string, why: string): void {
     this.erase();
-    process.stderr.write(`simulate is shrinking the failure of ${heading}\n`);
+    process.stderr.write(`simulate is shrinking seed ${seed}, which fails with: ${why}\n`);
   }
 
   erase(): void {

@@ -13,7 +13,7 @@ import { Progress } from './progress.ts';
 import { type ProgramRunResult, runProgramPlan } from './run-plan.ts';
 import type { Settings } from './settings.ts';
 import type { NotedCall } from './test-runner.ts';
-import { headingOf } from './verdicts/failure-error.ts';
+import { summarize } from './verdicts/failure-error.ts';
 import { type Finding, Totals } from './verdicts/search-verdict.ts';
 import { Workers } from './workers/workers.ts';
 
@@ -98,7 +98,7 @@ export async function runSeedsOn(workers: Workers | null, settings: Settings): P
     keepGoing,
     runsFirstFamily: hasChosenSeed,
     onRun: (run, family) => totals.addRun(run, family),
-    onShrink: (run) => progress.onShrink(headingOf({ plan: run.plan, run })),
+    onShrink: (run) => progress.onShrink(run.plan.seed, summarize(run)),
     isOutOfTime,
   })
     .catch((error) => Promise.reject(workers?.explain(error) ?? error))

@@ -53,7 +53,7 @@ describe('expectedErrors', () => {
   test('excuses no other error, and says how to accept it', async () => {
     const { message } = await failure({ ...options, expectedErrors: ['inner', 'DO'] });
     expect(message).toContain("add 'the bank is down' to expectedErrors");
-    expect(said).toMatch(/^simulate is shrinking the failure of seed \d+: the bank is down\n$/);
+    expect(said).toMatch(/^simulate is shrinking seed \d+, which fails with: the bank is down\n/);
     expect((await failure({ ...options, expectedErrors: [] })).details.verdict).toBe('invalid');
   });
 

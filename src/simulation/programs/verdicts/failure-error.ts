@@ -59,12 +59,16 @@ export function createFailureError(
   });
 }
 
-export function headingOf({ plan, run }: ProgramAttempt): string {
+function headingOf({ plan, run }: ProgramAttempt): string {
+  return `seed ${plan.seed}: ${summarize(run)}`;
+}
+
+export function summarize(run: RunVerdict): string {
   const why = stripVTControlCharacters(run.why);
   const [first = ''] = why.split('\n');
   // The first line of `assert.equal` only announces the values.
   const text = first.endsWith(':') ? shortened(why.replaceAll(/\s+/g, ' ').trim(), 200) : first;
-  return `seed ${plan.seed}: ${text.replaceAll(/\p{Cc}/gu, ' ')}`;
+  return text.replaceAll(/\p{Cc}/gu, ' ');
 }
 
 function formatFailure({ run }: ProgramAttempt, heading: string): readonly string[] {
