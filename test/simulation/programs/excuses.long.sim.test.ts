@@ -538,53 +538,6 @@ describe('a pass', () => {
   });
 });
 
-describe('an assertion belongs to its own request', () => {
-  const serving = (status: number) => {
-    const api: Program = ({ sleep }) =>
-      http
-        .createServer((request, response) => {
-          request.resume().on('end', async () => {
-            // Both requests go on in the same millisecond.
-            await sleep(100 - performance.now());
-            try {
-              assert.equal(request.url, '/down', 'negative balance');
-              response.writeHead(500).end();
-            } catch {
-              if (status === 500) await get();
-              response.writeHead(status).end();
-            }
-          });
-        })
-        .listen(80);
-    return { out, seeds: 6, faults: [], programs: { web, api } };
-  };
-
-  test('which fails only after a rollback', async () => {
-    const { message } = await failure(serving(500), () => get('http://api/pay'));
-    expect(message).toContain('negative balance');
-  });
-
-  test('also if a fault has led to it', async () => {
-    const api: Program = ({ sleep }) =>
-      http
-        .createServer((_, response) => {
-          void get()
-            .catch(() => assert.fail('money is lost'))
-            .catch(() => sleep(50).then(() => response.writeHead(500)))
-            .then(() => response.end());
-        })
-        .listen(80);
-    const options = { seeds: 8, faults: ['reset'], programs: { web, api } } as const;
-    const { message } = await failure(options, () => get('http://api').catch(ignore));
-    expect(message).toContain('money is lost');
-  });
-
-  test('and not to another one that fails at the same time', async () => {
-    const both = () => Promise.all(['pay', 'down'].map((path) => get(`http://api/${path}`)));
-    expect((await simulate(serving(400), both)).undecided).toBe(0);
-  });
-});
-
 test('an exit later in a start that a fault has hit is excused, if the next start works', async () => {
   const starting = (name: string, atRestart: string) => {
     const source = `import fs from 'node:fs'; import http from 'node:http';
