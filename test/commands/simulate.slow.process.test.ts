@@ -318,4 +318,7 @@ test('a replay whose fault misses searches again, and passes only a service that
     codes.push((await lab.run(['replay', file])).code);
   }
   expect(codes).toEqual([0, 1, 2]);
+  writeFileSync(script, source('pay', 'paid++').replace(/await pay\(\).*/, ''));
+  const idle = await lab.run(['replay', file]);
+  expect(idle).toMatchObject({ code: 2, stdout: expect.stringContaining('no fault took effect') });
 });

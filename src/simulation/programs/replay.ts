@@ -1,6 +1,7 @@
 // Runs the plan of a replay file. A plan names its faults by point and visit, so after an edit they can miss,
 // or hit something else. A pass then proves nothing, and a search with the same kinds of faults decides.
 
+import { missedAllFaults } from '../../verification/checkers/evidence.ts';
 import { awaitDebugger } from '../runtime/debugger.ts';
 import { inRuntime } from '../runtime/runtime.ts';
 import { firstDifferentStep } from '../search/fingerprints.ts';
@@ -38,10 +39,15 @@ export async function replayPlan(
 async function searchAgain(plan: FaultPlan, settings: Settings): Promise<Partial<RecordedResult>> {
   const faults = [...new Set(plan.faults.map(nameOfFault))];
   const seedCount = Math.max(seedsMin, settings.seedCount);
-  const narrowed = { ...settings, faults, seedCount, workers: 1, keepGoing: false };
+  const chosen = { faults, hasChosenFaults: true };
+  const narrowed = { ...settings, ...chosen, seedCount, workers: 1, keepGoing: false };
   const found = await inRuntime(() => runSeedsOn(null, narrowed));
   const search = { faults, seeds: found.seeds };
-  if (found.run.verdict === 'valid') return { search };
+  if (found.run.verdict === 'valid') {
+    if (!missedAllFaults(found.evidence.faults)) return { search };
+    const why = `no fault took effect in ${found.seeds} seeds with ${faults.join(', ')}`;
+    return { verdict: 'unknown', why, story: [why] };
+  }
   return { ...withoutInternals(await recordPlan(found.plan, narrowed)), search };
 }
 
