@@ -2,7 +2,7 @@
 // however it ends. PostgreSQL refuses to run as root, so under root its programs run as `nobody`.
 
 import { type ChildProcess, spawn } from 'node:child_process';
-import { lchownSync, readdirSync, statSync } from 'node:fs';
+import { lchownSync, linkSync, lstatSync, readdirSync, rmSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join, resolve } from 'node:path';
 import { DsysError } from '../../foundation/errors.ts';
@@ -16,6 +16,9 @@ export class PrivateDirectory {
   readonly #user = process.getuid?.() === 0 ? { uid: nobody, gid: nobody } : null;
   readonly #directory = this.#create();
   readonly path = this.#directory.path;
+  readonly #rootsDirectory = this.#user && this.#create();
+  /** Where clients find a socket after `linkSocket`. */
+  readonly socketDirectory = this.#rootsDirectory?.path ?? this.path;
 
   /**
    * Gives the directory and its files to the server's user. This process must not open files in it
@@ -39,8 +42,26 @@ export class PrivateDirectory {
     });
   }
 
-  remove(): Promise<void> {
-    return this.#directory.remove();
+  /**
+   * Root would follow a symbolic link to any other socket. It therefore connects through a hard link in a
+   * directory of its own, which no other user can replace after the check.
+   */
+  linkSocket(name: string): void {
+    if (this.#user === null) return;
+    const link = join(this.socketDirectory, name);
+    rmSync(link, { force: true });
+    linkSync(join(this.path, name), link);
+    const stats = lstatSync(link);
+    if (stats.isSocket() && stats.uid === this.#user.uid) return;
+    throw new DsysError({
+      code: 'start-failed',
+      message: `${join(this.path, name)} is not the socket of PostgreSQL`,
+      hint: 'a process of the user nobody replaced it; run the test as an ordinary user',
+    });
+  }
+
+  async remove(): Promise<void> {
+    await Promise.all([this.#directory.remove(), this.#rootsDirectory?.remove()]);
   }
 
   #create(): TemporaryDirectory {

@@ -17,6 +17,7 @@ import { runSetup, type Setup } from './setup.ts';
 import { Supervisor } from './supervisor.ts';
 import { account, port } from './variables.ts';
 
+const socketName = `.s.PGSQL.${port}`;
 const folder = 'src/simulation/postgres';
 const lockstep: NativeCode = {
   sources: [
@@ -99,7 +100,7 @@ export class PostgresServer {
     await this.#started;
     await supervisor.stop('kill');
     this.#closeBackends();
-    this.#started = supervisor.start('run');
+    this.#started = supervisor.start('run').then(() => this.#directory?.linkSocket(socketName));
     // The first turn or the next reset reports a failure.
     this.#started.catch(() => undefined);
   }
@@ -162,9 +163,11 @@ export class PostgresServer {
     const supervisor = new Supervisor(child);
     this.#supervisor = supervisor;
     await supervisor.start('setup');
-    const mainDatabase = await runSetup(this.#setup, { psql, directory: directory.path });
+    directory.linkSocket(socketName);
+    const { socketDirectory } = directory;
+    const mainDatabase = await runSetup(this.#setup, { psql, directory: socketDirectory });
     await supervisor.stop('shutDown');
-    return { supervisor, mainDatabase, socketPath: join(directory.path, `.s.PGSQL.${port}`) };
+    return { supervisor, mainDatabase, socketPath: join(socketDirectory, socketName) };
   }
 }
 
