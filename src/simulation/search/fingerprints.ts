@@ -16,7 +16,10 @@ import { javaScriptOf } from '../runtime/modules/sources.ts';
 export interface CodeFingerprint {
   /** Relative to the directory of the test. */
   readonly path: string;
-  /** For a package: its loaded files, relative to `path` and separated by line breaks. */
+  /**
+   * For a package: its loaded files, relative to `path` and separated by line breaks. Empty for a data file,
+   * which is also hashed byte by byte.
+   */
   readonly files?: string;
   readonly hash: string;
 }
@@ -24,6 +27,13 @@ export interface CodeFingerprint {
 const digitsPerStep = 6;
 /** How many steps are hashed. Only a run that is stuck in a loop has more. */
 const stepsMax = 10_000;
+
+const dataFiles = new Set<string>();
+
+/** Counts a file that Node.js does not load, such as a schema, as part of the code. */
+export function addDataFile(path: string): void {
+  dataFiles.add(path);
+}
 
 export function shortHash(text: string | Buffer, digits: number): string {
   return createHash('sha256').update(text).digest('hex').slice(0, digits);
@@ -58,6 +68,8 @@ export function fingerprintLoadedCode(): readonly CodeFingerprint[] | undefined 
     const files = names.join('\n');
     fingerprints.push({ path: relative('.', folder), files, hash: hashPackage(folder, files) });
   }
+  for (const file of dataFiles)
+    fingerprints.push({ path: relative('.', file), files: '', hash: hashPackage(file, '') });
   return fingerprints;
 }
 

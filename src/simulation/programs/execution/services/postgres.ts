@@ -9,6 +9,7 @@ import { expectAmong, wrongArgument } from '../../../../foundation/input/argumen
 import { PostgresServer } from '../../../postgres/server.ts';
 import type { Setup } from '../../../postgres/setup.ts';
 import { account, connectionVariables, port } from '../../../postgres/variables.ts';
+import { addDataFile } from '../../../search/fingerprints.ts';
 import { resolveGivenFile } from '../../given-file.ts';
 import { BackendSite } from '../injection/backend-site.ts';
 import { cannotConnectNow, listenAsPostgres } from './postgres-listener.ts';
@@ -31,7 +32,9 @@ export const postgres: Service = {
   url,
   variables: connectionVariables(url, host),
   create(option, epochMs) {
-    const server = new PostgresServer(parseSetup(option), epochMs);
+    const setup = parseSetup(option);
+    if (typeof setup === 'string') addDataFile(setup);
+    const server = new PostgresServer(setup, epochMs);
     return {
       reset: () => server.reset(),
       close: () => server.close(),
