@@ -47,7 +47,8 @@ async function runFile(path: string, target: Target): Promise<string> {
     throw setupFailed(
       error.replaceAll('psql:<stdin>:', place).replaceAll(`psql:${path}:`, place),
       isDump
-        ? 'dump with --no-tablespaces and without --clean, from the version that dsys doctor shows'
+        ? 'dump with --no-tablespaces, without --clean and --use-set-session-authorization, ' +
+            'and from the version that dsys doctor shows'
         : 'correct the SQL file',
     );
   }

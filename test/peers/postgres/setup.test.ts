@@ -1,12 +1,13 @@
 // The `setup` of the option `postgres`, and statements that cannot be simulated.
 
-import { execFileSync } from 'node:child_process';
-import { chmodSync, readFileSync, statSync, symlinkSync } from 'node:fs';
-import { dirname, relative } from 'node:path';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { chmodSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import { dirname, join, relative, resolve } from 'node:path';
 import pg from 'pg';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { outside } from '../../../src/simulation/guest/guest.ts';
 import { findInstallation } from '../../../src/simulation/postgres/installation.ts';
+import { PrivateDirectory } from '../../../src/simulation/postgres/private-directory.ts';
 import { failure } from '../../simulation/programs/outcomes.ts';
 import { ask, connect, fileWith, once, withSchema } from './simulated.ts';
 
@@ -90,6 +91,39 @@ test('a dump of another server loads with its roles and its database', async () 
   await once({ postgres: { setup } }, expectName);
 });
 
+test.runIf(process.getuid?.() === 0)('root connects where only root can make links', async () => {
+  const setup = async (url: string) => {
+    expect(statSync(String(process.env.PGHOST))).toMatchObject({ uid: 0, mode: 0o40700 });
+    await (await connect({ connectionString: url })).end();
+  };
+  await once({ postgres: { setup } }, async () => ask(await connect(), 'SELECT 1'));
+  const directory = new PrivateDirectory();
+  onTestFinished(() => directory.remove());
+  symlinkSync(fileWith(''), join(directory.path, 'link'));
+  directory.handOver();
+  expect(() => directory.linkSocket('link')).toThrow('is not the socket of PostgreSQL');
+});
+
+test('a replay passes after a fix in the SQL file', () => {
+  const schema = fileWith('CREATE TABLE naems ()');
+  const script = fileWith(
+    `import { simulate } from '${resolve('dist/lib/simulation/programs/simulate.js')}';
+    import pg from '${resolve('node_modules/pg/lib/index.js')}';
+    await simulate({ postgres: { setup: 'schema.sql' }, faults: [], out: '.' }, (world) =>
+      new pg.Pool({ connectionString: world.postgresUrl }).query('TABLE names'),
+    ).catch((error) => console.log(error.details.replay));`,
+    'test.mjs',
+  );
+  const node = (...args: string[]) =>
+    spawnSync(process.execPath, args, { cwd: dirname(schema), encoding: 'utf8' }).stdout.trim();
+  const file = node(script);
+  writeFileSync(schema, 'CREATE TABLE names ()');
+  expect(JSON.parse(node(resolve('bin/dsys.js'), 'replay', file, '--json'))).toMatchObject({
+    verdict: 'passes',
+    changedCode: ['schema.sql'],
+  });
+});
+
 test('a link in the data directory is not followed', async () => {
   const target = fileWith('private');
   const { mtimeMs } = statSync(target);
@@ -125,6 +159,7 @@ test.each([
   ],
   ['a timeout', fileWith('SET statement_timeout = 5; SELECT pg_sleep(999);'), /statement timeout/],
   ['a broken dump', dump('DROP TABLE a;', 'TABLE b;', 'SELECT 1;'), /sql:4: ERROR: +relation "b"/],
+  ['a dump that changes its user', dump(`SET SESSION AUTHORIZATION 'ann';`), /--use-set-session/],
   ['TLS', (url: string) => connect({ connectionString: url, ssl: true }), /turn TLS off/],
   ['no connection', nothing, /it has not connected to the database/],
   ['an open connection', leaveOpen, /it has left a connection open/],
