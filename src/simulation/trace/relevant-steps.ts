@@ -36,6 +36,8 @@ const outlineSteps = 6;
 /** A request is a poll if it finds nothing at this many different seconds. */
 const pollSecondsMin = 3;
 const emptyResult = /^(nil|no rows|(UPDATE|DELETE) 0|\[[0 ]*\])$/;
+/** Every queue of bullmq stores its settings when it connects. A response with an error does not match. */
+const queueStart = /^HM?SET \S+:meta opts\.[^→]*→ \d*$/;
 
 export function mostRelevant(all: readonly Step[]): readonly ShownStep[] {
   const repeats = all.length > stepsMax ? findRepeats(all) : new Map<Step, Likeness>();
@@ -77,14 +79,20 @@ function outline(steps: readonly Step[]): readonly Step[] {
   });
 }
 
-/** Leaves out the polls that find nothing, except the first of each kind after the last fault. */
+/**
+ * Leaves out the start of queues, and the polls that find nothing, except the first of each kind after the
+ * last fault.
+ */
 function withoutPolls(steps: readonly Step[]): readonly Step[] {
+  const starts = new Set<Step>();
   const requests = new Map<string, Step>();
   const polls = new Map<string, { request: Step | undefined; response: Step }[]>();
   for (const step of steps) {
     if (step.event.kind !== 'message') continue;
     const { role, text, result = '' } = step.event.message;
-    const key = `${step.who} ${text}`;
+    if (queueStart.test(`${text} → ${result}`)) starts.add(step);
+    // A client of Redis sends the text of a script once, and from then on its hash.
+    const key = `${step.who} ${text.replace(/^EVALSHA \w+/, 'EVAL')}`;
     if (role === 'request') requests.set(key, step);
     if (!emptyResult.test(result)) continue;
     const alike = polls.get(patternOf(key)) ?? [];
@@ -100,7 +108,9 @@ function withoutPolls(steps: readonly Step[]): readonly Step[] {
     for (const { request, response } of alike) idle.add(request).add(response);
     idle.delete(alike.find(({ response }) => response.t >= faultMs)?.response);
   }
-  return steps.filter((step, at) => !idle.has(step) || isNearAnchor(steps, at));
+  return steps.filter(
+    (step, at) => !starts.has(step) && (!idle.has(step) || isNearAnchor(steps, at)),
+  );
 }
 
 function responseIn({ event }: Step): Message | undefined {

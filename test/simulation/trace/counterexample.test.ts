@@ -85,6 +85,21 @@ test('of the polls that find nothing, one stays', () => {
   expect(formatCounterexample(polls).join('\n').match(/→.*/g)).toEqual(['→ no rows', '→ (7)']);
 });
 
+test('of the start and the polls of bullmq, one poll stays', () => {
+  const command = (text: string, result: string, t = 0): Step[] =>
+    [{ role: 'request' as const }, { result }].map((part) => {
+      const message = { ...response, name: text, text, isRead: false, ...part };
+      return { t, who: 'worker', event: { kind: 'message', message } };
+    });
+  const lines = formatCounterexample([
+    ...command('HSET bull:mails:meta opts.maxLenEvents 10000', '2'),
+    ...Array.from({ length: 20 }, (_, at) =>
+      command(`${at === 0 ? 'EVAL' : 'EVALSHA cae3681'} bull:mails:wait`, '[0 0]', 5000 * at),
+    ).flat(),
+  ]);
+  expect(lines.join('\n').match(/[A-Z].*/g)).toEqual(['EVAL bull:mails:wait → [0 0]']);
+});
+
 test('a long statement keeps its conditions and its result, and the page gets all of it', () => {
   const where = `where ${'"orders"."state" <> $3 and '.repeat(8)}true`;
   const sql = `update "orders" set "state" = $1${', "column" = $2'.repeat(400)} ${where}`;
