@@ -1,12 +1,14 @@
 // A replay of `simulate` is the same run, or says that it is not.
 
 import { spawnSync } from 'node:child_process';
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, test } from 'vitest';
 import { packageRoot } from '../../../src/foundation/package.ts';
 import { out } from '../programs/outcomes.ts';
+
+const library = pathToFileURL(join(packageRoot(), 'dist/src/simulation/programs/simulate.js'));
 
 function node(args: readonly string[], more = {}) {
   const env = { ...process.env, DSYS_HOME: out, ...more };
@@ -15,7 +17,6 @@ function node(args: readonly string[], more = {}) {
 
 function writeTest(body: string): void {
   writeFileSync(join(out, 'skip.json'), 'false');
-  const library = pathToFileURL(join(packageRoot(), 'dist/src/simulation/programs/simulate.js'));
   const source = `import assert from 'node:assert';
     import { randomBytes } from 'node:crypto';
     import { simulate } from '${library}';
@@ -72,4 +73,22 @@ test('a change in a file of settings that the test has required is a change of t
   const file = node(['test.mjs']).stdout.trim();
   writeFileSync(join(out, 'skip.json'), 'true');
   expect(replay(file)).toMatchObject({ status: 0, changedCode: ['skip.json'] });
+});
+
+test('a pass prints what the guide shows, and the replay of its excuse fails at that error', () => {
+  writeFileSync(join(out, 'app.mjs'), `await fetch('http://bank/pay', { method: 'POST' });`);
+  writeFileSync(
+    join(out, 'pass.mjs'),
+    `import http from 'node:http';
+    import { simulate } from '${library}';
+    const bank = () => http.createServer((_, response) => response.end()).listen(80);
+    await simulate({ seeds: 10, programs: { bank, app: { file: 'app.mjs' } } });`,
+  );
+  const { stderr } = node(['pass.mjs']);
+  const [, file = ''] = /dsys replay (.*)/.exec(stderr) ?? [];
+  expect(replay(file)).toMatchObject({ status: 1, verdict: 'fails-as-before', isSameRun: true });
+  const guide = readFileSync(join(packageRoot(), 'docs/guide/simulating-your-code.md'), 'utf8');
+  const [sample = ''] = /^ {4}simulate tried.*\n(.+\n)+/m.exec(guide) ?? [];
+  const normalize = (text: string) => text.replaceAll(/^ +|\S+\.json$/gm, '');
+  expect(normalize(stderr)).toBe(normalize(sample));
 });
