@@ -4,7 +4,7 @@
 import { clearImmediate, setImmediate } from '../../foundation/real-time.ts';
 
 interface ScheduledEvent {
-  readonly atMs: number;
+  atMs: number;
   /** A sequence number that orders events with the same time. */
   readonly number: number;
   /** The callback, or null if the event was canceled. */
@@ -63,6 +63,21 @@ export class Scheduler {
       scheduled.owner = null;
       scheduled.event &&= nothing;
     }
+  }
+
+  /** Stops the clock for the pending timers of a process. Returns a function that lets them run on. */
+  suspend(owner: object): () => void {
+    const sinceMs = this.#nowMs;
+    const suspended: ScheduledEvent[] = [];
+    for (const scheduled of this.#heap.splice(0))
+      if (scheduled.owner === owner && scheduled.atMs > sinceMs) suspended.push(scheduled);
+      else this.#push(scheduled);
+    return () => {
+      for (const scheduled of suspended) {
+        scheduled.atMs += this.#nowMs - sinceMs;
+        this.#push(scheduled);
+      }
+    };
   }
 
   sleep(ms: number): Promise<void> {

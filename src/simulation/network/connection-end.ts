@@ -140,7 +140,11 @@ export class ConnectionEnd implements Endpoint {
    */
   read(bytesMax = chunkBytes): Buffer | EndCode | null {
     if (this.#receivedBytes === 0) return this.#hasEof ? 'EOF' : this.#error;
-    const all = Buffer.concat(this.#received);
+    const [first, second] = this.#received;
+    const all =
+      first !== undefined && second === undefined && first.length > chunkBytes
+        ? first
+        : Buffer.concat(this.#received);
     const chunk = all.subarray(0, bytesMax);
     this.#received = all.length > chunk.length ? [all.subarray(chunk.length)] : [];
     this.#receivedBytes -= chunk.length;

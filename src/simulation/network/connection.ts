@@ -99,6 +99,11 @@ export class Connection {
     return this.#conversation.unanswered[0];
   }
 
+  /** When the SQL transaction began in which this connection is idle, if it is. */
+  get transactionSinceMs(): number | null {
+    return this.#conversation.transactionSinceMs;
+  }
+
   setLinkRules(rules: readonly StreamRule[]): void {
     this.#linkRules = rules;
     this.wasRefused ||= rules.some(({ isBroken }) => isBroken);

@@ -29,6 +29,8 @@ export class ProcessSockets {
   readonly cleanUps = new Map<unknown, () => void>();
   /** The peers to which it is trying to connect. Deleting one cancels the attempt. */
   readonly dialing = new Map<object, string>();
+  /** Called before each write. Returns the end that the socket uses from now on. */
+  divert: ((end: ConnectionEnd, bytes: Buffer) => ConnectionEnd) | null = null;
   readonly #observer: NetworkObserver;
   readonly #ends = new Set<ConnectionEnd>();
 

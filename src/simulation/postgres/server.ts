@@ -75,6 +75,7 @@ interface Prepared {
 export class PostgresServer {
   readonly #setup: Setup | null;
   readonly #startMs: number;
+  readonly #logsRows: boolean;
   #directory: PrivateDirectory | null = null;
   #supervisor: Supervisor | null = null;
   #prepared: Prepared | null = null;
@@ -82,8 +83,9 @@ export class PostgresServer {
   #started: Promise<void> = Promise.resolve();
   readonly #backends = new Map<number, Backend>();
 
-  /** `startMs` is the time of day at which each run begins. */
-  constructor(setup: Setup | null, startMs: number) {
+  /** `startMs` is the time of day at which each run begins. With `logsRows`, a `WriteLog` can be used. */
+  constructor(setup: Setup | null, startMs: number, logsRows: boolean) {
+    this.#logsRows = logsRows;
     this.#setup = setup;
     this.#startMs = startMs;
   }
@@ -151,8 +153,12 @@ export class PostgresServer {
     await buildNativeCode(lockstep, library);
     directory.handOver();
     await createDataDirectory(directory, initdb, data);
-    // Version 18 would otherwise read through worker processes.
-    const all = { ...settings, ...(Number.parseInt(version, 10) >= 18 && { io_method: 'sync' }) };
+    const all = {
+      ...settings,
+      ...(this.#logsRows && { wal_level: 'logical', max_replication_slots: 64 }),
+      // Version 18 would otherwise read through worker processes.
+      ...(Number.parseInt(version, 10) >= 18 && { io_method: 'sync' }),
+    };
     const flags = Object.entries(all).flatMap(([name, value]) => ['-c', `${name}=${value}`]);
     const child = directory.spawn(postgres, ['-D', data, '-k', directory.path, ...flags], {
       LD_PRELOAD: library,

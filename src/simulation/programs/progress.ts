@@ -27,17 +27,20 @@ export class Progress {
   /** Called before each run. */
   onRun({ seeds, failed }: { readonly seeds: number; readonly failed: number }): void {
     const runs = this.#runs++;
-    const nowMs = monotonicMs();
-    const { isTTY, columns } = process.stderr;
-    if (!isTTY || process.env.TERM === 'dumb' || nowMs < this.#dueMs) return;
     const { budgetMs, seedCount } = this.#settings;
-    const seconds = (nowMs - this.#startMs) / 1000;
-    const parts = [
+    const seconds = (monotonicMs() - this.#startMs) / 1000;
+    this.show([
       budgetMs === null ? `${seeds} of ${seedCount} seeds` : `${seeds} seeds`,
       budgetMs === null ? '' : `${Math.floor(seconds)} of ${Math.ceil(budgetMs / 1000)} s`,
       `${(runs / seconds).toFixed(1)} runs per second`,
       failed === 0 ? '' : `${failed} failed`,
-    ];
+    ]);
+  }
+
+  show(parts: readonly string[]): void {
+    const nowMs = monotonicMs();
+    const { isTTY, columns } = process.stderr;
+    if (!isTTY || process.env.TERM === 'dumb' || nowMs < this.#dueMs) return;
     // A line that wraps could not be erased.
     const line = `simulate: ${parts.filter(Boolean).join(', ')}`.slice(0, (columns || 80) - 1);
     process.stderr.write(eraseLine + line);

@@ -8,10 +8,12 @@ import { firstDifferentStep } from '../search/fingerprints.ts';
 import type { RecordedResult } from '../search/replay-file.ts';
 import { decodePlan, type FaultPlan } from '../search/stored-plan.ts';
 import { nameOfFault } from './execution/injection/points.ts';
+import { replayTrial } from './requests/report.ts';
 import { type ProgramRunResult, recordPlan, runProgramPlan } from './run-plan.ts';
 import { baselinePlan, runSeedsOn } from './search-seeds.ts';
 import type { Settings } from './settings.ts';
 import type { ReplayRequest } from './test-runner.ts';
+import type { RunVerdict } from './verdicts/run-verdict.ts';
 
 /** A test that names one seed still gets a whole search. */
 const seedsMin = 100;
@@ -21,6 +23,11 @@ export async function replayPlan(
   settings: Settings,
 ): Promise<RecordedResult> {
   const plan = decodePlan(stored);
+  const { experiment, excusesMax } = plan;
+  if (typeof experiment === 'object' && excusesMax === undefined && settings.requests !== null)
+    return withoutInternals(
+      await inRuntime(() => replayTrial({ ...plan, experiment }, settings, port)),
+    );
   // Do the fault-free run first, as the search did, so that packages have filled their caches and pools.
   const baseline = await inRuntime(() => runProgramPlan(baselinePlan(), settings));
   if (port !== null) awaitDebugger(port);
@@ -33,6 +40,12 @@ export async function replayPlan(
   if (run.verdict !== 'valid') return result;
   const why = baseline.usageProblems[0]?.message;
   if (why !== undefined) return { ...result, verdict: 'unknown', why, story: [...run.story, why] };
+  if (typeof experiment === 'object' && settings.requests !== null)
+    return withoutInternals(
+      await inRuntime(() =>
+        replayTrial({ ...plan, experiment }, { ...settings, expectedErrors: [] }, null),
+      ),
+    );
   return mayHaveMissed ? { ...result, ...(await searchAgain(plan, settings)) } : result;
 }
 
@@ -51,7 +64,7 @@ async function searchAgain(plan: FaultPlan, settings: Settings): Promise<Partial
   return { ...withoutInternals(await recordPlan(found.plan, narrowed)), search };
 }
 
-function withoutInternals(run: ProgramRunResult): RecordedResult {
-  const { cause, uses, excuses, usageProblems, extensions, ...data } = run;
+function withoutInternals(run: RunVerdict & Partial<ProgramRunResult>): RecordedResult {
+  const { cause, uses, path, excuses, usageProblems, extensions, ...data } = run;
   return data;
 }

@@ -10,48 +10,29 @@ import type { ProgramPlan } from './plans/search-run.ts';
 import { simplerPlans } from './plans/shrink-faults.ts';
 import { Sweep } from './plans/sweep.ts';
 import { Progress } from './progress.ts';
-import { type ProgramRunResult, runProgramPlan } from './run-plan.ts';
+import { type ProgramRunResult, runProgramPlan, Turns } from './run-plan.ts';
 import type { Settings } from './settings.ts';
 import type { NotedCall } from './test-runner.ts';
 import { summarize } from './verdicts/failure-error.ts';
 import { type Finding, Totals } from './verdicts/search-verdict.ts';
 import { Workers } from './workers/workers.ts';
 
-/** A process has one simulated clock, so its runs must not overlap, even with those of a later search. */
-class Turns {
-  #latest: Promise<unknown> = Promise.resolve();
-  #isClosed = false;
-
-  take<Result>(run: () => Promise<Result>): Promise<Result> {
-    const result = this.#latest.then(() => {
-      if (this.#isClosed) throw new Error('the search has ended');
-      return run();
-    });
-    this.#latest = result.catch(() => undefined);
-    return result;
-  }
-
-  async close(): Promise<void> {
-    this.#isClosed = true;
-    await this.#latest;
-  }
-}
-
 export function baselinePlan(): ProgramPlan {
   return { seed: baselineSeed, faults: [], withoutCluster: true };
 }
 
-export async function searchSeeds(
+export async function withWorkers<Result>(
   { args, ...caller }: Omit<NotedCall, 'onFailure'>,
   settings: Settings,
-): Promise<Finding> {
+  search: (workers: Workers | null, settings: Settings) => Promise<Result>,
+): Promise<Result> {
   // Earlier tests of the file may have set something that this test depends on, so workers run them too.
   const workers =
     settings.workers > 1
       ? new Workers(settings.workers, { ...caller, args: args('file') }, baselinePlan())
       : null;
   try {
-    return await inRuntime(() => runSeedsOn(workers, settings));
+    return await inRuntime(() => search(workers, settings));
   } finally {
     await workers?.close();
   }

@@ -11,6 +11,7 @@ import type { ErrorPattern } from './execution/expected-errors.ts';
 import type { ServiceInstance } from './execution/services/service.ts';
 import { type ServiceName, serviceNames, services } from './execution/services/services.ts';
 import { resolveGivenFile } from './given-file.ts';
+import { parseRequests, type RequestsSettings } from './requests/options.ts';
 import type { FaultName, Program, ProgramFile, SimulateOptions } from './types.ts';
 
 const faultNames: readonly FaultName[] = namesIn('simulate', [
@@ -43,11 +44,13 @@ export interface Settings
       | 'out'
       | 'artifacts'
       | 'programs'
+      | 'requests'
       | ServiceName
     >
   > {
   /** The built-in services that the options enable. */
   readonly services: ReadonlyMap<ServiceName, ServiceInstance>;
+  readonly requests: RequestsSettings | null;
   readonly firstSeed: number;
   /** True if the user has named the first seed, perhaps to repeat its failure. */
   readonly hasChosenSeed: boolean;
@@ -80,6 +83,7 @@ const optionNames: readonly (keyof SimulateOptions)[] = [
   'workers',
   'nodes',
   'programs',
+  'requests',
   'sharedDisk',
   ...serviceNames,
   'setup',
@@ -123,7 +127,9 @@ export function parseSettings(
     if (typeof program !== 'function') throw wrongArgument(name, 'a function', program);
   if (typeof keepGoing !== 'boolean') throw wrongArgument('keepGoing', 'true or false', keepGoing);
   const epochMs = parseStartDate(options);
+  const requests = parseRequests(options);
   return {
+    requests,
     epochMs,
     setup,
     faults: parseFaults(options),
@@ -132,7 +138,12 @@ export function parseSettings(
     addons: parseAddons(options),
     sharedDisk: parseSharedDisk(options, names),
     test,
-    services: new Map(enabled.map((name) => [name, services[name].create(options[name], epochMs)])),
+    services: new Map(
+      enabled.map((name) => [
+        name,
+        services[name].create(options[name], epochMs, requests !== null),
+      ]),
+    ),
     programs: Object.fromEntries(
       Object.entries(programs).map(([name, program]) => [
         name,
@@ -172,7 +183,9 @@ function parseProgram(
 
 const untilFinished: Program = ({ finished }) => finished();
 
-function parseExpectedErrors({ expectedErrors: given, strict }: SimulateOptions) {
+function parseExpectedErrors({ expectedErrors: given, strict, requests }: SimulateOptions) {
+  // With `requests`, any crash after a fault is only reported, because the data shows whether it does harm.
+  if (given === undefined && requests && !strict) return [/^/];
   if (given === undefined) return strict ? [] : null;
   if (!Array.isArray(given)) throw wrongArgument('expectedErrors', 'a list', given);
   for (const each of given)

@@ -11,7 +11,6 @@ import { DsysError } from '../../foundation/errors.ts';
 import { wrongArgument } from '../../foundation/input/arguments.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import { setImmediate } from '../../foundation/real-time.ts';
-import { noEvidence } from '../../verification/checkers/evidence.ts';
 import { installRuntime } from '../runtime/runtime.ts';
 import { hashOf } from '../search/search.ts';
 import { currentWorld, sometimes } from './execution/current-world.ts';
@@ -20,6 +19,7 @@ import { searchAndReport } from './report.ts';
 import { parseSettings, type Settings } from './settings.ts';
 import { type NotedCall, noteCall, replayRequest, roleInReplay } from './test-runner.ts';
 import type { Program, SimulateOptions, SimulateResult } from './types.ts';
+import { emptyResult } from './verdicts/search-verdict.ts';
 import { keyOf, remembered } from './workers/earlier-calls.ts';
 import { serve, workerRequest } from './workers/worker.ts';
 
@@ -37,6 +37,8 @@ export type {
   PostgresOptions,
   Program,
   ProgramFile,
+  RequestResult,
+  RequestsOptions,
   SimulateFailure,
   SimulateOptions,
   SimulateResult,
@@ -99,19 +101,6 @@ export async function simulate(
   }
 }
 
-const skipped: SimulateResult = {
-  seeds: 0,
-  runs: 0,
-  undecided: 0,
-  excusedCrashes: 0,
-  mostCommonCause: null,
-  excused: [],
-  traceHash: '',
-  evidence: noEvidence,
-  coverage: { points: {}, isStillGrowing: false, pairs: 0, triedPairs: 0, seedsNeeded: 0 },
-  sometimes: {},
-};
-
 /**
  * Handles this call in a worker, which serves one call and skips the others. Returns null in other processes.
  */
@@ -122,7 +111,7 @@ async function work(
   const request = workerRequest();
   if (request === null) return null;
   if (roleInReplay(caller, request.caller) === 'repeat') return serve(settings);
-  const outcome = request.earlier[keyOf(caller)] ?? { result: skipped };
+  const outcome = request.earlier[keyOf(caller)] ?? { result: emptyResult };
   if ('error' in outcome) throw new DsysError(outcome.error);
   return outcome.result;
 }
@@ -138,7 +127,7 @@ async function replay(
   const request = replayRequest();
   if (request === null) return null;
   const role = roleInReplay(caller, request.caller);
-  if (role === 'skip') return skipped;
+  if (role === 'skip') return emptyResult;
   if (role === 'fail')
     throw new DsysError({
       code: 'not-as-expected',
@@ -149,7 +138,7 @@ async function replay(
     request.respond({ run });
     const undecided = Number(run.verdict === 'unknown');
     return {
-      ...skipped,
+      ...emptyResult,
       seeds: 1,
       runs: 2,
       undecided,

@@ -94,7 +94,25 @@ export interface PostgresOptions {
   readonly setup?: ProgramFile['file'] | ((url: string) => unknown);
 }
 
+export interface RequestsOptions {
+  /** Tables and columns that are not compared, such as `'audit'` or `'outbox.attempts'`. */
+  readonly ignore?: readonly string[];
+  /** Requests that are not disturbed, such as `'POST /login'`. An asterisk stands for one segment. */
+  readonly except?: readonly string[];
+  /** Requests that must have one effect, however often they are sent. */
+  readonly idempotent?: readonly string[];
+  /** Default: a status below 400, and no `errors` in a GraphQL response. */
+  readonly isSuccess?: (response: { readonly status: number; readonly body: string }) => boolean;
+  /** How long background work may take before a retry, and before the data is compared. Default: 72,000. */
+  readonly settleMs?: number;
+}
+
 export interface SimulateOptions {
+  /**
+   * Treats the test as a happy path: each run disturbs one of its HTTP requests, and must leave the same data
+   * in PostgreSQL as a run without faults.
+   */
+  readonly requests?: boolean | RequestsOptions;
   /** The number of seeds. Default: 100, or 1 if `seed` is given. */
   readonly seeds?: number;
   /** The first seed. Default: the environment variable DSYS_SEED, or 1. */
@@ -167,6 +185,25 @@ export interface SimulateFailure {
   readonly story: readonly string[];
   /** The path of its replay file. */
   readonly replay: string;
+  /** With the option `requests`: the name of the request. `count` is then a number of runs. */
+  readonly request?: string;
+}
+
+/** What the option `requests` has done with one request, or with several that the path sends at once. */
+export interface RequestResult {
+  /** Its name, such as `POST /orders`. */
+  readonly request: string;
+  /** Why it was not disturbed, or null if it was. */
+  readonly skipped: string | null;
+  /** The numbers of runs. A request gets no faults if an earlier one had the same name and writes. */
+  readonly races: number;
+  readonly faults: number;
+  /** The runs for which `budgetMs` has left no time. */
+  readonly left: number;
+  /** The messages of its failures. */
+  readonly failures: readonly string[];
+  /** What was found without failing the test. */
+  readonly notes: readonly string[];
 }
 
 export interface Coverage {
@@ -226,4 +263,6 @@ export interface SimulateResult {
    * For each label of `sometimes`, the number of seeds with a decided run in which its condition was true.
    */
   readonly sometimes: Readonly<Record<string, number>>;
+  /** Only with the option `requests`, in the order of the path. */
+  readonly requests?: readonly RequestResult[];
 }

@@ -7,6 +7,7 @@ import {
   type NodeEffect,
   type PlannedFault,
 } from '../../verification/faults/planned-fault.ts';
+import type { Experiment } from './trial.ts';
 
 /** For `simulate`: what the run without faults shows about the programs that listen. */
 export interface ServerRoles {
@@ -26,11 +27,14 @@ export interface FaultPlan extends ServerRoles {
   readonly withoutCluster?: boolean;
   /** For `simulate`: the run fails at the first error after this many excused ones, so a replay shows it. */
   readonly excusesMax?: number;
+  /** For the option `requests` of `simulate`. */
+  readonly experiment?: Experiment;
 }
 
 export interface StoredPlan extends ServerRoles {
   readonly seed: string;
   readonly trial?: unknown;
+  readonly experiment?: Experiment;
   readonly excusesMax?: number;
   readonly withoutCluster?: boolean;
   readonly faults: readonly (StoredCallFault | StoredClusterFault)[];
@@ -69,6 +73,7 @@ export function encodePlan(plan: FaultPlan): StoredPlan {
   return {
     seed,
     ...(test !== undefined && { trial: test }),
+    ...(plan.experiment && { experiment: plan.experiment }),
     ...(withoutCluster && { withoutCluster }),
     ...(plan.excusesMax !== undefined && { excusesMax: plan.excusesMax }),
     ...(temporaryServers && { temporaryServers }),

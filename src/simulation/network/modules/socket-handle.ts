@@ -99,7 +99,11 @@ export class SocketHandle extends Handle {
       done(systemError('write', 'EBADF'));
       return;
     }
-    if (bytes.length > 0 && this.sockets.guest.isAlive) this.#end?.link.beforeWrite(bytes);
+    const { guest, divert } = this.sockets;
+    if (bytes.length > 0 && guest.isAlive && this.#end !== null) {
+      if (divert !== null) this.#attach(divert(this.#end, bytes));
+      this.#end.link.beforeWrite(bytes);
+    }
     this.bytesWritten += bytes.length;
     this.#unsent = { bytes, done };
     this.#flush();

@@ -40,6 +40,10 @@ export class Conversation {
     this.#connection = connection;
   }
 
+  get transactionSinceMs(): number | null {
+    return this.#postgres?.transactionSinceMs ?? null;
+  }
+
   /**
    * Returns the messages that begin in this write: none if it continues a message or is part of the TLS
    * handshake.
@@ -58,7 +62,7 @@ export class Conversation {
       case 'postgres':
         return this.#postgresMessagesIn(write);
       case 'websocket':
-        return [this.#data(write, webSocketFrameIn(bytes))];
+        return [{ ...this.#data(write, webSocketFrameIn(bytes)), isWebSocket: true }];
       case 'other':
         return [this.#data(write, raw(bytes))];
     }

@@ -4,16 +4,36 @@ import { METHODS } from 'node:http';
 import { type Content, excerptOf, type Message } from './message.ts';
 
 const safeMethods = ['GET', 'HEAD', 'OPTIONS'];
-const lineBytesMax = 4096;
+const headBytesMax = 16_384;
 const segmentsMax = 8;
 /** A version, or words as programmers join them. Any other segment of a path is taken for an id. */
 const fixedSegment = /^(?=.{1,40}$)(v\d+|[._]?[A-Z]?[a-z]+([._-][A-Z]?[a-z]+|[A-Z][a-z]+)*)$/;
 
-/** Describes the request that these bytes begin, or returns null if they do not begin one. */
-export function httpRequestIn(bytes: Buffer): Content | null {
-  const start = bytes.toString('latin1', 0, lineBytesMax);
+export interface RequestHead {
+  readonly method: string;
+  readonly target: string;
+  readonly isUpgrade: boolean;
+  readonly expectsContinue: boolean;
+}
+
+/** Returns null if these bytes do not begin a request. */
+export function httpHeadIn(bytes: Buffer): RequestHead | null {
+  const [start = ''] = bytes.toString('latin1', 0, headBytesMax).split(/(?<=\r\n)\r\n/, 1);
   const [, method = '', target = ''] = /^([A-Z-]+) (\S+) HTTP\/1\.[01]\r\n/.exec(start) ?? [];
   if (!METHODS.includes(method)) return null;
+  return {
+    method,
+    target,
+    isUpgrade: method === 'CONNECT' || /^upgrade:/im.test(start),
+    expectsContinue: /^expect: *100-continue/im.test(start),
+  };
+}
+
+/** Describes the request that these bytes begin, or returns null if they do not begin one. */
+export function httpRequestIn(bytes: Buffer): Content | null {
+  const head = httpHeadIn(bytes);
+  if (head === null) return null;
+  const { method, target } = head;
   // Name the request by its first path segment only. Later segments, and those with digits, are usually
   // ids.
   const [resource = '/'] = /^\/[A-Za-z._-]{0,24}(?=[/?]|$)/.exec(target) ?? [];

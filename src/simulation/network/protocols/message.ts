@@ -34,6 +34,7 @@ export interface Message {
   readonly error?: SqlError;
   /** True for the response to a `COMMIT`, or to a write outside a transaction. */
   readonly confirmsCommit?: boolean;
+  readonly isWebSocket?: boolean;
 }
 
 /** An error that PostgreSQL has sent. */
@@ -52,6 +53,11 @@ export const handshake = 'handshake';
 
 /** The fields of a message that can be derived from its bytes alone. */
 export type Content = Pick<Message, 'name' | 'route' | 'text' | 'isRead' | 'ttlMs' | 'sql'>;
+
+/** True for the response to a poll that has found no work. */
+export function findsNothing({ result = '' }: Message): boolean {
+  return /^(nil|no rows|(UPDATE|DELETE) 0|\[[0 ]*\])$/.test(result);
+}
 
 /** Shortens text from the network, and replaces binary data by its size. */
 export function excerptOf(latin1: string, lengthMax: number): string {

@@ -89,3 +89,9 @@ export class FieldReader {
     return this.#body.subarray(this.#at - length, this.#at);
   }
 }
+
+export function withLength(body: Buffer): Buffer {
+  const framed = Buffer.concat([Buffer.alloc(4), body]);
+  framed.writeInt32BE(framed.length);
+  return framed;
+}

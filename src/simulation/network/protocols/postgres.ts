@@ -49,6 +49,12 @@ export class PostgresDialog {
   /** When the client began its current transaction or statement. */
   #busySinceMs = 0;
   #isIdle = true;
+  #isInTransaction = false;
+
+  /** Null unless the server waits for the next statement of a transaction, which may have failed. */
+  get transactionSinceMs(): number | null {
+    return this.#isInTransaction && this.#awaited.length === 0 ? this.#busySinceMs : null;
+  }
 
   /** Throws a RangeError if the bytes do not follow the protocol, as `responsesIn` does. */
   requestsIn(bytes: Buffer, atMs: number): readonly PostgresMessage[] {
@@ -175,6 +181,7 @@ export class PostgresDialog {
   #onReady(isIdle: boolean, end: number): readonly PostgresMessage[] {
     const last = this.#awaited.findIndex(({ remaining }) => remaining === null);
     const ended = this.#awaited.splice(0, last + 1).filter(({ isAnswered }) => !isAnswered);
+    this.#isInTransaction = !isIdle;
     this.#isIdle = isIdle && this.#awaited.length === 0;
     return ended.map(({ name, isRead, remaining }) => ({
       role: 'response',

@@ -11,6 +11,7 @@ import type { FaultName } from '../types.ts';
 import type { ErrorText } from './expected-errors.ts';
 import type { Observations, Visit } from './injection/points.ts';
 import type { UsageProblem } from './services/service.ts';
+import type { PathObservations } from './trials/observations.ts';
 
 /** Follows one run, and decides which faults it gets. */
 export interface Chooser {
@@ -52,6 +53,8 @@ export interface RunRecord extends Omit<Observations, 'behaviors'> {
   readonly loggedRefusal: { readonly program: string; readonly text: string } | null;
   /** Empty except in the run without faults. */
   readonly usageProblems: readonly UsageProblem[];
+  /** Empty without the option `requests`. */
+  readonly path: PathObservations;
   /** Empty unless the run is examined for leftover state. */
   readonly uses: UseLog;
 }

@@ -11,6 +11,7 @@ import { leaseCheckMs } from '../../../database/client/operations/leased-locks.t
 import { expectAmong } from '../../../foundation/input/arguments.ts';
 import { jumpOf } from '../../../verification/time-jump.ts';
 import { memberNames } from '../../cluster/machines/initial-cluster.ts';
+import type { ProcessSockets } from '../../network/process-sockets.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
 import { baselineSeed } from '../../search/target.ts';
 import type { Location, Step } from '../../trace/steps.ts';
@@ -21,6 +22,8 @@ import type { ProcessEnd } from './process-end.ts';
 import { RunState, type RunStateOptions } from './run-state.ts';
 import { type ProgramOwner, SimulatedProgram } from './simulated-program.ts';
 import { restartMs, Supervisor } from './supervisor.ts';
+import { CallLog } from './trials/call-log.ts';
+import { PathDriver } from './trials/path-driver.ts';
 import type { Controls } from './world.ts';
 
 /** How long programs get to notice broken connections after the faults have ended. */
@@ -48,6 +51,7 @@ class Execution implements Controls {
   readonly #test: SimulatedProgram;
   readonly #services: readonly SimulatedProgram[];
   readonly #programs: ReadonlyMap<string, SimulatedProgram>;
+  readonly #driver: PathDriver | null;
   /** The open calls of `finished`, as steps for the report of a hang. */
   readonly #awaitedPrograms = new Set<Omit<Step, 't'>>();
 
@@ -68,6 +72,12 @@ class Execution implements Controls {
       shutdownOf: (name) => this.#programs.get(name)?.shutdownFault ?? null,
     };
     this.#run = run;
+    const { chooser: callLog, settings } = options;
+    const writeLog = services.get('postgres')?.createWriteLog?.(run);
+    this.#driver =
+      settings.requests && writeLog && callLog instanceof CallLog
+        ? new PathDriver({ run, controls: this, options: settings.requests, callLog, writeLog })
+        : null;
     this.#supervisor = new Supervisor(run, endFaultsSoon);
     this.#setup = new SimulatedProgram('setup', setup, run, owner);
     this.#test = new SimulatedProgram('test', test, run, owner);
@@ -88,7 +98,8 @@ class Execution implements Controls {
     const run = this.#run;
     this.#runPrograms().catch((error) => run.abort(error));
     const ending = await run.scheduler.run(run.ended);
-    return ending && run.toRecord(ending);
+    const path = this.#driver?.observations ?? { requests: [], trial: null, idle: null };
+    return ending && { ...run.toRecord(ending), path };
   }
 
   async advance(time: string | number): Promise<void> {
@@ -169,12 +180,19 @@ class Execution implements Controls {
       await program.returned;
     }
     run.isSetUp = true;
-    for (const program of [...this.#programs.values(), this.#test]) program.start();
+    const startPrograms = (): void => {
+      for (const program of this.#programs.values()) program.start();
+    };
+    if (this.#driver === null) startPrograms();
+    else await this.#driver.prepare(startPrograms);
+    this.#test.start();
+    this.#driver?.attach(this.#test.sockets as ProcessSockets);
     await this.#test.returned;
     // A condition counts even if nothing awaits it. Otherwise a missing `await` would make the test pass.
     if (conditions.firstOpen !== undefined) await conditions.untilAllClosed();
     // Yield once, so that an unhandled rejection of the test is reported first.
     await scheduler.sleep(0);
+    if (this.#driver !== null) await this.#driver.finish();
     run.record({ who: 'test', event: { kind: 'return' } });
     await this.#finish({ kind: 'return' });
   }

@@ -38,9 +38,13 @@ interface RunOwner extends Pick<WatchdogOptions, 'onHang' | 'onLongFaults'> {
 
 /** The time that the cluster gets after a fault to elect a leader, and that clients get to find it. */
 const electionMs = 1000;
+/** The clock of a variant differs from the start, for the work that earlier requests have left. */
+const variantAheadMs = 1001;
 
 export class RunState implements ServiceRun {
   readonly seed: string;
+  /** The seed for the random numbers of all programs but the test. */
+  readonly programSeed: string;
   readonly settings: Settings;
   readonly chooser: Chooser;
   readonly scheduler = new Scheduler();
@@ -62,7 +66,7 @@ export class RunState implements ServiceRun {
   readonly ended: Promise<Ending | null>;
   loggedRefusal: RunRecord['loggedRefusal'] = null;
   startMs = 0;
-  aheadMs = 0;
+  aheadMs: number;
   isSetUp = false;
   latestFault: FaultName | null = null;
   lackedRoles = false;
@@ -83,6 +87,10 @@ export class RunState implements ServiceRun {
     this.#options = options;
     this.#owner = owner;
     this.seed = plan.seed;
+    const variant =
+      typeof plan.experiment === 'object' ? plan.experiment.variant?.number : undefined;
+    this.programSeed = variant === undefined ? plan.seed : `${plan.seed}/${variant}`;
+    this.aheadMs = (variant ?? 0) * variantAheadMs;
     this.settings = settings;
     this.chooser = chooser;
     this.isExplained = options.detail !== undefined;
@@ -186,7 +194,7 @@ export class RunState implements ServiceRun {
     this.#owner.stopPrograms();
   }
 
-  toRecord(ending: Ending): RunRecord {
+  toRecord(ending: Ending): Omit<RunRecord, 'path'> {
     const { startMs, transactions, excuses, loggedRefusal, cluster } = this;
     const { points, durationsMs, injected } = this.visits;
     const hasFaults = this.settings.faults.length > 0;

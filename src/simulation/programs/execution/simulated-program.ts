@@ -94,6 +94,10 @@ export class SimulatedProgram implements Resident {
     });
   }
 
+  get sockets(): ProcessSockets | undefined {
+    return this.#process?.sockets;
+  }
+
   get hasListened(): boolean {
     return this.#host.hasListened;
   }
@@ -244,9 +248,10 @@ export class SimulatedProgram implements Resident {
   #launch(excuses: Excuses, loggedBugs: LoggedBugs, pid: number | undefined): Guest {
     const run = this.#run;
     const usesHostModules = typeof this.#program === 'function' && !this.#isService;
+    const seed = this.name === 'test' ? run.seed : run.programSeed;
     return launch(this.#program, {
       scheduler: run.scheduler,
-      random: seededRandom(`${run.seed}/program/${this.name}/${this.#starts}`),
+      random: seededRandom(`${seed}/program/${this.name}/${this.#starts}`),
       env: Object.assign(
         { DSYS_DIR: this.#machine.disk.directory },
         ...Array.from(run.settings.services.keys(), (name) => services[name].variables),
@@ -266,7 +271,8 @@ export class SimulatedProgram implements Resident {
         // Remember the logged error. If the program has caught it with `catch` and now exits, the log is the
         // only place where we can see why.
         if (isAfterFault) excuses.errors.add(bug);
-        loggedBugs.onLog(bug, isAfterFault);
+        // With `requests`, the data decides whether an error that the program survives has done harm.
+        loggedBugs.onLog(bug, isAfterFault && run.settings.requests === null);
       },
       onSchedule: (ms) => excuses.events.watch(ms),
       onUncaught: (error) => excuses.errors.add(error, true),

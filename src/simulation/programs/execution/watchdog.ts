@@ -29,6 +29,7 @@ export class Watchdog {
   #healthyMs = 0;
   #faultyMs = 0;
   #faultySteps = 0;
+  #ownWaits = 0;
   #steps: readonly Step[] = [];
 
   constructor(options: WatchdogOptions) {
@@ -46,6 +47,12 @@ export class Watchdog {
     this.#healthyMs = 0;
   }
 
+  /** Does not count the time of `work`, which must have a limit of its own. */
+  async without<Result>(work: () => Promise<Result>): Promise<Result> {
+    this.#ownWaits += 1;
+    return work().finally(() => this.#ownWaits--);
+  }
+
   onHeal(): void {
     this.#faultsUntilMs = Math.min(this.#faultsUntilMs, this.#options.scheduler.nowMs);
   }
@@ -61,6 +68,7 @@ export class Watchdog {
   /** Called as time passes. `isDeserted` is true if no program has anything left to wait for. */
   onTimePassed(ms: number, isDeserted: boolean): void {
     const { timeMs, onLongFaults, onHang } = this.#options;
+    if (this.#ownWaits > 0) return;
     if (this.#isFaulty) this.#faultyMs += ms;
     else this.#healthyMs += ms;
     if (isDeserted) onHang('waits for a promise that nothing in the simulation will settle');

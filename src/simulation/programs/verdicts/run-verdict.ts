@@ -108,9 +108,10 @@ function describeRefusal({ loggedRefusal }: RunRecord): string {
 /** The kinds of faults that the user asked for. By default, those that were possible in this run. */
 function requestedFaults(
   { plan, points }: RunRecord,
-  { faults, hasChosenFaults }: Settings,
+  { faults, hasChosenFaults, requests }: Settings,
   { verdict }: Conclusion,
 ): readonly FaultName[] {
+  if (requests !== null) return [];
   // Do not warn that no fault has taken effect if the run was not meant to have any, or has failed without.
   if (plan.seed === baselineSeed || (verdict === 'invalid' && plan.faults.length === 0)) return [];
   const possible = Object.values(points).flatMap(({ kinds }) => kinds);

@@ -1,7 +1,7 @@
 // The verdict on a whole search without a failure: it passes only if its runs have tested something.
 
 import { DsysError } from '../../../foundation/errors.ts';
-import { missedAllFaults } from '../../../verification/checkers/evidence.ts';
+import { missedAllFaults, noEvidence } from '../../../verification/checkers/evidence.ts';
 import type { Family } from '../../search/schedule.ts';
 import type { SearchResult } from '../../search/search.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
@@ -12,6 +12,19 @@ import { ExcuseCounts, formatExcuse } from './excuse-counts.ts';
 import type { RunVerdict } from './run-verdict.ts';
 
 export type Finding = SearchResult<FaultPlan, RunVerdict> & { readonly totals: Totals };
+
+export const emptyResult: SimulateResult = {
+  seeds: 0,
+  runs: 0,
+  undecided: 0,
+  excusedCrashes: 0,
+  mostCommonCause: null,
+  excused: [],
+  traceHash: '',
+  evidence: noEvidence,
+  coverage: { points: {}, isStillGrowing: false, pairs: 0, triedPairs: 0, seedsNeeded: 0 },
+  sometimes: {},
+};
 
 /** What the runs of all seeds have done together. */
 export class Totals {

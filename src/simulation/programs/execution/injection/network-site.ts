@@ -133,7 +133,7 @@ export class NetworkSite implements NetworkObserver {
         ...(isLocal ? [] : [...messageKinds, ...linkKinds]),
         ...(bytes > 1 ? ['slice' as const] : []),
       ],
-      site: { kind: 'send', bytes },
+      site: { kind: 'send', bytes, message, caller: hosts[0] },
       weight: message.confirmsCommit ? pointWeights.commit : 1,
     });
     const hit = (fault: CallFault): void => {

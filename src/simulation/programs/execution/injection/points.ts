@@ -3,6 +3,7 @@
 
 import { faultName } from '../../../../foundation/faults/kinds.ts';
 import type { CallFault } from '../../../../verification/faults/planned-fault.ts';
+import type { Message } from '../../../network/protocols/message.ts';
 import type { FaultName } from '../../types.ts';
 
 export interface InjectionPoint {
@@ -25,7 +26,13 @@ export interface InjectionPoint {
 /** The facts about one visit of an injection point that are needed to generate a fault for it. */
 export type Site =
   | { readonly kind: 'call'; readonly timeoutMs: number; readonly holdsLock: boolean }
-  | { readonly kind: 'send'; readonly bytes: number }
+  /** `caller` is the program that has opened the connection. */
+  | {
+      readonly kind: 'send';
+      readonly bytes: number;
+      readonly message: Message;
+      readonly caller: string;
+    }
   | {
       readonly kind:
         | 'timer'

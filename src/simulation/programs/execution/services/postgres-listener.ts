@@ -6,7 +6,11 @@ import tls from 'node:tls';
 import type { Guest } from '../../../guest/guest.ts';
 import type { Connection } from '../../../network/connection.ts';
 import type { Network } from '../../../network/network.ts';
-import { openingHeaderBytes, openingIn } from '../../../network/protocols/postgres-frames.ts';
+import {
+  openingHeaderBytes,
+  openingIn,
+  withLength,
+} from '../../../network/protocols/postgres-frames.ts';
 import { account } from '../../../postgres/variables.ts';
 import type { Sessions } from './postgres-sessions.ts';
 
@@ -96,10 +100,4 @@ function withMainDatabase(received: Buffer, mainDatabase: string): Buffer {
     .toString('utf8', 4, end)
     .replace(`database\0${account}\0`, () => `database\0${mainDatabase}\0`);
   return Buffer.concat([withLength(Buffer.from(body)), received.subarray(end)]);
-}
-
-function withLength(body: Buffer): Buffer {
-  const framed = Buffer.concat([Buffer.alloc(4), body]);
-  framed.writeInt32BE(framed.length);
-  return framed;
 }

@@ -70,7 +70,7 @@ export class Sessions {
   constructor(server: PostgresServer, run: ServiceRun) {
     this.#server = server;
     this.#run = run;
-    this.#random = seededRandom(`${run.seed}/postgres`);
+    this.#random = seededRandom(`${run.programSeed}/postgres`);
     this.#seed = this.#random.below(2 ** 32);
   }
 

@@ -9,6 +9,7 @@ import { expectAmong, wrongArgument } from '../../../../foundation/input/argumen
 import { PostgresServer } from '../../../postgres/server.ts';
 import type { Setup } from '../../../postgres/setup.ts';
 import { account, connectionVariables, port } from '../../../postgres/variables.ts';
+import { WriteLog } from '../../../postgres/write-log.ts';
 import { addDataFile } from '../../../search/fingerprints.ts';
 import { resolveGivenFile } from '../../given-file.ts';
 import { BackendSite } from '../injection/backend-site.ts';
@@ -31,13 +32,14 @@ export const postgres: Service = {
   title: 'PostgreSQL',
   url,
   variables: connectionVariables(url, host),
-  create(option, epochMs) {
+  create(option, epochMs, logsRows) {
     const setup = parseSetup(option);
     if (typeof setup === 'string') addDataFile(setup);
-    const server = new PostgresServer(setup, epochMs);
+    const server = new PostgresServer(setup, epochMs, logsRows);
     return {
       reset: () => server.reset(),
       close: () => server.close(),
+      createWriteLog: (run) => new WriteLog(server, run),
       createProgram(run) {
         const sessions = new Sessions(server, run);
         let readyMs = 0;

@@ -5,6 +5,7 @@ import type { Scheduler } from '../../../guest/scheduler.ts';
 import type { Network } from '../../../network/network.ts';
 import type { ObservedConnection } from '../../../network/observer.ts';
 import type { Message } from '../../../network/protocols/message.ts';
+import type { WriteLog } from '../../../postgres/write-log.ts';
 import type { LostWrites, Step, Transaction } from '../../../trace/steps.ts';
 import type { FaultName, World } from '../../types.ts';
 import type { FaultHistory } from '../excuses/fault-history.ts';
@@ -18,7 +19,7 @@ export interface Service {
   /** The environment variables in which programs that are files find the service. */
   readonly variables: Readonly<Record<string, string>>;
   /** Checks the service's option, which is neither false nor undefined. Starts nothing yet. */
-  create(option: unknown, epochMs: number): ServiceInstance;
+  create(option: unknown, epochMs: number, logsRows: boolean): ServiceInstance;
   /** Returns the fault that has made the service send this message as an error, or null if none has. */
   explainError(
     message: Message,
@@ -34,6 +35,8 @@ export interface ServiceInstance {
   /** Called before each run. */
   reset?(): Promise<void>;
   createProgram(run: ServiceRun): ServiceProgram;
+  /** Only for a service that was created with `logsRows`. */
+  createWriteLog?(run: ServiceRun): WriteLog;
   /** Called after the last run. */
   close?(): Promise<void>;
 }
@@ -41,6 +44,7 @@ export interface ServiceInstance {
 /** The parts of a run that a service can use. */
 export interface ServiceRun {
   readonly seed: string;
+  readonly programSeed: string;
   readonly scheduler: Scheduler;
   readonly network: Network;
   readonly settings: { readonly faults: readonly FaultName[] };

@@ -1,0 +1,163 @@
+// Takes the HTTP requests of a process off its sockets, so that dsys can send each one when and as often as
+// it wants, and choose the response that the process gets. It works on bytes, and so with every client.
+
+import type { Piece } from '../../foundation/faults/proxy/stream.ts';
+import { outside } from '../guest/guest.ts';
+import { type LazyLocation, originHere } from '../guest/origins.ts';
+import type { Address } from './address.ts';
+import { ConnectionEnd } from './connection-end.ts';
+import type { ProcessSockets } from './process-sockets.ts';
+import { httpHeadIn, type RequestHead } from './protocols/http.ts';
+import { type HttpMessage, HttpReader } from './protocols/http-reader.ts';
+import { beginsHello, decodeHello } from './protocols/tls.ts';
+
+/** `timeout` includes a response that has begun but does not end. */
+export type Reply = HttpMessage | 'broken' | 'timeout';
+
+export interface InterceptedRequest extends HttpMessage, Pick<RequestHead, 'method' | 'target'> {
+  readonly origin: LazyLocation | null;
+  /** Sends it on a new connection. */
+  send(timeoutMs: number): Promise<Reply>;
+  /** Gives the client its response. Without one, its connection is reset. */
+  respond(reply: Reply): void;
+}
+
+interface InterceptorOptions {
+  isWanted(head: RequestHead, host: string): boolean;
+  onRequest(request: InterceptedRequest): void;
+}
+
+interface Delivery {
+  readonly to: Address;
+  readonly method: string;
+  /** The client's part of the TLS handshake, if it has made one. */
+  readonly hello: Buffer | undefined;
+  readonly bytes: Buffer;
+}
+
+export const responseMiBMax = 64;
+const nothing = (): void => undefined;
+
+export function interceptRequests(
+  sockets: ProcessSockets,
+  { isWanted, onRequest }: InterceptorOptions,
+): void {
+  const hellos = new WeakMap<ConnectionEnd, Buffer>();
+  const substitutes = new WeakSet<ConnectionEnd>();
+  sockets.divert = (end, bytes) => {
+    if (beginsHello(bytes)) hellos.set(end, bytes);
+    const head = substitutes.has(end) ? null : httpHeadIn(bytes);
+    const to = end.link.remote;
+    const host = sockets.network.hostAt(to, sockets.host)?.name ?? '';
+    if (head === null || head.isUpgrade || !isWanted(head, host)) return end;
+    const { method, target } = head;
+    const origin = originHere();
+    const reader = createReader(sockets);
+    const substitute = createSubstitute(end, (piece) => {
+      const message = typeof piece === 'string' ? null : reader.push(piece);
+      if (message === null) return;
+      const delivery = { to, method, hello: hellos.get(end), bytes: message.bytes };
+      const send = (timeoutMs: number) => deliver(sockets, delivery, timeoutMs);
+      onRequest({
+        ...message,
+        method,
+        target,
+        origin,
+        send,
+        respond: (reply) => respond(substitute, reply),
+      });
+    });
+    substitutes.add(substitute);
+    sockets.close(end, 'close');
+    if (head.expectsContinue)
+      sockets.guest.after(0, () => substitute.write(Buffer.from('HTTP/1.1 100 Continue\r\n\r\n')));
+    return substitute;
+  };
+}
+
+/** An end that is not connected to the network, so that a crash of the server does not close it. */
+function createSubstitute({ link }: ConnectionEnd, onSend: (piece: Piece) => void): ConnectionEnd {
+  const end = new ConnectionEnd({
+    local: link.local,
+    remote: link.remote,
+    send: (piece) => outside(() => onSend(piece)),
+    beforeWrite: nothing,
+    sendLater: nothing,
+    onRead: nothing,
+    onEndSeen: nothing,
+    onKeepAliveSet: nothing,
+    onClosed: nothing,
+  });
+  end.setReading(true);
+  return end;
+}
+
+/** A substitute serves one request, so the client must not keep its connection. */
+function respond(end: ConnectionEnd, reply: Reply): void {
+  if (typeof reply === 'string') return end.reset();
+  const from = reply.bytes.indexOf(` ${reply.status}`) - 'HTTP/1.1'.length;
+  const until = reply.bytes.indexOf('\r\n\r\n', from);
+  const head = reply.bytes.toString('latin1', from, until).replaceAll(/\r\nconnection:.*/gi, '');
+  end.write(Buffer.from(`${head}\r\nConnection: close`, 'latin1'));
+  end.write(reply.bytes.subarray(until));
+  end.end();
+}
+
+function createReader(sockets: ProcessSockets, method?: string): HttpReader {
+  const reader = outside(() => new HttpReader(method));
+  sockets.cleanUps.set(reader, () => reader.close());
+  return reader;
+}
+
+async function deliver(
+  sockets: ProcessSockets,
+  delivery: Delivery,
+  timeoutMs: number,
+): Promise<Reply> {
+  const { scheduler } = sockets.guest;
+  const end = await new Promise<ConnectionEnd | string>((resolve) =>
+    sockets.connect(delivery.to, {}, resolve),
+  );
+  if (typeof end === 'string') return 'broken';
+  let cancel = nothing;
+  const reply = await new Promise<Reply>((resolve) => {
+    cancel = scheduler.after(timeoutMs, () => resolve('timeout'));
+    const proceed = createExchange(end, delivery, createReader(sockets, delivery.method));
+    end.onChange = () =>
+      scheduler.after(0, () => {
+        const result = end.isClosed ? null : proceed();
+        if (result !== null) resolve(result);
+      });
+    end.onChange();
+  });
+  cancel();
+  sockets.close(end, 'close');
+  return reply;
+}
+
+/** Returns a function that sends and reads as much as it can, and returns the reply once there is one. */
+function createExchange(
+  end: ConnectionEnd,
+  { hello, bytes }: Delivery,
+  reader: HttpReader,
+): () => Reply | null {
+  const writes = hello === undefined ? [bytes] : [hello, bytes];
+  for (const write of writes) end.link.beforeWrite(write);
+  let unsent: Buffer | string = Buffer.concat(writes);
+  let awaitsHello = hello !== undefined;
+  return () => {
+    if (typeof unsent !== 'string') unsent = end.send(unsent);
+    for (let read = end.read(); read !== null; read = end.read()) {
+      if (typeof read === 'string') {
+        end.link.onEndSeen(read);
+        return reader.push(null) ?? 'broken';
+      }
+      const greeting = awaitsHello ? decodeHello(read) : 'invalid';
+      awaitsHello = false;
+      const response = reader.push(typeof greeting === 'string' ? read : greeting.rest);
+      if (response !== null) return response;
+      if (end.arrivedBytes > responseMiBMax << 20) return 'timeout';
+    }
+    return null;
+  };
+}

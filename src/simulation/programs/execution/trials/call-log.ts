@@ -1,0 +1,115 @@
+// The chooser of a trial. It lists the calls that the programs make, and injects the plan's fault. Visits
+// count from the beginning of an attempt, so the fault cannot hit an earlier request, and can be repeated.
+
+import type { CallFault } from '../../../../verification/faults/planned-fault.ts';
+import { changesDisk } from '../../../files/operation.ts';
+import { findsNothing, type Message } from '../../../network/protocols/message.ts';
+import { roleOf, type Step } from '../../../trace/steps.ts';
+import type { Chooser } from '../contract.ts';
+import type { Visit } from '../injection/points.ts';
+import type { Call, Place } from './observations.ts';
+
+const shapeLengthMax = 1000;
+const values = /'[^']*'|\/\*.*?\*\/|[\w-]*\d[\w-]*/g;
+
+export class CallLog implements Chooser {
+  readonly calls: Call[] = [];
+  readonly otherEffects: string[] = [];
+  readonly crashed: string[] = [];
+  /** The programs that have connected to PostgreSQL. */
+  readonly databaseClients = new Set<string>();
+  /** Null while nothing is recorded. */
+  phase: Call['phase'] | null = null;
+  readonly #occurrences = new Map<string, number>();
+  readonly #unanswered = new Map<string, Call>();
+  #armed: { readonly fault: CallFault; readonly onHit: () => void } | null = null;
+
+  get isArmed(): boolean {
+    return this.#armed !== null;
+  }
+
+  /** Resolves when the fault is injected. */
+  arm(fault: CallFault): Promise<void> {
+    this.#occurrences.clear();
+    return new Promise((onHit) => {
+      this.#armed = { fault, onHit };
+    });
+  }
+
+  disarm(): void {
+    this.#armed = null;
+  }
+
+  faultsAt({ point: { name: point, site } }: Visit): readonly CallFault[] {
+    if (this.phase === null || site.kind !== 'send' || site.caller === 'test') return [];
+    const occurrence = (this.#occurrences.get(point) ?? 0) + 1;
+    this.#occurrences.set(point, occurrence);
+    this.#add(site.caller, site.message, { point, occurrence });
+    const { fault, onHit } = this.#armed ?? {};
+    if (fault?.trigger.point !== point || fault.trigger.occurrence !== occurrence) return [];
+    this.disarm();
+    onHit?.();
+    return [fault];
+  }
+
+  onStep(step: Step): void {
+    const { who, event } = step;
+    if (event.kind === 'message' && event.message.connection !== undefined)
+      this.databaseClients.add(who);
+    if (this.phase === null) return;
+    if (event.kind === 'restart' && !this.crashed.includes(who)) this.crashed.push(who);
+    const effect = this.phase === 'idle' ? null : this.#nameOtherEffect(step);
+    if (effect !== null && !this.otherEffects.includes(effect)) this.otherEffects.push(effect);
+  }
+
+  onBehavior(): void {}
+
+  #add(caller: string, message: Message, place: Place): void {
+    const {
+      role,
+      name,
+      text,
+      sql,
+      route,
+      peer,
+      isRead,
+      connection = `${caller} ${peer}`,
+    } = message;
+    const key = `${connection} ${text}`;
+    if (role === 'response') {
+      const call = this.#unanswered.get(key);
+      this.#unanswered.delete(key);
+      if (call !== undefined && findsNothing(message)) call.shape += ' finds nothing';
+      if (call !== undefined && (sql === undefined ? !isRead : message.confirmsCommit))
+        call.confirmation = place;
+    } else if (peer !== caller && this.phase !== null) {
+      const shape = `${caller} ${(sql ?? route ?? text).slice(0, shapeLengthMax).replaceAll(values, '?')}`;
+      const call = {
+        phase: this.phase,
+        name,
+        shape,
+        connection,
+        isRead,
+        request: place,
+        confirmation: null,
+      };
+      this.calls.push(call);
+      this.#unanswered.set(key, call);
+    }
+  }
+
+  #nameOtherEffect({ who, event }: Step): string | null {
+    if (event.kind === 'file') return changesDisk(event.operation.method) ? 'files' : null;
+    if (event.kind === 'call') return roleOf(event) === 'write' ? 'the dsys cluster' : null;
+    if (event.kind === 'network-failure' && event.failure.during === 'lookup')
+      return `calls to the unknown host ${event.failure.peer}`;
+    if (event.kind !== 'message' || event.message.isRead) return null;
+    const { role, peer, connection, isWebSocket } = event.message;
+    if (isWebSocket) return 'WebSocket messages';
+    const [, host] = /^(.+):\d+$/.exec(peer) ?? [];
+    if (who === 'test' || role === 'request' || connection !== undefined || host === undefined)
+      return null;
+    if (host === 'redis') return 'Redis';
+    return this.databaseClients.has(host) ? null : `messages to ${host}`;
+  }
+}

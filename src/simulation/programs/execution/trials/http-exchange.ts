@@ -1,0 +1,113 @@
+// Names the requests of a happy path, and decides whether their responses report a success.
+
+import { createHash } from 'node:crypto';
+import { DsysError } from '../../../../foundation/errors.ts';
+import { shortened } from '../../../../timeline/program-events.ts';
+import { splitIntoLeaves } from '../../../../verification/effects/leaves.ts';
+import type { InterceptedRequest, Reply } from '../../../network/interceptor.ts';
+import { decodeBody } from '../../../network/protocols/http-reader.ts';
+import type { RequestsOptions } from '../../types.ts';
+import type { Attempt, Outcome, PathRequest } from './observations.ts';
+
+type Request = Pick<InterceptedRequest, 'method' | 'target'> & Partial<InterceptedRequest>;
+
+const idSegment = /(?<=\/)(\d+|(?=[^/]*\d)[^/]{8,}|(?=[^/]*[A-Z]{2})[^/]{16,})(?=\/|$)/g;
+const firstField = /(?:^\s*|\b(?:mutation|query)\b[^{]*)\{\s*(?:\w+\s*:\s*)?(\w+)/;
+const excerptLengthMax = 70;
+const leavesMax = 200;
+
+export function describeRequest(request: Request, id: string): PathRequest {
+  const { method, target, bytes = '', headers } = request;
+  const path = target.replace(/\?.*/, '');
+  const field = graphqlFieldOf(request);
+  const format = (shown: string) => [method, shown, field].filter(Boolean).join(' ');
+  return {
+    id,
+    method,
+    line: format(path),
+    name: format(path.replaceAll(idSegment, '*')),
+    hash: createHash('sha256').update(target).update(bytes).digest('hex'),
+    hasIdempotencyKey: headers?.has('idempotency-key') === true,
+    batch: -1,
+    outcome: null,
+    writes: [],
+  };
+}
+
+/** In a pattern, an asterisk stands for one segment. Without a GraphQL field, it matches all fields. */
+export function matchesAny(patterns: readonly string[], { line }: PathRequest): boolean {
+  const words = line.split(' ').map((word) => word.split('/'));
+  return patterns.some((pattern) =>
+    pattern.split(' ').every((word, at) => {
+      const parts = word.split('/');
+      return (
+        parts.length === words[at]?.length &&
+        parts.every((part, i) => part === '*' || part === words[at]?.[i])
+      );
+    }),
+  );
+}
+
+export function describeReply(
+  request: Request,
+  reply: Reply,
+  { isSuccess }: RequestsOptions,
+): Outcome {
+  if (typeof reply === 'string') return { status: reply, isSuccess: false, excerpt: '' };
+  const { status, headers } = reply;
+  const body = decodeBody(reply);
+  const text = (status < 400 && headers.get('location')) || body.slice(0, 10 * excerptLengthMax);
+  const excerpt = shortened(
+    text.replaceAll(/(<[^>]*>|[\s\p{Cc}])+/gu, ' ').trim(),
+    excerptLengthMax,
+  );
+  if (isSuccess !== undefined)
+    return { status, excerpt, isSuccess: ask(isSuccess, { status, body }) };
+  const hasErrors =
+    graphqlFieldOf(request) !== null &&
+    parseObjects(body).some(({ errors }) => Object(errors).length > 0);
+  return { status, excerpt, isSuccess: status < 400 && !hasErrors };
+}
+
+export function leavesOfReply(reply: Reply): Attempt['leaves'] {
+  if (typeof reply === 'string') return {};
+  const leaves = splitIntoLeaves(decodeBody(reply)).slice(0, leavesMax);
+  return Object.fromEntries([
+    ['location', reply.headers.get('location') ?? ''],
+    ...leaves.map(([path, value]) => [path, value.slice(0, excerptLengthMax)]),
+  ]);
+}
+
+function ask(
+  isSuccess: NonNullable<RequestsOptions['isSuccess']>,
+  response: { status: number; body: string },
+): boolean {
+  try {
+    const result: unknown = isSuccess(response);
+    if (typeof Object(result).then === 'function') throw new TypeError('it returns a promise');
+    return Boolean(result);
+  } catch (cause) {
+    throw new DsysError({
+      code: 'invalid-argument',
+      message: `requests.isSuccess failed for a response with status ${response.status}: ${Object(cause).message}`,
+      hint: 'return true or false for every response; its body is a string, and may be empty or not JSON',
+      cause,
+    });
+  }
+}
+
+/** Returns null unless the request is GraphQL, and an empty name if it has no readable query. */
+function graphqlFieldOf({ target, body }: Request): string | null {
+  const [{ query } = {}] = body?.includes('"query"') ? parseObjects(String(body)) : [];
+  const [, field] = (typeof query === 'string' && firstField.exec(query)) || [];
+  return field ?? (/\/graphql\b/.test(target) ? '' : null);
+}
+
+/** GraphQL sends one object, or a list of them for a batch. */
+function parseObjects(text: string): readonly Record<string, unknown>[] {
+  try {
+    return [JSON.parse(text)].flat().map(Object);
+  } catch {
+    return [];
+  }
+}

@@ -1,0 +1,89 @@
+// What a run of the option `requests` has observed. It is plain data, because workers send it.
+
+import type { TimedWrite } from '../../../postgres/decoding.ts';
+import type { CatalogTable } from '../../../postgres/write-log.ts';
+
+export interface PathObservations {
+  readonly requests: readonly PathRequest[];
+  /** Null unless the run has reached its trial. */
+  readonly trial: TrialObservations | null;
+  /** Null unless the run is a survey that has reached its end. */
+  readonly idle: IdleObservations | null;
+}
+
+export interface PathRequest {
+  /** Empty for a request that must not be disturbed. */
+  readonly id: string;
+  readonly method: string;
+  /** The method, the path, and for GraphQL the first field. */
+  readonly line: string;
+  /** The same, with an asterisk for each id. */
+  readonly name: string;
+  /** A hash of its bytes. */
+  readonly hash: string;
+  readonly hasIdempotencyKey: boolean;
+  /** Requests that the path sends at once have the same number. */
+  batch: number;
+  /** Null if the request is that of the trial, or if the path has not waited for it. */
+  outcome: Outcome | null;
+  /** In a survey: what its batch has written. Except for a GET, only the first write of each kind. */
+  writes: readonly TimedWrite[];
+}
+
+export interface Outcome {
+  readonly status: number | 'broken' | 'timeout';
+  readonly isSuccess: boolean;
+  /** The beginning of the body, or the target of a redirect. */
+  readonly excerpt: string;
+}
+
+export interface Attempt extends Outcome {
+  readonly leaves: Readonly<Record<string, string>>;
+  /** These are times of steps. */
+  readonly sentMs: number;
+  readonly endedMs: number;
+}
+
+export interface TrialObservations {
+  /** The line of the test that sends the request, in an explained run. */
+  readonly location: string | null;
+  readonly beganMs: number;
+  readonly attempts: Attempt[];
+  /** Null if the run has ended earlier. Their times count from `beganMs`. */
+  writes: readonly TimedWrite[] | null;
+  calls: readonly Call[];
+  /** Kinds of effects that are not in `writes`, such as `Redis`. */
+  readonly otherEffects: string[];
+  /** A connection that a request has left in a transaction. */
+  openTransaction: string | null;
+  readonly crashed: string[];
+  /** True if the path has been given a response. */
+  hasResumed: boolean;
+}
+
+export interface IdleObservations {
+  readonly writes: readonly TimedWrite[];
+  /** The shapes of the calls. */
+  readonly shapes: readonly string[];
+  readonly catalog: readonly CatalogTable[];
+}
+
+/** A visit of an injection point, counted from the beginning of the trial. */
+export interface Place {
+  readonly point: string;
+  readonly occurrence: number;
+}
+
+/** A statement or another message that a program has sent to a server. */
+export interface Call {
+  /** While the first request waits for its response, in the `settleMs` after that, or later. */
+  readonly phase: 'request' | 'settling' | 'idle';
+  readonly name: string;
+  /** Its text without values, and whether it has found anything. */
+  shape: string;
+  readonly connection: string;
+  readonly isRead: boolean;
+  readonly request: Place;
+  /** Its response, if that confirms a lasting effect. */
+  confirmation: Place | null;
+}

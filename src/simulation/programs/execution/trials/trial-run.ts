@@ -1,0 +1,186 @@
+// Sends the requests of one trial, and observes what follows. A trial lasts twice `settleMs` even without a
+// retry, so that periodic work has happened equally often in the runs that are compared.
+//
+//   request ──── settleMs ────► retry, if it has failed ──── settleMs ────► read the writes
+
+import type { CallFault } from '../../../../verification/faults/planned-fault.ts';
+import type { InterceptedRequest, Reply } from '../../../network/interceptor.ts';
+import type { WriteLog } from '../../../postgres/write-log.ts';
+import type { Trial } from '../../../search/trial.ts';
+import type { RequestsSettings } from '../../requests/options.ts';
+import type { RunState } from '../run-state.ts';
+import type { Controls } from '../world.ts';
+import type { CallLog } from './call-log.ts';
+import { describeReply, leavesOfReply } from './http-exchange.ts';
+import type { Attempt, TrialObservations } from './observations.ts';
+
+export interface TrialContext {
+  readonly run: RunState;
+  readonly controls: Controls;
+  readonly options: RequestsSettings;
+  readonly callLog: CallLog;
+  readonly writeLog: WriteLog;
+}
+
+export const pauseMs = 2000;
+/** The time between repeated faults. It is too short for a pool to close its idle connections. */
+const repeatMs = 400;
+
+export class TrialRun {
+  readonly observations: TrialObservations;
+  readonly #context: TrialContext;
+  readonly #trial: Trial;
+  #usableReply: Reply | null = null;
+
+  constructor(context: TrialContext, trial: Trial, request: InterceptedRequest) {
+    const { otherEffects, crashed } = context.callLog;
+    this.#context = context;
+    this.#trial = trial;
+    this.observations = {
+      location: request.origin?.() ?? null,
+      beganMs: this.#nowMs,
+      attempts: [],
+      writes: null,
+      calls: [],
+      otherEffects,
+      openTransaction: null,
+      crashed,
+      hasResumed: false,
+    };
+  }
+
+  /** Returns a reply with which the path can go on, if there is one. */
+  async run(requests: readonly InterceptedRequest[]): Promise<Reply | null> {
+    const { run, callLog, writeLog, options } = this.#context;
+    const { kind, variant, restarts = [] } = this.#trial;
+    const { settleMs } = options;
+    const beganWallMs = run.wallMs();
+    const [fault] = run.plan.faults as readonly CallFault[];
+    await writeLog.begin();
+    if (variant !== undefined) await this.#vary(variant);
+    await restartPrograms(this.#context, restarts);
+    callLog.phase = 'request';
+    if (kind === 'race') await this.#race(requests, fault);
+    else if (kind === 'serial') await this.#sendInOrder(requests);
+    else await this.#sendWithFault(requests[0] as InterceptedRequest, fault as CallFault);
+    await run.scheduler.sleep(Math.max(settleMs, pauseMs));
+    callLog.phase = 'idle';
+    await restartPrograms(this.#context, restarts);
+    await run.scheduler.sleep(Math.max(1, this.observations.beganMs + 2 * settleMs - this.#nowMs));
+    callLog.phase = null;
+    const writes = await writeLog.read(this.#trial.name);
+    this.observations.writes = writes.map((write) => ({
+      ...write,
+      atMs: write.atMs - beganWallMs,
+    }));
+    if (kind === 'serial' && variant === undefined) this.observations.calls = callLog.calls;
+    return this.#usableReply;
+  }
+
+  get #nowMs(): number {
+    const { scheduler, startMs } = this.#context.run;
+    return scheduler.nowMs - startMs;
+  }
+
+  async #vary({ number, delayMs }: NonNullable<Trial['variant']>): Promise<void> {
+    const { run, writeLog, options } = this.#context;
+    await writeLog.shiftSequences();
+    await run.scheduler.sleep(delayMs);
+    // A service may store how long something has taken.
+    for (const name of Object.keys(run.settings.programs))
+      run.network.inject([name, name], { delayMs: number }, 2 * options.settleMs);
+  }
+
+  async #sendInOrder(requests: readonly InterceptedRequest[]): Promise<void> {
+    for (const [at, request] of requests.entries()) {
+      if (at > 0) await this.#context.run.scheduler.sleep(this.#trial.gapMs);
+      this.observations.attempts.push(await this.#send(request));
+    }
+  }
+
+  async #race(
+    [first, ...others]: readonly InterceptedRequest[],
+    hold: CallFault | undefined,
+  ): Promise<void> {
+    const isHeld = hold && this.#context.callLog.arm(hold);
+    const held = this.#send(first as InterceptedRequest);
+    await Promise.race([held, isHeld]);
+    this.observations.attempts.push(
+      ...(await Promise.all([held, ...others.map((each) => this.#send(each))])),
+    );
+  }
+
+  async #sendWithFault(request: InterceptedRequest, fault: CallFault): Promise<void> {
+    const { run, callLog } = this.#context;
+    const { attempts } = this.observations;
+    const { times = 1, gapMs } = this.#trial;
+    do {
+      void callLog.arm(fault);
+      const attempt = await this.#send(request);
+      attempts.push(attempt);
+      if (attempt.isSuccess || attempt.status === 'timeout') return;
+      await run.scheduler.sleep(repeatMs);
+    } while (attempts.length < times && !callLog.isArmed && callLog.crashed.length === 0);
+    callLog.disarm();
+    await run.scheduler.sleep(Math.max(0, gapMs - repeatMs));
+    await untilServersListen(run);
+    attempts.push(await this.#send(request));
+  }
+
+  async #send(request: InterceptedRequest): Promise<Attempt> {
+    const { run, callLog, options } = this.#context;
+    const { expected } = this.#trial;
+    const sentMs = this.#nowMs;
+    const reply = await request.send(run.settings.timeMs);
+    callLog.phase = 'settling';
+    const outcome = describeReply(request, reply, options);
+    const leaves = leavesOfReply(reply);
+    const isUsable =
+      outcome.isSuccess &&
+      outcome.status === expected?.status &&
+      Object.entries(expected.leaves).every(([path, value]) => leaves[path] === value);
+    if (isUsable) this.#usableReply = reply;
+    void this.#watchTransactions(sentMs + run.startMs, run.scheduler.nowMs);
+    return { ...outcome, leaves, sentMs, endedMs: this.#nowMs };
+  }
+
+  /**
+   * Looks for a transaction that began during a request, and that its program never ends. A pool may close
+   * such a connection after a few seconds, but until then other requests would use it.
+   */
+  async #watchTransactions(sentMs: number, endedMs: number): Promise<void> {
+    const { run, options } = this.#context;
+    const isLeftOpen = ({
+      transactionSinceMs: sinceMs,
+    }: {
+      readonly transactionSinceMs: number | null;
+    }) => sinceMs !== null && sinceMs >= sentMs && sinceMs <= endedMs;
+    await run.scheduler.sleep(pauseMs);
+    const open = run.network
+      .connectionsOf('postgres')
+      .filter((each) => !each.ends.requests.isOver && isLeftOpen(each));
+    await run.scheduler.sleep(Math.max(0, options.settleMs - pauseMs));
+    const left = open.find((each) => isLeftOpen(each) && run.history.faultThatBroke(each) === null);
+    this.observations.openTransaction ??= left?.name ?? null;
+  }
+}
+
+export async function restartPrograms(
+  { run, controls }: TrialContext,
+  names: readonly string[],
+): Promise<void> {
+  if (names.length === 0) return;
+  for (const name of names) await controls.crash(name);
+  await untilServersListen(run);
+  await run.scheduler.sleep(pauseMs);
+}
+
+/** The watchdog is off during a trial, so this wait has its own timeout. */
+async function untilServersListen(run: RunState): Promise<void> {
+  const cancel = run.scheduler.after(run.settings.timeMs, () => {
+    const { program, what } = run.recovery.describeMissing() ?? {};
+    run.end({ kind: 'no-recovery', message: `${program} ${what}` });
+  });
+  await run.recovery.untilAllListen('test');
+  cancel();
+}

@@ -1,0 +1,97 @@
+// The summary of a search of `requests`: a line for each request, and what was not compared.
+
+import { groupBy } from '../../../verification/effects/changes.ts';
+import type { RequestResult } from '../types.ts';
+import { formatFinding } from './findings.ts';
+import { outOfTime, type RequestSearch } from './requests.ts';
+
+const reasons = {
+  elsewhere: "not in PostgreSQL's log",
+  ignored: 'in requests.ignore',
+  unstable: 'present in only some runs without faults (is settleMs too short?)',
+  background: 'rows that background work changes',
+  read: 'rows that a GET changes too',
+  refusal: 'rows that a refused request changes too',
+  volatile: 'generated values, except whether they are set',
+};
+const lineLengthMax = 78;
+const nameLengthMax = 44;
+
+export function formatSummary({ rows, causes, masks }: RequestSearch): readonly string[] {
+  const messages = causes.map(({ first }) => formatFinding(first));
+  const width = Math.min(nameLengthMax, Math.max(...rows.map(({ request }) => request.length)));
+  // A path that polls or loops has many equal rows.
+  const table = [...groupBy(rows, (row) => JSON.stringify(row)).values()].flatMap((equal) => {
+    const [row] = equal as [RequestResult];
+    const mark = row.failures.length > 0 ? '✖' : row.skipped === null && row.left === 0 ? '✔' : '-';
+    const times = equal.length > 1 ? ` (${equal.length} times)` : '';
+    return [
+      `  ${mark} ${row.request.padEnd(width)}  ${formatTried(row, messages)}${times}`,
+      ...row.notes.map((note) => `      ${note}`),
+    ];
+  });
+  const places = groupBy(masks, ([, reason]) => reason);
+  const uncompared = Object.entries(reasons).flatMap(([reason, text]) => {
+    const names = places.get(reason)?.map(([name]) => name) ?? [];
+    return names.length === 0 ? [] : wrap(`  ${text}: ${joinPlaces(names)}`, '    ');
+  });
+  return [
+    ...table,
+    ...(uncompared.length > 0 ? ['Not compared:', ...uncompared] : []),
+    ...formatRest(rows),
+  ];
+}
+
+export function count(number: number, word: string): string {
+  return `${number} ${word}${number === 1 ? '' : 's'}`;
+}
+
+export function wrap(text: string, indent: string): readonly string[] {
+  const at = text.length <= lineLengthMax ? -1 : text.lastIndexOf(' ', lineLengthMax);
+  return at <= indent.length
+    ? [text]
+    : [text.slice(0, at), ...wrap(indent + text.slice(at + 1), indent)];
+}
+
+function formatTried(
+  { skipped, races, faults, left, failures }: RequestResult,
+  messages: readonly string[],
+): string {
+  if (skipped !== null) return `skipped: ${skipped}`;
+  const tried = [
+    count(races, 'race'),
+    faults > 0 && count(faults, 'fault'),
+    left > 0 && `${left} left`,
+  ];
+  const numbers = [...messages.keys()]
+    .filter((at) => failures.includes(messages[at] as string))
+    .map((at) => at + 1);
+  return (
+    tried.filter(Boolean).join(', ') + (numbers.length > 0 ? `: see ${numbers.join(', ')}` : '')
+  );
+}
+
+/** Names each table once, as in `orders.{id, created_at}`. */
+function joinPlaces(names: readonly string[]): string {
+  const tables = groupBy(names.toSorted(), (name) => name.replace(/(?<=\.)[^.]+$/, ''));
+  const parts = Array.from(tables, ([table, all]) =>
+    all.length === 1
+      ? all[0]
+      : `${table}{${all.map((name) => name.slice(table.length)).join(', ')}}`,
+  );
+  return parts.join(', ');
+}
+
+function formatRest(rows: readonly RequestResult[]): readonly string[] {
+  const runs = rows.reduce((sum, { left }) => sum + left, 0);
+  const requests = rows.filter(({ skipped }) => skipped === outOfTime).length;
+  const parts = [
+    runs > 0 && count(runs, 'run'),
+    requests > 0 && count(requests, 'untested request'),
+  ];
+  if (runs + requests === 0) return [];
+  return wrap(
+    `budgetMs ended the search with ${parts.filter(Boolean).join(' and ')} left. Raise it, or pass workers: 'auto'.`,
+    '',
+  );
+}

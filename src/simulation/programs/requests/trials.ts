@@ -1,0 +1,102 @@
+// Lists the races and faults for one target, from the calls that its requests cause without faults.
+
+import { groupBy } from '../../../verification/effects/changes.ts';
+import type { CallFault } from '../../../verification/faults/planned-fault.ts';
+import type { Call, Place } from '../execution/trials/observations.ts';
+import type { References, TrialPlan, TrialResult } from './references.ts';
+import { raceSizeMax } from './survey.ts';
+
+/** This is more than the ten connections that most pools have, so a leak empties the pool. */
+const repeatedFaults = 12;
+const holdMsMin = 700;
+const outageMs = 10;
+const preliminary = /^(BEGIN|SAVEPOINT|RELEASE|ROLLBACK|DISCARD|LISTEN|UNLISTEN)$/;
+
+/** The requests at once, and each of them held before each of its writes. */
+export async function listRaces(references: References): Promise<readonly TrialPlan[]> {
+  const { requests } = references.target;
+  // Equal requests get one id, so that their orders are not tried separately.
+  const ids = requests.map((one) => requests.find(({ hash }) => hash === one.hash)?.id ?? one.id);
+  const all = requests.length === 1 ? references.twice.order : ids.slice(0, raceSizeMax);
+  const firsts = [...new Set(all)];
+  const alone = await Promise.all(firsts.map((id) => references.run({ order: [id] })));
+  const durationsMs = alone.flatMap(({ attempts }) =>
+    attempts.map(({ sentMs, endedMs }) => endedMs - sentMs),
+  );
+  const holdMs = Math.max(holdMsMin, ...durationsMs.map((ms) => all.length * ms));
+  const held = firsts.flatMap((id, at) => {
+    const order = [id, ...all.toSpliced(all.indexOf(id), 1)];
+    const writes = selectCalls(references, alone[at] as TrialResult).filter(isWriteOfRequest);
+    const holds = writes.map(({ request }) =>
+      createFault(request, { kind: 'connection', how: 'delay' }, holdMs),
+    );
+    return holds.map((hold) => references.createPlan({ kind: 'race', order }, [hold]));
+  });
+  return [references.createPlan({ kind: 'race', order: all }), ...held];
+}
+
+/** A reset at each call and each confirmation, a crash between lasting effects, and one reset repeatedly. */
+export async function listFaults(references: References): Promise<readonly TrialPlan[]> {
+  const { once, survey } = references;
+  const calls = selectCalls(references, await references.run(once));
+  const reset = (place: Place) =>
+    createFault(place, { kind: 'connection', how: 'reset', afterBytes: 0 }, outageMs);
+  const plan = (fault: CallFault, times = 1) =>
+    references.createPlan({ ...once, kind: 'fault', times }, [fault]);
+  const writes = calls.filter(isWrite);
+  const resets = calls.flatMap(({ request, confirmation }) => [request, confirmation ?? []].flat());
+  const crashes = writes.filter((_, at) => writes[at - 1]?.confirmation);
+  const repeated = new Set(
+    [calls.find(isWriteOfRequest) ?? [], calls.findLast(isWriteOfRequest) ?? []].flat(),
+  );
+  const allows = (kind: 'reset' | 'crash') => survey.settings.faults.includes(kind);
+  return [
+    ...(allows('reset') ? resets.map((place) => plan(reset(place))) : []),
+    ...(allows('crash')
+      ? crashes.map(({ request }) => plan(createFault(request, { kind: 'crash' }, outageMs)))
+      : []),
+    ...(allows('reset')
+      ? Array.from(repeated, ({ request }) => plan(reset(request), repeatedFaults))
+      : []),
+  ];
+}
+
+/**
+ * Returns the calls that a request causes: all until its response, and later ones that idle programs do not
+ * make. Of the calls of a loop, only the first two and the last are kept.
+ */
+export function selectCalls({ survey }: References, { calls }: TrialResult): readonly Call[] {
+  const idle = calls.filter(({ phase }) => phase === 'idle').map(({ shape }) => shape);
+  const routine = new Set([...survey.idle.shapes, ...idle]);
+  const working = new Set<string>();
+  const caused = calls.filter(({ phase, name, shape, connection }) => {
+    if (name === 'COMMIT') return working.delete(connection) || phase === 'request';
+    const isCaused = phase === 'request' || !routine.has(shape);
+    if (isCaused) working.add(connection);
+    return isCaused;
+  });
+  // A COMMIT repeats an earlier one only if it follows the same statement.
+  const keys = new Map(
+    caused.map((call, at) => [
+      call,
+      call.name === 'COMMIT' ? `${caused[at - 1]?.shape};` : call.shape,
+    ]),
+  );
+  const loops = groupBy(caused, (call) => String(keys.get(call)));
+  const kept = new Set(
+    [...loops.values()].flatMap((loop) => [...loop.slice(0, 2), ...loop.slice(-1)]),
+  );
+  return caused.filter((call) => kept.has(call));
+}
+
+function isWrite({ isRead, name }: Call): boolean {
+  return !isRead && !preliminary.test(name);
+}
+
+function isWriteOfRequest(call: Call): boolean {
+  return call.phase === 'request' && isWrite(call);
+}
+
+function createFault(place: Place, effect: CallFault['effect'], durationMs: number): CallFault {
+  return { trigger: { kind: 'call', ...place, when: 'before' }, effect, durationMs };
+}

@@ -1,0 +1,35 @@
+// What a run of the option `requests` does with one request of the happy path, or with several that the path
+// sends at once. Replay files contain this, so its field names are fixed.
+
+/** A survey disturbs nothing. It records what each request writes, and what the programs write when idle. */
+export type Experiment = 'survey' | Trial;
+
+export interface Trial {
+  /**
+   * `serial` sends the requests one after the other. `race` sends the others while the plan's fault holds the
+   * first, or all at once if there is no fault. `fault` sends one request, and retries it if it fails.
+   */
+  readonly kind: 'serial' | 'race' | 'fault';
+  /** The name of the request, or of several that are joined by ` + `. */
+  readonly name: string;
+  /** The id of the request at which the path is interrupted, such as `POST 3` for its third POST. */
+  readonly at: string;
+  /** The ids of the requests to send. */
+  readonly order: readonly string[];
+  /** The time between serial requests, and before a retry. */
+  readonly gapMs: number;
+  /** How many attempts get the fault. Default: 1. */
+  readonly times?: number;
+  /** Sends the requests later, with other random numbers, sequence values and latencies. */
+  readonly variant?: { readonly number: number; readonly delayMs: number };
+  /** Programs that are restarted before the requests and after them. */
+  readonly restarts?: readonly string[];
+  /** The path goes on only if a response is like this. Otherwise the run ends with the trial. */
+  readonly expected?: ExpectedResponse | undefined;
+}
+
+export interface ExpectedResponse {
+  readonly status: number;
+  /** Values of the body, by their paths. */
+  readonly leaves: Readonly<Record<string, string>>;
+}

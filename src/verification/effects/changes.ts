@@ -1,0 +1,111 @@
+// The effect of a request on stored data: the rows that it has inserted and deleted, and the cells that it
+// has changed. An effect depends only on the data before and after, not on the writes in between.
+
+/** The text of each column that is not null. Numbers stay text, so they are exact. */
+export type Row = Readonly<Record<string, string>>;
+
+/** A committed write. If both rows are null, the table was truncated. */
+export interface Write {
+  readonly table: string;
+  /** Empty if the table has no primary key. */
+  readonly keyColumns: readonly string[];
+  readonly before: Row | null;
+  readonly after: Row | null;
+}
+
+export interface Change {
+  readonly kind: 'insert' | 'update' | 'delete';
+  readonly table: string;
+  /** The column of an update. */
+  readonly column?: string;
+  /** Identifies the row of an update or a delete. Empty for an insert, and if all rows were deleted. */
+  readonly key: Row;
+  readonly values: Row;
+}
+
+/** A version of a row, with how many more of it there are than before. */
+interface Surplus {
+  readonly row: Row;
+  count: number;
+}
+
+export function netChanges(writes: readonly Write[]): readonly Change[] {
+  return [...groupBy(writes, ({ table }) => table).values()].flatMap((all) => {
+    const { table, keyColumns } = all[0] as Write;
+    const truncatedAt = all.findLastIndex(({ before, after }) => before === null && after === null);
+    const keyOf = (row: Row): Row => (keyColumns.length === 0 ? row : pick(row, keyColumns));
+    const versions = countVersions(all.slice(truncatedAt + 1));
+    const rows = groupBy(versions, ({ row }) => JSON.stringify(keyOf(row)));
+    return [
+      ...(truncatedAt < 0 ? [] : [{ kind: 'delete', table, key: {}, values: {} } as const]),
+      ...[...rows.values()].flatMap((ofRow) => changesOfRow(table, ofRow, keyOf)),
+    ];
+  });
+}
+
+function countVersions(writes: readonly Write[]): readonly Surplus[] {
+  const versions = new Map<string, Surplus>();
+  const add = (row: Row, count: number): void => {
+    const text = JSON.stringify(row);
+    versions.set(text, { row, count: count + (versions.get(text)?.count ?? 0) });
+  };
+  for (const { before, after } of writes) {
+    if (before !== null) add(before, -1);
+    if (after !== null) add(after, 1);
+  }
+  return [...versions.values()].filter(({ count }) => count !== 0);
+}
+
+function changesOfRow(
+  table: string,
+  versions: readonly Surplus[],
+  keyOf: (row: Row) => Row,
+): readonly Change[] {
+  const before = versions.find(({ count }) => count < 0)?.row;
+  const after = versions.findLast(({ count }) => count > 0)?.row;
+  if (before !== undefined && after !== undefined)
+    return Object.keys({ ...before, ...after })
+      .filter((column) => before[column] !== after[column])
+      .map((column) => ({
+        kind: 'update',
+        table,
+        column,
+        key: keyOf(before),
+        values: pick(after, [column]),
+      }));
+  return versions.flatMap(({ row, count }) =>
+    Array<Change>(Math.abs(count)).fill(
+      count > 0
+        ? { kind: 'insert', table, key: {}, values: row }
+        : { kind: 'delete', table, key: keyOf(row), values: {} },
+    ),
+  );
+}
+
+function pick(row: Row, columns: readonly string[]): Row {
+  return Object.fromEntries(Object.entries(row).filter(([column]) => columns.includes(column)));
+}
+
+/** The table, or for an update the table and the column, as `requests.ignore` names them. */
+export function placeOf({ table, column }: Pick<Change, 'table' | 'column'>): string {
+  return column === undefined ? table : `${table}.${column}`;
+}
+
+/** Changes with the same subject differ only in their rows and values. */
+export function subjectOf(change: Change): string {
+  return `${change.kind} ${placeOf(change)}`;
+}
+
+export function groupBy<Item>(
+  items: Iterable<Item>,
+  keyOf: (item: Item) => string,
+): Map<string, Item[]> {
+  const groups = new Map<string, Item[]>();
+  for (const item of items) {
+    const key = keyOf(item);
+    const group = groups.get(key) ?? [];
+    groups.set(key, group);
+    group.push(item);
+  }
+  return groups;
+}

@@ -1,0 +1,184 @@
+// Compares the effect of a disturbed request with the effect that it has without faults. Two correct runs
+// still differ in ids, times and background work, so further runs without faults show what to leave out.
+//
+//   what those runs show                        what is then compared
+//   a value differs in a variant                whether it is null, and whether it has changed
+//   a value or a row exists in only one run     nothing of that column, or of such rows
+//   a change also happens without the request   in that table or column, only the request's own rows
+
+import { type Change, groupBy, placeOf, subjectOf } from './changes.ts';
+import { splitIntoLeaves } from './leaves.ts';
+
+export type MaskReason = 'ignored' | 'volatile' | 'unstable' | 'background' | 'read' | 'refusal';
+
+/** Changes that happen although the request has no effect. */
+export interface Noise {
+  readonly reason: MaskReason;
+  readonly changes: readonly Change[];
+}
+
+export interface ReferenceRuns {
+  readonly effect: readonly Change[];
+  /** The effects of the same requests at a later time, with other random numbers and sequence values. */
+  readonly variants: readonly (readonly Change[])[];
+  readonly noise: readonly Noise[];
+  /** Tables, and columns as `table.column`. */
+  readonly ignore: readonly string[];
+}
+
+export interface Cell {
+  readonly column: string;
+  /** The column, followed by the path within its value. */
+  readonly name: string;
+  readonly isKey: boolean;
+  /** Null if it is volatile. */
+  readonly value: string | null;
+}
+
+/** A change with only the cells that are compared. */
+export interface MaskedChange extends Change {
+  readonly cells: readonly Cell[];
+}
+
+export interface Comparison {
+  readonly equal: readonly MaskedChange[];
+  readonly missing: readonly MaskedChange[];
+  readonly extra: readonly MaskedChange[];
+}
+
+export class Reference {
+  /** The tables and columns of the effect that are not compared, or only in part. */
+  readonly masks = new Map<string, MaskReason>();
+  readonly #ignored: ReadonlySet<string>;
+  readonly #noisySubjects = new Map<string, MaskReason>();
+  /** Subjects, and columns of subjects. */
+  readonly #unstable = new Set<string>();
+  readonly #volatile = new Set<string>();
+  readonly #ownRows: ReadonlySet<string>;
+  readonly #expected: readonly MaskedChange[];
+
+  constructor({ effect, variants, noise, ignore }: ReferenceRuns) {
+    this.#ignored = new Set(ignore);
+    for (const { reason, changes } of noise.toReversed())
+      for (const change of changes) this.#noisySubjects.set(subjectOf(change), reason);
+    const wanted = effect.filter((change) => !this.#isIgnored(change));
+    // Remove the noise first, or its values would make a column of the request volatile. Inserted rows are
+    // identified by their other values, so their noise is recognized only afterwards.
+    const likelyOwn = this.#withoutNoise(wanted, noise);
+    for (const variant of variants) this.#learn(likelyOwn, variant);
+    const own = this.#withoutNoise(likelyOwn, noise);
+    this.#ownRows = new Set(own.map((change) => this.#identify(change)));
+    this.#expected = this.#select(own);
+    for (const place of ignore) this.masks.set(place, 'ignored');
+  }
+
+  compare(effect: readonly Change[]): Comparison {
+    const unmatched = groupBy(this.#expected, fingerprint);
+    const equal: MaskedChange[] = [];
+    const extra: MaskedChange[] = [];
+    for (const change of this.#select(effect))
+      (unmatched.get(fingerprint(change))?.pop() ? equal : extra).push(change);
+    return { equal, missing: [...unmatched.values()].flat(), extra };
+  }
+
+  #withoutNoise(changes: readonly Change[], noise: readonly Noise[]): readonly Change[] {
+    const rows = new Set(
+      noise.flatMap((each) => each.changes.map((change) => this.#identify(change))),
+    );
+    for (const change of changes) {
+      const reason = this.#noisySubjects.get(subjectOf(change));
+      if (reason !== undefined) this.masks.set(placeOf(change), reason);
+    }
+    return changes.filter((change) => !rows.has(this.#identify(change)));
+  }
+
+  #learn(effect: readonly Change[], variant: readonly Change[]): void {
+    const others = groupBy(variant, subjectOf);
+    const ours = groupBy(effect, subjectOf);
+    for (const [subject, [example]] of new Map([...others, ...ours])) {
+      const one = ours.get(subject) ?? [];
+      const other = others.get(subject) ?? [];
+      const isNoisy = this.#noisySubjects.has(subject);
+      if (example === undefined || this.#isIgnored(example) || (isNoisy && one.length === 0))
+        continue;
+      if (isNoisy ? other.length > 0 : other.length === one.length)
+        this.#learnCells(example, one, other);
+      else {
+        this.#unstable.add(subject);
+        this.masks.set(placeOf(example), 'unstable');
+      }
+    }
+  }
+
+  #learnCells(example: Change, one: readonly Change[], other: readonly Change[]): void {
+    const subject = subjectOf(example);
+    const ours = groupBy(one.flatMap(cellsOf), ({ name }) => name);
+    const theirs = groupBy(other.flatMap(cellsOf), ({ name }) => name);
+    for (const [name, cells] of new Map([...theirs, ...ours])) {
+      const { column, isKey } = cells[0] as Cell;
+      const place = placeOf({ table: example.table, column });
+      const values = new Set(theirs.get(name)?.map(({ value }) => value));
+      if (!ours.has(name) || !theirs.has(name)) {
+        this.#unstable.add(`${subject} ${column}`);
+        this.masks.set(place, 'unstable');
+      } else if (cells.some(({ value }) => !values.has(value))) {
+        this.#volatile.add(`${subject} ${name}`);
+        if (!isKey && !this.masks.has(place)) this.masks.set(place, 'volatile');
+      }
+    }
+  }
+
+  #select(changes: readonly Change[]): readonly MaskedChange[] {
+    return changes
+      .filter((change) => !this.#isIgnored(change) && !this.#unstable.has(subjectOf(change)))
+      .filter(
+        (change) =>
+          !this.#noisySubjects.has(subjectOf(change)) || this.#ownRows.has(this.#identify(change)),
+      )
+      .map((change) => this.#mask(change));
+  }
+
+  #mask(change: Change): MaskedChange {
+    const subject = subjectOf(change);
+    const { table } = change;
+    const cells = cellsOf(change)
+      .filter(
+        ({ column }) =>
+          !this.#isIgnored({ table, column }) && !this.#unstable.has(`${subject} ${column}`),
+      )
+      .map((cell) =>
+        this.#volatile.has(`${subject} ${cell.name}`) ? { ...cell, value: null } : cell,
+      );
+    return { ...change, cells };
+  }
+
+  #identify(change: Change): string {
+    if (change.kind === 'insert') return fingerprint(this.#mask(change));
+    return JSON.stringify([subjectOf(change), change.key]);
+  }
+
+  #isIgnored(place: Pick<Change, 'table' | 'column'>): boolean {
+    return this.#ignored.has(place.table) || this.#ignored.has(placeOf(place));
+  }
+}
+
+export function differencesIn({ missing, extra }: Comparison): readonly MaskedChange[] {
+  return [...missing, ...extra];
+}
+
+function cellsOf({ key, values }: Change): readonly Cell[] {
+  return [key, values].flatMap((row, at) =>
+    Object.entries(row).flatMap(([column, text]) =>
+      splitIntoLeaves(text).map(([path, value]) => ({
+        column,
+        name: column + path,
+        isKey: at === 0,
+        value,
+      })),
+    ),
+  );
+}
+
+function fingerprint(change: MaskedChange): string {
+  return JSON.stringify([subjectOf(change), change.cells.map(({ name, value }) => [name, value])]);
+}

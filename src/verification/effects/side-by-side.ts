@@ -1,0 +1,108 @@
+// Formats a comparison as a table: the changes without faults on the left, and those of the run on the right.
+
+import { shortened } from '../../timeline/program-events.ts';
+import { groupBy, subjectOf } from './changes.ts';
+import { type Cell, type Comparison, differencesIn, type MaskedChange } from './reference.ts';
+
+type Pair = readonly [expected: MaskedChange | undefined, actual: MaskedChange | undefined];
+
+const signs = { insert: '+', update: '~', delete: '-' };
+const equalRowsMax = 3;
+const differentRowsMax = 8;
+const sideLength = 30;
+const valueLengthMax = 24;
+
+export function formatSideBySide(comparison: Comparison, heading: string): readonly string[] {
+  const { equal } = comparison;
+  const different = pairDifferences(comparison);
+  const pairs = [
+    ...equal.slice(0, equalRowsMax).map((change): Pair => [change, change]),
+    ...different.slice(0, differentRowsMax),
+  ];
+  const rows = [
+    ['', heading, 'in this run'],
+    ...pairs.map(([left, right]) => [
+      `${left === right ? ' ' : '✖'} ${(left ?? right)?.table}`,
+      formatChange(left, right),
+      formatChange(right, left),
+    ]),
+  ];
+  const widths = [0, 1].map((at) => Math.max(...rows.map((row) => row[at]?.length ?? 0)));
+  const more = [
+    ...(equal.length > equalRowsMax ? [`${equal.length - equalRowsMax} more equal`] : []),
+    ...(different.length > differentRowsMax
+      ? [`${different.length - differentRowsMax} more different`]
+      : []),
+  ];
+  return [
+    ...rows.map((row) => row.map((text, at) => text.padEnd(widths[at] ?? 0)).join('  ')),
+    ...(more.length > 0 ? [`  … ${more.join(', ')}`] : []),
+  ].map((line) => line.replaceAll(/\p{Cc}/gu, ' '));
+}
+
+/** Puts changes of the same row next to each other, and inserted rows of the same table. */
+export function pairDifferences(comparison: Comparison): readonly Pair[] {
+  const rowOf = (change: MaskedChange) => JSON.stringify([subjectOf(change), change.key]);
+  const missing = groupBy(comparison.missing, rowOf);
+  const extra = groupBy(comparison.extra, rowOf);
+  return [...new Set(differencesIn(comparison).map(rowOf))].flatMap((row) => {
+    const left = missing.get(row) ?? [];
+    const right = extra.get(row) ?? [];
+    return Array.from(
+      { length: Math.max(left.length, right.length) },
+      (_, at): Pair => [left[at], right[at]],
+    );
+  });
+}
+
+/** The cells of `one` that `other` lacks, or has with another value. */
+export function differentCells(one: MaskedChange, other: MaskedChange): readonly Cell[] {
+  const values = new Map(other.cells.map(({ name, value }) => [name, value]));
+  return one.cells.filter(({ name, value }) => values.get(name) !== value);
+}
+
+function formatChange(change: MaskedChange | undefined, other = change): string {
+  if (change === undefined || other === undefined) return 'nothing';
+  const sign = signs[change.kind];
+  const key = fit(
+    Object.entries(change.key).map(
+      ([name, value]) => `${name} ${formatValue(shortened(value, 9))}`,
+    ),
+  );
+  if (change.kind === 'delete') return `${sign} ${key || 'all rows'}`;
+  const names = new Set(change.cells.map(({ name }) => name));
+  const different = [
+    ...differentCells(change, other).map((cell) => formatCell(cell, other)),
+    ...other.cells.filter(({ name }) => !names.has(name)).map(({ name }) => `${name} null`),
+  ];
+  const stable = change.cells.filter(({ isKey, value }) => !isKey && value !== null);
+  const cells = fit(
+    different.length > 0 ? different : stable.map((cell) => formatCell(cell, other)),
+  );
+  if (change.column === undefined) return `${sign} ${cells || 'a row'}`;
+  const state = Object.hasOwn(change.values, change.column) ? 'changed' : 'null';
+  return `${sign} ${key}: ${cells || `${change.column} ${state}`}`;
+}
+
+/** A long value is shown from where it differs. */
+function formatCell({ name, value }: Cell, other: MaskedChange): string {
+  if (value === null) return `${name} set`;
+  const theirs = other.cells.find((cell) => cell.name === name)?.value ?? value;
+  let common = 0;
+  while (theirs !== value && theirs[common] === value[common]) common += 1;
+  const rest = common < valueLengthMax - 2 ? value : `…${value.slice(common - 4)}`;
+  return `${name} ${formatValue(shortened(rest, valueLengthMax))}`;
+}
+
+function formatValue(value: string): string {
+  return /^(-?[\d.]+|true|false|\[\]|\{\})$/.test(value) ? value : `'${value}'`;
+}
+
+function fit([first = '', ...others]: readonly string[]): string {
+  let text = first;
+  for (const part of others) {
+    if (text.length + part.length > sideLength - 4) return `${text}, …`;
+    text += `, ${part}`;
+  }
+  return text;
+}
