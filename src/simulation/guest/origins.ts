@@ -4,7 +4,7 @@
 import { createHook, executionAsyncResource } from 'node:async_hooks';
 import { currentGuest, type Guest } from './guest.ts';
 import { Sources } from './source-lines.ts';
-import { traceHere, usersLocationIn } from './source-locations.ts';
+import { outermostLocationIn, traceHere, usersLocationIn } from './source-locations.ts';
 
 /** Computes a source location on demand, because formatting a stack trace is slow and few steps are shown. */
 export type LazyLocation = () => string | null;
@@ -69,6 +69,16 @@ export function originHere(clue?: CallClue): LazyLocation | null {
   const calls = [...pending.values()];
   if ('sql' in clue) return () => ownLocationOf(here) ?? locationOfSql(here, calls, clue.sql);
   return () => ownLocationOf(here) ?? locationOf(callOf(calls, clue.method) ?? here);
+}
+
+/** Like `originHere`, but skips the user's helper functions. */
+export function outermostOriginHere(): LazyLocation | null {
+  if (pendingHere() === undefined) return null;
+  let origin = capture();
+  return () => {
+    while (ownLocationOf(origin) === null && origin.parent !== undefined) origin = origin.parent;
+    return outermostLocationIn(origin.trace.stack ?? '');
+  };
 }
 
 function callOf(calls: readonly Origin[], method: string): Origin | undefined {

@@ -79,6 +79,12 @@ export function usersLocationIn(stack: string, which: 'any' | 'innermost'): stri
   return frame === undefined ? null : locationOf(frame);
 }
 
+/** Returns the user's outermost call, which is a line of the test even if that calls a helper. */
+export function outermostLocationIn(stack: string): string | null {
+  const frame = allFramesIn(stack).findLast(isUsers);
+  return frame === undefined ? null : locationOf(frame);
+}
+
 const usersFramesMax = 4;
 /** A cache by the text of the stack trace. A program has only a few different ones. */
 const usersStacks = new Map<string, readonly string[]>();

@@ -3,7 +3,7 @@
 
 import type { Piece } from '../../foundation/faults/proxy/stream.ts';
 import { outside } from '../guest/guest.ts';
-import { type LazyLocation, originHere } from '../guest/origins.ts';
+import { type LazyLocation, outermostOriginHere } from '../guest/origins.ts';
 import type { Address } from './address.ts';
 import { ConnectionEnd } from './connection-end.ts';
 import type { ProcessSockets } from './process-sockets.ts';
@@ -51,7 +51,7 @@ export function interceptRequests(
     const host = sockets.network.hostAt(to, sockets.host)?.name ?? '';
     if (head === null || head.isUpgrade || !isWanted(head, host)) return end;
     const { method, target } = head;
-    const origin = originHere();
+    const origin = outermostOriginHere();
     const reader = createReader(sockets);
     const substitute = createSubstitute(end, (piece) => {
       const message = typeof piece === 'string' ? null : reader.push(piece);

@@ -81,7 +81,8 @@ function formatChange(change: MaskedChange | undefined, other = change): string 
   );
   if (change.column === undefined) return `${sign} ${cells || 'a row'}`;
   const state = Object.hasOwn(change.values, change.column) ? 'changed' : 'null';
-  return `${sign} ${key}: ${cells || `${change.column} ${state}`}`;
+  const text = cells || `${change.column} ${state}`;
+  return key.length + text.length < sideLength ? `${sign} ${key}: ${text}` : `${sign} ${text}`;
 }
 
 /** A long value is shown from where it differs. */

@@ -98,7 +98,8 @@ async function checkFault(references: References, result: TrialResult): Promise<
   const [incomplete, wrong] = isRetried
     ? (['half-done', 'leftover'] as const)
     : (['lost', 'wrong'] as const);
-  return findDifference(match.comparison.extra.length === 0 ? incomplete : wrong, result, match);
+  const { missing, extra } = match.comparison;
+  return findDifference(missing.length > extra.length ? incomplete : wrong, result, match);
 }
 
 /** After a repeated fault, any number of attempts may have taken effect. */

@@ -142,8 +142,16 @@ function hasCause(finding: Finding, { first, requests }: Cause, name: string): b
   const pointOf = ({ plan }: Finding) =>
     plan.faults.map(({ trigger }) => Object(trigger).point).join();
   const known = tablesOf(first);
-  if (finding.kind !== first.kind || ![...tablesOf(finding)].every((table) => known.has(table)))
+  if (
+    familyOf(finding) !== familyOf(first) ||
+    ![...tablesOf(finding)].every((table) => known.has(table))
+  )
     return false;
   if (finding.kind === 'error') return finding.detail === first.detail;
   return requests.has(name) || (pointOf(finding) !== '' && pointOf(finding) === pointOf(first));
+}
+
+/** Whether the client notices a fault does not change why the data is wrong. */
+function familyOf({ kind }: Finding): Finding['kind'] {
+  return kind === 'lost' ? 'half-done' : kind === 'wrong' ? 'leftover' : kind;
 }
