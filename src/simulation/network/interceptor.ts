@@ -94,7 +94,10 @@ function createSubstitute({ link }: ConnectionEnd, onSend: (piece: Piece) => voi
 
 /** A substitute serves one request, so the client must not keep its connection. */
 function respond(end: ConnectionEnd, reply: Reply): void {
-  if (typeof reply === 'string') return end.reset();
+  if (typeof reply === 'string') {
+    end.reset();
+    return;
+  }
   const from = reply.bytes.indexOf(` ${reply.status}`) - 'HTTP/1.1'.length;
   const until = reply.bytes.indexOf('\r\n\r\n', from);
   const head = reply.bytes.toString('latin1', from, until).replaceAll(/\r\nconnection:.*/gi, '');

@@ -1,6 +1,6 @@
 // Parses the lines of PostgreSQL's output plugin test_decoding, such as
 //
-//   table public.stock: UPDATE: old-key: id[integer]:1 note[text]:'it''s' new-tuple: id[integer]:1 note[text]:null
+//   table public.stock: UPDATE: old-key: note[text]:'it''s' new-tuple: note[text]:null
 
 import type { Row, Write } from '../../verification/effects/changes.ts';
 
@@ -20,7 +20,7 @@ const token = new RegExp(
   'gy',
 );
 
-/** `tables` has the tables by their quoted names. Writes to others are left out, because they were dropped. */
+/** `tables` has the tables by their quoted names. Writes to dropped tables are left out. */
 export function parseDecodedLines(
   lines: readonly string[],
   tables: ReadonlyMap<string, Table>,

@@ -13,9 +13,10 @@ import { Backend, type Turn, type TurnResult } from './backend.ts';
 import { findInstallation } from './installation.ts';
 import { PrivateDirectory } from './private-directory.ts';
 import { processorSecondsMax, type Refusal } from './refusals.ts';
-import { runSetup, type Setup } from './setup.ts';
+import { runInEachDatabase, runSetup, type Setup } from './setup.ts';
 import { Supervisor } from './supervisor.ts';
 import { account, port } from './variables.ts';
+import { openLog } from './write-log.ts';
 
 const socketName = `.s.PGSQL.${port}`;
 const folder = 'src/simulation/postgres';
@@ -171,7 +172,9 @@ export class PostgresServer {
     await supervisor.start('setup');
     directory.linkSocket(socketName);
     const { socketDirectory } = directory;
-    const mainDatabase = await runSetup(this.#setup, { psql, directory: socketDirectory });
+    const target = { psql, directory: socketDirectory };
+    const mainDatabase = await runSetup(this.#setup, target);
+    if (this.#logsRows) await runInEachDatabase(openLog, target);
     await supervisor.stop('shutDown');
     return { supervisor, mainDatabase, socketPath: join(socketDirectory, socketName) };
   }

@@ -35,6 +35,20 @@ export async function runSetup(setup: Setup | null, target: Target): Promise<str
   return database;
 }
 
+export async function runInEachDatabase(
+  statements: readonly string[],
+  target: Target,
+): Promise<void> {
+  const sql =
+    'SELECT to_json(ARRAY(SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate))';
+  for (const name of JSON.parse(await query(target, sql))) {
+    const commands = statements.map((statement) => `--command=${statement}`);
+    const args = [`--dbname=postgres:///${encodeURIComponent(name)}`, ...commands];
+    const { log, hasFailed } = await psql(target, { args });
+    if (hasFailed) throw setupFailed(log, "check that PostgreSQL's contrib modules are installed");
+  }
+}
+
 /** Returns the name of the main database. */
 async function runFile(path: string, target: Target): Promise<string> {
   const { isDump, ...script } = await planSqlFile(path);

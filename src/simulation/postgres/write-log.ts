@@ -5,9 +5,9 @@
 import { DsysError } from '../../foundation/errors.ts';
 import type { Scheduler } from '../guest/scheduler.ts';
 import { FieldReader, FrameReader, withLength } from '../network/protocols/postgres-frames.ts';
-import { firstPid } from './backend.ts';
+import { firstPid, type Turn, type TurnResult } from './backend.ts';
 import { parseDecodedLines, type Table, type TimedWrite } from './decoding.ts';
-import type { PostgresServer } from './server.ts';
+import type { Refusal } from './refusals.ts';
 import { account } from './variables.ts';
 
 export interface CatalogTable {
@@ -15,6 +15,11 @@ export interface CatalogTable {
   readonly columns: readonly string[];
   /** False for an unlogged table, whose writes cannot be read. */
   readonly isLogged: boolean;
+}
+
+interface Server {
+  readonly mainDatabase: string;
+  takeTurn(pid: number, seed: number, turn: Turn): Promise<TurnResult | Refusal>;
 }
 
 type Rows = readonly (readonly string[])[];
@@ -64,27 +69,32 @@ const sql = {
   tables: `SELECT c.oid::regclass, ${shownName}, to_json(ARRAY(${columns}
     AND attnum IN (SELECT unnest(indkey) FROM pg_index WHERE indrelid = c.oid AND indisprimary)))
     FROM pg_class c WHERE ${userTables}`,
-  catalog: `SELECT ${shownName}, to_json(ARRAY(${columns})), relpersistence FROM pg_class c WHERE ${userTables}`,
-  shiftSequences: `SELECT setval(seqrelid, shifted::bigint) FROM pg_sequence JOIN pg_class c ON c.oid = seqrelid,
+  catalog: `SELECT ${shownName}, to_json(ARRAY(${columns})), relpersistence
+    FROM pg_class c WHERE ${userTables}`,
+  shiftSequences: `SELECT setval(seqrelid, shifted::bigint)
+    FROM pg_sequence JOIN pg_class c ON c.oid = seqrelid,
     LATERAL (SELECT coalesce(pg_sequence_last_value(seqrelid), seqstart) + 1001.0 * seqincrement) s (shifted)
     WHERE CASE WHEN relpersistence <> 't' THEN shifted BETWEEN seqmin AND seqmax END`,
 };
 
+/** Runs after the setup, because a slot cannot be created while a program keeps a transaction open. */
+export const openLog = [sql.logOldRows, sql.createSlot];
+
 export class WriteLog {
-  readonly #server: PostgresServer;
+  readonly #server: Server;
   readonly #run: { readonly scheduler: Scheduler; wallMs(): number };
   #databases: readonly string[] = [];
   /** These process ids are above those of the programs' sessions. */
   #lastPid = 2 * firstPid;
 
-  constructor(server: PostgresServer, run: { readonly scheduler: Scheduler; wallMs(): number }) {
+  constructor(server: Server, run: { readonly scheduler: Scheduler; wallMs(): number }) {
     this.#server = server;
     this.#run = run;
   }
 
   /** Discards the writes so far, and prepares the databases and tables that are new. */
   async begin(): Promise<void> {
-    const statements = [sql.databases, sql.logOldRows, sql.createSlot, sql.flush, sql.skip];
+    const statements = [sql.databases, ...openLog, sql.flush, sql.skip];
     const [names = []] = await this.#query(account, statements);
     this.#databases = names.flat();
     for (const name of this.#databases) if (name !== account) await this.#query(name, statements);
@@ -185,7 +195,7 @@ function parseResults(output: Buffer): readonly Rows[] {
 function tooManyWrites(cause: string): DsysError {
   return new DsysError({
     code: 'invalid-argument',
-    message: `${cause} changes more than ${writesMax.toLocaleString('en')} rows, which is the limit of requests`,
+    message: `${cause} changes more than ${writesMax.toLocaleString('en')} rows, which is the limit`,
     hint: 'test with less data, list the request in requests.except, or lower requests.settleMs',
   });
 }
@@ -194,8 +204,6 @@ function unreadable(why: string): DsysError {
   return new DsysError({
     code: 'not-simulated',
     message: `dsys cannot read what the requests have written: ${why}`,
-    hint: why.includes('test_decoding')
-      ? "install PostgreSQL's contrib modules"
-      : 'create databases and tables in the setup of postgres, and test with less data',
+    hint: 'create databases and tables in the setup of postgres, and test with less data',
   });
 }

@@ -64,7 +64,7 @@ export function differentCells(one: MaskedChange, other: MaskedChange): readonly
 function formatChange(change: MaskedChange | undefined, other = change): string {
   if (change === undefined || other === undefined) return 'nothing';
   const sign = signs[change.kind];
-  const key = fit(
+  const key = joinShort(
     Object.entries(change.key).map(
       ([name, value]) => `${name} ${formatValue(shortened(value, 9))}`,
     ),
@@ -76,7 +76,7 @@ function formatChange(change: MaskedChange | undefined, other = change): string 
     ...other.cells.filter(({ name }) => !names.has(name)).map(({ name }) => `${name} null`),
   ];
   const stable = change.cells.filter(({ isKey, value }) => !isKey && value !== null);
-  const cells = fit(
+  const cells = joinShort(
     different.length > 0 ? different : stable.map((cell) => formatCell(cell, other)),
   );
   if (change.column === undefined) return `${sign} ${cells || 'a row'}`;
@@ -99,7 +99,7 @@ function formatValue(value: string): string {
   return /^(-?[\d.]+|true|false|\[\]|\{\})$/.test(value) ? value : `'${value}'`;
 }
 
-function fit([first = '', ...others]: readonly string[]): string {
+function joinShort([first = '', ...others]: readonly string[]): string {
   let text = first;
   for (const part of others) {
     if (text.length + part.length > sideLength - 4) return `${text}, …`;

@@ -180,11 +180,8 @@ class Execution implements Controls {
       await program.returned;
     }
     run.isSetUp = true;
-    const startPrograms = (): void => {
-      for (const program of this.#programs.values()) program.start();
-    };
-    if (this.#driver === null) startPrograms();
-    else await this.#driver.prepare(startPrograms);
+    for (const program of this.#programs.values()) program.start();
+    if (this.#driver !== null) await this.#driver.awaitServers();
     this.#test.start();
     this.#driver?.attach(this.#test.sockets as ProcessSockets);
     await this.#test.returned;

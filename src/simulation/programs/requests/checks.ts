@@ -2,15 +2,8 @@
 
 import { matchesAny } from '../execution/trials/http-exchange.ts';
 import type { Attempt } from '../execution/trials/observations.ts';
-import type { Finding } from './findings.ts';
-import {
-  distanceOf,
-  effectOf,
-  type Match,
-  type References,
-  type Serial,
-  type TrialResult,
-} from './references.ts';
+import type { Finding, Match, Serial } from './findings.ts';
+import { distanceOf, effectOf, type References, type TrialResult } from './references.ts';
 import { formatOutcome, isServerFailure } from './survey.ts';
 
 /** A note is reported, but does not fail the test. */
@@ -124,7 +117,7 @@ async function repeats(references: References): Promise<boolean> {
   return (await references.run(references.twice)).attempts.every(({ isSuccess }) => isSuccess);
 }
 
-/** The path may rely on a literal id, a short-lived token or a single attempt, which is not the service's fault. */
+/** The path may rely on a literal id, a short-lived token or a single attempt. That is not a bug. */
 async function checkRestOfPath(
   references: References,
   result: TrialResult,

@@ -75,7 +75,7 @@ function withResponse(step: Step, { attempts }: TrialObservations): Step {
   return { ...step, event: { ...event, message: { ...message, result: formatOutcome(attempt) } } };
 }
 
-/** Keeps the test's requests, the faults, the writes of the requests, and what concerns the tables that differ. */
+/** Keeps the requests and their writes, the faults, and what concerns the tables that differ. */
 function selectSteps(
   steps: readonly Step[],
   { kind, match }: Finding,

@@ -1,11 +1,10 @@
 // The kinds of failures that `requests` finds, with their sentences, and which of them have one cause.
 
 import { placeOf } from '../../../verification/effects/changes.ts';
-import { differencesIn } from '../../../verification/effects/reference.ts';
+import { type Comparison, differencesIn } from '../../../verification/effects/reference.ts';
 import { differentCells, pairDifferences } from '../../../verification/effects/side-by-side.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
 import type { Trial } from '../../search/trial.ts';
-import type { Match } from './references.ts';
 
 const kinds = {
   race: {
@@ -58,6 +57,14 @@ const kinds = {
     fix: "create its tables in the setup of postgres, or pass exceptFaults: ['crash']",
   },
 };
+
+/** Requests that are sent one after the other, without faults. */
+export type Serial = Pick<Trial, 'order'> & Partial<Pick<Trial, 'gapMs' | 'restarts' | 'variant'>>;
+
+export interface Match {
+  readonly serial: Serial;
+  readonly comparison: Comparison;
+}
 
 export interface Finding {
   readonly kind: keyof typeof kinds;

@@ -20,6 +20,7 @@ import type { Attempt, TrialObservations } from '../execution/trials/observation
 import { pauseMs } from '../execution/trials/trial-run.ts';
 import type { ProgramRunResult } from '../run-plan.ts';
 import { summarize } from '../verdicts/failure-error.ts';
+import type { Match, Serial } from './findings.ts';
 import { formatOutcome, provesNothing, type Runner, type Survey, type Target } from './survey.ts';
 
 export type TrialPlan = FaultPlan & { readonly experiment: Trial };
@@ -29,14 +30,6 @@ export interface TrialResult extends TrialObservations {
   readonly excuses: ProgramRunResult['excuses'];
   /** Why the run has failed, during the trial or in the rest of the path. */
   readonly failure: string | null;
-}
-
-/** Requests that are sent one after the other, without faults. */
-export type Serial = Pick<Trial, 'order'> & Partial<Pick<Trial, 'gapMs' | 'restarts' | 'variant'>>;
-
-export interface Match {
-  readonly serial: Serial;
-  readonly comparison: Comparison;
 }
 
 /** A random value from a small range can be the same in one variant by chance. */
@@ -162,7 +155,7 @@ export class References {
     });
   }
 
-  /** Returns the first of the serials that has this effect, or else the closest. Null if one of them fails. */
+  /** Returns the first serial that has this effect, or else the closest. Null if one of them fails. */
   async match(effect: readonly Change[], serials: readonly Serial[]): Promise<Match | null> {
     const matches: Match[] = [];
     for (const variants of [1, variantsMax])

@@ -155,7 +155,7 @@ export class RequestSearch {
     );
   }
 
-  /** Trials run as far ahead as there are workers. They are checked in order, so the report is always the same. */
+  /** Workers run ahead, but trials are checked in order, so the report is always the same. */
   async #runTrials(references: References, row: Row, plans: readonly TrialPlan[]): Promise<void> {
     const unstarted = [...plans];
     const running: Promise<TrialResult>[] = [];

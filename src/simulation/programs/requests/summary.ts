@@ -89,9 +89,10 @@ function formatRest(rows: readonly RequestResult[]): readonly string[] {
     runs > 0 && count(runs, 'run'),
     requests > 0 && count(requests, 'untested request'),
   ];
-  if (runs + requests === 0) return [];
+  const rest = parts.filter(Boolean).join(' and ');
+  if (rest === '') return [];
   return wrap(
-    `budgetMs ended the search with ${parts.filter(Boolean).join(' and ')} left. Raise it, or pass workers: 'auto'.`,
+    `budgetMs ended the search with ${rest} left. Raise it, or pass workers: 'auto'.`,
     '',
   );
 }

@@ -89,7 +89,7 @@ function ask(
   } catch (cause) {
     throw new DsysError({
       code: 'invalid-argument',
-      message: `requests.isSuccess failed for a response with status ${response.status}: ${Object(cause).message}`,
+      message: `requests.isSuccess failed for status ${response.status}: ${Object(cause).message}`,
       hint: 'return true or false for every response; its body is a string, and may be empty or not JSON',
       cause,
     });

@@ -48,11 +48,8 @@ export class PathDriver {
   }
 
   /** A happy path does not wait for its servers, so it begins only when they are ready. */
-  async prepare(startPrograms: () => void): Promise<void> {
-    const { run, controls, writeLog } = this.#context;
-    // The log cannot be opened later if a program always keeps a transaction open.
-    await writeLog.begin();
-    startPrograms();
+  async awaitServers(): Promise<void> {
+    const { run, controls } = this.#context;
     await run.watchdog.without(async () => {
       await controls.suspendFaults('test');
       await run.scheduler.sleep(warmUpMs);
