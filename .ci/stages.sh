@@ -257,6 +257,8 @@ stage_versions() {
     if [ "$version" = "$newest" ]; then
       vitest test/vitest.config.ts --project shared --reporter=dot
       tests+=(test/simulation/{guest,time,runtime}/ test/commands/simulate.)
+      tests+=(test/database/{client/{dispatch/{batching,outcomes},operations/contention},etcd/watches})
+      tests+=(test/{commands/code-cache,foundation/wire/accepted-input,verification/checkers/conformance.})
     fi
     DSYS_TESTS=all vitest test/vitest.config.ts --reporter=dot "${tests[@]}"
     same_traces "$version"

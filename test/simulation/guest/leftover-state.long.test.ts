@@ -46,5 +46,5 @@ test.each([0, 1])('a search names a place with state that first shows in seed %i
     await sleep(1 + runs);
     console.log(Date.now());
   });
-  await expect(searched).rejects.toThrow(/outlives a run in: .*leftover-state\.test\.ts:\d+/);
+  await expect(searched).rejects.toThrow(/outlives a run in: .*leftover-state\.long\.test\.ts:\d+/);
 });
