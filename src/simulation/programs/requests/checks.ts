@@ -91,7 +91,10 @@ async function checkFault(references: References, result: TrialResult): Promise<
   const [incomplete, wrong] = isRetried
     ? (['half-done', 'leftover'] as const)
     : (['lost', 'wrong'] as const);
-  const { missing, extra } = match.comparison;
+  const { equal, missing, extra } = match.comparison;
+  const last = attempts.at(-1) as Attempt;
+  if (!last.isSuccess && equal.length + extra.length === 0)
+    return { kind: 'no-recovery', plan: result.plan, detail: formatOutcome(last) };
   return findDifference(missing.length > extra.length ? incomplete : wrong, result, match);
 }
 

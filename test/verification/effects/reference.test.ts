@@ -1,0 +1,171 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import {
+  type Change,
+  netChanges,
+  type Row,
+  type Write,
+} from '../../../src/verification/effects/changes.ts';
+import {
+  differencesIn,
+  Reference,
+  type ReferenceRuns,
+} from '../../../src/verification/effects/reference.ts';
+import { formatSideBySide } from '../../../src/verification/effects/side-by-side.ts';
+
+const write = (before: Row | null, after: Row | null, keyColumns = ['id']): Write => ({
+  table: 't',
+  keyColumns,
+  before,
+  after,
+});
+const inserted = (...rows: Row[]) => netChanges(rows.map((row) => write(null, row, [])));
+const updated = (id: string, values: Row) =>
+  netChanges([write({ id, n: '0' }, { id, n: '0', ...values })]);
+
+function createReference(runs: Pick<ReferenceRuns, 'effect'> & Partial<ReferenceRuns>) {
+  const reference = new Reference({ variants: [runs.effect], noise: [], ignore: [], ...runs });
+  const accepts = (...effects: (readonly Change[])[]) =>
+    differencesIn(reference.compare(effects.flat())).length === 0;
+  return { reference, accepts };
+}
+
+describe('an effect', () => {
+  it('depends only on the rows before and after', () => {
+    const step = fc.tuple(fc.constantFrom('1', '2', '3'), fc.constantFrom('a', 'b', null));
+    const property = fc.property(fc.array(step), fc.constantFrom(['id'], []), (steps, key) => {
+      const before = new Map<string, Row | null>([['1', { id: '1', n: 'a' }]]);
+      const after = new Map(before);
+      const isWrite = (each: Write) => each.before !== null || each.after !== null;
+      const writes = steps.map(([id, n]) => {
+        const each = write(after.get(id) ?? null, n === null ? null : { id, n }, [...key]);
+        after.set(id, each.after);
+        return each;
+      });
+      const direct = Array.from(after, ([id, row]) => write(before.get(id) ?? null, row, [...key]));
+      const sorted = (all: Write[]) =>
+        netChanges(all.filter(isWrite))
+          .map((each) => JSON.stringify(each))
+          .sort();
+      expect(sorted(writes)).toEqual(sorted(direct));
+    });
+    fc.assert(property, { seed: 1 });
+  });
+
+  it('has only the cells that changed', () => {
+    expect(netChanges([write({ id: '1', a: 'x', b: 'y' }, { id: '1', a: 'x' })])).toEqual([
+      { kind: 'update', table: 't', column: 'b', key: { id: '1' }, values: {} },
+    ]);
+  });
+
+  it('forgets the writes before a truncation', () => {
+    expect(netChanges([write(null, { id: '1' }), write(null, null)])).toEqual([
+      { kind: 'delete', table: 't', key: {}, values: {} },
+    ]);
+  });
+});
+
+describe('a reference', () => {
+  it('counts equal rows, in any order', () => {
+    const { accepts } = createReference({ effect: inserted({ n: '1' }, { n: '2' }) });
+    expect(accepts(inserted({ n: '2' }, { n: '1' }))).toBe(true);
+    expect(accepts(inserted({ n: '1' }, { n: '1' }, { n: '2' }))).toBe(false);
+    expect(accepts()).toBe(false);
+  });
+
+  it('tells rows apart by their keys', () => {
+    expect(
+      createReference({ effect: updated('1', { n: '1' }) }).accepts(updated('2', { n: '1' })),
+    ).toBe(false);
+  });
+
+  it('masks a value that differs in a variant, but not its absence', () => {
+    const { accepts, reference } = createReference({
+      effect: inserted({ token: 'a', n: '1' }),
+      variants: [inserted({ token: 'b', n: '1' })],
+    });
+    expect(accepts(inserted({ token: 'c', n: '1' }))).toBe(true);
+    expect(accepts(inserted({ token: 'c', n: '2' }))).toBe(false);
+    expect(accepts(inserted({ n: '1' }))).toBe(false);
+    expect([...reference.masks]).toEqual([['t.token', 'volatile']]);
+  });
+
+  it('requires a volatile cell to change', () => {
+    const { accepts } = createReference({
+      effect: updated('1', { n: 'a' }),
+      variants: [updated('1', { n: 'b' })],
+    });
+    expect([accepts(updated('1', { n: 'c' })), accepts()]).toEqual([true, false]);
+  });
+
+  it.each([
+    ['JSON', '{"id": "ID", "items": [{"n": N}]}'],
+    ['an array', '{ID,"a, b",N}'],
+  ])('compares the other values of %s exactly', (_, text) => {
+    const row = (id: string, n = '9007199254740992') =>
+      inserted({ data: text.replace('ID', id).replace('N', n) });
+    const { accepts } = createReference({ effect: row('a'), variants: [row('b')] });
+    expect([accepts(row('c')), accepts(row('c', '9007199254740993'))]).toEqual([true, false]);
+  });
+
+  it('ignores the order of keys in JSON', () => {
+    const { accepts } = createReference({ effect: inserted({ data: '{"a":1,"b":2}' }) });
+    expect(accepts(inserted({ data: '{"b": 2, "a": 1}' }))).toBe(true);
+  });
+
+  it('leaves out a column whose paths vary', () => {
+    const row = (key: string, n = '1') => inserted({ data: `{"${key}": 1}`, n });
+    const { accepts, reference } = createReference({ effect: row('a'), variants: [row('b')] });
+    expect([accepts(row('c')), accepts(row('c', '2'))]).toEqual([true, false]);
+    expect([...reference.masks]).toEqual([['t.data', 'unstable']]);
+  });
+
+  it('leaves out a change that only a later request makes', () => {
+    const late = updated('1', { n: '1', seen: 'now' });
+    const { accepts } = createReference({ effect: updated('1', { n: '1' }), variants: [late] });
+    expect([accepts(late), accepts(updated('1', { seen: 'now' }))]).toEqual([true, false]);
+  });
+
+  it('finds the inserts of the request among those of background work', () => {
+    const own = (id: string) => inserted({ id, kind: 'order' });
+    const tick = (id: string, kind = 'tick') => inserted({ id, kind });
+    const { accepts } = createReference({
+      effect: [...own('1'), ...tick('2')],
+      variants: [[...tick('11'), ...own('12'), ...tick('13')]],
+      noise: [{ reason: 'background', changes: tick('9') }],
+    });
+    expect(accepts(own('3'), tick('4'), tick('5'), tick('6', 'restart'))).toBe(true);
+    expect(accepts(tick('4'))).toBe(false);
+    expect(accepts(own('3'), own('4'))).toBe(false);
+  });
+
+  it('compares a column that background work changes in other rows', () => {
+    const both = (own: string, other: string) => [
+      ...updated('1', { n: own }),
+      ...updated('2', { n: other }),
+    ];
+    const { accepts } = createReference({
+      effect: both('20', '7'),
+      variants: [both('20', '8')],
+      noise: [{ reason: 'background', changes: updated('2', { n: '9' }) }],
+    });
+    expect([accepts(both('20', '6')), accepts(both('10', '7'))]).toEqual([true, false]);
+  });
+
+  it('ignores the named tables and columns, and no others', () => {
+    const effect = inserted({ a: '1', b: '1' });
+    const { accepts } = createReference({ effect, ignore: ['t.a'] });
+    expect(accepts(inserted({ a: '2', b: '1' }), updated('1', { a: '1' }))).toBe(true);
+    expect(accepts(inserted({ a: '1', b: '2' }))).toBe(false);
+    expect(createReference({ effect, ignore: ['t'] }).accepts()).toBe(true);
+  });
+
+  it('shows where two long values differ, without control characters', () => {
+    const row = (end: string) => inserted({ same: '1', text: `${'x'.repeat(100)}\n${end}` });
+    const { reference } = createReference({ effect: row('a') });
+    expect(formatSideBySide(reference.compare(row('b')), 'without faults')).toEqual([
+      '     without faults   in this run',
+      "✖ t  + text '…xxx a'  + text '…xxx b'",
+    ]);
+  });
+});
