@@ -332,6 +332,16 @@ export const faultTable = {
     target: 'process',
     places: ['simulate'],
   },
+  'http-error': {
+    description: 'an outside host responds with 429 or 503',
+    target: 'process',
+    places: ['simulate'],
+  },
+  deploy: {
+    description: 'a program gets SIGTERM and starts again, one instance after the other',
+    target: 'process',
+    places: ['simulate'],
+  },
 } as const satisfies Record<string, FaultRow> & Record<FaultKind, FaultRow & { fields: Fields }>;
 
 type Table = typeof faultTable;

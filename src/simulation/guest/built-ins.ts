@@ -54,9 +54,11 @@ export const wholeModules: Members = {
 
 const dns: Members = {
   pure: 'getDefaultResultOrder getServers',
-  simulated: 'lookup resolve4 setDefaultResultOrder',
+  simulated: 'Resolver lookup resolve4 resolve6 setDefaultResultOrder',
   refused: { dns: '*' },
 };
+
+const resolver: Members = { simulated: 'resolve4 resolve6', refused: { dns: '*' } };
 
 const inspector: Members = {
   pure: 'url',
@@ -202,8 +204,8 @@ export const innerObjects: Readonly<Record<string, Members>> = {
   'BroadcastChannel.prototype': { refused: { channels: 'postMessage' } },
   'child_process.ChildProcess.prototype': { refused: { processes: 'spawn' } },
   'dgram.Socket.prototype': { refused: { udp: 'bind connect send' } },
-  'dns.Resolver.prototype': { refused: { dns: '*' } },
-  'dns.promises.Resolver.prototype': { refused: { dns: '*' } },
+  'dns.Resolver.prototype': resolver,
+  'dns.promises.Resolver.prototype': resolver,
   'navigator.locks': { refused: { processes: 'query request' } },
   'navigator.locks.constructor.prototype': { refused: { processes: 'query request' } },
   'process.finalization': { refused: { host: 'register registerBeforeExit' } },

@@ -25,6 +25,7 @@ interface ConnectionOptions {
   readonly name: string;
   readonly caller: Party;
   readonly callee: Party;
+  readonly showsCallee: boolean;
   readonly scheduler: Scheduler;
   readonly random: Random;
   /** May be called more than once. */
@@ -49,6 +50,7 @@ export class Connection {
   /** The two ends, by the direction in which each one sends. */
   readonly ends: Readonly<Record<Direction, ConnectionEnd>>;
   wasRefused = false;
+  injectedStatus: number | null = null;
   readonly #options: ConnectionOptions;
   readonly #streams: FaultyConnection;
   readonly #conversation: Conversation;
@@ -72,6 +74,7 @@ export class Connection {
         responses: caller.host,
       },
       this.name,
+      options.showsCallee ? callee.host : '',
     );
     this.ends = { requests: this.#createEnd('requests'), responses: this.#createEnd('responses') };
     const { requests, responses } = this.ends;

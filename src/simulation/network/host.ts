@@ -21,6 +21,10 @@ export class Host {
   /** A host without power does not respond at all, not even to refuse a connection. */
   hasPower = true;
   hasListened = false;
+  /** True for an entry of the option `hosts`. */
+  isOutside = false;
+  /** The hosts to which it passes its connections, if it is the common name of several instances. */
+  instances: readonly Host[] = [];
   readonly #listeners = new Map<Address, Listener>();
   readonly #chosenPorts = new Set<Address['port']>();
   #portsUsed = 0;

@@ -14,12 +14,14 @@ import { beginsHello, decodeHello } from './protocols/tls.ts';
 /** `timeout` includes a response that has begun but does not end. */
 export type Reply = HttpMessage | 'broken' | 'timeout';
 
+type RawReply = Reply | Pick<HttpMessage, 'bytes' | 'status'>;
+
 export interface InterceptedRequest extends HttpMessage, Pick<RequestHead, 'method' | 'target'> {
   readonly origin: LazyLocation | null;
   /** Sends it on a new connection. */
   send(timeoutMs: number): Promise<Reply>;
   /** Gives the client its response. Without one, its connection is reset. */
-  respond(reply: Reply): void;
+  respond(reply: RawReply): void;
 }
 
 interface InterceptorOptions {
@@ -93,7 +95,7 @@ function createSubstitute({ link }: ConnectionEnd, onSend: (piece: Piece) => voi
 }
 
 /** A substitute serves one request, so the client must not keep its connection. */
-function respond(end: ConnectionEnd, reply: Reply): void {
+function respond(end: ConnectionEnd, reply: RawReply): void {
   if (typeof reply === 'string') {
     end.reset();
     return;

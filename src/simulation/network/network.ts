@@ -58,9 +58,13 @@ export class Network {
   readonly #latency: StreamRule;
   /** How many connections have been made, by their caller and callee. */
   readonly #counts = new Map<string, number>();
+  /** The index of the instance that gets the next connection, by caller and common name. */
+  readonly #nextInstances = new Map<string, number>();
+  readonly #firstInstance: number;
   #dials = 0;
 
-  constructor(scheduler: Scheduler, random: Random) {
+  constructor(scheduler: Scheduler, random: Random, firstInstance = 0) {
+    this.#firstInstance = firstInstance;
     this.#scheduler = scheduler;
     this.#random = random;
     this.#latency = { delayMs: 1, jitterMs: pick(random, [0, 1, 2, 5]) };
@@ -85,6 +89,19 @@ export class Network {
   hostAt({ ip }: Address, from: Host): Host | undefined {
     if (ip === null || isLoopback(ip) || ip === '0.0.0.0' || ip === '::') return from;
     return this.#hosts.find((host) => host.ip === ip);
+  }
+
+  /** Like `hostAt`, for a new connection. The instances that listen take turns. */
+  route(to: Address, from: Host): Host | undefined {
+    const host = this.hostAt(to, from);
+    if (!host?.instances.length) return host;
+    const { instances } = host;
+    const pair = `${from.ip} ${host.ip}`;
+    const next = (this.#nextInstances.get(pair) ?? this.#firstInstance) % instances.length;
+    const inTurn = [...instances.slice(next), ...instances.slice(0, next)];
+    const chosen = inTurn.find((each) => each.listenerAt(to) !== undefined) ?? (inTurn[0] as Host);
+    this.#nextInstances.set(pair, instances.indexOf(chosen) + 1);
+    return chosen;
   }
 
   dial(dial: Dial): void {
@@ -148,7 +165,9 @@ export class Network {
     }
   }
 
-  #establish({ caller, observer, callee, to }: Dial): ConnectionEnd | SystemErrorCode {
+  #establish({ caller, observer, callee: dialed, to }: Dial): ConnectionEnd | SystemErrorCode {
+    // An instance may have stopped listening during the handshake.
+    const callee = dialed.listenerAt(to) ? dialed : (this.route(to, caller) ?? dialed);
     const listener = callee.listenerAt(to);
     if (listener === undefined) return 'ECONNREFUSED';
     const from = caller.ephemeralAddress(to);
@@ -159,6 +178,7 @@ export class Network {
       name: `${caller.name}#${count}`,
       caller: { host: caller.name, address: from, observer },
       callee: { host: callee.name, address: to, observer: listener.observer },
+      showsCallee: callee.isOutside || this.hostAt(to, caller) !== callee,
       scheduler: this.#scheduler,
       // Each connection has its own random stream, so its latencies stay the same when shrinking removes a
       // fault elsewhere.

@@ -45,6 +45,8 @@ export interface ObservedConnection {
   readonly ends: Readonly<Record<Direction, ObservedEnd>>;
   /** True if a `refuse` fault has reset the connection, possibly right after its handshake. */
   readonly wasRefused: boolean;
+  /** The status with which an outside host must respond, because of a fault. */
+  injectedStatus: number | null;
   /** The requests whose response the caller is still waiting for. */
   readonly unanswered: readonly Message[];
 }

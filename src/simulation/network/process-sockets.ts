@@ -68,7 +68,7 @@ export class ProcessSockets {
   ): void {
     const host = this.host;
     const observer = this.#observer;
-    const callee = this.network.hostAt(to, host);
+    const callee = this.network.route(to, host);
     const peer = to.ip === null ? String(to.port) : `${callee?.name ?? to.ip}:${to.port}`;
     const finish = (result: ConnectionEnd | SystemErrorCode, isInjected = false): void => {
       const failure = isInjected ? 'injected' : 'failed';

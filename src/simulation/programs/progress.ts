@@ -19,6 +19,7 @@ export class Progress {
   #dueMs = this.#startMs + firstLineMs;
   #isShown = false;
   #runs = 0;
+  #hasWarned = false;
 
   constructor(settings: Settings) {
     this.#settings = settings;
@@ -52,6 +53,14 @@ export class Progress {
   onShrink(seed: string, why: string): void {
     this.erase();
     process.stderr.write(`simulate is shrinking seed ${seed}, which fails with: ${why}\n`);
+  }
+
+  /** Prints the warnings of the first run, whether or not the search passes. */
+  warn(warnings: readonly string[]): void {
+    if (this.#hasWarned) return;
+    this.#hasWarned = true;
+    this.erase();
+    for (const warning of warnings) process.stderr.write(`simulate: ${warning}\n`);
   }
 
   erase(): void {

@@ -65,6 +65,6 @@ async function searchAgain(plan: FaultPlan, settings: Settings): Promise<Partial
 }
 
 function withoutInternals(run: RunVerdict & Partial<ProgramRunResult>): RecordedResult {
-  const { cause, uses, path, excuses, usageProblems, extensions, ...data } = run;
+  const { cause, uses, path, warnings, excuses, usageProblems, extensions, ...data } = run;
   return data;
 }

@@ -31,7 +31,7 @@ export async function runProgramPlan(
   const chooser = new SearchRun(given, settings);
   const record = await execute(
     replayable,
-    settings.requests ? new CallLog() : chooser,
+    settings.requests ? new CallLog(settings) : chooser,
     settings,
     options,
   );

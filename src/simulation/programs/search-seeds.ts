@@ -60,6 +60,7 @@ export async function runSeedsOn(workers: Workers | null, settings: Settings): P
       // What an examined run collects cannot be sent between processes.
       if (workers !== null && !isExamined) return workers.run(plan);
       const run = await runHere(plan, isExamined);
+      progress.warn(run.warnings);
       if (plan.seed === baselineSeed) workers?.onBaseline(run);
       return run;
     },

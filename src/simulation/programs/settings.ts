@@ -10,9 +10,9 @@ import { nodesRange } from '../cluster/plans/plan-file.ts';
 import type { ErrorPattern } from './execution/expected-errors.ts';
 import type { ServiceInstance } from './execution/services/service.ts';
 import { type ServiceName, serviceNames, services } from './execution/services/services.ts';
-import { resolveGivenFile } from './given-file.ts';
+import { type FileProgram, type ProgramSettings, parsePrograms } from './program-options.ts';
 import { parseRequests, type RequestsSettings } from './requests/options.ts';
-import type { FaultName, Program, ProgramFile, SimulateOptions } from './types.ts';
+import type { FaultName, Program, SimulateOptions } from './types.ts';
 
 const faultNames: readonly FaultName[] = namesIn('simulate', [
   'lose',
@@ -30,24 +30,25 @@ const faultNames: readonly FaultName[] = namesIn('simulate', [
 ]);
 
 export interface Settings
-  extends Required<
-    Omit<
-      SimulateOptions,
-      | 'seed'
-      | 'seeds'
-      | 'budgetMs'
-      | 'startDate'
-      | 'workers'
-      | 'exceptFaults'
-      | 'strict'
-      | 'expectedErrors'
-      | 'out'
-      | 'artifacts'
-      | 'programs'
-      | 'requests'
-      | ServiceName
-    >
-  > {
+  extends ProgramSettings,
+    Required<
+      Omit<
+        SimulateOptions,
+        | 'seed'
+        | 'seeds'
+        | 'budgetMs'
+        | 'startDate'
+        | 'workers'
+        | 'exceptFaults'
+        | 'strict'
+        | 'expectedErrors'
+        | 'out'
+        | 'artifacts'
+        | keyof ProgramSettings
+        | 'requests'
+        | ServiceName
+      >
+    > {
   /** The built-in services that the options enable. */
   readonly services: ReadonlyMap<ServiceName, ServiceInstance>;
   readonly requests: RequestsSettings | null;
@@ -63,16 +64,8 @@ export interface Settings
   /** Null if the rules in execution/excuses/ decide instead. */
   readonly expectedErrors: readonly ErrorPattern[] | null;
   readonly test: Program;
-  readonly programs: Readonly<Record<string, Program | FileProgram>>;
   /** False if `faults` is the default. */
   readonly hasChosenFaults: boolean;
-}
-
-export interface FileProgram extends Required<Omit<ProgramFile, 'file'>> {
-  /** The absolute path of the file, without symbolic links. */
-  readonly path: string;
-  /** The modules that the program shares with the test instead of loading its own copy, by name. */
-  readonly shared: Readonly<Record<string, unknown>>;
 }
 
 const optionNames: readonly (keyof SimulateOptions)[] = [
@@ -84,6 +77,8 @@ const optionNames: readonly (keyof SimulateOptions)[] = [
   'nodes',
   'programs',
   'requests',
+  'hosts',
+  'reliable',
   'sharedDisk',
   ...serviceNames,
   'setup',
@@ -119,10 +114,6 @@ export function parseSettings(
   const names = Object.keys(programs);
   const test = given ?? (names.length > 0 ? untilFinished : undefined);
   if (test === undefined) throw wrongArgument('the test', 'a function', test);
-  const taken = names.find(
-    (name) => /^(test|setup|leader|node\d+)$/.test(name) || enabled.some((each) => each === name),
-  );
-  if (taken !== undefined) throw wrongArgument('the name of a program', 'free', taken);
   for (const [name, program] of Object.entries({ setup, test }))
     if (typeof program !== 'function') throw wrongArgument(name, 'a function', program);
   if (typeof keepGoing !== 'boolean') throw wrongArgument('keepGoing', 'true or false', keepGoing);
@@ -136,7 +127,7 @@ export function parseSettings(
     expectedErrors: parseExpectedErrors(options),
     keepGoing,
     addons: parseAddons(options),
-    sharedDisk: parseSharedDisk(options, names),
+    ...parsePrograms(options, enabled, shared),
     test,
     services: new Map(
       enabled.map((name) => [
@@ -144,40 +135,11 @@ export function parseSettings(
         services[name].create(options[name], epochMs, requests !== null),
       ]),
     ),
-    programs: Object.fromEntries(
-      Object.entries(programs).map(([name, program]) => [
-        name,
-        parseProgram(name, program, shared),
-      ]),
-    ),
     hasChosenFaults: options.faults !== undefined,
     ...parseSeeds(options),
     workers: parseWorkers(options),
     nodes: whole('nodes', options.nodes ?? 3, nodesRange.min, nodesRange.max),
     timeMs: whole('timeMs', options.timeMs ?? 300_000, 1, timeMsMax),
-  };
-}
-
-function parseProgram(
-  name: string,
-  program: Program | ProgramFile,
-  shared: FileProgram['shared'],
-): Program | FileProgram {
-  if (typeof program === 'function') return program;
-  if (typeof program !== 'object' || program === null)
-    throw wrongArgument(name, 'a function or { file }', program);
-  for (const key of Object.keys(program))
-    expectAmong(`option of ${name}`, key, ['file', 'args', 'env']);
-  const { file, args = [], env = {} } = program;
-  if (!Array.isArray(args)) throw wrongArgument(`args of ${name}`, 'a list', args);
-  if (typeof env !== 'object' || env === null)
-    throw wrongArgument(`env of ${name}`, 'an object', env);
-  const texts = Object.entries(env).map(([key, value]) => [key, String(value)]);
-  return {
-    path: resolveGivenFile(`the file of ${name}`, file, 'a file that exists'),
-    args: args.map(String),
-    env: Object.fromEntries(texts),
-    shared,
   };
 }
 
@@ -201,21 +163,9 @@ function parseAddons({ addons = [] }: SimulateOptions): readonly string[] {
   throw wrongArgument('addons', 'a list of package names', addons);
 }
 
-function parseSharedDisk(
-  { sharedDisk }: SimulateOptions,
-  programs: readonly string[],
-): readonly string[] {
-  if (sharedDisk === undefined) return [];
-  const isList = Array.isArray(sharedDisk) && sharedDisk.every((name) => typeof name === 'string');
-  if (!isList || new Set(sharedDisk).size < 2)
-    throw wrongArgument('sharedDisk', 'a list with the names of two or more programs', sharedDisk);
-  for (const name of sharedDisk) expectAmong('program in sharedDisk', name, [...programs, 'test']);
-  return sharedDisk;
-}
-
 function parseFaults({
-  // A failover loses data, which most programs accept as a property of Redis, so it must be asked for.
-  faults = faultNames.filter((name) => name !== 'failover'),
+  // Most programs accept that a failover of Redis loses data, and many have no graceful shutdown.
+  faults = faultNames.filter((name) => name !== 'failover' && name !== 'deploy'),
   exceptFaults = [],
 }: SimulateOptions): readonly FaultName[] {
   for (const [option, names] of Object.entries({ faults, exceptFaults })) {

@@ -34,6 +34,7 @@ export type {
   CoveredPoint,
   ExcusedError,
   FaultName,
+  HostHandler,
   PostgresOptions,
   Program,
   ProgramFile,

@@ -7,7 +7,7 @@ import type { Evidence } from '../../verification/checkers/evidence.ts';
  * A kind of fault. Programs: `pause`, `crash`, and clock `skew`. Messages: `lose`, `delay`, and `slice`
  * into pieces. Connections: `reset`, `half-open`, `refuse`. Links between programs or nodes: `split`,
  * `slow`. Nodes: `kill`. Disks: `power-cut`, `disk-full`, `disk-error`. Backends of PostgreSQL: `terminate`,
- * `slow-commit`. Redis: `failover`, which is injected only if `faults` names it.
+ * `slow-commit`. Outside hosts: `http-error`. Only if `faults` names them: `deploy`, and `failover` of Redis.
  */
 export type FaultName =
   | 'lose'
@@ -27,7 +27,9 @@ export type FaultName =
   | 'disk-error'
   | 'terminate'
   | 'slow-commit'
-  | 'failover';
+  | 'failover'
+  | 'http-error'
+  | 'deploy';
 
 /** What a simulated program can do besides ordinary JavaScript. */
 export interface World {
@@ -50,6 +52,11 @@ export interface World {
    * program; for the test, the leader.
    */
   crash(target?: string): Promise<void>;
+  /**
+   * Sends SIGTERM to a program that is a file, kills it if it has not exited after 30 seconds, and starts it
+   * again. Instances follow one after the other. Resolves when the last one listens again.
+   */
+  restart(program: string): Promise<void>;
   /**
    * Moves the clock of the cluster and all programs forward, by a duration such as `'1h'` or by
    * milliseconds.
@@ -84,7 +91,12 @@ export interface ProgramFile {
   readonly args?: readonly string[];
   /** Added to the environment of the test, and to DSYS_DIR, REDIS_URL, DATABASE_URL and PGHOST etc. */
   readonly env?: Readonly<Record<string, string>>;
+  /** The number of copies behind the program's name. They are called `api-1`, `api-2` and so on. */
+  readonly instances?: number;
 }
+
+/** It is an error to return no `Response`. The type allows it, because `getResponse` of msw has this type. */
+export type HostHandler = (request: Request) => Response | Promise<Response | undefined>;
 
 export interface PostgresOptions {
   /**
@@ -95,8 +107,10 @@ export interface PostgresOptions {
 }
 
 export interface RequestsOptions {
-  /** Tables and columns that are not compared, such as `'audit'` or `'outbox.attempts'`. */
+  /** Tables, columns and outside hosts that are not compared, such as `'audit'` or `'outbox.attempts'`. */
   readonly ignore?: readonly string[];
+  /** Outside hosts and tables that may get further calls or rows, but must lose none. */
+  readonly atLeastOnce?: readonly string[];
   /** Requests that are not disturbed, such as `'POST /login'`. An asterisk stands for one segment. */
   readonly except?: readonly string[];
   /** Requests that must have one effect, however often they are sent. */
@@ -138,6 +152,10 @@ export interface SimulateOptions {
    * one of them.
    */
   readonly sharedDisk?: readonly string[];
+  /** Outside HTTP services, by their host names. Each listens on ports 80 and 443, and never crashes. */
+  readonly hosts?: Readonly<Record<string, HostHandler>>;
+  /** Programs that get no crash, pause, clock skew or disk fault. Their connections still get faults. */
+  readonly reliable?: readonly string[];
   /** If true, the Redis gateway runs on the host `redis`. */
   readonly redis?: boolean;
   /** If set, the installed PostgreSQL runs on the host `postgres`. With true, its database is empty. */

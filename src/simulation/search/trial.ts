@@ -24,6 +24,8 @@ export interface Trial {
   readonly variant?: { readonly number: number; readonly delayMs: number };
   /** Programs that are restarted before the requests and after them. */
   readonly restarts?: readonly string[];
+  /** Where the request redirects to without faults, or empty. A redirect to another page is a failure. */
+  readonly redirect?: string | undefined;
   /** The path goes on only if a response is like this. Otherwise the run ends with the trial. */
   readonly expected?: ExpectedResponse | undefined;
 }

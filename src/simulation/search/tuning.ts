@@ -41,6 +41,8 @@ export const faultWeights = {
   'power-cut': 4,
   'slow-commit': 4,
   failover: 4,
+  deploy: 3,
+  'http-error': 3,
   crash: 3,
   terminate: 3,
   refuse: 3,

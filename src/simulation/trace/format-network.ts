@@ -102,6 +102,8 @@ function effectOf(
       return `${part}delayed by ${time}`;
     case 'refuse':
       return `${isConnect ? '' : `${part}lost, `}connections refused for up to ${time}`;
+    case 'http-error':
+      return `the host will respond with ${effect.status}`;
     case 'split':
       return `network split for ${time}`;
     case 'slow':

@@ -44,6 +44,8 @@ export function formatProgramEvent(event: ProgramEvent, purpose: Purpose = 'read
       return 'loses power too';
     case 'restart':
       return 'starts again';
+    case 'signal':
+      return `gets ${event.signal}`;
     case 'return':
       return 'returns';
     case 'heal':
@@ -192,6 +194,8 @@ function formatProgramFault(fault: CallFault, at: FaultSite, purpose: Purpose): 
     }
     case 'power-cut':
       return `loses power ${moment}`;
+    case 'deploy':
+      return `a deploy begins ${moment}`;
     case 'failover':
       return `fails over to a replica ${moment}`;
     default:

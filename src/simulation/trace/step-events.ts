@@ -80,7 +80,8 @@ export function eventsOfTransactions(
 
 /** Returns how long the fault lasts on the timeline: 0 for faults that hit a single message or call. */
 function lengthOf({ effect, durationMs }: CallFault): number {
-  const isSingle = effect.kind === 'connection' && ['reset', 'slice'].includes(effect.how);
+  const isSingle =
+    effect.kind === 'connection' && ['reset', 'slice', 'http-error'].includes(effect.how);
   return isSingle || effect.kind === 'file' || effect.kind === 'lose' ? 0 : durationMs;
 }
 

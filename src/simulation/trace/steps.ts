@@ -30,6 +30,7 @@ export type ProgramEvent =
   /** A power cut has hit another program on the same disk. */
   | { readonly kind: 'shared-power-cut' }
   | { readonly kind: 'restart' | 'return' | 'heal' }
+  | { readonly kind: 'signal'; readonly signal: 'SIGTERM' | 'SIGKILL' }
   | { readonly kind: 'advance'; readonly byMs: number }
   /** The end of the faults has corrected a skewed clock. */
   | { readonly kind: 'clock-reset'; readonly byMs: number }
@@ -163,6 +164,7 @@ export function roleOf(event: ProgramEvent): Role {
     case 'program-fault':
     case 'clock-reset':
     case 'crash':
+    case 'signal':
     case 'shared-power-cut':
     case 'data-loss':
     case 'lost-writes':

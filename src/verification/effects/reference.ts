@@ -24,6 +24,8 @@ export interface ReferenceRuns {
   readonly noise: readonly Noise[];
   /** Tables, and columns as `table.column`. */
   readonly ignore: readonly string[];
+  /** Tables that must get their rows at least once, such as that of a mail server. */
+  readonly atLeastOnce: readonly string[];
 }
 
 export interface Cell {
@@ -44,12 +46,15 @@ export interface Comparison {
   readonly equal: readonly MaskedChange[];
   readonly missing: readonly MaskedChange[];
   readonly extra: readonly MaskedChange[];
+  /** Extra rows that `atLeastOnce` allows. */
+  readonly repeated: readonly MaskedChange[];
 }
 
 export class Reference {
   /** The tables and columns of the effect that are not compared, or only in part. */
   readonly masks = new Map<string, MaskReason>();
   readonly #ignored: ReadonlySet<string>;
+  readonly #atLeastOnce: readonly string[];
   readonly #noisySubjects = new Map<string, MaskReason>();
   /** Subjects, and columns of subjects. */
   readonly #unstable = new Set<string>();
@@ -57,7 +62,8 @@ export class Reference {
   readonly #ownRows: ReadonlySet<string>;
   readonly #expected: readonly MaskedChange[];
 
-  constructor({ effect, variants, noise, ignore }: ReferenceRuns) {
+  constructor({ effect, variants, noise, ignore, atLeastOnce }: ReferenceRuns) {
+    this.#atLeastOnce = atLeastOnce;
     this.#ignored = new Set(ignore);
     for (const { reason, changes } of noise.toReversed())
       for (const change of changes) this.#noisySubjects.set(subjectOf(change), reason);
@@ -76,9 +82,14 @@ export class Reference {
     const unmatched = groupBy(this.#expected, fingerprint);
     const equal: MaskedChange[] = [];
     const extra: MaskedChange[] = [];
-    for (const change of this.#select(effect))
-      (unmatched.get(fingerprint(change))?.pop() ? equal : extra).push(change);
-    return { equal, missing: [...unmatched.values()].flat(), extra };
+    const repeated: MaskedChange[] = [];
+    for (const change of this.#select(effect)) {
+      if (unmatched.get(fingerprint(change))?.pop()) equal.push(change);
+      else if (change.kind === 'insert' && this.#atLeastOnce.includes(change.table))
+        repeated.push(change);
+      else extra.push(change);
+    }
+    return { equal, missing: [...unmatched.values()].flat(), extra, repeated };
   }
 
   #withoutNoise(changes: readonly Change[], noise: readonly Noise[]): readonly Change[] {

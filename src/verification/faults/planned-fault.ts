@@ -72,7 +72,7 @@ export interface DiskMoment {
 
 /** Hits the program that reached the trigger. `lose` drops the request or, with `after`, the response. */
 export type ProgramEffect =
-  | { readonly kind: 'lose' | 'delay' | 'crash' }
+  | { readonly kind: 'lose' | 'delay' | 'crash' | 'deploy' }
   /** `outlastsLock`: the pause is extended by the TTL of the program's lock. */
   | { readonly kind: 'pause-program'; readonly outlastsLock: boolean }
   | { readonly kind: 'skew-program'; readonly offsetMs: number }
@@ -94,6 +94,7 @@ export type ConnectionEffect = { readonly kind: 'connection' } & (
   | { readonly how: 'lose' | 'delay' | 'half-open' | 'refuse' | 'split' }
   | { readonly how: 'reset'; readonly afterBytes: number }
   | { readonly how: 'slice'; readonly sliceBytes: number }
+  | { readonly how: 'http-error'; readonly status: number }
   | { readonly how: 'slow'; readonly delayMs: number }
 );
 
@@ -114,6 +115,7 @@ const programKinds: readonly AnyEffect['kind'][] = [
   'file',
   'backend',
   'failover',
+  'deploy',
   'connection',
 ];
 

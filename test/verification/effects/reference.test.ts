@@ -24,7 +24,13 @@ const updated = (id: string, values: Row) =>
   netChanges([write({ id, n: '0' }, { id, n: '0', ...values })]);
 
 function createReference(runs: Pick<ReferenceRuns, 'effect'> & Partial<ReferenceRuns>) {
-  const reference = new Reference({ variants: [runs.effect], noise: [], ignore: [], ...runs });
+  const reference = new Reference({
+    variants: [runs.effect],
+    noise: [],
+    ignore: [],
+    atLeastOnce: [],
+    ...runs,
+  });
   const accepts = (...effects: (readonly Change[])[]) =>
     differencesIn(reference.compare(effects.flat())).length === 0;
   return { reference, accepts };
@@ -158,6 +164,12 @@ describe('a reference', () => {
     expect(accepts(inserted({ a: '2', b: '1' }), updated('1', { a: '1' }))).toBe(true);
     expect(accepts(inserted({ a: '1', b: '2' }))).toBe(false);
     expect(createReference({ effect, ignore: ['t'] }).accepts()).toBe(true);
+  });
+
+  it('allows further rows, but no loss, where they are needed at least once', () => {
+    const effect = inserted({ to: 'ann' });
+    const { accepts } = createReference({ effect, atLeastOnce: ['t'] });
+    expect([accepts(effect, effect), accepts(inserted({ to: 'bob' }))]).toEqual([true, false]);
   });
 
   it('shows where two long values differ, without control characters', () => {

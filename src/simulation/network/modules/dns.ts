@@ -4,7 +4,7 @@ import dns from 'node:dns';
 import { isIP } from 'node:net';
 import os from 'node:os';
 import { getSystemErrorMap } from 'node:util';
-import type { Guest } from '../../guest/guest.ts';
+import { type Guest, outside } from '../../guest/guest.ts';
 import { type AnyFunction, type Call, replace } from '../../guest/replacement.ts';
 import { startEntry } from '../../time/performance-observers.ts';
 import { hasSockets, socketsOf } from '../process-sockets.ts';
@@ -17,10 +17,20 @@ type Query = (guest: Guest, name: string, options?: never) => readonly unknown[]
 const queryMs = 1;
 
 export function replaceDns(): void {
-  replace(dns, { lookup: checkedLookup, resolve4: withCallback(resolve4) });
+  const first = (addresses: unknown) => addresses;
+  for (const owner of [dns, dns.Resolver.prototype])
+    replace(owner, { resolve4: withCallback(resolve4), resolve6: withCallback(resolve6) });
+  for (const owner of [dns.promises, dns.promises.Resolver.prototype])
+    replace(owner, {
+      resolve4: withPromise(resolve4, first),
+      resolve6: withPromise(resolve6, first),
+    });
+  // A resolver has a real handle, but all methods that would send a query are replaced or refused.
+  const Resolver = ({ real }: Call, ...given: unknown[]) => outside(() => real(...given));
+  replace(dns, { lookup: checkedLookup, Resolver });
   replace(dns.promises, {
     lookup: withPromise(lookup, (address, family) => (family ? { address, family } : address)),
-    resolve4: withPromise(resolve4, (addresses) => addresses),
+    Resolver,
   });
   replace(os, {
     hostname: ({ guest, real }) =>
@@ -56,15 +66,25 @@ function resolve4(guest: Guest, name: string): readonly unknown[] {
   return [[address]];
 }
 
+/** Hosts have no IPv6 addresses. */
+function resolve6(guest: Guest, name: string): never {
+  throw notFound('queryAaaa', name, undefined, addressOf(guest, name, false) && 'ENODATA');
+}
+
 function addressOf(guest: Guest, name: string, isV6: boolean): string | undefined {
   if (isIP(name) !== 0) return name;
   if (/^localhost$/i.test(name)) return isV6 ? '::1' : '127.0.0.1';
   return isV6 ? undefined : socketsOf(guest, 'dns.lookup').lookUp(name);
 }
 
-function notFound(syscall: string, hostname: string, errno: number | undefined): Error {
-  const error = new Error(`${syscall} ENOTFOUND ${hostname}`);
-  return Object.assign(error, { errno, code: 'ENOTFOUND', syscall, hostname });
+function notFound(
+  syscall: string,
+  hostname: string,
+  errno: number | undefined,
+  code = 'ENOTFOUND',
+): Error {
+  const error = new Error(`${syscall} ${code} ${hostname}`);
+  return Object.assign(error, { errno, code, syscall, hostname });
 }
 
 function ask(query: Query, guest: Guest, name: string, options: unknown) {

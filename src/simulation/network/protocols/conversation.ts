@@ -1,5 +1,5 @@
 // Follows what the two sides of a connection write, and turns it into messages for counterexamples and
-// injection points. It knows HTTP/1, WebSocket, Redis and PostgreSQL. It never changes a byte.
+// injection points. It knows HTTP/1, WebSocket, Redis, PostgreSQL and SMTP. It never changes a byte.
 
 import type { Direction } from '../../../foundation/faults/proxy/connection.ts';
 import { RequestReader, replyOf } from '../../../redis/resp.ts';
@@ -10,12 +10,13 @@ import { type Content, excerptOf, type Message } from './message.ts';
 import { PostgresDialog, type PostgresMessage } from './postgres.ts';
 import { openingIn } from './postgres-frames.ts';
 import { beginsRedisCommand, redisCommandOf, redisRepliesIn } from './redis.ts';
+import { beginsSmtpGreeting, SmtpDialog } from './smtp.ts';
 import { beginsHello } from './tls.ts';
 import { webSocketFrameIn } from './websocket.ts';
 
 const hexBytesMax = 16;
 
-type Protocol = 'http' | 'websocket' | 'redis' | 'postgres' | 'other';
+type Protocol = 'http' | 'websocket' | 'redis' | 'postgres' | 'smtp' | 'other';
 
 interface Write {
   readonly direction: Direction;
@@ -32,10 +33,14 @@ export class Conversation {
   readonly #connection: string;
   #protocol: Protocol | null = null;
   #postgres: PostgresDialog | null = null;
+  #smtp: SmtpDialog | null = null;
+  readonly #shownHost: string;
   readonly #commands = new RequestReader();
   readonly #lastWriteMs = { requests: -1, responses: -1 };
 
-  constructor(receivers: Readonly<Record<Direction, string>>, connection: string) {
+  /** `shownHost` precedes the paths of HTTP requests. */
+  constructor(receivers: Readonly<Record<Direction, string>>, connection: string, shownHost = '') {
+    this.#shownHost = shownHost;
     this.receivers = receivers;
     this.#connection = connection;
   }
@@ -63,6 +68,11 @@ export class Conversation {
         return this.#postgresMessagesIn(write);
       case 'websocket':
         return [{ ...this.#data(write, webSocketFrameIn(bytes)), isWebSocket: true }];
+      case 'smtp': {
+        this.#smtp ??= new SmtpDialog();
+        const mail = this.#smtp.onWrite(direction, bytes);
+        return [{ ...this.#data(write, raw(bytes)), ...(mail && { mail }) }];
+      }
       case 'other':
         return [this.#data(write, raw(bytes))];
     }
@@ -72,7 +82,13 @@ export class Conversation {
   #httpMessagesIn(write: Write): readonly Message[] | null {
     if (write.direction === 'requests') {
       const request = httpRequestIn(write.bytes);
-      return request && [this.#request(write, request)];
+      if (request === null) return null;
+      return [
+        this.#request(write, {
+          ...request,
+          text: request.text.replace(' ', ` ${this.#shownHost}`),
+        }),
+      ];
     }
     const status = httpStatusIn(write.bytes);
     if (status === 101) this.#protocol = 'websocket';
@@ -151,6 +167,7 @@ export class Conversation {
 function protocolOf(bytes: Buffer): Protocol {
   if (httpRequestIn(bytes) !== null) return 'http';
   if (openingIn(bytes) !== null) return 'postgres';
+  if (beginsSmtpGreeting(bytes)) return 'smtp';
   return beginsRedisCommand(bytes) ? 'redis' : 'other';
 }
 

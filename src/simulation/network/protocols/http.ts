@@ -3,7 +3,7 @@
 import { METHODS } from 'node:http';
 import { type Content, excerptOf, type Message } from './message.ts';
 
-const safeMethods = ['GET', 'HEAD', 'OPTIONS'];
+export const safeMethods = ['GET', 'HEAD', 'OPTIONS'];
 const headBytesMax = 16_384;
 const segmentsMax = 8;
 /** A version, or words as programmers join them. Any other segment of a path is taken for an id. */

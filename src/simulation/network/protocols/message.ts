@@ -35,7 +35,11 @@ export interface Message {
   /** True for the response to a `COMMIT`, or to a write outside a transaction. */
   readonly confirmsCommit?: boolean;
   readonly isWebSocket?: boolean;
+  /** Set on the reply with which an SMTP server accepts a mail. */
+  readonly mail?: Mail;
 }
+
+export type Mail = Readonly<Record<'to' | 'subject', string>>;
 
 /** An error that PostgreSQL has sent. */
 export interface SqlError {

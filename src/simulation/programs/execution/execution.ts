@@ -8,18 +8,22 @@
 import { nodeId } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
 import { leaseCheckMs } from '../../../database/client/operations/leased-locks.ts';
-import { expectAmong } from '../../../foundation/input/arguments.ts';
+import { DsysError } from '../../../foundation/errors.ts';
+import { expectAmong, wrongArgument } from '../../../foundation/input/arguments.ts';
 import { jumpOf } from '../../../verification/time-jump.ts';
 import { memberNames } from '../../cluster/machines/initial-cluster.ts';
 import type { ProcessSockets } from '../../network/process-sockets.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
 import { baselineSeed } from '../../search/target.ts';
 import type { Location, Step } from '../../trace/steps.ts';
+import { programOf } from '../program-options.ts';
 import type { Settings } from '../settings.ts';
 import type { Chooser, Ending, RunOptions, RunRecord } from './contract.ts';
+import { Deploys } from './deploys.ts';
 import { withErrorLogs } from './excuses/error-log.ts';
 import type { ProcessEnd } from './process-end.ts';
 import { RunState, type RunStateOptions } from './run-state.ts';
+import { createHostProgram } from './services/outside-host.ts';
 import { type ProgramOwner, SimulatedProgram } from './simulated-program.ts';
 import { restartMs, Supervisor } from './supervisor.ts';
 import { CallLog } from './trials/call-log.ts';
@@ -47,9 +51,11 @@ export async function execute(
 class Execution implements Controls {
   readonly #run: RunState;
   readonly #supervisor: Supervisor;
+  readonly #deploys: Deploys;
   readonly #setup: SimulatedProgram;
   readonly #test: SimulatedProgram;
   readonly #services: readonly SimulatedProgram[];
+  readonly #hosts: readonly SimulatedProgram[];
   readonly #programs: ReadonlyMap<string, SimulatedProgram>;
   readonly #driver: PathDriver | null;
   /** The open calls of `finished`, as steps for the report of a hang. */
@@ -69,6 +75,10 @@ class Execution implements Controls {
     const owner: ProgramOwner = {
       controls: this,
       onEnd: (program, end) => this.#onProcessEnd(program, end),
+      onDeploy: (first) => {
+        const all = this.#find(programOf(first.name, run.settings));
+        void this.#deploys.start([...new Set([first, ...all])], true);
+      },
       shutdownOf: (name) => this.#programs.get(name)?.shutdownFault ?? null,
     };
     this.#run = run;
@@ -79,6 +89,7 @@ class Execution implements Controls {
         ? new PathDriver({ run, controls: this, options: settings.requests, callLog, writeLog })
         : null;
     this.#supervisor = new Supervisor(run, endFaultsSoon);
+    this.#deploys = new Deploys(run);
     this.#setup = new SimulatedProgram('setup', setup, run, owner);
     this.#test = new SimulatedProgram('test', test, run, owner);
     this.#services = Array.from(services, ([name, service]) => {
@@ -92,6 +103,14 @@ class Execution implements Controls {
         new SimulatedProgram(name, each, run, owner),
       ]),
     );
+    this.#hosts = Array.from(
+      settings.hosts,
+      ([name, host]) => new SimulatedProgram(name, createHostProgram(host, run), run, owner),
+    );
+    for (const [name, instances] of settings.instances)
+      run.network.addHost(name).instances = instances.flatMap(
+        (each) => run.network.hostNamed(each) ?? [],
+      );
   }
 
   async run(): Promise<RunRecord | null> {
@@ -113,22 +132,44 @@ class Execution implements Controls {
 
   async crash(target: string): Promise<void> {
     const run = this.#run;
-    const programs = this.#all.filter((each) => each !== this.#setup && each !== this.#test);
-    const nodes = ['leader', ...memberNames(run.settings.nodes)];
-    expectAmong('program or node', target, [...programs.map(({ name }) => name), ...nodes]);
-    const program = programs.find(({ name }) => name === target);
-    if (program !== undefined) {
-      run.onFault('crash', target, restartMs);
-      return program.crash(restartMs, 'crash', { kind: 'crash', isUnhandledError: false });
+    const { services, instances, nodes } = run.settings;
+    const names = [...services.keys(), ...instances.keys(), ...this.#programs.keys()];
+    expectAmong('program or node', target, [...names, 'leader', ...memberNames(nodes)]);
+    const programs = this.#find(target);
+    // Under faults, a program may exit sooner than the test expects.
+    if (
+      run.seed === baselineSeed &&
+      programs.length > 0 &&
+      programs.every(({ hasExited }) => hasExited)
+    )
+      throw new DsysError({
+        code: 'invalid-argument',
+        message: `crash has nothing to crash, because ${target} has exited; restart starts it again`,
+      });
+    for (const program of programs) {
+      run.onFault('crash', program.name, restartMs);
+      program.crash(restartMs, 'crash', { kind: 'crash', isUnhandledError: false });
     }
+    if (programs.length > 0) return;
     const cluster = run.needCluster();
     const node = target === 'leader' ? await cluster?.leader() : target;
     if (node) cluster?.nemesis.start({ kind: 'kill', node: nodeId(node) }, restartMs);
   }
 
+  async restart(target: string): Promise<void> {
+    const run = this.#run;
+    const { instances, programs } = run.settings;
+    expectAmong('program', target, [...instances.keys(), ...this.#programs.keys()]);
+    if (typeof programs[target] === 'function' || !run.isSetUp)
+      throw wrongArgument('the program to restart', 'a { file } that has started', target);
+    run.onFault('deploy', target, restartMs);
+    await this.#deploys.start(this.#find(target), false);
+  }
+
   async heal(caller: string): Promise<void> {
     const run = this.#run;
     await this.#endFaults();
+    if (this.#deploys.ended !== null) await this.#deploys.ended;
     await run.cluster?.untilReady();
     if (run.network.isUsed) {
       const untilMs = run.scheduler.nowMs + optionalPortsMs;
@@ -155,18 +196,25 @@ class Execution implements Controls {
 
   async finished(names: readonly string[], caller: string): Promise<void> {
     const others = [...this.#programs.keys()].filter((name) => name !== caller);
-    for (const name of names) expectAmong('program', name, others);
+    const named = names.flatMap((name) => this.#run.settings.instances.get(name) ?? name);
+    for (const name of named) expectAmong('program', name, others);
     const wait = async (program: string): Promise<void> => {
       const step = { who: caller, event: { kind: 'pending-program', program } } as const;
       this.#awaitedPrograms.add(step);
       await this.#programs.get(program)?.returned;
       this.#awaitedPrograms.delete(step);
     };
-    await Promise.all((names.length > 0 ? names : others).map(wait));
+    await Promise.all((names.length > 0 ? named : others).map(wait));
+  }
+
+  /** A service, a program, or the instances of a program. */
+  #find(target: string): readonly SimulatedProgram[] {
+    const names = this.#run.settings.instances.get(target) ?? [target];
+    return this.#all.filter(({ name }) => names.includes(name));
   }
 
   get #all(): readonly SimulatedProgram[] {
-    return [...this.#services, this.#setup, ...this.#programs.values(), this.#test];
+    return [...this.#services, ...this.#hosts, this.#setup, ...this.#programs.values(), this.#test];
   }
 
   async #runPrograms(): Promise<void> {
@@ -175,7 +223,7 @@ class Execution implements Controls {
     if (cluster === null) watchdog.checkRegularly();
     else await cluster.start(() => watchdog.onTimePassed(limits.tickMs, cluster.isDeserted));
     run.startMs = scheduler.nowMs;
-    for (const program of [...this.#services, this.#setup]) {
+    for (const program of [...this.#services, ...this.#hosts, this.#setup]) {
       program.start();
       await program.returned;
     }
@@ -183,7 +231,10 @@ class Execution implements Controls {
     for (const program of this.#programs.values()) program.start();
     if (this.#driver !== null) await this.#driver.awaitServers();
     this.#test.start();
-    this.#driver?.attach(this.#test.sockets as ProcessSockets);
+    this.#driver?.attach(
+      this.#test.sockets as ProcessSockets,
+      this.#hosts.flatMap(({ sockets }) => sockets ?? []),
+    );
     await this.#test.returned;
     // A condition counts even if nothing awaits it. Otherwise a missing `await` would make the test pass.
     if (conditions.firstOpen !== undefined) await conditions.untilAllClosed();
@@ -204,6 +255,7 @@ class Execution implements Controls {
   /** Ends the run. If a server is down, first waits for it to prove that it can recover. */
   async #finish(ending: Ending): Promise<void> {
     const { seed, recovery } = this.#run;
+    if (this.#deploys.ended !== null) await this.#endFaults().then(() => this.#deploys.ended);
     if (seed === baselineSeed) recovery.learnRoles();
     if (recovery.describeMissing() !== null) {
       await this.#endFaults();

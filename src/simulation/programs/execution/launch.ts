@@ -3,7 +3,7 @@
 import { Guest, type GuestOptions, outside } from '../../guest/guest.ts';
 import { watchHostProcess } from '../../runtime/process/host-process.ts';
 import { ScriptProcess } from '../../runtime/process/script-process.ts';
-import type { FileProgram } from '../settings.ts';
+import type { FileProgram } from '../program-options.ts';
 import type { Program, World } from '../types.ts';
 import { currentWorld } from './current-world.ts';
 
@@ -19,8 +19,10 @@ export interface LaunchOptions extends GuestOptions {
   readonly onExitCode: () => void;
 }
 
+export type Launched = { readonly guest: Guest; signal?(name: NodeJS.Signals): void };
+
 /** Starts the program in a later event. The caller must give the guest its `World` before then. */
-export function launch(program: Program | FileProgram, options: LaunchOptions): Guest {
+export function launch(program: Program | FileProgram, options: LaunchOptions): Launched {
   if (typeof program !== 'function') return launchFile(program, options);
   const guest = new Guest(options);
   watchHostProcess(guest);
@@ -29,10 +31,10 @@ export function launch(program: Program | FileProgram, options: LaunchOptions): 
     if (guest.isAlive) outside(options.onLoaded);
   };
   guest.after(0, () => void run().catch((error) => guest.fail(error)));
-  return guest;
+  return { guest };
 }
 
-function launchFile({ path, args, env, shared }: FileProgram, options: LaunchOptions): Guest {
+function launchFile({ path, args, env, shared }: FileProgram, options: LaunchOptions): Launched {
   return new ScriptProcess({
     ...options,
     argv: [path, ...args],
@@ -40,5 +42,5 @@ function launchFile({ path, args, env, shared }: FileProgram, options: LaunchOpt
     shared,
     onStdout: options.log,
     onStderr: options.log,
-  }).guest;
+  });
 }

@@ -7,8 +7,10 @@ import type { NemesisEvent } from '../../../verification/faults/nemesis.ts';
 import { type CallFault, isClusterEffect } from '../../../verification/faults/planned-fault.ts';
 import { UseLog } from '../../guest/leftover-state.ts';
 import { Scheduler } from '../../guest/scheduler.ts';
+import { findHttpMock } from '../../network/modules/mocks.ts';
 import { Network } from '../../network/network.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
+import { baselineSeed } from '../../search/target.ts';
 import type { Step, Transaction } from '../../trace/steps.ts';
 import type { Settings } from '../settings.ts';
 import type { FaultName } from '../types.ts';
@@ -22,6 +24,7 @@ import { Recovery } from './recovery.ts';
 import type { ServiceRun, UsageObserver } from './services/service.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 import { Tally } from './tally.ts';
+import { OutsideEffects } from './trials/outside-effects.ts';
 import { Watchdog, type WatchdogOptions } from './watchdog.ts';
 
 export interface RunStateOptions extends RunOptions {
@@ -61,6 +64,8 @@ export class RunState implements ServiceRun {
   readonly uses: UseLog | null;
   readonly usages: UsageObserver[] = [];
   readonly transactions: Transaction[] = [];
+  /** Null without the option `requests`. */
+  readonly outsideEffects: OutsideEffects | null;
   readonly excuses: Excuse[] = [];
   /** Resolves with null if the run must start over with a cluster. */
   readonly ended: Promise<Ending | null>;
@@ -72,6 +77,7 @@ export class RunState implements ServiceRun {
   lackedRoles = false;
   /** The calls of `heal` that have not been undone. */
   #heals = 0;
+  #httpMock: string | null = null;
   readonly #options: RunStateOptions;
   readonly #owner: RunOwner;
   readonly #tally = new Tally();
@@ -95,7 +101,9 @@ export class RunState implements ServiceRun {
     this.chooser = chooser;
     this.isExplained = options.detail !== undefined;
     this.uses = options.isExamined ? new UseLog() : null;
-    this.network = new Network(scheduler, seededRandom(`${plan.seed}/network`));
+    this.network = new Network(scheduler, seededRandom(`${plan.seed}/network`), variant);
+    this.outsideEffects =
+      settings.requests && new OutsideEffects(settings.requests.ignore, () => this.wallMs());
     this.recovery = new Recovery(this.history, plan);
     this.machines = new Machines(settings.sharedDisk);
     this.visits = new Visits(plan.faults, chooser);
@@ -133,6 +141,8 @@ export class RunState implements ServiceRun {
     const timed = { t: this.scheduler.nowMs - this.startMs, ...step };
     this.#steps.push(timed);
     this.chooser.onStep(timed);
+    const mail = step.event.kind === 'message' && step.event.message.mail;
+    if (mail) this.outsideEffects?.onMail(step.who, mail);
     for (const usage of this.usages) usage.onStep(timed);
     this.watchdog.onStep(this.#steps);
     this.#options.onStep?.(this.#steps);
@@ -148,6 +158,11 @@ export class RunState implements ServiceRun {
 
   onOperation(error: unknown): void {
     if (this.#resolve !== null && this.isSetUp) this.#tally.addOperation(error);
+  }
+
+  /** Each process has its own global variables, so this is called in their events. */
+  lookForMock(): void {
+    if (this.seed === baselineSeed) this.#httpMock ??= findHttpMock();
   }
 
   sometimes(label: string, isReached: boolean): void {
@@ -213,6 +228,7 @@ export class RunState implements ServiceRun {
       situations: this.#tally.situations,
       excuses,
       loggedRefusal,
+      httpMock: this.#httpMock,
       usageProblems: this.usages.flatMap((usage) => usage.findProblem(hasFaults) ?? []),
       uses: this.uses ?? new UseLog(),
     };

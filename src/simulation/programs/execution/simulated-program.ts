@@ -9,10 +9,10 @@ import { originHere, trackOrigins, waitingAt } from '../../guest/origins.ts';
 import type { Host } from '../../network/host.ts';
 import { ProcessSockets } from '../../network/process-sockets.ts';
 import type { FaultSite, Location, ProgramEvent } from '../../trace/steps.ts';
-import type { FileProgram } from '../settings.ts';
+import type { FileProgram } from '../program-options.ts';
 import type { FaultName, Program } from '../types.ts';
 import { setWorld } from './current-world.ts';
-import { bugInLog } from './excuses/bugs.ts';
+import { bugInLog, isUsersBug } from './excuses/bugs.ts';
 import { type Decision, Excuses } from './excuses/excuses.ts';
 import { LoggedBugs } from './excuses/logged-bugs.ts';
 import { ClientSite, retiredClient } from './injection/client-site.ts';
@@ -20,7 +20,7 @@ import { FileSite } from './injection/file-site.ts';
 import { NetworkSite } from './injection/network-site.ts';
 import { classOf, clockReadBy, type InjectionPoint } from './injection/points.ts';
 import type { SiteContext } from './injection/site.ts';
-import { launch } from './launch.ts';
+import { type Launched, launch } from './launch.ts';
 import type { Machine, Resident } from './machines.ts';
 import { describeEnd, type ProcessEnd } from './process-end.ts';
 import type { RunState } from './run-state.ts';
@@ -33,21 +33,36 @@ export interface ProgramOwner {
   /** Passed on to the user's code. */
   readonly controls: Controls;
   onEnd(program: SimulatedProgram, end: ProcessEnd): void;
+  onDeploy(program: SimulatedProgram): void;
   /** The `shutdownFault` of another program. */
   shutdownOf(name: string): FaultName | null;
 }
 
 interface Process {
   readonly guest: Guest;
+  readonly launched: Launched;
   readonly site: SiteContext;
   readonly sockets: ProcessSockets;
   /** Made by the first `connect`. */
   clients: ClientSite | null;
   isLoaded: boolean;
   hasListened: boolean;
+  /** Set once it has been sent SIGTERM. */
+  onStop?: () => void;
 }
 
 const awaitedMax = 3;
+/** The faults that a reliable program does not get. */
+const machineFaults: readonly FaultName[] = [
+  'crash',
+  'power-cut',
+  'pause',
+  'skew',
+  'disk-full',
+  'disk-error',
+  'failover',
+  'deploy',
+];
 
 export class SimulatedProgram implements Resident {
   readonly name: string;
@@ -84,6 +99,7 @@ export class SimulatedProgram implements Resident {
     this.#owner = owner;
     this.#service = 'serve' in program ? program : null;
     this.#host = run.network.addHost(name);
+    this.#host.isOutside = this.#service?.isOutside === true;
     run.recovery.add(this.#host);
     this.#machine = run.machines.place(name, this);
     this.returned = new Promise((resolve) => {
@@ -96,6 +112,11 @@ export class SimulatedProgram implements Resident {
 
   get sockets(): ProcessSockets | undefined {
     return this.#process?.sockets;
+  }
+
+  /** True if it has ended by itself, so that nothing will start it again. */
+  get hasExited(): boolean {
+    return this.#starts > 0 && this.#process === null && this.#recover === null;
   }
 
   get hasListened(): boolean {
@@ -137,7 +158,8 @@ export class SimulatedProgram implements Resident {
       (error) => this.#onBug(error),
     );
     const pid = this.#machine.processes?.createPid();
-    const guest = this.#launch(excuses, loggedBugs, pid);
+    const launched = this.#launch(excuses, loggedBugs, pid);
+    const { guest } = launched;
     const site = this.#siteOf(guest, excuses);
     const observer = new NetworkSite(site, {
       network: run.network,
@@ -148,6 +170,7 @@ export class SimulatedProgram implements Resident {
         for (const usage of run.usages) usage.onConnect(this.name, target);
       },
       onRequest: (sender) => {
+        run.lookForMock();
         run.recovery.onRequest(this.name);
         if (sender === 'test' && !this.#isService) run.visits.onRequest();
       },
@@ -156,6 +179,7 @@ export class SimulatedProgram implements Resident {
     });
     const process: Process = {
       guest,
+      launched,
       site,
       sockets: new ProcessSockets(guest, run.network, this.#host, observer),
       clients: null,
@@ -189,7 +213,27 @@ export class SimulatedProgram implements Resident {
     history.markBroken(network.connectionsOf(this.name), fault);
     recovery.onDown(this.name, fault);
     this.stop();
-    this.#recoverAfter(this.#service?.onCrash?.(forMs) ?? forMs, () => this.start());
+    this.startAfter(this.#service?.onCrash?.(forMs) ?? forMs);
+  }
+
+  startAfter(ms: number): void {
+    this.#recoverAfter(ms, () => this.start());
+  }
+
+  /** Sends SIGTERM, and resolves when the process has ended. */
+  async terminate(gracePeriodMs: number): Promise<void> {
+    const process = this.#process;
+    if (process === null) return;
+    this.#record({ kind: 'signal', signal: 'SIGTERM' });
+    process.launched.signal?.('SIGTERM');
+    const cancel = this.#run.scheduler.after(gracePeriodMs, () => {
+      this.#record({ kind: 'signal', signal: 'SIGKILL' });
+      this.stop();
+    });
+    await new Promise<void>((resolve) => {
+      process.onStop = resolve;
+    });
+    cancel();
   }
 
   onSharedPowerCut(durationMs: number): void {
@@ -207,6 +251,7 @@ export class SimulatedProgram implements Resident {
     process?.site.excuses.errors.ignorePromises();
     process?.clients?.close();
     process?.sockets.closeAll();
+    process?.onStop?.();
   }
 
   heal(): void {
@@ -245,7 +290,7 @@ export class SimulatedProgram implements Resident {
   }
 
   /** Starts a process. The callbacks that are passed here are not called before its first event. */
-  #launch(excuses: Excuses, loggedBugs: LoggedBugs, pid: number | undefined): Guest {
+  #launch(excuses: Excuses, loggedBugs: LoggedBugs, pid: number | undefined): Launched {
     const run = this.#run;
     const usesHostModules = typeof this.#program === 'function' && !this.#isService;
     const seed = this.name === 'test' ? run.seed : run.programSeed;
@@ -276,15 +321,14 @@ export class SimulatedProgram implements Resident {
       },
       onSchedule: (ms) => excuses.events.watch(ms),
       onUncaught: (error) => excuses.errors.add(error, true),
-      onError: (error) => this.#onEnd(null, () => excuses.decideError(error)),
+      onError: (error) => this.#onError(error, excuses),
       onRefusal: (error) => run.abort(error),
       onFirstClockRead: () => run.chooser.onBehavior(clockReadBy(this.name)),
       onTimerSet: (ms) => this.#isService || run.visits.noteDuration(ms),
       onTimer: (ms) => this.#onTimer(ms),
       onLoaded: () => this.#onProgress('isLoaded'),
       onExitCode: () => excuses.onExitCode(),
-      onExit: (code) =>
-        code === 0 ? this.#onFinish() : this.#onEnd(code, () => excuses.decideExit(code)),
+      onExit: (code) => this.#onExit(code, excuses),
     });
   }
 
@@ -292,6 +336,7 @@ export class SimulatedProgram implements Resident {
     const process = this.#process;
     if (process === null) return;
     process[what] = true;
+    this.#run.lookForMock();
     if (process.isLoaded && (process.hasListened || typeof this.#program === 'function'))
       this.#onReturn();
   }
@@ -310,10 +355,25 @@ export class SimulatedProgram implements Resident {
     // Crash in a separate event, so that the program can finish starting first.
     for (const fault of this.#run.reach({
       name,
-      kinds: this.#crashes,
+      kinds: this.#allow(this.#crashes),
       site: { kind: 'listen' },
     }))
       site.guest.after(0, () => site.hitProcess(fault, { port }, null));
+  }
+
+  #onError(error: unknown, excuses: Excuses): void {
+    if (!this.#host.isOutside) this.#onEnd(null, () => excuses.decideError(error));
+    // An outside host survives a webhook that a fault has broken. Any other error is a bug in the test.
+    else if (excuses.events.current === null || isUsersBug(error)) this.#onBug(error);
+  }
+
+  /** A process that was asked to end may exit with any code. */
+  #onExit(code: number, excuses: Excuses): void {
+    if (this.#process?.onStop !== undefined) {
+      this.#record({ kind: 'exit', code });
+      this.stop();
+    } else if (code === 0) this.#onFinish();
+    else this.#onEnd(code, () => excuses.decideExit(code));
   }
 
   #onFinish(): void {
@@ -338,7 +398,7 @@ export class SimulatedProgram implements Resident {
   }
 
   /** Called for a bug that did not end the process, such as a logged assertion failure. */
-  #onBug(error: Error): void {
+  #onBug(error: unknown): void {
     const { ending, step } = describeEnd(this.name, { error, exitCode: null, cause: null });
     this.#run.record(step);
     this.#run.end(ending);
@@ -392,16 +452,25 @@ export class SimulatedProgram implements Resident {
     return this.#run.reach({
       name: `${this.name}: ${name}`,
       group: `${this.name}: ${group}`,
-      kinds: [...kinds, ...this.#processFaults()],
+      kinds: this.#allow([...kinds, ...this.#processFaults()]),
       ...others,
     });
+  }
+
+  #allow(kinds: readonly FaultName[]): readonly FaultName[] {
+    const isReliable = this.#run.settings.reliable.includes(this.name);
+    return isReliable ? kinds.filter((kind) => !machineFaults.includes(kind)) : kinds;
   }
 
   #processFaults(): readonly FaultName[] {
     if (this.#service?.replication?.hasJustWritten) return ['crash', 'failover'];
     if (this.#isService) return ['crash'];
     if (this.name === 'test') return ['pause', 'skew'];
-    return ['pause', 'skew', ...this.#crashes];
+    const mayDeploy =
+      this.#run.settings.faults.includes('deploy') &&
+      typeof this.#program !== 'function' &&
+      this.#process?.onStop === undefined;
+    return ['pause', 'skew', ...this.#crashes, ...(mayDeploy ? (['deploy'] as const) : [])];
   }
 
   get #crashes(): readonly FaultName[] {
@@ -424,10 +493,12 @@ export class SimulatedProgram implements Resident {
     const event = { kind: 'program-fault', fault, site } as const;
     const kind = processFaultNames[effect.kind];
     if (kind === undefined || (kind === 'power-cut' && !this.#machine.canLosePower)) return;
+    if (this.#run.settings.reliable.includes(this.name)) return;
     this.#run.onFault(kind, this.name, durationMs);
     if (kind === 'power-cut') sockets.cutPower(durationMs);
-    if (kind === 'pause' || kind === 'skew') this.#record(event, location);
+    if (kind === 'pause' || kind === 'skew' || kind === 'deploy') this.#record(event, location);
     else this.crash(durationMs, kind, event, location);
+    if (kind === 'deploy') this.#owner.onDeploy(this);
     if (effect.kind === 'failover') this.#loseLatestWrites(effect.lagMs);
     if (effect.kind === 'power-cut') this.#cutPower(durationMs, effect.seed, effect.hitsOneFile);
     if (effect.kind === 'skew-program') this.#machine.clockOffMs += effect.offsetMs;
@@ -459,6 +530,7 @@ const processFaultNames: Partial<Record<CallFault['effect']['kind'], FaultName>>
   crash: 'crash',
   'power-cut': 'power-cut',
   failover: 'failover',
+  deploy: 'deploy',
   'pause-program': 'pause',
   'skew-program': 'skew',
 };

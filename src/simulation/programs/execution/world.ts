@@ -1,5 +1,6 @@
 // Creates the `World` that one process of a program gets.
 
+import { DsysError } from '../../../foundation/errors.ts';
 import { wrongArgument } from '../../../foundation/input/arguments.ts';
 import { type Guest, outside } from '../../guest/guest.ts';
 import type { World } from '../types.ts';
@@ -9,6 +10,7 @@ import { type ServiceName, serviceNames, services } from './services/services.ts
 /** What a program can do to the whole run. `caller` is its name. */
 export interface Controls {
   crash(target: string): Promise<void>;
+  restart(program: string): Promise<void>;
   advance(time: string | number): Promise<void>;
   heal(caller: string): Promise<void>;
   /** Like `heal`, and also waits for servers that are still starting. */
@@ -35,8 +37,17 @@ export function createWorld(guest: Guest, own: OwnParts, run: RunState, controls
         throw wrongArgument('the time to sleep', 'a number', ms);
       await new Promise<void>((resolve) => guest.setTimer(Math.max(1, Math.ceil(ms)), resolve));
     },
-    crash: (target = own.name === 'test' ? 'leader' : own.name) =>
-      ask(() => controls.crash(target)),
+    crash(target = own.name === 'test' ? 'leader' : own.name, ...[signal]: unknown[]) {
+      // `names.map(crash)` passes an index.
+      if (signal === undefined || typeof signal === 'number')
+        return ask(() => controls.crash(target));
+      const message = 'crash takes one argument, and always kills the program';
+      throw new DsysError({
+        code: 'invalid-argument',
+        message: `${message}; restart('${target}') sends SIGTERM`,
+      });
+    },
+    restart: (program) => ask(() => controls.restart(program)),
     advance: (time) => ask(() => controls.advance(time)),
     heal: () => ask(() => controls.heal(own.name)),
     async withoutFaults<Result>(work: () => Result): Promise<Awaited<Result>> {

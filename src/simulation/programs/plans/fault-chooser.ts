@@ -27,6 +27,7 @@ const retried: readonly FaultName[] = [
   'disk-full',
   'disk-error',
   'terminate',
+  'http-error',
 ];
 
 /** A fault whose details are yet to be generated. */

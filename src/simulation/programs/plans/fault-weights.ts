@@ -15,6 +15,8 @@ export const breakingKinds: readonly FaultName[] = [
   'disk-error',
   'terminate',
   'failover',
+  'http-error',
+  'deploy',
 ];
 
 /** Returns the kinds that are in both lists, each as many times as its weight, to pick one from. */

@@ -80,6 +80,8 @@ export function generateFault(
       return { when, effect: { kind: 'backend', how: kind }, durationMs: 0 };
     case 'slow-commit':
       return { when, effect: { kind: 'backend', how: kind }, durationMs };
+    case 'deploy':
+      return { when, effect: { kind }, durationMs: 0 };
     case 'failover': {
       // A short outage matters most: after a long one, the locks that were lost would have expired anyway.
       const effect = { kind, lagMs: pick(random, [...detailTuning.lagsMs, lagMsMax]) };
@@ -180,6 +182,8 @@ function onConnection(
         sliceBytes: Math.max(sliceBytes, Math.ceil(bytes / detailTuning.slicesMax)),
       };
     }
+    case 'http-error':
+      return { kind, how, status: pick(random, [429, 503]) };
     case 'slow':
       return { kind, how, delayMs: Math.ceil(durationMs / pick(random, detailTuning.slowRatios)) };
     default:

@@ -35,7 +35,8 @@ export function checkLiveness({
 
 export function mustBeIdempotent({ target, survey }: References): boolean {
   return target.requests.some(
-    (each) => each.hasIdempotencyKey || matchesAny(survey.options.idempotent, each),
+    (each) =>
+      each.hasIdempotencyKey || each.isWebhook || matchesAny(survey.options.idempotent, each),
   );
 }
 
@@ -47,8 +48,8 @@ async function checkRepetition(references: References, result: TrialResult): Pro
       result,
       await references.match(effectOf(result), [once]),
     );
-  const { extra } = (await references.reference(once)).compare(effectOf(result));
-  return extra.length > 0 ? { note: 'sent twice, it takes effect twice' } : null;
+  const { extra, repeated } = (await references.reference(once)).compare(effectOf(result));
+  return extra.length + repeated.length > 0 ? { note: 'sent twice, it takes effect twice' } : null;
 }
 
 async function checkRace(references: References, result: TrialResult): Promise<Verdict> {
@@ -75,6 +76,8 @@ async function checkFault(references: References, result: TrialResult): Promise<
   const { attempts, crashed } = result;
   const { once, twice } = references;
   const isRetried = attempts.length > 1;
+  if (isRetried && result.plan.faults[0]?.effect.kind === 'deploy')
+    return { kind: 'dropped', plan: result.plan, detail: formatOutcome(attempts[0] as Attempt) };
   const serials = isRetried ? [once, twice] : [once];
   // A restart may write something, or lose a session that was kept in memory.
   const restarted = crashed.length === 0 ? [] : [{ ...once, restarts: crashed }];
@@ -125,10 +128,11 @@ async function checkRestOfPath(
   references: References,
   result: TrialResult,
   match: Match,
-): Promise<Finding | null> {
+): Promise<Verdict> {
   const { plan, failure, attempts, crashed } = result;
   const { once, twice } = references;
-  if (failure === null) return null;
+  const [repeated] = match.comparison.repeated;
+  if (failure === null) return repeated ? { note: `${repeated.table} can get duplicates` } : null;
   const controls = [
     await references.run(match.serial),
     await references.runVariant(once),

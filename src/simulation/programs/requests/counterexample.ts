@@ -34,7 +34,7 @@ export async function explainFinding(
       : { ...finding.plan, experiment: { ...trial, expected: undefined } };
   const given = kind === 'path' ? finding.plan : plan;
   const record = (await withOrigins(() =>
-    execute(given, new CallLog(), settings, { detail }),
+    execute(given, new CallLog(settings), settings, { detail }),
   )) as RunRecord;
   const observed = record.path.trial;
   const why = formatFinding(finding);
@@ -66,7 +66,11 @@ function headingOf(requests: number): string {
 /** Adds the body to the status of a failed attempt, or of one that has got a fault. */
 function withResponse(step: Step, { attempts }: TrialObservations): Step {
   const { t, who, event } = step;
-  if (who !== 'test' || event.kind !== 'message') return step;
+  if (
+    event.kind !== 'message' ||
+    (who !== 'test' && t !== attempts.find(({ endedMs }) => endedMs >= t)?.endedMs)
+  )
+    return step;
   const { message } = event;
   const attempt = attempts.find(
     ({ endedMs, status }) => t <= endedMs && String(status) === message.result,
@@ -90,11 +94,16 @@ function selectSteps(
     const { t, who, event } = step;
     const message = messageOf(event);
     if (t < trial.beganMs || event.kind === 'log' || event.kind === 'late-message') return false;
-    if (who === 'test' || ['fault', 'failure'].includes(roleOf(event)) || event.kind === 'restart')
+    if (
+      who === 'test' ||
+      ['fault', 'failure'].includes(roleOf(event)) ||
+      ['restart', 'exit'].includes(event.kind)
+    )
       return true;
     if (event.kind !== 'message' || message === undefined)
       return event.kind === 'lock-wait' && isInRequest(step);
     if (message.role === 'request') return false;
+    if (message.mail !== undefined || (message.route !== undefined && !message.isRead)) return true;
     const concernsTable = tables.has(message.name.split(' ')[1] ?? '');
     if (!isInRequest(step)) return concernsTable && !message.isRead && !findsNothing(message);
     return !message.isRead || message.error !== undefined || (kind === 'race' && concernsTable);

@@ -21,7 +21,7 @@ const kinds = {
   },
   'half-done': {
     text: 'stays half done, even after a retry',
-    fix: 'make its writes in one transaction, or let a retry complete them',
+    fix: 'store its writes and jobs in one transaction, or let a retry complete them',
   },
   leftover: {
     text: 'and its retry have neither the effect of one request nor of two',
@@ -46,6 +46,10 @@ const kinds = {
   path: {
     text: 'succeeds, but the rest of the path fails',
     fix: 'keep state outside the database, such as a cache or a queue, in step with it after an error',
+  },
+  dropped: {
+    text: 'fails during a deploy',
+    fix: 'on SIGTERM, call server.close, and close pools only in its callback',
   },
   error: {
     text: 'makes a program fail',
@@ -99,12 +103,18 @@ export function formatFinding(finding: Finding): string {
 }
 
 /** The usual fix, and how to accept the finding instead. */
-export function formatRemedies(finding: Finding): readonly string[] {
+export function formatRemedies(finding: Finding, hosts: readonly string[]): readonly string[] {
   const { kind, match } = finding;
   const fix = `The usual fix: ${kinds[kind].fix}.`;
   const [name] = trialOf(finding)?.name.split(' + ') ?? [];
   if (name === undefined) return [fix];
   if (match === undefined) return [fix, `If it is intended, add '${name}' to requests.except.`];
+  const host = match.comparison.extra.find(({ table }) => hosts.includes(table))?.table;
+  if (host !== undefined && kind !== 'not-idempotent')
+    return [
+      'The usual fix: send an Idempotency-Key that is the same in every attempt, such as the id of the order.',
+      `If further calls do no harm, add '${host}' to requests.atLeastOnce.`,
+    ];
   const places = listPlaces(match)
     .map((place) => `'${place}'`)
     .join(', ');

@@ -8,6 +8,7 @@ export type RequestsSettings = RequestsOptions & Required<Omit<RequestsOptions, 
 
 const optionNames: readonly (keyof RequestsOptions)[] = [
   'ignore',
+  'atLeastOnce',
   'except',
   'idempotent',
   'isSuccess',
@@ -28,12 +29,13 @@ export function parseRequests({
   for (const name of Object.keys(given)) expectAmong('option of requests', name, optionNames);
   const {
     ignore = [],
+    atLeastOnce = [],
     except = [],
     idempotent = [],
     isSuccess,
     settleMs = settling.defaultMs,
   } = given;
-  for (const [name, list] of Object.entries({ ignore, except, idempotent }))
+  for (const [name, list] of Object.entries({ ignore, atLeastOnce, except, idempotent }))
     if (!Array.isArray(list) || list.some((each) => typeof each !== 'string'))
       throw wrongArgument(`requests.${name}`, 'a list of strings', list);
   for (const pattern of [...except, ...idempotent])
@@ -63,5 +65,5 @@ export function parseRequests({
       message: 'requests tries a fixed list of faults with one seed, so it takes no option seeds',
       hint: 'leave out seeds; to limit the time, pass budgetMs',
     });
-  return { ...given, ignore, except, idempotent, settleMs };
+  return { ...given, ignore, atLeastOnce, except, idempotent, settleMs };
 }

@@ -107,10 +107,11 @@ export class References {
   ): TrialPlan {
     const { name, requests } = this.target;
     const expected = requests.length === 1 ? this.#expected : undefined;
+    const redirect = this.survey.options.isSuccess ? undefined : expected?.leaves.redirect;
     return {
       ...this.survey.plan,
       faults,
-      experiment: { name, at: requests[0].id, gapMs: this.#gapMs, ...trial, expected },
+      experiment: { name, at: requests[0].id, gapMs: this.#gapMs, ...trial, expected, redirect },
     };
   }
 
@@ -152,6 +153,7 @@ export class References {
       variants: results.map(effectOf),
       noise: this.#noise,
       ignore: this.survey.options.ignore,
+      atLeastOnce: this.survey.options.atLeastOnce,
     });
   }
 
@@ -175,7 +177,8 @@ export class References {
   #findFailure(run: ProgramRunResult): string | null {
     const { name, outcome } =
       run.path.requests.find(
-        ({ method, outcome }) =>
+        ({ method, outcome, isWebhook }) =>
+          !isWebhook &&
           outcome?.isSuccess === false &&
           !this.survey.requests.some(
             (usual) => usual.method === method && isSameRefusal(usual.outcome, outcome),

@@ -161,7 +161,7 @@ async function saveCause({ first, count: runs, requests }: Cause, at: number, re
   };
   const sentences = [
     ...(others.length > 0 ? [`The same happens to ${others.join(', ')}.`] : []),
-    ...formatRemedies(first),
+    ...formatRemedies(first, [...settings.hosts.keys()]),
   ];
   const lines = [
     `${at + 1}. ${why}${location === null ? '' : ` (${location})`}`,

@@ -59,6 +59,7 @@ export class RequestSearch {
     this.#runner = async (plan) => {
       const run = await runner(plan);
       this.runs += 1;
+      this.#progress.warn(run.warnings);
       this.hash = BigInt.asUintN(64, this.hash + BigInt(`0x${hashOf(run)}`));
       this.evidence = sumEvidence(this.evidence, run.evidence);
       for (const [label, isReached] of Object.entries(run.situations))
@@ -138,6 +139,7 @@ export class RequestSearch {
     for (const [place, reason] of reference.masks)
       if ((this.masks.get(place) ?? 'volatile') === 'volatile') this.masks.set(place, reason);
     for (const effect of once.otherEffects) this.masks.set(effect, 'elsewhere');
+    for (const host of references.survey.idle.mailServers) this.masks.delete(`messages to ${host}`);
     const [attempt] = once.attempts;
     if (attempt?.isSuccess === false) return `on its own, it gets ${formatOutcome(attempt)}`;
     if (reference.compare(netChanges(without)).missing.length > 0) return null;

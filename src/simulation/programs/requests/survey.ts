@@ -45,13 +45,14 @@ export async function surveyPath(run: Runner, settings: Settings): Promise<Surve
   const { requests, idle } = survey.path;
   if (survey.verdict !== 'valid' || idle === null) return describeFailure(survey);
   expectSamePath(survey, await run(plan));
-  const names = idle.catalog.flatMap(({ table, columns }) => [
-    table,
-    ...columns.map((each) => `${table}.${each}`),
-  ]);
-  const ignore = options.ignore.map((name) => name.replace(/^public\./, ''));
-  for (const name of ignore) expectKnownPlace(name, names, idle);
-  return { settings, options: { ...options, ignore }, plan, requests, idle };
+  const hosts = [...settings.hosts.keys(), ...idle.mailServers];
+  const parse = (option: 'ignore' | 'atLeastOnce') =>
+    options[option].map((name) => parsePlace(option, name, hosts, idle));
+  const places = {
+    ignore: parse('ignore'),
+    atLeastOnce: [...parse('atLeastOnce'), ...idle.mailServers],
+  };
+  return { settings, options: { ...options, ...places }, plan, requests, idle };
 }
 
 export function listTargets({ requests, options }: Survey): readonly Target[] {
@@ -137,7 +138,7 @@ function expectHappyPath(
 /** `again` has not stayed to watch the idle programs, so its steps are the first ones of the survey. */
 function expectSamePath(survey: ProgramRunResult, again: ProgramRunResult): void {
   const changed = survey.path.requests.find(
-    ({ hash }, at) => hash !== again.path.requests[at]?.hash,
+    ({ hash, isWebhook }, at) => !isWebhook && hash !== again.path.requests[at]?.hash,
   );
   if (changed !== undefined)
     throw new DsysError({
@@ -150,15 +151,20 @@ function expectSamePath(survey: ProgramRunResult, again: ProgramRunResult): void
     throw notDeterministic(survey.plan.seed, survey, again, []);
 }
 
-/** Suggests only tables, or the columns of one, because a large schema has thousands of columns. */
-function expectKnownPlace(
-  name: string,
-  all: readonly string[],
-  { catalog }: IdleObservations,
-): void {
-  if (all.includes(name)) return;
-  const tables = [...new Set(catalog.map(({ table }) => table))];
-  const table = tables.find((each) => name.startsWith(`${each}.`));
-  const known = table === undefined ? tables : all.filter((each) => each.startsWith(`${table}.`));
-  expectAmong('table or column in requests.ignore', name, known);
+/** Suggests the columns of only one table, because a large schema has thousands. */
+function parsePlace(
+  option: string,
+  given: string,
+  hosts: readonly string[],
+  { catalog, endpoints }: IdleObservations,
+): string {
+  const name = hosts.includes(given) ? given : given.replace(/^public\./, '');
+  const columns = catalog
+    .filter(({ table }) => name.startsWith(`${table}.`))
+    .flatMap(({ table, columns }) => columns.map((column) => `${table}.${column}`));
+  const parts = option === 'ignore' ? [...columns, ...endpoints] : [];
+  expectAmong(`name in requests.${option}`, name, [
+    ...new Set([...parts, ...catalog.map(({ table }) => table), ...hosts]),
+  ]);
+  return name;
 }

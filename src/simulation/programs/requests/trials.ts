@@ -10,6 +10,12 @@ import { raceSizeMax } from './survey.ts';
 const repeatedFaults = 12;
 const holdMsMin = 700;
 const outageMs = 10;
+const effects = {
+  reset: { kind: 'connection', how: 'reset', afterBytes: 0 },
+  'http-error': { kind: 'connection', how: 'http-error', status: 503 },
+  crash: { kind: 'crash' },
+  deploy: { kind: 'deploy' },
+} as const;
 const preliminary = /^(BEGIN|SAVEPOINT|RELEASE|ROLLBACK|DISCARD|LISTEN|UNLISTEN)$/;
 
 /** The requests at once, and each of them held before each of its writes. */
@@ -38,26 +44,40 @@ export async function listRaces(references: References): Promise<readonly TrialP
 /** A reset at each call and each confirmation, a crash between lasting effects, and one reset repeatedly. */
 export async function listFaults(references: References): Promise<readonly TrialPlan[]> {
   const { once, survey } = references;
+  const { faults, instances } = survey.settings;
   const calls = selectCalls(references, await references.run(once));
-  const reset = (place: Place) =>
-    createFault(place, { kind: 'connection', how: 'reset', afterBytes: 0 }, outageMs);
-  const plan = (fault: CallFault, times = 1) =>
-    references.createPlan({ ...once, kind: 'fault', times }, [fault]);
+  const plan = (place: Place, kind: keyof typeof effects, times = 1) =>
+    faults.includes(kind)
+      ? [
+          references.createPlan({ ...once, kind: 'fault', times }, [
+            createFault(place, effects[kind], outageMs),
+          ]),
+        ]
+      : [];
+  const atEach = (chosen: readonly Call[], kind: keyof typeof effects, times = 1) =>
+    chosen
+      .filter(({ kinds }) => kinds.includes(kind))
+      .flatMap(({ request }) => plan(request, kind, times));
   const writes = calls.filter(isWrite);
-  const resets = calls.flatMap(({ request, confirmation }) => [request, confirmation ?? []].flat());
-  const crashes = writes.filter((_, at) => writes[at - 1]?.confirmation);
-  const repeated = new Set(
-    [calls.find(isWriteOfRequest) ?? [], calls.findLast(isWriteOfRequest) ?? []].flat(),
-  );
-  const allows = (kind: 'reset' | 'crash') => survey.settings.faults.includes(kind);
+  const firstAndLast = calls
+    .filter(isWriteOfRequest)
+    .filter((_, at, all) => at === 0 || at === all.length - 1);
+  const pools = Math.max(1, ...Array.from(instances.values(), ({ length }) => length));
   return [
-    ...(allows('reset') ? resets.map((place) => plan(reset(place))) : []),
-    ...(allows('crash')
-      ? crashes.map(({ request }) => plan(createFault(request, { kind: 'crash' }, outageMs)))
-      : []),
-    ...(allows('reset')
-      ? Array.from(repeated, ({ request }) => plan(reset(request), repeatedFaults))
-      : []),
+    ...atEach(calls, 'reset'),
+    ...calls.flatMap(({ confirmation }) =>
+      confirmation === null ? [] : plan(confirmation, 'reset'),
+    ),
+    ...atEach(calls, 'http-error'),
+    ...atEach(
+      writes.filter((_, at) => writes[at - 1]?.confirmation),
+      'crash',
+    ),
+    ...atEach(
+      calls.filter((call, at) => at === 0 || isWrite(call)),
+      'deploy',
+    ),
+    ...atEach(firstAndLast, 'reset', pools * repeatedFaults),
   ];
 }
 

@@ -4,6 +4,7 @@
 import { isServerError } from '../../network/protocols/http.ts';
 import type { Step } from '../../trace/steps.ts';
 import type { UsageProblem } from '../execution/services/service.ts';
+import { adviseOnUnknownHost } from '../program-options.ts';
 
 /**
  * Reads the steps of the run without faults. A route counts if each of the test's requests to it got a status
@@ -45,6 +46,6 @@ function findCause({ who, event }: Step): UsageProblem | null {
   if (event.kind !== 'network-failure' || event.failure.during !== 'lookup') return null;
   return {
     message: `${who} cannot find the host ${event.failure.peer}`,
-    hint: 'add a program with that name to the option programs',
+    hint: adviseOnUnknownHost(event.failure.peer),
   };
 }

@@ -18,6 +18,7 @@ import { eventsOfSteps, eventsOfTransactions } from '../../trace/step-events.ts'
 import type { Ending, RunOptions, RunRecord } from '../execution/contract.ts';
 import { isExpected } from '../execution/expected-errors.ts';
 import { serviceNames } from '../execution/services/services.ts';
+import { adviseOnUnknownHost } from '../program-options.ts';
 import type { Settings } from '../settings.ts';
 import type { FaultName } from '../types.ts';
 import { formatPattern } from './excuse-counts.ts';
@@ -30,12 +31,15 @@ export interface RunVerdict
   readonly lastFaultStep: number;
   /** What the user may have to know about the failure. */
   readonly note?: string;
+  /** Calls that cannot get faults, because their host is unknown or mocked. */
+  readonly warnings: readonly string[];
   /** What the program has thrown. */
   readonly cause?: unknown;
 }
 
 type Conclusion = Pick<RunVerdict, 'verdict' | 'why' | 'symptom' | 'cause'>;
 
+const unknownHostsMax = 5;
 const checkNote =
   'If this error only reports the fault, give it the original error as its `cause`, or use expectedErrors.';
 
@@ -50,6 +54,7 @@ export function checkRun(
   const conclusion = conclude(ending);
   const verdict: RunVerdict = {
     note: adviseOnError(ending, settings) ?? describeRefusal(record),
+    warnings: plan.seed === baselineSeed ? collectWarnings(record) : [],
     ...conclusion,
     isEndless: ending.kind === 'hang',
     evidence: collectEvidence(record, requestedFaults(record, settings, conclusion)),
@@ -105,6 +110,19 @@ function describeRefusal({ loggedRefusal }: RunRecord): string {
   return `The reason may be this error, which ${loggedRefusal.program} has logged: ${loggedRefusal.text}.`;
 }
 
+function collectWarnings({ steps, httpMock }: RunRecord): readonly string[] {
+  const hosts = steps.flatMap(({ event }) =>
+    event.kind === 'network-failure' && event.failure.during === 'lookup' ? event.failure.peer : [],
+  );
+  const mock = `${httpMock} is active, and mocked calls get no faults;\n  turn it off, and use the option hosts`;
+  return [
+    ...(httpMock === null ? [] : [mock]),
+    ...[...new Set(hosts)]
+      .slice(0, unknownHostsMax)
+      .map((host) => `the host ${host} is unknown;\n  ${adviseOnUnknownHost(host)}`),
+  ];
+}
+
 /** The kinds of faults that the user asked for. By default, those that were possible in this run. */
 function requestedFaults(
   { plan, points }: RunRecord,
@@ -133,7 +151,13 @@ function createTimeline(
 ): readonly TimelineEvent[] {
   const { startMs, elapsedMs } = record;
   const programs = [
-    ...new Set(['setup', 'test', ...Object.keys(settings.programs), ...serviceNames]),
+    ...new Set([
+      'setup',
+      'test',
+      ...Object.keys(settings.programs),
+      ...serviceNames,
+      ...settings.hosts.keys(),
+    ]),
   ];
   const cluster = record.clusterEvents ?? [createOpeningEvent(record.plan.seed)];
   const steps = [

@@ -25,6 +25,8 @@ const destructive: readonly FaultName[] = [
   'disk-full',
   'disk-error',
   'terminate',
+  'http-error',
+  'deploy',
 ];
 
 const outages: readonly FaultName[] = ['refuse', 'split', 'half-open', 'power-cut'];

@@ -131,6 +131,9 @@ export class NetworkSite implements NetworkObserver {
       isWrite: !message.isRead && message.name !== handshake,
       kinds: [
         ...(isLocal ? [] : [...messageKinds, ...linkKinds]),
+        ...(message.role === 'request' && this.#network.hostNamed(hosts[1])?.isOutside
+          ? ['http-error' as const]
+          : []),
         ...(bytes > 1 ? ['slice' as const] : []),
       ],
       site: { kind: 'send', bytes, message, caller: hosts[0] },
@@ -158,7 +161,10 @@ export class NetworkSite implements NetworkObserver {
     connection: ObservedConnection,
   ): void {
     const { history, excuses } = this.#context;
-    const fault = findService(sender)?.explainError(message, connection, history) ?? null;
+    const isInjected = connection.injectedStatus !== null && message.role === 'response';
+    const fault = isInjected
+      ? 'http-error'
+      : (findService(sender)?.explainError(message, connection, history) ?? null);
     if (fault !== null && message.error?.isFatal) history.markBroken([connection], fault);
     excuses.events.onCommunication();
     if (fault === null) excuses.events.onResponse(sender);
@@ -200,7 +206,9 @@ export class NetworkSite implements NetworkObserver {
     } as const;
     this.#context.record(event, message.origin, name);
     outside(() => {
-      if (linkKinds.includes(effect.how)) this.#network.inject(hosts, ruleOf(effect), durationMs);
+      if (effect.how === 'http-error') send.connection.injectedStatus = effect.status;
+      else if (linkKinds.includes(effect.how))
+        this.#network.inject(hosts, ruleOf(effect), durationMs);
       else send.inject(ruleOf(effect), durationMs);
     });
   }
@@ -223,6 +231,7 @@ function victimOf(effect: ConnectionEffect, { messages, bytes }: Send) {
 /** Returns the duration of a fault that is determined by its message, or null for other faults. */
 function durationOf(effect: ConnectionEffect, bytes: number): number | null {
   if (effect.how === 'slice') return Math.ceil(bytes / effect.sliceBytes) + transitMs;
+  if (effect.how === 'http-error') return 0;
   return effect.how === 'reset' ? Number.POSITIVE_INFINITY : null;
 }
 
@@ -246,6 +255,8 @@ function ruleOf(effect: ConnectionEffect): StreamRule {
     case 'delay':
     case 'split':
       return { isCut: true };
+    case 'http-error':
+      return {};
     case 'refuse':
       return { isBroken: true };
     case 'slow':

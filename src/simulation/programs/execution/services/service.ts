@@ -67,6 +67,8 @@ export interface ServiceProgram {
   onCrash?(outageMs: number): number;
   /** Called when `advance` has moved the time of day. */
   onAdvance?(): void;
+  /** True for an entry of the option `hosts`. */
+  readonly isOutside?: boolean;
   readonly usage?: UsageObserver;
   /** Present if the fault `failover` can hit the service. */
   readonly replication?: Replication;

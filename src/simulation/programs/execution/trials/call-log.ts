@@ -5,6 +5,7 @@ import type { CallFault } from '../../../../verification/faults/planned-fault.ts
 import { changesDisk } from '../../../files/operation.ts';
 import { findsNothing, type Message } from '../../../network/protocols/message.ts';
 import { roleOf, type Step } from '../../../trace/steps.ts';
+import { type ProgramSettings, programOf } from '../../program-options.ts';
 import type { Chooser } from '../contract.ts';
 import type { Visit } from '../injection/points.ts';
 import type { Call, Place } from './observations.ts';
@@ -24,6 +25,12 @@ export class CallLog implements Chooser {
   readonly #unanswered = new Map<string, Call>();
   #armed: { readonly fault: CallFault; readonly onHit: () => void } | null = null;
 
+  readonly #settings: ProgramSettings;
+
+  constructor(settings: ProgramSettings) {
+    this.#settings = settings;
+  }
+
   get isArmed(): boolean {
     return this.#armed !== null;
   }
@@ -40,11 +47,14 @@ export class CallLog implements Chooser {
     this.#armed = null;
   }
 
-  faultsAt({ point: { name: point, site } }: Visit): readonly CallFault[] {
+  faultsAt({ point: { name, site, kinds } }: Visit): readonly CallFault[] {
     if (this.phase === null || site.kind !== 'send' || site.caller === 'test') return [];
+    if (this.#settings.hosts.has(site.caller)) return [];
+    // The next attempt goes to another instance.
+    const point = name.replaceAll(/[^ :]+(?=:|$)/g, (host) => programOf(host, this.#settings));
     const occurrence = (this.#occurrences.get(point) ?? 0) + 1;
     this.#occurrences.set(point, occurrence);
-    this.#add(site.caller, site.message, { point, occurrence });
+    this.#add(site.caller, site.message, { point, occurrence }, kinds);
     const { fault, onHit } = this.#armed ?? {};
     if (fault?.trigger.point !== point || fault.trigger.occurrence !== occurrence) return [];
     this.disarm();
@@ -64,7 +74,7 @@ export class CallLog implements Chooser {
 
   onBehavior(): void {}
 
-  #add(caller: string, message: Message, place: Place): void {
+  #add(caller: string, message: Message, place: Place, kinds: Call['kinds']): void {
     const {
       role,
       name,
@@ -76,14 +86,20 @@ export class CallLog implements Chooser {
       connection = `${caller} ${peer}`,
     } = message;
     const key = `${connection} ${text}`;
-    if (role === 'response') {
+    if (message.mail !== undefined) {
+      const call = this.calls.findLast(
+        (each) => each.name === 'data' && each.connection.startsWith(`${caller} `),
+      );
+      if (call !== undefined) call.confirmation = place;
+    } else if (role === 'response') {
       const call = this.#unanswered.get(key);
       this.#unanswered.delete(key);
       if (call !== undefined && findsNothing(message)) call.shape += ' finds nothing';
       if (call !== undefined && (sql === undefined ? !isRead : message.confirmsCommit))
         call.confirmation = place;
     } else if (peer !== caller && this.phase !== null) {
-      const shape = `${caller} ${(sql ?? route ?? text).slice(0, shapeLengthMax).replaceAll(values, '?')}`;
+      const pattern = (sql ?? route ?? text).slice(0, shapeLengthMax).replaceAll(values, '?');
+      const shape = `${programOf(caller, this.#settings)} ${pattern}`;
       const call = {
         phase: this.phase,
         name,
@@ -91,6 +107,7 @@ export class CallLog implements Chooser {
         connection,
         isRead,
         request: place,
+        kinds,
         confirmation: null,
       };
       this.calls.push(call);
@@ -110,6 +127,8 @@ export class CallLog implements Chooser {
     if (who === 'test' || role === 'request' || connection !== undefined || host === undefined)
       return null;
     if (host === 'redis') return 'Redis';
-    return this.databaseClients.has(host) ? null : `messages to ${host}`;
+    return this.databaseClients.has(host) || this.#settings.hosts.has(host)
+      ? null
+      : `messages to ${host}`;
   }
 }

@@ -5,7 +5,7 @@ import { DsysError } from '../../../../foundation/errors.ts';
 import { shortened } from '../../../../timeline/program-events.ts';
 import { splitIntoLeaves } from '../../../../verification/effects/leaves.ts';
 import type { InterceptedRequest, Reply } from '../../../network/interceptor.ts';
-import { decodeBody } from '../../../network/protocols/http-reader.ts';
+import { decodeBody, type HttpMessage } from '../../../network/protocols/http-reader.ts';
 import type { RequestsOptions } from '../../types.ts';
 import type { Attempt, Outcome, PathRequest } from './observations.ts';
 
@@ -28,6 +28,7 @@ export function describeRequest(request: Request, id: string): PathRequest {
     name: format(path.replaceAll(idSegment, '*')),
     hash: createHash('sha256').update(target).update(bytes).digest('hex'),
     hasIdempotencyKey: headers?.has('idempotency-key') === true,
+    isWebhook: id.startsWith('webhook'),
     batch: -1,
     outcome: null,
     writes: [],
@@ -73,9 +74,15 @@ export function leavesOfReply(reply: Reply): Attempt['leaves'] {
   if (typeof reply === 'string') return {};
   const leaves = splitIntoLeaves(decodeBody(reply)).slice(0, leavesMax);
   return Object.fromEntries([
-    ['location', reply.headers.get('location') ?? ''],
+    ['redirect', redirectOf(reply)],
     ...leaves.map(([path, value]) => [path, value.slice(0, excerptLengthMax)]),
   ]);
+}
+
+/** The page that a response redirects to, without ids and the values of its query. Empty if there is none. */
+function redirectOf({ status, headers }: HttpMessage): string {
+  const [path = '', query] = (status >= 300 && headers.get('location')?.split(/[?#]/)) || [];
+  return [path.replaceAll(idSegment, '*'), ...new URLSearchParams(query).keys()].join(' ');
 }
 
 function ask(

@@ -2,6 +2,7 @@
 
 import type { TimedWrite } from '../../../postgres/decoding.ts';
 import type { CatalogTable } from '../../../postgres/write-log.ts';
+import type { FaultName } from '../../types.ts';
 
 export interface PathObservations {
   readonly requests: readonly PathRequest[];
@@ -22,6 +23,8 @@ export interface PathRequest {
   /** A hash of its bytes. */
   readonly hash: string;
   readonly hasIdempotencyKey: boolean;
+  /** True if an outside host sends it. */
+  readonly isWebhook: boolean;
   /** Requests that the path sends at once have the same number. */
   batch: number;
   /** Null if the request is that of the trial, or if the path has not waited for it. */
@@ -66,6 +69,9 @@ export interface IdleObservations {
   /** The shapes of the calls. */
   readonly shapes: readonly string[];
   readonly catalog: readonly CatalogTable[];
+  readonly mailServers: readonly string[];
+  /** The host and path of each outside call that can change something. */
+  readonly endpoints: readonly string[];
 }
 
 /** A visit of an injection point, counted from the beginning of the trial. */
@@ -84,6 +90,8 @@ export interface Call {
   readonly connection: string;
   readonly isRead: boolean;
   readonly request: Place;
+  /** The faults that are possible there. */
+  readonly kinds: readonly FaultName[];
   /** Its response, if that confirms a lasting effect. */
   confirmation: Place | null;
 }

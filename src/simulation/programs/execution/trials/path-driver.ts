@@ -14,7 +14,14 @@ import type { TimedWrite } from '../../../postgres/decoding.ts';
 import type { Trial } from '../../../search/trial.ts';
 import { describeReply, describeRequest, matchesAny } from './http-exchange.ts';
 import type { IdleObservations, PathObservations, PathRequest } from './observations.ts';
-import { pauseMs, restartPrograms, type TrialContext, TrialRun } from './trial-run.ts';
+import {
+  forgetWrites,
+  pauseMs,
+  readWrites,
+  restartPrograms,
+  type TrialContext,
+  TrialRun,
+} from './trial-run.ts';
 
 interface Held {
   readonly request: InterceptedRequest;
@@ -27,6 +34,9 @@ const togetherMs = 20;
 const trailingMs = 100;
 /** A server may listen before it has created its tables. */
 const warmUpMs = 3000;
+/** A provider sends a webhook again until it succeeds. */
+const redeliveriesMs = [1000, 2000, 4000, 8000, 16_000];
+const accepted = { bytes: Buffer.from('HTTP/1.1 202 Accepted\r\n\r\n'), status: 202 };
 
 export class PathDriver {
   readonly #context: TrialContext;
@@ -34,6 +44,8 @@ export class PathDriver {
   readonly #counts = new Map<string, number>();
   readonly #waiting: Held[] = [];
   #batches = 0;
+  /** True once further requests no longer belong to the path. */
+  #hasEnded = false;
   #trial: TrialRun | null = null;
   #idle: IdleObservations | null = null;
   /** Resolves when all requests so far have ended. */
@@ -57,57 +69,92 @@ export class PathDriver {
     run.resumeFaults();
   }
 
-  attach(sockets: ProcessSockets): void {
-    interceptRequests(sockets, {
-      isWanted: (head, host) => this.#isWanted(head, host),
-      onRequest: (request) => this.#onRequest(request, sockets),
-    });
+  attach(test: ProcessSockets, hosts: readonly ProcessSockets[]): void {
+    for (const sockets of [test, ...hosts])
+      interceptRequests(sockets, {
+        isWanted: (head, host) => this.#isWanted(head, host),
+        onRequest: (request) => {
+          const ended =
+            sockets === test ? this.#onRequest(request, test) : this.#onWebhook(request, test);
+          this.#ended = Promise.all([
+            this.#ended,
+            ended.catch((error) => this.#context.run.abort(error)),
+          ]);
+        },
+      });
   }
 
   /** Called when the path has returned. */
   async finish(): Promise<void> {
-    const { run } = this.#context;
+    const { run, options } = this.#context;
+    const mayGetWebhook = run.settings.hosts.size > 0 && this.#trial === null;
+    if (mayGetWebhook) await run.watchdog.without(() => run.scheduler.sleep(options.settleMs));
     await this.#ended;
+    this.#hasEnded = true;
     if (run.plan.experiment === 'survey') await run.watchdog.without(() => this.#observeIdle());
   }
 
   #isWanted(head: RequestHead, host: string): boolean {
     const { run, options } = this.#context;
-    if (!Object.hasOwn(run.settings.programs, host)) return false;
+    if (!Object.hasOwn(run.settings.programs, host) && !run.settings.instances.has(host))
+      return false;
     const seen = describeRequest(head, '');
     if (!run.isHealed && !matchesAny(options.except, seen)) return true;
     this.#requests.push(seen);
     return false;
   }
 
-  #onRequest(request: InterceptedRequest, sockets: ProcessSockets): void {
-    const { run } = this.#context;
-    // Count each method by itself, because a path that polls sends more or fewer GETs in other runs.
-    const count = (this.#counts.get(request.method) ?? 0) + 1;
-    const seen = describeRequest(request, `${request.method} ${count}`);
-    this.#counts.set(request.method, count);
-    this.#requests.push(seen);
-    if (this.#waiting.push({ request, seen }) > 1) return;
-    this.#ended = Promise.all([
-      this.#ended,
-      this.#sendBatch(sockets).catch((error) => run.abort(error)),
-    ]);
+  /** Each kind is counted by itself, because a path that polls sends more or fewer GETs in other runs. */
+  #register(request: InterceptedRequest, kind: string): Held {
+    const count = (this.#counts.get(kind) ?? 0) + 1;
+    const seen = describeRequest(request, `${kind} ${count}`);
+    this.#counts.set(kind, count);
+    if (!this.#hasEnded) this.#requests.push(seen);
+    return { request, seen };
+  }
+
+  async #onRequest(request: InterceptedRequest, test: ProcessSockets): Promise<void> {
+    if (this.#waiting.push(this.#register(request, request.method)) === 1)
+      await this.#sendBatch(test);
+  }
+
+  /** The host is told that a webhook is accepted if it must wait, because its caller may be waiting too. */
+  async #onWebhook(request: InterceptedRequest, test: ProcessSockets): Promise<void> {
+    const { run, options } = this.#context;
+    const { experiment } = run.plan;
+    const { seen } = this.#register(request, 'webhook');
+    seen.batch = this.#batches++;
+    if (typeof experiment === 'object' && experiment.at === seen.id) {
+      request.respond(accepted);
+      test.guest.pause();
+      this.#hasEnded = true;
+      await run.scheduler.sleep(pauseMs);
+      return this.#runTrial(experiment, [{ request, seen }]);
+    }
+    for (const delayMs of [0, ...redeliveriesMs]) {
+      await run.scheduler.sleep(delayMs);
+      const reply = await request.send(run.settings.timeMs);
+      seen.outcome = describeReply(request, reply, options);
+      if (delayMs === 0) request.respond(seen.outcome.isSuccess ? reply : accepted);
+      if (seen.outcome.isSuccess) return;
+    }
   }
 
   async #sendBatch({ guest }: ProcessSockets): Promise<void> {
-    const { run, writeLog } = this.#context;
+    const { run } = this.#context;
     const { experiment } = run.plan;
     await run.scheduler.sleep(togetherMs);
     // The client's timeouts must not count the time for which dsys holds its request.
     const resumeTimers = run.scheduler.suspend(guest);
     await run.watchdog.without(() => run.scheduler.sleep(pauseMs));
+    if (this.#hasEnded) return;
     const batch = this.#waiting.splice(0);
     for (const { seen } of batch) seen.batch = this.#batches;
     this.#batches += 1;
     if (typeof experiment === 'object' && batch.some(({ seen }) => seen.id === experiment.at))
       return this.#runTrial(experiment, batch).then(resumeTimers);
     resumeTimers();
-    if (experiment === 'survey') await writeLog.begin();
+    if (experiment === 'survey') await forgetWrites(this.#context);
     await run.watchdog.without(() => Promise.all(batch.map((held) => this.#forward(held))));
     if (experiment === 'survey') await this.#observeWrites(batch.map(({ seen }) => seen));
   }
@@ -133,16 +180,16 @@ export class PathDriver {
     const trialRun = new TrialRun(this.#context, trial, request);
     this.#trial = trialRun;
     const reply = await run.watchdog.without(() => trialRun.run(trial.order.flatMap(find)));
-    if (reply === null || batch.length > 1) return run.end({ kind: 'return' });
+    if (reply === null || batch.length > 1 || this.#hasEnded) return run.end({ kind: 'return' });
     trialRun.observations.hasResumed = true;
     request.respond(reply);
   }
 
   async #observeWrites(batch: readonly PathRequest[]): Promise<void> {
-    const { run, writeLog, options } = this.#context;
+    const { run, options } = this.#context;
     if (batch.some((seen) => matchesAny(options.except, seen))) return;
     await run.scheduler.sleep(trailingMs);
-    const writes = await writeLog.read(String(batch[0]?.name));
+    const writes = await readWrites(this.#context, String(batch[0]?.name));
     const kinds = groupBy(writes, (write) => netChanges([write]).map(subjectOf).join());
     const examples = Array.from(kinds.values(), ([first]) => first as TimedWrite);
     const onlyReads = batch.every(({ method }) => method === 'GET');
@@ -153,17 +200,19 @@ export class PathDriver {
   async #observeIdle(): Promise<void> {
     const { run, writeLog, callLog, options } = this.#context;
     await run.scheduler.sleep(options.settleMs);
-    await writeLog.begin();
+    await forgetWrites(this.#context);
     callLog.phase = 'idle';
     await run.scheduler.sleep(options.settleMs);
-    const clients = Object.keys(run.settings.programs).filter((name) =>
-      callLog.databaseClients.has(name),
+    const clients = Object.keys(run.settings.programs).filter(
+      (name) => callLog.databaseClients.has(name) && !run.settings.reliable.includes(name),
     );
     if (run.settings.faults.includes('crash')) await restartPrograms(this.#context, clients);
     await run.scheduler.sleep(2 * options.settleMs);
     this.#idle = {
-      writes: await writeLog.read('background work'),
+      writes: await readWrites(this.#context, 'background work'),
       shapes: [...new Set(callLog.calls.map(({ shape }) => shape))],
+      mailServers: [...(run.outsideEffects?.mailServers ?? [])],
+      endpoints: [...(run.outsideEffects?.endpoints ?? [])],
       catalog: await writeLog.readCatalog(),
     };
   }

@@ -5,6 +5,7 @@
 
 import type { CallFault } from '../../../../verification/faults/planned-fault.ts';
 import type { InterceptedRequest, Reply } from '../../../network/interceptor.ts';
+import type { TimedWrite } from '../../../postgres/decoding.ts';
 import type { WriteLog } from '../../../postgres/write-log.ts';
 import type { Trial } from '../../../search/trial.ts';
 import type { RequestsSettings } from '../../requests/options.ts';
@@ -51,12 +52,12 @@ export class TrialRun {
 
   /** Returns a reply with which the path can go on, if there is one. */
   async run(requests: readonly InterceptedRequest[]): Promise<Reply | null> {
-    const { run, callLog, writeLog, options } = this.#context;
+    const { run, callLog, options } = this.#context;
     const { kind, variant, restarts = [] } = this.#trial;
     const { settleMs } = options;
     const beganWallMs = run.wallMs();
     const [fault] = run.plan.faults as readonly CallFault[];
-    await writeLog.begin();
+    await forgetWrites(this.#context);
     if (variant !== undefined) await this.#vary(variant);
     await restartPrograms(this.#context, restarts);
     callLog.phase = 'request';
@@ -68,7 +69,7 @@ export class TrialRun {
     await restartPrograms(this.#context, restarts);
     await run.scheduler.sleep(Math.max(1, this.observations.beganMs + 2 * settleMs - this.#nowMs));
     callLog.phase = null;
-    const writes = await writeLog.read(this.#trial.name);
+    const writes = await readWrites(this.#context, this.#trial.name);
     this.observations.writes = writes.map((write) => ({
       ...write,
       atMs: write.atMs - beganWallMs,
@@ -129,19 +130,29 @@ export class TrialRun {
 
   async #send(request: InterceptedRequest): Promise<Attempt> {
     const { run, callLog, options } = this.#context;
-    const { expected } = this.#trial;
+    const { kind, expected, redirect } = this.#trial;
     const sentMs = this.#nowMs;
     const reply = await request.send(run.settings.timeMs);
     callLog.phase = 'settling';
     const outcome = describeReply(request, reply, options);
     const leaves = leavesOfReply(reply);
+    const isDiverted =
+      kind !== 'serial' &&
+      redirect !== undefined &&
+      !['', redirect].includes(leaves.redirect ?? '');
     const isUsable =
       outcome.isSuccess &&
       outcome.status === expected?.status &&
       Object.entries(expected.leaves).every(([path, value]) => leaves[path] === value);
     if (isUsable) this.#usableReply = reply;
     void this.#watchTransactions(sentMs + run.startMs, run.scheduler.nowMs);
-    return { ...outcome, leaves, sentMs, endedMs: this.#nowMs };
+    return {
+      ...outcome,
+      isSuccess: outcome.isSuccess && !isDiverted,
+      leaves,
+      sentMs,
+      endedMs: this.#nowMs,
+    };
   }
 
   /**
@@ -163,6 +174,18 @@ export class TrialRun {
     const left = open.find((each) => isLeftOpen(each) && run.history.faultThatBroke(each) === null);
     this.observations.openTransaction ??= left?.name ?? null;
   }
+}
+
+export async function forgetWrites({ run, writeLog }: TrialContext): Promise<void> {
+  await writeLog.begin();
+  run.outsideEffects?.take();
+}
+
+export async function readWrites(
+  { run, writeLog }: TrialContext,
+  cause: string,
+): Promise<readonly TimedWrite[]> {
+  return [...(await writeLog.read(cause)), ...(run.outsideEffects?.take() ?? [])];
 }
 
 export async function restartPrograms(
