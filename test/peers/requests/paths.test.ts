@@ -131,6 +131,17 @@ describe('a path may use', () => {
     expect([failures, requests[0].request]).toEqual([[], 'POST /graphql lend']);
   });
 
+  it('a form that redirects to an error page', async () => {
+    const form: Route = async ({ sql, response }) => {
+      const location = await takeCopy(sql).then(
+        () => '/books',
+        () => '/books?error=1',
+      );
+      response.writeHead(303, { location }).end();
+    };
+    expect((await check({ lend: form, books: () => 200 })).failures).toEqual([]);
+  });
+
   it('a token that expires soon, and a session that a crash loses', async () => {
     const sessions = new WeakMap();
     const routes: Record<string, Route> = {

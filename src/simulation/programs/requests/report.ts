@@ -1,6 +1,6 @@
 // Turns a search of `requests` into the result of `simulate` or its error, and answers `dsys replay`.
 
-import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { DsysError, dsys } from '../../../foundation/errors.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
 import { awaitDebugger } from '../../runtime/debugger.ts';
 import { faultKindsOf } from '../../search/failures.ts';
@@ -117,15 +117,16 @@ async function createError(
 ): Promise<DsysError> {
   const { causes, runs, rows, evidence } = search;
   const saved = [];
-  for (const [at, cause] of causes.entries()) saved.push(await saveCause(cause, at, reporter));
+  for (const [at, cause] of causes.entries())
+    saved.push(await saveCause(cause, causes.length === 1 ? '' : `${at + 1}. `, reporter));
   const { failure, run } = saved[0] as (typeof saved)[number];
   const { seed, replay, story, message } = failure;
-  const heading = saved.length === 1 ? message : `${saved.length} failures; the first: ${message}`;
+  const heading = saved.length === 1 ? [] : [`${saved.length} failures; the first: ${message}`, ''];
   const tried = rows.length === 0 ? [] : [`Tried in ${count(runs, 'run')}:`, ...summary];
   return new DsysError({
     code: 'not-as-expected',
-    message: [heading, '', ...saved.flatMap(({ lines }) => [...lines, '']), ...tried].join('\n'),
-    hint: advice`watch the first: ${dsys`replay ${replay} --ui`}`,
+    message: [...heading, ...saved.flatMap(({ lines }) => [...lines, '']), ...tried].join('\n'),
+    hint: 'add --ui to a replay to watch it, or --inspect to debug it',
     // Make these non-enumerable, or test runners would print them below the message.
     details: Object.defineProperties(
       { seed, seeds: 1, verdict: 'invalid', replay, traceHash: hashOf(run) },
@@ -141,7 +142,11 @@ async function createError(
   });
 }
 
-async function saveCause({ first, count: runs, requests }: Cause, at: number, reporter: Reporter) {
+async function saveCause(
+  { first, count: runs, requests }: Cause,
+  label: string,
+  reporter: Reporter,
+) {
   const { settings } = reporter;
   const run = await explainFinding(first, settings, 'explained');
   const { plan, why, story, location } = run;
@@ -164,7 +169,7 @@ async function saveCause({ first, count: runs, requests }: Cause, at: number, re
     ...formatRemedies(first, [...settings.hosts.keys()]),
   ];
   const lines = [
-    `${at + 1}. ${why}${location === null ? '' : ` (${location})`}`,
+    `${label}${why}${location === null ? '' : ` (${location})`}`,
     ...story,
     ...[...sentences, run.note || []].flat().flatMap((sentence) => wrap(`  ${sentence}`, '  ')),
     `  Repeat it: ${formatAdvice(dsys`replay ${replay}`)}`,

@@ -67,7 +67,8 @@ function formatTried(
     .filter((at) => failures.includes(messages[at] as string))
     .map((at) => at + 1);
   return (
-    tried.filter(Boolean).join(', ') + (numbers.length > 0 ? `: see ${numbers.join(', ')}` : '')
+    tried.filter(Boolean).join(', ') +
+    (numbers.length > 0 && messages.length > 1 ? `: see ${numbers.join(', ')}` : '')
   );
 }
 

@@ -89,7 +89,7 @@ function describeFailure(run: ProgramRunResult): Finding {
   const endless = run.path.requests.find(({ outcome }) => outcome?.status === 'timeout');
   if (endless !== undefined)
     throw provesNothing(
-      run.why,
+      `the response to ${endless.name} does not end: ${summarize(run)}`,
       `if it is a stream, pass requests: { except: ['${endless.name}'] }`,
     );
   const hasRestarted = run.plan.experiment === 'survey' && run.evidence.faults?.effective.crash;

@@ -32,6 +32,7 @@ interface Held {
 const togetherMs = 20;
 /** Writes that follow a response this closely still belong to its request. */
 const trailingMs = 100;
+const slowMs = 900;
 /** A server may listen before it has created its tables. */
 const warmUpMs = 3000;
 /** A provider sends a webhook again until it succeeds. */
@@ -161,13 +162,17 @@ export class PathDriver {
 
   async #forward({ request, seen }: Held): Promise<void> {
     const { run, options } = this.#context;
+    // The client's own timeout may end the run before that of dsys does.
+    run.scheduler.after(slowMs, () => {
+      seen.outcome ??= describeReply(request, 'timeout', options);
+    });
     const reply = await request.send(run.settings.timeMs);
     seen.outcome = describeReply(request, reply, options);
     if (reply !== 'timeout') return request.respond(reply);
     const limits = `${timeOf(run.settings.timeMs)} (timeMs) and ${responseMiBMax} MiB`;
     run.end({
       kind: 'hang',
-      message: `the response to ${seen.name} does not end within ${limits}`,
+      message: `the limits for a response are ${limits}`,
       condition: null,
     });
   }

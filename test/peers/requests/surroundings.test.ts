@@ -1,0 +1,150 @@
+// The option `requests` with outside hosts, webhooks, mail, instances and deploys: bugs, and their fixes.
+
+import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { createRequire } from 'node:module';
+import net from 'node:net';
+import { describe, expect, it } from 'vitest';
+import { fileWith } from '../postgres/simulated.ts';
+import { check, lendOnce, logEvent, poll, post, type Route, takeCopy } from './library.ts';
+
+describe('a payment', () => {
+  const hosts = { 'pay.test': () => Response.json({ id: randomUUID() }) };
+  const chargeWith =
+    (createKey: () => string): Route =>
+    async () => {
+      const body = new URLSearchParams({ amount: '5', at: String(Date.now()) });
+      const charge = () =>
+        fetch('https://pay.test/charges', {
+          method: 'POST',
+          body,
+          headers: { 'Idempotency-Key': createKey() },
+        });
+      return (await charge().catch(charge)).status;
+    };
+
+  it.each([
+    ['no key', () => ''],
+    ['a new key', () => randomUUID()],
+  ])('fails if it is retried with %s', async (_, createKey) => {
+    const { failures, text } = await check({ lend: chargeWith(createKey) }, { hosts });
+    expect(failures).toEqual(['POST /lend reports success, but has a different effect']);
+    expect(text).toMatch(/✖ pay.test +nothing +\+ POST '\/charges'.*Idempotency-Key/s);
+  });
+
+  it('passes if it is retried with one key', async () => {
+    expect((await check({ lend: chargeWith(() => 'order-1') }, { hosts })).failures).toEqual([]);
+  });
+
+  it('fails if a 503 is ignored, even where duplicates are allowed', async () => {
+    const lend: Route = async (context) => void (await chargeWith(() => '')(context));
+    const { failures, text } = await check(
+      { lend },
+      { hosts, requests: { atLeastOnce: ['pay.test'] } },
+    );
+    expect(failures).toEqual(['POST /lend reports success, but loses some of its effect']);
+    expect(text).toMatch(/POST pay.test\/charges → 503.*pay.test can get duplicates/s);
+  });
+
+  it('passes with a repeated PUT, and a call that is ignored', async () => {
+    const call = (method: string, path: string) => fetch(`http://pay.test${path}`, { method });
+    const store = () => call('POST', '/token').then(() => call('PUT', '/receipt'));
+    const lend: Route = async () => (await store().catch(store)).status;
+    expect(
+      (await check({ lend }, { hosts, requests: { ignore: ['pay.test/token'] } })).failures,
+    ).toEqual([]);
+  });
+});
+
+describe('a webhook', () => {
+  const lend: Route = async () =>
+    (await fetch('http://pay.test/', { method: 'POST', headers: { 'Idempotency-Key': '1' } }))
+      .status;
+
+  it('fails if it is applied twice', async () => {
+    const hosts = { 'pay.test': () => setTimeout(() => post('/hook'), 5000) && new Response() };
+    const { failures } = await check(
+      { lend, hook: ({ sql }) => takeCopy(sql) },
+      { hosts, faults: [] },
+    );
+    expect(failures).toEqual(['POST /hook is not idempotent']);
+  });
+
+  it('passes if it is idempotent, although its host never retries', async () => {
+    const hosts = { 'pay.test': () => post('/hook').then(() => new Response()) };
+    const { failures, requests } = await check(
+      { lend, hook: ({ sql }) => sql('UPDATE books SET views = 1') },
+      { hosts },
+    );
+    expect([failures, requests[1]]).toMatchObject([[], { request: 'POST /hook', faults: 4 }]);
+  });
+});
+
+describe('a mail', () => {
+  const smtp = () =>
+    net
+      .createServer((socket) => {
+        socket.on('error', () => undefined).write('220 hello\r\n');
+        socket.on('data', (line) =>
+          socket.write(String(line) === 'DATA\r\n' ? '354 go\r\n' : '250 ok\r\n'),
+        );
+      })
+      .listen(25);
+  const sendMail = async () => {
+    const socket = net.connect(25, 'smtp');
+    for (const line of ['RCPT TO:<ann@example.test>', 'DATA', 'Subject: Lent\r\n\r\n.', 'QUIT'])
+      await once(socket, 'data').then(() => socket.write(`${line}\r\n`));
+    socket.destroy();
+  };
+
+  it('fails if its job is lost after the commit', async () => {
+    const lend: Route = async ({ transaction }) =>
+      (await transaction(lendOnce)) === 409 ? 409 : sendMail();
+    const { failures, text } = await check({ lend }, { programs: { smtp }, reliable: ['smtp'] });
+    expect(failures).toEqual(['POST /lend stays half done, even after a retry']);
+    expect(text).toMatch(/✖ smtp +\+ to 'ann@example.test'.* nothing/);
+  });
+
+  it('passes if it is sent at least once', async () => {
+    const worker = poll(async ({ sql }) => {
+      const job = await sql('TABLE events');
+      if (job) await sendMail().then(() => sql('DELETE FROM events WHERE id = $1', job.id));
+    }, 20_000);
+    const { failures, text } = await check(
+      { lend: ({ sql }) => logEvent(sql, 'mail') },
+      { programs: { smtp, worker } },
+    );
+    expect(failures).toEqual([]);
+    expect(text).toContain('smtp can get duplicates');
+  });
+});
+
+describe('a service that is a file', () => {
+  const file = fileWith(
+    `const pool = new (require(${JSON.stringify(createRequire(import.meta.url).resolve('pg'))}).Pool)();
+    let mutex = Promise.resolve();
+    async function lend() {
+      const [{ copies }] = (await pool.query('TABLE books')).rows;
+      await pool.query('UPDATE books SET copies = ' + (process.env.IN_SQL ? 'copies' : copies) + ' - 1');
+    }
+    const server = require('http').createServer((_, response) => {
+      mutex = mutex.then(lend).catch(() => response.writeHead(500)).then(() => response.end());
+    }).listen(80);
+    process.on('SIGTERM', () => server.close(() => process.exit()) && process.env.HASTY && pool.end());`,
+    'api.cjs',
+  );
+
+  it('fails with a mutex that guards only one of its instances', async () => {
+    const run = (instances: number, env = {}) =>
+      check({}, { programs: { api: { file, instances, env } }, faults: [] });
+    expect((await run(1)).failures).toEqual([]);
+    expect((await run(2)).text).toMatch(/^POST \/lend twice at once.*POST api-2\/lend.*api-1#1/s);
+    expect((await run(2, { IN_SQL: '1' })).failures).toEqual([]);
+  });
+
+  it('fails if a deploy drops a request', async () => {
+    const run = (env = {}) => check({}, { programs: { api: { file, env } }, faults: ['deploy'] });
+    expect((await run({ HASTY: '1' })).failures).toEqual(['POST /lend fails during a deploy: 500']);
+    expect((await run()).failures).toEqual([]);
+  });
+});
