@@ -21,10 +21,14 @@ need() {
   local program
   # Debian puts nats-server and ip into /usr/sbin.
   PATH=$PATH:/usr/sbin:$work/mongodb/bin
+  # Two stages can run at the same time.
+  exec 9>"$work/install.lock"
+  flock 9
   for program in "$@"; do
-    is_installed "$program" || install_program "$program"
+    is_installed "$program" || install_program "$program" 9>&-
     is_installed "$program" || { echo "cannot install $program" >&2; return 1; }
   done
+  exec 9>&-
 }
 
 # A compiler is started, because the PATH may have only its launcher.

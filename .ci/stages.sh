@@ -153,7 +153,7 @@ sanitizers='cc -fsanitize=address,undefined -fno-sanitize-recover=all'
 stage_postgres() {
   need postgres cc
   cc -O2 -Wall -Wextra -Werror -fPIC -shared -o /dev/null src/simulation/postgres/*.c
-  vitest test/peers/vitest.config.ts test/peers/postgres/
+  vitest test/peers/vitest.config.ts test/peers/postgres/ test/peers/requests/{findings,surroundings}
   CC=$sanitizers vitest test/peers/vitest.config.ts test/peers/postgres/lockstep
   bench correctness/classic-bugs --rounds 10 --only postgres
 }
@@ -172,9 +172,10 @@ stage_more_postgres() {
   chmod a+x "$work"
   for version in 16 17 18; do
     micromamba create -y -q -p "$work/postgres-$version" -c conda-forge "postgresql=$version"
-    PATH=$work/postgres-$version/bin:$PATH vitest test/peers/vitest.config.ts test/peers/postgres/
+    PATH=$work/postgres-$version/bin:$PATH vitest test/peers/vitest.config.ts test/peers/{postgres,requests}/
   done
   PATH=$work/postgres-18/bin:$PATH bench simulation/postgres --rounds 300
+  PATH=$work/postgres-18/bin:$PATH bench simulation/requests --rounds 20
 }
 
 stage_seeds() {
@@ -182,6 +183,7 @@ stage_seeds() {
 }
 
 stage_mutants() {
+  need postgres cc
   npm run --silent test:mutants
 }
 
@@ -218,7 +220,7 @@ stage_more_pages() {
 
 stage_peers() {
   need_external_data
-  need etcd redis-server postgres promtool lsof zsh fish curl python3 go rustc javac
+  need etcd redis-server postgres cc promtool lsof zsh fish curl python3 go rustc javac
   vitest test/peers/vitest.config.ts --exclude test/peers/recipes.test.ts --exclude 'test/peers/postgres/**' \
     --exclude 'test/peers/launcher/**' "${redis_tests[@]/#/--exclude=}"
   npm run etcd:messages

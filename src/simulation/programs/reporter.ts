@@ -8,6 +8,7 @@ import {
   type FailureReport,
   reportOfError,
 } from '../../verification/artifacts/artifacts.ts';
+import { type CodeFingerprint, fingerprintLoadedCode } from '../search/fingerprints.ts';
 import {
   formatProgramReplay,
   type RecordedResult,
@@ -26,6 +27,7 @@ export class Reporter {
   readonly #caller: Omit<NotedCall, 'onFailure'>;
   readonly #out: string | undefined;
   readonly #directory: string | null;
+  #code: readonly CodeFingerprint[] | undefined;
   #parts: Partial<FailureReport> | null = null;
 
   constructor(
@@ -44,7 +46,7 @@ export class Reporter {
     attempt: ProgramAttempt,
     record: () => Promise<RecordedResult>,
   ): Promise<string> {
-    const text = formatProgramReplay(attempt, this.#test);
+    const text = this.#formatReplay(attempt);
     const path = saveReplay(text, 'json', this.#out);
     if (this.#directory !== null)
       this.#parts ??= {
@@ -59,7 +61,7 @@ export class Reporter {
     const excused = [];
     for (const kind of kinds) {
       const run = await runProgramPlan(kind.plan, this.settings);
-      const text = formatProgramReplay({ plan: run.plan, run }, this.#test);
+      const text = this.#formatReplay({ plan: run.plan, run });
       try {
         excused.push(describeExcuse(kind, saveReplay(text, 'json', this.#out)));
       } catch {
@@ -77,6 +79,12 @@ export class Reporter {
     );
     const report = reportOfError(`simulate ${this.#caller.test}`.trim(), error);
     return errorWithArtifacts(error, this.#directory, { ...report, ...this.#parts, configuration });
+  }
+
+  /** The code is hashed only once, because that takes seconds for a large service. */
+  #formatReplay(attempt: ProgramAttempt): string {
+    this.#code ??= fingerprintLoadedCode();
+    return formatProgramReplay(attempt, this.#test, this.#code);
   }
 
   get #test(): TestCall {

@@ -40,6 +40,7 @@ export type {
   ProgramFile,
   RequestResult,
   RequestsOptions,
+  ResponseData,
   SimulateFailure,
   SimulateOptions,
   SimulateResult,

@@ -106,6 +106,13 @@ export interface PostgresOptions {
   readonly setup?: ProgramFile['file'] | ((url: string) => unknown);
 }
 
+export interface ResponseData {
+  readonly status: number;
+  /** By their names in lowercase. */
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: string;
+}
+
 export interface RequestsOptions {
   /** Tables, columns and outside hosts that are not compared, such as `'audit'` or `'outbox.attempts'`. */
   readonly ignore?: readonly string[];
@@ -115,8 +122,8 @@ export interface RequestsOptions {
   readonly except?: readonly string[];
   /** Requests that must have one effect, however often they are sent. */
   readonly idempotent?: readonly string[];
-  /** Default: a status below 400, and no `errors` in a GraphQL response. */
-  readonly isSuccess?: (response: { readonly status: number; readonly body: string }) => boolean;
+  /** Default: a status below 400, no `errors` in GraphQL, and no redirect to another page than usual. */
+  readonly isSuccess?: (response: ResponseData) => boolean;
   /** How long background work may take before a retry, and before the data is compared. Default: 72,000. */
   readonly settleMs?: number;
 }

@@ -7,7 +7,7 @@ import { writeFileWhole } from '../../foundation/atomic-files.ts';
 import { homeDirectory } from '../../foundation/home/home.ts';
 import { assertIntact, formatCheckedFile, parseJsonFile } from '../../foundation/wire/json-file.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
-import { type CodeFingerprint, fingerprintLoadedCode, hashSteps } from './fingerprints.ts';
+import { type CodeFingerprint, hashSteps } from './fingerprints.ts';
 import { hashOf } from './search.ts';
 import { decodePlan, encodePlan, type FaultPlan, type StoredPlan } from './stored-plan.ts';
 import type { Attempt, RunResult } from './target.ts';
@@ -84,6 +84,7 @@ export function relocated(word: string, { directory }: Pick<ProgramReplay, 'dire
 export function formatProgramReplay(
   { plan, run }: Attempt<FaultPlan, RunResult>,
   caller: TestCall | null,
+  code?: ProgramReplay['code'],
 ): string {
   const { why, symptom, story } = run;
   const facts = {
@@ -92,7 +93,7 @@ export function formatProgramReplay(
     traceHash: hashOf(run),
     plan: encodePlan(plan),
     steps: hashSteps(run.trace),
-    code: caller === null ? undefined : fingerprintLoadedCode(),
+    code,
   };
   const stored: StoredProgramReplay = { schema: 1, why, symptom, story, ...facts };
   return formatCheckedFile(stored);

@@ -19,12 +19,17 @@ export function formatSideBySide(comparison: Comparison, heading: string): reado
     ...equal.slice(0, equalRowsMax).map((change): Pair => [change, change]),
     ...different.slice(0, differentRowsMax),
   ];
+  // An extra row is often a duplicate, so show how it differs from the row that belongs there.
+  const siblingOf = (extra?: MaskedChange) =>
+    equal.find(
+      ({ kind, table }) => kind === 'insert' && kind === extra?.kind && table === extra.table,
+    );
   const rows = [
     ['', heading, 'in this run'],
     ...pairs.map(([left, right]) => [
       `${left === right ? ' ' : '✖'} ${(left ?? right)?.table}`,
       formatChange(left, right),
-      formatChange(right, left),
+      formatChange(right, left ?? siblingOf(right)),
     ]),
   ];
   const widths = [0, 1].map((at) => Math.max(...rows.map((row) => row[at]?.length ?? 0)));

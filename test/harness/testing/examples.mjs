@@ -110,32 +110,44 @@ function simulateEverywhere() {
   run('npx', 'dsys test echo --simulate --seeds 3 -- node node.mts'.split(' '), env);
 }
 
-/** The example of docs/guide/your-database.md must fail as printed and in each runner, and its fix must pass. */
-function followDatabaseGuide() {
-  const text = readFileSync(
-    new URL('../../../docs/guide/your-database.md', import.meta.url),
-    'utf8',
-  );
-  const [service, test] = [...text.matchAll(/```js\n(.*?)```/gs)].map(([, code]) => code);
-  const commands = (name) => text.match(new RegExp(`^ {4}${name} .*`, 'gm')).join(';');
-  write('payments.mjs', service);
-  write('pay.test.mjs', test);
+/** The example of a guide must fail with the lines that it shows, and pass after its fix. */
+function followGuide(name, beforeFix = () => undefined) {
+  const text = readFileSync(new URL(`../../../docs/guide/${name}.md`, import.meta.url), 'utf8');
+  const files = [...text.matchAll(/```js\n(\/\/ (\S+).*?)```/gs)];
+  const [, test, path] = files.at(-1);
+  const commands = (word) => text.match(new RegExp(`^ {4}${word} .*`, 'gm'))?.join(';') ?? '';
+  for (const [, code, file] of files) write(file, code);
   run('sh', ['-c', commands('echo')]);
-  const [printed] = expectFailure('node pay.test.mjs', /seed \d+: charged twice.*?(?=repeat it)/s);
-  if (!text.includes(printed.trim().replaceAll('\n', '\n    ')))
-    throw new Error(`the guide has another counterexample than ${printed}`);
+  const [, shown] = /^ {4}\$ node \S+\n(.*?)\n\n/ms.exec(text) ?? [];
+  const [printed] = shown === undefined ? [] : expectFailure(`node ${path}`, /.*/s);
+  const missing = shown?.split(/[\n…]/).find((part) => !printed.includes(part.trim()));
+  if (missing) throw new Error(`${name}.md shows "${missing}", but its test prints ${printed}`);
+  beforeFix(test);
+  run('sh', ['-c', commands('sed')]);
+  run(process.execPath, [path], env);
+}
+
+function failInEachRunner(test) {
+  const wrapped = test
+    .replace('await simulate(', `test('teams', () => simulate(`)
+    .replace(/;\n$/, ');');
   for (const [name, command] of Object.entries(runners)) {
-    const wrapped = test
-      .replace('await simulate(', `test('pay', () => simulate(`)
-      .replace(/;\n$/, ');');
     write('database.test.mjs', `import { test } from '${name}';\n${wrapped}`);
     const timeout = name === 'node:test' ? '' : '--testTimeout=600000';
     const line = `${command} database.test.mjs ${timeout}`;
-    const [, file] = expectFailure(line, /charged twice.*?replay (\S+json)/s);
+    const [, file] = expectFailure(line, /a retry \(database.test.mjs:9:.*?replay (\S+json)/s);
     expectFailure(`npx dsys replay ${file}`, /^trace \w+, as before/m);
   }
-  run('sh', ['-c', commands('sed')]);
-  run(process.execPath, ['pay.test.mjs'], env);
+}
+
+function followServiceGuides() {
+  followGuide('your-database', failInEachRunner);
+  for (const name of ['supertest', 'outside-apis', 'deploys', 'scheduled-jobs']) followGuide(name);
+  write(
+    'clients.mjs',
+    readFileSync(new URL('../../simulation/programs/clients.mjs', import.meta.url)),
+  );
+  run(process.execPath, ['clients.mjs'], env);
 }
 
 /** An error ends the installation in other projects, too. */
@@ -161,6 +173,8 @@ try {
     'express@5',
     'ioredis@6',
     'pg@8',
+    ...['@aws-sdk/client-s3@3', 'axios@1', 'got@14', 'msw@2', 'nock@14', 'node-cron', 'nodemailer'],
+    ...['smtp-server@3', 'stripe', 'supertest@7'],
   ];
   const compilers = ['5.4', '5.9', 'latest'].map(
     (version) => `typescript-${version}@npm:typescript@${version}`,
@@ -178,7 +192,7 @@ try {
   run(process.execPath, ['--test', 'out/split.test.js']);
   run('npx', ['jest', 'src/counter.test.mjs'], { NODE_OPTIONS: '--experimental-vm-modules' });
   simulateEverywhere();
-  followDatabaseGuide();
+  followServiceGuides();
   compileEverywhere();
   installWithPnpm();
 } finally {

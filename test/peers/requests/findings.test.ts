@@ -79,7 +79,7 @@ describe('requests finds', () => {
       { lend: ({ sql }) => logEvent(sql, 'job') },
       { programs: { worker } },
     );
-    expect(failures).toEqual(['POST /lend reports success, but loses some of its effect']);
+    expect(failures).toEqual(['POST /lend reports success, but has no effect']);
   });
 
   it('a gap between two commits that only a crash opens', async () => {

@@ -26,7 +26,7 @@ import {
 const racesOnly = { faults: [] };
 const lend: Route = ({ sql }) => takeCopy(sql);
 const swallow: Route = ({ sql }) => takeCopy(sql).catch(() => ({ ok: false }));
-const lost = 'POST /lend reports success, but loses some of its effect';
+const lost = 'POST /lend reports success, but has no effect';
 
 describe('the data', () => {
   it('is compared in all schemas and kinds of tables, and exactly', async () => {

@@ -42,7 +42,7 @@ describe('a payment', () => {
       { lend },
       { hosts, requests: { atLeastOnce: ['pay.test'] } },
     );
-    expect(failures).toEqual(['POST /lend reports success, but loses some of its effect']);
+    expect(failures).toEqual(['POST /lend reports success, but has no effect']);
     expect(text).toMatch(/POST pay.test\/charges → 503.*pay.test can get duplicates/s);
   });
 

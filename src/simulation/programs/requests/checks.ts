@@ -96,8 +96,10 @@ async function checkFault(references: References, result: TrialResult): Promise<
     : (['lost', 'wrong'] as const);
   const { equal, missing, extra } = match.comparison;
   const last = attempts.at(-1) as Attempt;
-  if (!last.isSuccess && equal.length + extra.length === 0)
-    return { kind: 'no-recovery', plan: result.plan, detail: formatOutcome(last) };
+  if (equal.length + extra.length === 0)
+    return last.isSuccess
+      ? findDifference('no-effect', result, match)
+      : { kind: 'no-recovery', plan: result.plan, detail: formatOutcome(last) };
   return findDifference(missing.length > extra.length ? incomplete : wrong, result, match);
 }
 

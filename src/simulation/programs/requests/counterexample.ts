@@ -4,8 +4,9 @@ import { differencesIn } from '../../../verification/effects/reference.ts';
 import { formatSideBySide } from '../../../verification/effects/side-by-side.ts';
 import { withOrigins } from '../../guest/origins.ts';
 import { findsNothing } from '../../network/protocols/message.ts';
+import { withoutMiddle } from '../../network/protocols/sql.ts';
 import { formatCounterexample } from '../../trace/counterexample.ts';
-import { messageOf, roleOf, type Step } from '../../trace/steps.ts';
+import { roleOf, type Step } from '../../trace/steps.ts';
 import type { RunRecord } from '../execution/contract.ts';
 import { execute } from '../execution/execution.ts';
 import { CallLog } from '../execution/trials/call-log.ts';
@@ -14,11 +15,15 @@ import type { Settings } from '../settings.ts';
 import { checkRun, type RunVerdict } from '../verdicts/run-verdict.ts';
 import { type Finding, formatFinding, trialOf } from './findings.ts';
 import { formatOutcome } from './survey.ts';
+import { preliminary } from './trials.ts';
 
 export interface ExplainedFinding extends RunVerdict {
   /** The line of the test that sends the request. */
   readonly location: string | null;
 }
+
+const stepsMax = 18;
+const lineLengthMax = 220;
 
 export async function explainFinding(
   finding: Finding,
@@ -53,7 +58,9 @@ export async function explainFinding(
   const ending = { kind: 'no-recovery', message: [why, ...table].join('\n') } as const;
   const checked = checkRun({ ...record, steps: [...steps, failure], ending }, settings, { detail });
   const story = [
-    ...formatCounterexample(selectSteps(steps, finding, observed)),
+    ...formatCounterexample(selectSteps(steps, finding, observed)).map((line) =>
+      kind === 'race' ? line : withoutMiddle(line, lineLengthMax),
+    ),
     ...table.map((line) => `  ${line}`),
   ];
   return { ...checked, plan, why, symptom: `${kind} ${trial?.name}`, story, location };
@@ -79,33 +86,42 @@ function withResponse(step: Step, { attempts }: TrialObservations): Step {
   return { ...step, event: { ...event, message: { ...message, result: formatOutcome(attempt) } } };
 }
 
-/** Keeps the requests and their writes, the faults, and what concerns the tables that differ. */
+/** Adds less and less important steps, as long as they fit on a screen. */
 function selectSteps(
   steps: readonly Step[],
-  { kind, match }: Finding,
+  finding: Finding,
   trial: TrialObservations,
 ): readonly Step[] {
+  const rank = createRanking(finding, trial);
+  const ranks = steps.map((step) => (step.t < trial.beganMs ? Infinity : rank(step)));
+  const upTo = (rankMax: number) => steps.filter((_, at) => Number(ranks[at]) <= rankMax);
+  return [3, 2].map(upTo).find(({ length }) => length <= stepsMax) ?? upTo(1);
+}
+
+/** The returned function must get the steps in their order. */
+function createRanking(
+  { kind, match }: Finding,
+  { attempts }: TrialObservations,
+): (step: Step) => number {
   const tables = new Set(
     match && differencesIn(match.comparison).map(({ table }) => table.split('.').at(-1)),
   );
-  const isInRequest = ({ t }: Step) =>
-    trial.attempts.some(({ sentMs, endedMs }) => t >= sentMs && t <= endedMs);
-  return steps.filter((step) => {
-    const { t, who, event } = step;
-    const message = messageOf(event);
-    if (t < trial.beganMs || event.kind === 'log' || event.kind === 'late-message') return false;
-    if (
-      who === 'test' ||
-      ['fault', 'failure'].includes(roleOf(event)) ||
-      ['restart', 'exit'].includes(event.kind)
-    )
-      return true;
-    if (event.kind !== 'message' || message === undefined)
-      return event.kind === 'lock-wait' && isInRequest(step);
-    if (message.role === 'request') return false;
-    if (message.mail !== undefined || (message.route !== undefined && !message.isRead)) return true;
-    const concernsTable = tables.has(message.name.split(' ')[1] ?? '');
-    if (!isInRequest(step)) return concernsTable && !message.isRead && !findsNothing(message);
-    return !message.isRead || message.error !== undefined || (kind === 'race' && concernsTable);
-  });
+  const seen = new Set<string>();
+  return ({ t, who, event }) => {
+    const isInRequest = attempts.some(({ sentMs, endedMs }) => t >= sentMs && t <= endedMs);
+    if (event.kind === 'log' || event.kind === 'late-message') return Infinity;
+    if (who === 'test' || ['fault', 'failure'].includes(roleOf(event))) return 1;
+    if (event.kind === 'restart' || event.kind === 'exit') return 1;
+    if (event.kind !== 'message') return event.kind === 'lock-wait' && isInRequest ? 2 : Infinity;
+    const { role, name, connection, route, mail, error, isRead } = event.message;
+    if (mail !== undefined || (role === 'response' && route !== undefined && !isRead)) return 1;
+    const concernsTable = tables.has(name.split(' ')[1] ?? '');
+    const isLaterWrite = concernsTable && !isRead && !findsNothing(event.message);
+    if (role !== 'response' || !(isInRequest || isLaterWrite)) return Infinity;
+    const isFirst = seen.size < seen.add(`${connection} ${name}`).size;
+    if (error !== undefined || name === 'COMMIT') return 1;
+    if (isRead) return kind === 'race' && concernsTable && isFirst ? 2 : Infinity;
+    if (concernsTable && isFirst) return 1;
+    return preliminary.test(name) && name !== 'BEGIN' ? Infinity : 3;
+  };
 }

@@ -11,6 +11,10 @@ const kinds = {
     text: 'leaves data that no serial order explains',
     fix: 'add a unique constraint, or read with FOR UPDATE in the transaction that writes',
   },
+  'no-effect': {
+    text: 'reports success, but has no effect',
+    fix: 'fail the request if a write or its COMMIT fails, and remove a job only when it is done',
+  },
   lost: {
     text: 'reports success, but loses some of its effect',
     fix: 'fail the request if a write fails, or commit a job with it that is retried until it is done',
@@ -108,7 +112,10 @@ export function formatRemedies(finding: Finding, hosts: readonly string[]): read
   const fix = `The usual fix: ${kinds[kind].fix}.`;
   const [name] = trialOf(finding)?.name.split(' + ') ?? [];
   if (name === undefined) return [fix];
-  if (match === undefined) return [fix, `If it is intended, add '${name}' to requests.except.`];
+  const except = `If it is intended, add '${name}' to requests.except.`;
+  if (kind === 'no-effect')
+    return [fix, except, 'If the response reports a failure, tell dsys with requests.isSuccess.'];
+  if (match === undefined) return [fix, except];
   const host = match.comparison.extra.find(({ table }) => hosts.includes(table))?.table;
   if (host !== undefined && kind !== 'not-idempotent')
     return [
@@ -118,11 +125,10 @@ export function formatRemedies(finding: Finding, hosts: readonly string[]): read
   const places = listPlaces(match)
     .map((place) => `'${place}'`)
     .join(', ');
-  const isSuccess = kind === 'lost' && match.comparison.equal.length === 0;
   return [
     fix,
     `If it is intended, add ${places} to requests.ignore.`,
-    ...(isSuccess ? ['If the response reports a failure, tell dsys with requests.isSuccess.'] : []),
+
     ...(kind === 'half-done' || kind === 'leftover'
       ? ['If a later job repairs it, raise requests.settleMs.']
       : []),
@@ -164,6 +170,7 @@ function hasCause(finding: Finding, { first, requests }: Cause, name: string): b
     ![...tablesOf(finding)].every((table) => known.has(table))
   )
     return false;
+  if (finding.kind !== first.kind && tablesOf(finding).size < known.size) return false;
   if (finding.kind === 'error') return finding.detail === first.detail;
   return requests.has(name) || (pointOf(finding) !== '' && pointOf(finding) === pointOf(first));
 }

@@ -23,7 +23,7 @@ import { summarize } from '../verdicts/failure-error.ts';
 import type { Match, Serial } from './findings.ts';
 import { formatOutcome, provesNothing, type Runner, type Survey, type Target } from './survey.ts';
 
-export type TrialPlan = FaultPlan & { readonly experiment: Trial };
+export type TrialPlan = Omit<FaultPlan, 'experiment'> & { readonly experiment: Trial };
 
 export interface TrialResult extends TrialObservations {
   readonly plan: TrialPlan;

@@ -175,7 +175,10 @@ export class RequestSearch {
       const { plan, excuses } = result;
       const crashes = excuses.filter(({ program }) => program !== 'test');
       row[plan.experiment.kind === 'race' ? 'races' : 'faults'] += 1;
-      this.excuses.add(crashes, plan);
+      this.excuses.add(crashes, {
+        ...plan,
+        experiment: { ...plan.experiment, expected: undefined },
+      });
       for (const { program } of crashes)
         this.#add(row, { note: `${program} crashes after a fault` });
       this.#add(row, await checkTrial(references, result));

@@ -16,7 +16,7 @@ const effects = {
   crash: { kind: 'crash' },
   deploy: { kind: 'deploy' },
 } as const;
-const preliminary = /^(BEGIN|SAVEPOINT|RELEASE|ROLLBACK|DISCARD|LISTEN|UNLISTEN)$/;
+export const preliminary = /^(BEGIN|SAVEPOINT|RELEASE|ROLLBACK|DISCARD|LISTEN|UNLISTEN)$/;
 
 /** The requests at once, and each of them held before each of its writes. */
 export async function listRaces(references: References): Promise<readonly TrialPlan[]> {
@@ -63,8 +63,9 @@ export async function listFaults(references: References): Promise<readonly Trial
     .filter(isWriteOfRequest)
     .filter((_, at, all) => at === 0 || at === all.length - 1);
   const pools = Math.max(1, ...Array.from(instances.values(), ({ length }) => length));
+  // Writes come first, because they give the clearest counterexamples.
   return [
-    ...atEach(calls, 'reset'),
+    ...atEach(writes, 'reset'),
     ...calls.flatMap(({ confirmation }) =>
       confirmation === null ? [] : plan(confirmation, 'reset'),
     ),
@@ -76,6 +77,10 @@ export async function listFaults(references: References): Promise<readonly Trial
     ...atEach(
       calls.filter((call, at) => at === 0 || isWrite(call)),
       'deploy',
+    ),
+    ...atEach(
+      calls.filter((call) => !isWrite(call)),
+      'reset',
     ),
     ...atEach(firstAndLast, 'reset', pools * repeatedFaults),
   ];

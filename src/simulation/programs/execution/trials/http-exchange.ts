@@ -6,13 +6,15 @@ import { shortened } from '../../../../timeline/program-events.ts';
 import { splitIntoLeaves } from '../../../../verification/effects/leaves.ts';
 import type { InterceptedRequest, Reply } from '../../../network/interceptor.ts';
 import { decodeBody, type HttpMessage } from '../../../network/protocols/http-reader.ts';
-import type { RequestsOptions } from '../../types.ts';
+import type { RequestsOptions, ResponseData } from '../../types.ts';
 import type { Attempt, Outcome, PathRequest } from './observations.ts';
 
 type Request = Pick<InterceptedRequest, 'method' | 'target'> & Partial<InterceptedRequest>;
 
 const idSegment = /(?<=\/)(\d+|(?=[^/]*\d)[^/]{8,}|(?=[^/]*[A-Z]{2})[^/]{16,})(?=\/|$)/g;
 const firstField = /(?:^\s*|\b(?:mutation|query)\b[^{]*)\{\s*(?:\w+\s*:\s*)?(\w+)/;
+/** Of an error page, only the first line of its body is of interest. */
+const markup = /(<head>.*?(<\/head>|$)|<br>.*|<[^>]*>|[\s\p{Cc}])+/gsu;
 const excerptLengthMax = 70;
 const leavesMax = 200;
 
@@ -58,12 +60,13 @@ export function describeReply(
   const { status, headers } = reply;
   const body = decodeBody(reply);
   const text = (status < 400 && headers.get('location')) || body.slice(0, 10 * excerptLengthMax);
-  const excerpt = shortened(
-    text.replaceAll(/(<[^>]*>|[\s\p{Cc}])+/gu, ' ').trim(),
-    excerptLengthMax,
-  );
+  const excerpt = shortened(text.replaceAll(markup, ' ').trim(), excerptLengthMax);
   if (isSuccess !== undefined)
-    return { status, excerpt, isSuccess: ask(isSuccess, { status, body }) };
+    return {
+      status,
+      excerpt,
+      isSuccess: ask(isSuccess, { status, headers: Object.fromEntries(headers), body }),
+    };
   const hasErrors =
     graphqlFieldOf(request) !== null &&
     parseObjects(body).some(({ errors }) => Object(errors).length > 0);
@@ -87,7 +90,7 @@ function redirectOf({ status, headers }: HttpMessage): string {
 
 function ask(
   isSuccess: NonNullable<RequestsOptions['isSuccess']>,
-  response: { status: number; body: string },
+  response: ResponseData,
 ): boolean {
   try {
     const result: unknown = isSuccess(response);
