@@ -51,8 +51,8 @@ export interface RunRecord extends Omit<Observations, 'behaviors'> {
   readonly excuses: readonly Excuse[];
   /** The first error that a program logged about something that dsys does not simulate. */
   readonly loggedRefusal: { readonly program: string; readonly text: string } | null;
-  /** The library that mocks HTTP in one of the programs. Only the run without faults looks for one. */
-  readonly httpMock: string | null;
+  /** Why the test may check less than its author expects. */
+  readonly warnings: readonly string[];
   /** Empty except in the run without faults. */
   readonly usageProblems: readonly UsageProblem[];
   /** Empty without the option `requests`. */

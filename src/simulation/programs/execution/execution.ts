@@ -136,16 +136,13 @@ class Execution implements Controls {
     const names = [...services.keys(), ...instances.keys(), ...this.#programs.keys()];
     expectAmong('program or node', target, [...names, 'leader', ...memberNames(nodes)]);
     const programs = this.#find(target);
-    // Under faults, a program may exit sooner than the test expects.
-    if (
-      run.seed === baselineSeed &&
-      programs.length > 0 &&
-      programs.every(({ hasExited }) => hasExited)
-    )
-      throw new DsysError({
-        code: 'invalid-argument',
-        message: `crash has nothing to crash, because ${target} has exited; restart starts it again`,
-      });
+    if (programs.length > 0 && programs.every(({ hasExited }) => hasExited)) {
+      const message = `crash has nothing to crash, because ${target} has exited; restart starts it again`;
+      // A test may crash a job at a random time, and under faults even a server may have exited by then.
+      if (run.visits.injected.length === 0 && programs.some(({ hasListened }) => hasListened))
+        throw new DsysError({ code: 'invalid-argument', message });
+      run.warnings.add(message);
+    }
     for (const program of programs) {
       run.onFault('crash', program.name, restartMs);
       program.crash(restartMs, 'crash', { kind: 'crash', isUnhandledError: false });

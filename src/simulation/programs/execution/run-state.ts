@@ -66,6 +66,7 @@ export class RunState implements ServiceRun {
   readonly transactions: Transaction[] = [];
   /** Null without the option `requests`. */
   readonly outsideEffects: OutsideEffects | null;
+  readonly warnings = new Set<string>();
   readonly excuses: Excuse[] = [];
   /** Resolves with null if the run must start over with a cluster. */
   readonly ended: Promise<Ending | null>;
@@ -77,7 +78,6 @@ export class RunState implements ServiceRun {
   lackedRoles = false;
   /** The calls of `heal` that have not been undone. */
   #heals = 0;
-  #httpMock: string | null = null;
   readonly #options: RunStateOptions;
   readonly #owner: RunOwner;
   readonly #tally = new Tally();
@@ -162,7 +162,11 @@ export class RunState implements ServiceRun {
 
   /** Each process has its own global variables, so this is called in their events. */
   lookForMock(): void {
-    if (this.seed === baselineSeed) this.#httpMock ??= findHttpMock();
+    const mock = this.seed === baselineSeed ? findHttpMock() : null;
+    if (mock !== null)
+      this.warnings.add(
+        `${mock} is active, and mocked calls get no faults;\n  use the option hosts instead`,
+      );
   }
 
   sometimes(label: string, isReached: boolean): void {
@@ -228,7 +232,7 @@ export class RunState implements ServiceRun {
       situations: this.#tally.situations,
       excuses,
       loggedRefusal,
-      httpMock: this.#httpMock,
+      warnings: [...this.warnings],
       usageProblems: this.usages.flatMap((usage) => usage.findProblem(hasFaults) ?? []),
       uses: this.uses ?? new UseLog(),
     };

@@ -31,7 +31,7 @@ export interface RunVerdict
   readonly lastFaultStep: number;
   /** What the user may have to know about the failure. */
   readonly note?: string;
-  /** Calls that cannot get faults, because their host is unknown or mocked. */
+  /** Empty except in the run without faults. */
   readonly warnings: readonly string[];
   /** What the program has thrown. */
   readonly cause?: unknown;
@@ -110,13 +110,12 @@ function describeRefusal({ loggedRefusal }: RunRecord): string {
   return `The reason may be this error, which ${loggedRefusal.program} has logged: ${loggedRefusal.text}.`;
 }
 
-function collectWarnings({ steps, httpMock }: RunRecord): readonly string[] {
+function collectWarnings({ steps, warnings }: RunRecord): readonly string[] {
   const hosts = steps.flatMap(({ event }) =>
     event.kind === 'network-failure' && event.failure.during === 'lookup' ? event.failure.peer : [],
   );
-  const mock = `${httpMock} is active, and mocked calls get no faults;\n  turn it off, and use the option hosts`;
   return [
-    ...(httpMock === null ? [] : [mock]),
+    ...warnings,
     ...[...new Set(hosts)]
       .slice(0, unknownHostsMax)
       .map((host) => `the host ${host} is unknown;\n  ${adviseOnUnknownHost(host)}`),
