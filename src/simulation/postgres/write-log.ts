@@ -52,6 +52,11 @@ const shownName = `(SELECT concat_ws('.', nullif(nspname, 'public'), r.relname)
   WHERE r.oid = coalesce(pg_partition_root(c.oid), c.oid))`;
 const columns =
   'SELECT attname FROM pg_attribute WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped';
+/** The columns of the primary key, or else of a unique index that has no nulls. */
+const rowKey = `SELECT indkey[:indnkeyatts - 1] FROM pg_index WHERE indrelid = c.oid AND indisunique
+  AND indpred IS NULL AND indexprs IS NULL
+  AND (indisprimary OR NOT EXISTS (${columns} AND attnum = ANY (indkey) AND NOT attnotnull))
+  ORDER BY indisprimary DESC, indexrelid LIMIT 1`;
 const sql = {
   databases:
     'SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY oid',
@@ -67,7 +72,7 @@ const sql = {
   read: `SELECT data FROM pg_logical_slot_get_changes(${slot}, NULL, NULL, 'include-timestamp', 'on',
     'skip-empty-xacts', 'on') WHERE data <> 'BEGIN ' || xid LIMIT ${3 * writesMax}`,
   tables: `SELECT c.oid::regclass, ${shownName}, to_json(ARRAY(${columns}
-    AND attnum IN (SELECT unnest(indkey) FROM pg_index WHERE indrelid = c.oid AND indisprimary)))
+    AND attnum IN (SELECT unnest((${rowKey})))))
     FROM pg_class c WHERE ${userTables}`,
   catalog: `SELECT ${shownName}, to_json(ARRAY(${columns})), relpersistence
     FROM pg_class c WHERE ${userTables}`,

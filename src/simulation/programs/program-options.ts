@@ -78,7 +78,7 @@ export function programOf(instance: string, { instances }: ProgramSettings): str
 
 /** The line that adds a host to the options. */
 export function adviseOnUnknownHost(name: string): string {
-  return `add hosts: { '${name}': (request) => Response.json({}) }, or for another protocol a program with that name`;
+  return `add hosts: { '${name}': (request) => Response.json({}) }, or a program with that name`;
 }
 
 function parseInstances(

@@ -134,7 +134,8 @@ export class Reference {
         this.masks.set(place, 'unstable');
       } else if (cells.some(({ value }) => !values.has(value))) {
         this.#volatile.add(`${subject} ${name}`);
-        if (!isKey && !this.masks.has(place)) this.masks.set(place, 'volatile');
+        const path = place + name.slice(column.length).replaceAll(/\.\d+/g, '[]');
+        if (!isKey && !this.masks.has(path)) this.masks.set(path, 'volatile');
       }
     }
   }

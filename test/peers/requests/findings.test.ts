@@ -197,6 +197,15 @@ describe('requests passes', () => {
     expect(requests[1].notes).toContain('a race gets 200 and 409 instead of 200 and 200');
   });
 
+  it('a job that runs once, whatever is requested', async () => {
+    const worker = poll(
+      async ({ sql }) => Date.now() < Date.parse('2027-01-31T00:00:30Z') && logEvent(sql, 'weekly'),
+      20_000,
+    );
+    const options = { programs: { worker }, startDate: '2027-01-31' };
+    expect((await check({ lend: ({ sql }) => takeCopy(sql) }, options)).failures).toEqual([]);
+  });
+
   it('a counter that a GET changes too', async () => {
     const books: Route = ({ sql }) => sql('UPDATE books SET views = views + 1').catch(() => 200);
     const routes: Record<string, Route> = {

@@ -32,7 +32,8 @@ describe('the data', () => {
   it('is compared in all schemas and kinds of tables, and exactly', async () => {
     const tables = `CREATE SCHEMA "a b"; CREATE TABLE "a b"."x"": y" (note text, "it's" bytea);
       CREATE TABLE parts (n int) PARTITION BY LIST (n); CREATE TABLE other PARTITION OF parts DEFAULT;
-      CREATE TABLE wide (id int PRIMARY KEY, n numeric, list int[], big text); CREATE UNLOGGED TABLE cache ();
+      CREATE TABLE wide (id int NOT NULL UNIQUE, n numeric, list int[], big text);
+      CREATE UNLOGGED TABLE cache ();
       INSERT INTO wide SELECT 1, 1e20, '{}', string_agg(md5(i::text), '') FROM generate_series(1, 999) i;
       ALTER DATABASE postgres SET synchronous_commit = off;`;
     const writes = `INSERT INTO "a b"."x"": y" VALUES (E'a''\\n x[text]:1', '\\xff');

@@ -62,7 +62,11 @@ describe('a webhook', () => {
       .status;
 
   it('fails if it is applied twice', async () => {
-    const hosts = { 'pay.test': () => setTimeout(() => post('/hook'), 5000) && new Response() };
+    const pay = () => {
+      void once(AbortSignal.timeout(5000), 'abort').then(() => post('/hook'));
+      return new Response();
+    };
+    const hosts = { 'pay.test': pay };
     const { failures } = await check(
       { lend, hook: ({ sql }) => takeCopy(sql) },
       { hosts, faults: [] },

@@ -22,6 +22,7 @@ async function firstRead(script: Script): Promise<unknown> {
     callee: partyOf('b'),
     scheduler,
     random: seededRandom(1),
+    showsCallee: false,
     onClosed: () => undefined,
   });
   const end = connection.ends.requests;

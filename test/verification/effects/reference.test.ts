@@ -1,3 +1,5 @@
+// The rules by which the effects of two runs are compared.
+
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
@@ -105,9 +107,9 @@ describe('a reference', () => {
   });
 
   it.each([
-    ['JSON', '{"id": "ID", "items": [{"n": N}]}'],
-    ['an array', '{ID,"a, b",N}'],
-  ])('compares the other values of %s exactly', (_, text) => {
+    ['values of JSON', '{"id": "ID", "items": [{"n": N}]}'],
+    ['values of an array', '{ID,"a, b",N}'],
+  ])('compares the other %s exactly', (_, text) => {
     const row = (id: string, n = '9007199254740992') =>
       inserted({ data: text.replace('ID', id).replace('N', n) });
     const { accepts } = createReference({ effect: row('a'), variants: [row('b')] });

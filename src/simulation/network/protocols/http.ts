@@ -5,6 +5,8 @@ import { type Content, excerptOf, type Message } from './message.ts';
 
 export const safeMethods = ['GET', 'HEAD', 'OPTIONS'];
 const headBytesMax = 16_384;
+const shownLengthMax = 48;
+const longId = /(?<=\/)(?=[\w-]*\d)([\w-]{8})[\w-]{12,}/g;
 const segmentsMax = 8;
 /** A version, or words as programmers join them. Any other segment of a path is taken for an id. */
 const fixedSegment = /^(?=.{1,40}$)(v\d+|[._]?[A-Z]?[a-z]+([._-][A-Z]?[a-z]+|[A-Z][a-z]+)*)$/;
@@ -34,13 +36,14 @@ export function httpRequestIn(bytes: Buffer): Content | null {
   const head = httpHeadIn(bytes);
   if (head === null) return null;
   const { method, target } = head;
+  const shown = target.length > shownLengthMax ? target.replaceAll(longId, '$1~') : target;
   // Name the request by its first path segment only. Later segments, and those with digits, are usually
   // ids.
   const [resource = '/'] = /^\/[A-Za-z._-]{0,24}(?=[/?]|$)/.exec(target) ?? [];
   return {
     name: `${method} ${resource}`,
     route: `${method} ${routeOf(target) || resource}`,
-    text: `${method} ${excerptOf(target, 48)}`,
+    text: `${method} ${excerptOf(shown, shownLengthMax)}`,
     isRead: safeMethods.includes(method),
   };
 }

@@ -22,7 +22,7 @@ export class Deploys {
     return this.#latest.size === 0 ? null : Promise.all(this.#latest.values());
   }
 
-  /** Only a fault excuses the errors of broken connections. A test that asks for a restart checks for them. */
+  /** A broken connection of the test is excused only after a fault, not after its own `restart`. */
   async start(instances: readonly SimulatedProgram[], isFault: boolean): Promise<void> {
     const earlier = Promise.all(instances.map((each) => this.#latest.get(each)));
     const deploy = earlier.then(() => this.#replace(instances, isFault));

@@ -70,19 +70,15 @@ function headingOf(requests: number): string {
   return ['without the requests', 'without faults'][requests] ?? 'one after the other';
 }
 
-/** Adds the body to the status of a failed attempt, or of one that has got a fault. */
+/** Adds the beginning of the body to the status of an attempt. */
 function withResponse(step: Step, { attempts }: TrialObservations): Step {
-  const { t, who, event } = step;
-  if (
-    event.kind !== 'message' ||
-    (who !== 'test' && t !== attempts.find(({ endedMs }) => endedMs >= t)?.endedMs)
-  )
-    return step;
+  const { t, event } = step;
+  if (event.kind !== 'message') return step;
   const { message } = event;
   const attempt = attempts.find(
-    ({ endedMs, status }) => t <= endedMs && String(status) === message.result,
+    ({ endedMs, status }) => t === endedMs && String(status) === message.result,
   );
-  if (attempt === undefined || t < attempt.sentMs) return step;
+  if (attempt === undefined) return step;
   return { ...step, event: { ...event, message: { ...message, result: formatOutcome(attempt) } } };
 }
 

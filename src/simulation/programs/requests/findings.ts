@@ -114,13 +114,15 @@ export function formatRemedies(finding: Finding, hosts: readonly string[]): read
   if (name === undefined) return [fix];
   const except = `If it is intended, add '${name}' to requests.except.`;
   if (kind === 'no-effect')
-    return [fix, except, 'If the response reports a failure, tell dsys with requests.isSuccess.'];
+    return [fix, except, 'If the response reports a failure, say so in requests.isSuccess.'];
   if (match === undefined) return [fix, except];
   const host = match.comparison.extra.find(({ table }) => hosts.includes(table))?.table;
   if (host !== undefined && kind !== 'not-idempotent')
     return [
-      'The usual fix: send an Idempotency-Key that is the same in every attempt, such as the id of the order.',
-      `If further calls do no harm, add '${host}' to requests.atLeastOnce.`,
+      'The usual fix: send an Idempotency-Key that is the same in every attempt, such as an order's id.',
+      differencesIn(match.comparison).every(({ table }) => table === host)
+        ? `If further calls do no harm, add '${host}' to requests.atLeastOnce.`
+        : except,
     ];
   const places = listPlaces(match)
     .map((place) => `'${place}'`)

@@ -42,6 +42,11 @@ export class References {
   /** The first request of the target, sent once and twice. */
   readonly once: Serial;
   readonly twice: Serial;
+  /** What the programs do in `settleMs` if the request is not sent. */
+  without: Pick<TrialResult, 'calls'> & { readonly writes: readonly Write[] } = {
+    calls: [],
+    writes: [],
+  };
   readonly #runner: Runner;
   readonly #serials = new Map<string, Promise<TrialResult>>();
   #gapMs: number;
@@ -64,6 +69,11 @@ export class References {
     const { idle, requests, options } = this.survey;
     const once = await this.run(this.once);
     const variant = await this.runVariant(this.once);
+    const late = await this.run({
+      ...this.once,
+      variant: { number: 1, delayMs: options.settleMs },
+    });
+    this.without = { calls: late.calls, writes: writesBetween(late, 0, late.attempts[0]?.sentMs) };
     this.#gapMs = variant.plan.experiment.variant?.delayMs ?? this.#gapMs;
     const [{ leaves } = { leaves: {} }] = once.attempts;
     const stable = Object.entries<string>(leaves).filter(
@@ -74,9 +84,7 @@ export class References {
     const periodic = separately([...idle.writes, ...writesBetween(once, settledMs)]);
     const subjects = new Set(periodic.map(subjectOf));
     // Other changes before the variant's request are the unfinished work of earlier requests.
-    const earlier = separately(await this.writesWithoutRequest()).filter((each) =>
-      subjects.has(subjectOf(each)),
-    );
+    const earlier = separately(this.without.writes).filter((each) => subjects.has(subjectOf(each)));
     const reads = requests.filter(
       ({ method, name, outcome }) =>
         method === 'GET' && outcome?.status === 200 && name !== this.target.name,
@@ -94,11 +102,6 @@ export class References {
     const changes = netChanges(writesBetween(twice, sentMs, endedMs + pauseMs));
     if (Number(status) >= 400 && Number(status) < 500)
       this.#noise.push({ reason: 'refusal', changes });
-  }
-
-  async writesWithoutRequest(): Promise<readonly Write[]> {
-    const variant = await this.runVariant(this.once);
-    return writesBetween(variant, 0, variant.attempts[0]?.sentMs);
   }
 
   createPlan(

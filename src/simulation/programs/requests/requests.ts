@@ -135,14 +135,13 @@ export class RequestSearch {
   async #examineEffect(references: References): Promise<string | null> {
     const once = await references.run(references.once);
     const reference = await references.reference(references.once);
-    const without = await references.writesWithoutRequest();
     for (const [place, reason] of reference.masks)
       if ((this.masks.get(place) ?? 'volatile') === 'volatile') this.masks.set(place, reason);
     for (const effect of once.otherEffects) this.masks.set(effect, 'elsewhere');
     for (const host of references.survey.idle.mailServers) this.masks.delete(`messages to ${host}`);
     const [attempt] = once.attempts;
     if (attempt?.isSuccess === false) return `on its own, it gets ${formatOutcome(attempt)}`;
-    if (reference.compare(netChanges(without)).missing.length > 0) return null;
+    if (reference.compare(netChanges(references.without.writes)).missing.length > 0) return null;
     const hasWrites = references.target.requests[0].writes.length > 0 && once.writes?.length;
     return hasWrites ? 'none of its changes are compared' : 'it changes no rows';
   }

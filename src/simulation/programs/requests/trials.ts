@@ -87,16 +87,20 @@ export async function listFaults(references: References): Promise<readonly Trial
 }
 
 /**
- * Returns the calls that a request causes: all until its response, and later ones that idle programs do not
- * make. Of the calls of a loop, only the first two and the last are kept.
+ * Returns the calls that a request causes: all until its response, and later ones that are not made
+ * without it. Of the calls of a loop, only the first two and the last are kept.
  */
-export function selectCalls({ survey }: References, { calls }: TrialResult): readonly Call[] {
+export function selectCalls(
+  { survey, without }: References,
+  { calls }: TrialResult,
+): readonly Call[] {
   const idle = calls.filter(({ phase }) => phase === 'idle').map(({ shape }) => shape);
   const routine = new Set([...survey.idle.shapes, ...idle]);
+  const anyway = groupBy(without.calls, ({ shape }) => shape);
   const working = new Set<string>();
   const caused = calls.filter(({ phase, name, shape, connection }) => {
     if (name === 'COMMIT') return working.delete(connection) || phase === 'request';
-    const isCaused = phase === 'request' || !routine.has(shape);
+    const isCaused = phase === 'request' || !(routine.has(shape) || anyway.get(shape)?.pop());
     if (isCaused) working.add(connection);
     return isCaused;
   });

@@ -117,7 +117,7 @@ export class CallLog implements Chooser {
 
   #nameOtherEffect({ who, event }: Step): string | null {
     if (event.kind === 'file') return changesDisk(event.operation.method) ? 'files' : null;
-    if (event.kind === 'call') return roleOf(event) === 'write' ? 'the dsys cluster' : null;
+    if (event.kind === 'call') return roleOf(event) === 'write' ? 'the cluster' : null;
     if (event.kind === 'network-failure' && event.failure.during === 'lookup')
       return `calls to the unknown host ${event.failure.peer}`;
     if (event.kind !== 'message' || event.message.isRead) return null;

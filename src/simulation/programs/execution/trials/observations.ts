@@ -54,6 +54,7 @@ export interface TrialObservations {
   readonly attempts: Attempt[];
   /** Null if the run has ended earlier. Their times count from `beganMs`. */
   writes: readonly TimedWrite[] | null;
+  /** Only for a serial trial. In a variant, only those before its requests. */
   calls: readonly Call[];
   /** Kinds of effects that are not in `writes`, such as `Redis`. */
   readonly otherEffects: string[];

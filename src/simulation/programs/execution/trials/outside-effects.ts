@@ -35,7 +35,7 @@ export class OutsideEffects {
     this.#add(host, mail);
   }
 
-  /** A call that repeats an `Idempotency-Key` gets the first successful response again, as from a real API. */
+  /** A call that repeats an `Idempotency-Key` gets the first successful response, as from a real API. */
   async onCall(
     host: string,
     request: Request,

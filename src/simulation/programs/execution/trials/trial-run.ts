@@ -84,9 +84,11 @@ export class TrialRun {
   }
 
   async #vary({ number, delayMs }: NonNullable<Trial['variant']>): Promise<void> {
-    const { run, writeLog, options } = this.#context;
+    const { run, writeLog, callLog, options } = this.#context;
     await writeLog.shiftSequences();
+    callLog.phase = 'idle';
     await run.scheduler.sleep(delayMs);
+    this.observations.calls = [...callLog.calls];
     // A service may store how long something has taken.
     for (const name of Object.keys(run.settings.programs))
       run.network.inject([name, name], { delayMs: number }, 2 * options.settleMs);
