@@ -119,7 +119,7 @@ export function formatRemedies(finding: Finding, hosts: readonly string[]): read
   const host = match.comparison.extra.find(({ table }) => hosts.includes(table))?.table;
   if (host !== undefined && kind !== 'not-idempotent')
     return [
-      'The usual fix: send an Idempotency-Key that is the same in every attempt, such as an order's id.',
+      'The usual fix: send an Idempotency-Key that is the same in every attempt, such as an order id.',
       differencesIn(match.comparison).every(({ table }) => table === host)
         ? `If further calls do no harm, add '${host}' to requests.atLeastOnce.`
         : except,
