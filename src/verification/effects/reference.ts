@@ -59,6 +59,8 @@ export class Reference {
   /** Subjects, and columns of subjects. */
   readonly #unstable = new Set<string>();
   readonly #volatile = new Set<string>();
+  /** Values that are compared even in a volatile column. */
+  readonly #ownValues: ReadonlySet<string>;
   readonly #ownRows: ReadonlySet<string>;
   readonly #expected: readonly MaskedChange[];
 
@@ -68,6 +70,7 @@ export class Reference {
     for (const { reason, changes } of noise.toReversed())
       for (const change of changes) this.#noisySubjects.set(subjectOf(change), reason);
     const wanted = effect.filter((change) => !this.#isIgnored(change));
+    this.#ownValues = this.#findOwnValues(wanted, variants, noise);
     // Remove the noise first, or its values would make a column of the request volatile. Inserted rows are
     // identified by their other values, so their noise is recognized only afterwards.
     const likelyOwn = this.#withoutNoise(wanted, noise);
@@ -90,6 +93,29 @@ export class Reference {
       else extra.push(change);
     }
     return { equal, missing: [...unmatched.values()].flat(), extra, repeated };
+  }
+
+  /** In a table with background rows, the values that all variants insert, and no background row has. */
+  #findOwnValues(
+    effect: readonly Change[],
+    variants: ReferenceRuns['variants'],
+    noise: readonly Noise[],
+  ): ReadonlySet<string> {
+    const valuesOf = (changes: readonly Change[]) =>
+      new Set(
+        changes
+          .filter(
+            (change) => change.kind === 'insert' && this.#noisySubjects.has(subjectOf(change)),
+          )
+          .flatMap((change) => cellsOf(change).map((cell) => identifyValue(change, cell))),
+      );
+    const ofNoise = valuesOf(noise.flatMap(({ changes }) => changes));
+    const ofVariants = variants.map(valuesOf);
+    return new Set(
+      [...valuesOf(effect)].filter(
+        (value) => !ofNoise.has(value) && ofVariants.every((values) => values.has(value)),
+      ),
+    );
   }
 
   #withoutNoise(changes: readonly Change[], noise: readonly Noise[]): readonly Change[] {
@@ -159,7 +185,10 @@ export class Reference {
           !this.#isIgnored({ table, column }) && !this.#unstable.has(`${subject} ${column}`),
       )
       .map((cell) =>
-        this.#volatile.has(`${subject} ${cell.name}`) ? { ...cell, value: null } : cell,
+        this.#volatile.has(`${subject} ${cell.name}`) &&
+        !this.#ownValues.has(identifyValue(change, cell))
+          ? { ...cell, value: null }
+          : cell,
       );
     return { ...change, cells };
   }
@@ -189,6 +218,10 @@ function cellsOf({ key, values }: Change): readonly Cell[] {
       })),
     ),
   );
+}
+
+function identifyValue(change: Change, { name, value }: Cell): string {
+  return JSON.stringify([subjectOf(change), name, value]);
 }
 
 function fingerprint(change: MaskedChange): string {

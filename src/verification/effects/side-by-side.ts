@@ -45,6 +45,16 @@ export function formatSideBySide(comparison: Comparison, heading: string): reado
   ].map((line) => line.replaceAll(/\p{Cc}/gu, ' '));
 }
 
+/** The same differences as sentences, for places that cannot show a table. */
+export function describeDifferences(comparison: Comparison, heading: string): readonly string[] {
+  return pairDifferences(comparison)
+    .slice(0, differentRowsMax)
+    .map(([left, right]) => {
+      const sides = `${formatChange(right, left)}; ${heading}: ${formatChange(left, right)}`;
+      return `${(left ?? right)?.table} in this run: ${sides}`;
+    });
+}
+
 /** Puts changes of the same row next to each other, and inserted rows of the same table. */
 export function pairDifferences(comparison: Comparison): readonly Pair[] {
   const rowOf = (change: MaskedChange) => JSON.stringify([subjectOf(change), change.key]);

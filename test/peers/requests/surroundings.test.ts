@@ -32,6 +32,14 @@ describe('a payment', () => {
     expect(text).toMatch(/✖ pay.test +nothing +\+ POST '\/charges'.*Idempotency-Key/s);
   });
 
+  it('is compared even if a refused request makes it too', async () => {
+    const lend: Route = (context) =>
+      Promise.resolve(chargeWith(() => '')(context)).then(() => context.transaction(lendOnce));
+    expect((await check({ lend }, { hosts })).failures).toContain(
+      'POST /lend reports success, but has a different effect',
+    );
+  });
+
   it('passes if it is retried with one key', async () => {
     expect((await check({ lend: chargeWith(() => 'order-1') }, { hosts })).failures).toEqual([]);
   });

@@ -147,6 +147,19 @@ describe('a reference', () => {
     expect(accepts(own('3'), own('4'))).toBe(false);
   });
 
+  it('finds them even if the background rows have generated values', () => {
+    const rows = (...texts: string[]) => inserted(...texts.map((text) => ({ text })));
+    const { accepts } = createReference({
+      effect: rows('order', 'tick 1'),
+      variants: [rows('order', 'tick 2')],
+      noise: [{ reason: 'background', changes: rows('tick 3') }],
+    });
+    expect([accepts(rows('order', 'tick 4')), accepts(rows('tick 4', 'tick 5'))]).toEqual([
+      true,
+      false,
+    ]);
+  });
+
   it('compares a column that background work changes in other rows', () => {
     const both = (own: string, other: string) => [
       ...updated('1', { n: own }),

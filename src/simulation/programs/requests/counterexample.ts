@@ -1,7 +1,10 @@
 // Runs the trial of a finding again, for its few steps, their lines in the user's code, and the page.
 
 import { differencesIn } from '../../../verification/effects/reference.ts';
-import { formatSideBySide } from '../../../verification/effects/side-by-side.ts';
+import {
+  describeDifferences,
+  formatSideBySide,
+} from '../../../verification/effects/side-by-side.ts';
 import { withOrigins } from '../../guest/origins.ts';
 import { findsNothing } from '../../network/protocols/message.ts';
 import { withoutMiddle } from '../../network/protocols/sql.ts';
@@ -45,18 +48,23 @@ export async function explainFinding(
   const why = formatFinding(finding);
   if (observed === null) return { ...checkRun(record, settings, { detail }), why, location: null };
   const { location } = observed;
-  const steps = record.steps.map((step) => withResponse(step, observed));
-  const table = match
-    ? formatSideBySide(match.comparison, headingOf(match.serial.order.length))
-    : [];
-  const failure = {
-    t: record.elapsedMs,
-    who: 'test',
-    event: { kind: 'failure', message: why },
-    location,
-  } as const;
-  const ending = { kind: 'no-recovery', message: [why, ...table].join('\n') } as const;
-  const checked = checkRun({ ...record, steps: [...steps, failure], ending }, settings, { detail });
+  const steps = record.steps
+    .filter(({ event }) => event.kind !== 'heal')
+    .map((step) => withResponse(step, observed));
+  const heading = headingOf(match?.serial.order.length ?? 1);
+  const table = match ? formatSideBySide(match.comparison, heading) : [];
+  const failures = [...(match ? describeDifferences(match.comparison, heading) : []), why].map(
+    (message): Step => ({
+      t: record.elapsedMs,
+      who: 'test',
+      event: { kind: 'failure', message },
+      location: message === why ? location : null,
+    }),
+  );
+  const ending = { kind: 'no-recovery', message: why } as const;
+  const checked = checkRun({ ...record, steps: [...steps, ...failures], ending }, settings, {
+    detail,
+  });
   const story = [
     ...formatCounterexample(selectSteps(steps, finding, observed)).map((line) =>
       kind === 'race' ? line : withoutMiddle(line, lineLengthMax),

@@ -89,17 +89,26 @@ export class References {
       ({ method, name, outcome }) =>
         method === 'GET' && outcome?.status === 200 && name !== this.target.name,
     );
+    // A GET may happen to coincide with the request's background work, which must still be compared.
+    const direct = new Set(
+      separately(this.target.requests.flatMap(({ writes }) => writes)).map(subjectOf),
+    );
+    const ofReads = reads
+      .flatMap(({ writes }) => netChanges(writes))
+      .filter((change) => direct.has(subjectOf(change)));
     this.#noise.push(
       { reason: 'background', changes: [...periodic, ...earlier] },
-      { reason: 'read', changes: reads.flatMap(({ writes }) => netChanges(writes)) },
+      { reason: 'read', changes: ofReads },
     );
   }
 
-  /** What a refused request changes is bookkeeping, such as a log of attempts. */
+  /** What a refused request changes is bookkeeping, such as a log of attempts. A payment is not. */
   async learnFromRefusal(): Promise<void> {
     const twice = await this.run(this.twice);
     const [, { status = 0, sentMs = 0, endedMs = 0 } = {}] = twice.attempts;
-    const changes = netChanges(writesBetween(twice, sentMs, endedMs + pauseMs));
+    const changes = netChanges(writesBetween(twice, sentMs, endedMs + pauseMs)).filter(
+      ({ table }) => !this.survey.settings.hosts.has(table),
+    );
     if (Number(status) >= 400 && Number(status) < 500)
       this.#noise.push({ reason: 'refusal', changes });
   }
