@@ -207,6 +207,8 @@ const packages: BuildOptions = {
 
 const chunks: BuildOptions = {
   ...shared,
+  // Users meet the library's code in stack traces and debuggers.
+  minifyWhitespace: false,
   format: 'esm',
   splitting: true,
   external: installed,

@@ -9,6 +9,7 @@ on:
   schedule:
     - cron: '17 2 * * *'
   workflow_dispatch:
+  workflow_call:
 
 permissions:
   contents: read
@@ -18,6 +19,15 @@ concurrency:
   cancel-in-progress: ${{ github.event_name == 'pull_request' }}
 
 jobs:
+  # Most packages are bundled, so a user's own `npm audit` does not see them. They are devDependencies here.
+  audit:
+    runs-on: ubuntu-latest
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: npm audit --include=dev --audit-level=high
+
   list:
     runs-on: ubuntu-latest
     outputs:

@@ -6,7 +6,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../commands/lab.ts';
 
 const root = new URL('../..', import.meta.url).pathname;
-const page = readFileSync(`${root}/docs/guide/library.md`, 'utf8');
+const page = ['guide/library', 'reference/library-and-etcd']
+  .map((name) => readFileSync(`${root}/docs/${name}.md`, 'utf8'))
+  .join('');
 const examples = [...page.matchAll(/^```js\n(.*?)^```$/gms)]
   .map(([, code = '']) => code)
   .filter((code) => code.includes("from 'dsys'"));

@@ -85,7 +85,9 @@ function simulateEverywhere() {
     new URL('../../../docs/guide/simulating-your-code.md', import.meta.url),
     'utf8',
   );
-  const [pay, service, checkout] = [...text.matchAll(/```js\n(.*?)```/gs)].map(([, code]) => code);
+  const [service, checkout, , pay] = [...text.matchAll(/```js\n(.*?)```/gs)].map(
+    ([, code]) => code,
+  );
   write('src/payments.mjs', service);
   const tests = {
     'src/pay.test.mjs': [pay, / ! test [^\n]*\(src.pay.test.mjs:9:.*?replay (\S+json)/s],
