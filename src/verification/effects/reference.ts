@@ -84,15 +84,21 @@ export class Reference {
   compare(effect: readonly Change[]): Comparison {
     const unmatched = groupBy(this.#expected, fingerprint);
     const equal: MaskedChange[] = [];
-    const extra: MaskedChange[] = [];
-    const repeated: MaskedChange[] = [];
-    for (const change of this.#select(effect)) {
-      if (unmatched.get(fingerprint(change))?.pop()) equal.push(change);
-      else if (change.kind === 'insert' && this.#atLeastOnce.includes(change.table))
-        repeated.push(change);
-      else extra.push(change);
-    }
-    return { equal, missing: [...unmatched.values()].flat(), extra, repeated };
+    const others: MaskedChange[] = [];
+    for (const change of this.#select(effect))
+      (unmatched.get(fingerprint(change))?.pop() ? equal : others).push(change);
+    const missing = [...unmatched.values()].flat();
+    const incomplete = new Set(missing.map(({ table }) => table));
+    const isAllowed = (change: Change): boolean =>
+      change.kind === 'insert' &&
+      this.#atLeastOnce.includes(change.table) &&
+      !incomplete.has(change.table);
+    return {
+      equal,
+      missing,
+      extra: others.filter((change) => !isAllowed(change)),
+      repeated: others.filter(isAllowed),
+    };
   }
 
   /** In a table with background rows, the values that all variants insert, and no background row has. */

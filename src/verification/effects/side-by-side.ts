@@ -94,7 +94,8 @@ function formatChange(change: MaskedChange | undefined, other = change): string 
   const cells = joinShort(
     different.length > 0 ? different : stable.map((cell) => formatCell(cell, other)),
   );
-  if (change.column === undefined) return `${sign} ${cells || 'a row'}`;
+  if (change.column === undefined)
+    return `${sign} ${cells || joinShort(change.cells.map((cell) => formatCell(cell, other))) || 'a row'}`;
   const state = Object.hasOwn(change.values, change.column) ? 'changed' : 'null';
   const text = cells || `${change.column} ${state}`;
   return key.length + text.length < sideLength ? `${sign} ${key}: ${text}` : `${sign} ${text}`;

@@ -253,6 +253,7 @@ describe('requests rejects', () => {
     ],
     ['unknown', /no HTTP\/1 request/, { lend }, {}, () => undefined],
     ['unknown', /skipped: it gets 404/, {}],
+    ['unknown', /none of the requested faults/, { lend }, { faults: ['deploy'] }],
     ['unknown', /skipped: it changes no rows/, { lend: ({ sql }) => sql('TABLE books') }],
     ['unknown', /none of its changes are compared/, { lend }, { requests: { ignore: ['books'] } }],
     [

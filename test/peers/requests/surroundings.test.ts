@@ -13,7 +13,7 @@ describe('a payment', () => {
   const chargeWith =
     (createKey: () => string): Route =>
     async () => {
-      const body = new URLSearchParams({ amount: '5', at: String(Date.now()) });
+      const body = new URLSearchParams({ amount: '5' });
       const charge = () =>
         fetch('https://pay.test/charges', {
           method: 'POST',
@@ -54,8 +54,39 @@ describe('a payment', () => {
     expect(text).toMatch(/POST pay.test\/charges → 503.*pay.test can get duplicates/s);
   });
 
+  it('fails if the host refuses its key with another body, and passes if the host replays it', async () => {
+    const bodies = new Set();
+    const lend: Route = async ({ sql }) => {
+      const { ok } = await fetch('http://pay.test/', {
+        method: 'POST',
+        body: randomUUID(),
+        headers,
+      });
+      return ok ? sql('UPDATE books SET views = 1') : 502;
+    };
+    const run = (repeated: ResponseInit) => {
+      const pay = async (request: Request) =>
+        new Response(null, bodies.add(await request.text()).size > 1 ? repeated : {});
+      return check(
+        { lend },
+        {
+          hosts: { 'pay.test': pay },
+          setup: () => bodies.clear(),
+          requests: { idempotent: ['POST /lend'] },
+        },
+      );
+    };
+    let headers: Record<string, string> = { 'Idempotency-Key': '1' };
+    expect((await run({ status: 400 })).failures).toEqual([
+      'POST /lend stays half done, even after a retry',
+    ]);
+    headers = {};
+    expect((await run({ headers: { 'Idempotent-Replayed': 'true' } })).failures).toEqual([]);
+  });
+
   it('passes with a repeated PUT, and a call that is ignored', async () => {
-    const call = (method: string, path: string) => fetch(`http://pay.test${path}`, { method });
+    const call = (method: string, path: string) =>
+      fetch(`http://pay.test${path}`, { method, body: String(Date.now()) });
     const store = () => call('POST', '/token').then(() => call('PUT', '/receipt'));
     const lend: Route = async () => (await store().catch(store)).status;
     expect(
@@ -80,6 +111,24 @@ describe('a webhook', () => {
       { hosts, faults: [] },
     );
     expect(failures).toEqual(['POST /hook is not idempotent']);
+  });
+
+  it('fails if it is dropped when it overtakes its request, and passes if it is refused then', async () => {
+    const pay = () => {
+      void once(AbortSignal.timeout(1000), 'abort').then(() => post('/hook'));
+      return new Response();
+    };
+    const routesWith = (unknown: number): Record<string, Route> => ({
+      lend: async (context) =>
+        (await lend(context)) === 200 ? context.sql('UPDATE books SET copies = 4') : 502,
+      hook: async ({ sql }) =>
+        (await sql('UPDATE books SET views = 1 WHERE copies = 4 RETURNING id')) ?? unknown,
+    });
+    const hosts = { 'pay.test': pay };
+    expect((await check(routesWith(200), { hosts, faults: [] })).text).toContain(
+      'its webhook arrives early',
+    );
+    expect((await check(routesWith(404), { hosts })).failures).toEqual([]);
   });
 
   it('passes if it is idempotent, although its host never retries', async () => {

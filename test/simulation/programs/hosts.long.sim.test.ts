@@ -19,10 +19,10 @@ const call = () =>
     () => 'broken',
   );
 
-async function warningsOf(test: Program): Promise<string> {
+async function warningsOf(test: Program, options = {}): Promise<string> {
   const stderr = vi.spyOn(process.stderr, 'write');
   onTestFinished(() => stderr.mockRestore());
-  await simulate(once, (world) => world.sleep(1).then(() => test(world)));
+  await simulate({ ...once, ...options }, (world) => world.sleep(1).then(() => test(world)));
   return stderr.mock.calls.join('');
 }
 
@@ -144,6 +144,12 @@ describe('simulate warns of', () => {
     expect(await warningsOf(call)).toContain(
       "hosts: { 'pay.test': (request) => Response.json({}) }",
     );
+  });
+
+  it('a port that an outside host does not have', async () => {
+    expect(
+      await warningsOf(() => fetch('http://pay.test:9200/').catch(String), { hosts }),
+    ).toContain('pay.test:9200 is closed');
   });
 
   it('a mock of fetch', async () => {

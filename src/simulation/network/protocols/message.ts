@@ -39,7 +39,7 @@ export interface Message {
   readonly mail?: Mail;
 }
 
-export type Mail = Readonly<Record<'to' | 'subject', string>>;
+export type Mail = Readonly<Record<'to' | 'subject' | 'body', string>>;
 
 /** An error that PostgreSQL has sent. */
 export interface SqlError {

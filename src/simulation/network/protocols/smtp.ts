@@ -3,7 +3,7 @@
 import type { Direction } from '../../../foundation/faults/proxy/connection.ts';
 import type { Mail } from './message.ts';
 
-/** The envelope and the headers come first, so attachments need not be kept. */
+/** Attachments come last, and need not be kept. */
 const keptLengthMax = 65_536;
 
 export function beginsSmtpGreeting(bytes: Buffer): boolean {
@@ -29,7 +29,8 @@ export class SmtpDialog {
       ([, address]) => address,
     ).join(', ');
     const [, subject = ''] = /^Subject: ?(.*)/im.exec(this.#sent) ?? [];
+    const [, body = ''] = /\r\n\r\n(.*)/s.exec(this.#sent) ?? [];
     this.#sent = '';
-    return reply.startsWith('250') ? { to, subject } : null;
+    return reply.startsWith('250') ? { to, subject, body } : null;
   }
 }

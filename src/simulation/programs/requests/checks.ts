@@ -42,12 +42,10 @@ export function mustBeIdempotent({ target, survey }: References): boolean {
 
 async function checkRepetition(references: References, result: TrialResult): Promise<Verdict> {
   const { once } = references;
-  if (mustBeIdempotent(references))
-    return findDifference(
-      'not-idempotent',
-      result,
-      await references.match(effectOf(result), [once]),
-    );
+  if (mustBeIdempotent(references)) {
+    const match = await references.match(effectOf(result), [once]);
+    return match && (findDifference('not-idempotent', result, match) ?? noteDuplicates(match));
+  }
   const { extra, repeated } = (await references.reference(once)).compare(effectOf(result));
   return extra.length + repeated.length > 0 ? { note: 'sent twice, it takes effect twice' } : null;
 }
@@ -55,10 +53,13 @@ async function checkRepetition(references: References, result: TrialResult): Pro
 async function checkRace(references: References, result: TrialResult): Promise<Verdict> {
   const { attempts, plan } = result;
   const { order } = plan.experiment;
+  // A timeout of the service has ended the request, and the faults cover what follows from that.
+  if (order.length === 1 && !attempts[0]?.isSuccess) return null;
   const match = await references.match(effectOf(result), listSerialOrders(order, attempts));
   if (match === null) return undecided;
   const finding =
-    findDifference('race', result, match) ?? (await checkRestOfPath(references, result, match));
+    findDifference(order.length === 1 ? 'overtaken' : 'race', result, match) ??
+    (await checkRestOfPath(references, result, match));
   if (finding !== null) return finding;
   const whole = match.serial.order.length === order.length ? match.serial : toSerials(order)[0];
   const statusesOf = (each: TrialResult) =>
@@ -133,8 +134,7 @@ async function checkRestOfPath(
 ): Promise<Verdict> {
   const { plan, failure, attempts, crashed } = result;
   const { once, twice } = references;
-  const [repeated] = match.comparison.repeated;
-  if (failure === null) return repeated ? { note: `${repeated.table} can get duplicates` } : null;
+  if (failure === null) return noteDuplicates(match);
   const controls = [
     await references.run(match.serial),
     await references.runVariant(once),
@@ -144,6 +144,10 @@ async function checkRestOfPath(
   if (controls.every((each) => each.hasResumed && each.failure === null))
     return { kind: 'path', plan, detail: failure };
   return null;
+}
+
+function noteDuplicates({ comparison: { repeated } }: Match): Verdict {
+  return repeated[0] ? { note: `${repeated[0].table} can get duplicates` } : null;
 }
 
 const undecided = {

@@ -11,6 +11,10 @@ const kinds = {
     text: 'leaves data that no serial order explains',
     fix: 'add a unique constraint, or read with FOR UPDATE in the transaction that writes',
   },
+  overtaken: {
+    text: 'has a different effect if its webhook arrives early',
+    fix: 'commit the row before the call, or refuse a webhook whose row does not exist yet',
+  },
   'no-effect': {
     text: 'reports success, but has no effect',
     fix: 'fail the request if a write or its COMMIT fails, and remove a job only when it is done',
@@ -59,12 +63,21 @@ const kinds = {
     text: 'makes a program fail',
     fix: "catch the error; the pools and clients of pg also need a listener for 'error'",
   },
-  'broken-path': { text: 'the path fails without faults', fix: 'correct the path or the service' },
+  'broken-path': {
+    text: 'the path fails without faults',
+    fix: 'correct the path or the service, and reset the variables of the test in the option setup',
+  },
   'no-restart': {
     text: 'the service does not survive a restart',
     fix: "create its tables in the setup of postgres, or pass exceptFaults: ['crash']",
   },
 };
+
+const repeatedCall = [
+  'The usual fix: send an Idempotency-Key that is the same in every attempt, such as an order id.',
+  'If the host recognizes the repetition in another way, let it respond with Idempotent-Replayed: true.',
+  'If the call only reads, as for a token, add its host and path to requests.ignore.',
+];
 
 /** Requests that are sent one after the other, without faults. */
 export type Serial = Pick<Trial, 'order'> & Partial<Pick<Trial, 'gapMs' | 'restarts' | 'variant'>>;
@@ -116,21 +129,16 @@ export function formatRemedies(finding: Finding, hosts: readonly string[]): read
   if (kind === 'no-effect')
     return [fix, except, 'If the response reports a failure, say so in requests.isSuccess.'];
   if (match === undefined) return [fix, except];
-  const host = match.comparison.extra.find(({ table }) => hosts.includes(table))?.table;
-  if (host !== undefined && kind !== 'not-idempotent')
-    return [
-      'The usual fix: send an Idempotency-Key that is the same in every attempt, such as an order id.',
-      differencesIn(match.comparison).every(({ table }) => table === host)
-        ? `If further calls do no harm, add '${host}' to requests.atLeastOnce.`
-        : except,
-    ];
-  const places = listPlaces(match)
-    .map((place) => `'${place}'`)
-    .join(', ');
+  const { missing, extra } = match.comparison;
+  const repeatsCall =
+    kind !== 'not-idempotent' &&
+    missing.length === 0 &&
+    extra.some(({ table }) => hosts.includes(table));
+  const onlyAdds = missing.length === 0 && extra.every((change) => change.kind === 'insert');
+  const places = listPlaces(match).map((place) => `'${place}'`);
   return [
-    fix,
-    `If it is intended, add ${places} to requests.ignore.`,
-
+    ...(repeatsCall ? repeatedCall : [fix]),
+    `If it is intended, add ${places.join(', ')} to requests.${onlyAdds ? 'atLeastOnce' : 'ignore'}.`,
     ...(kind === 'half-done' || kind === 'leftover'
       ? ['If a later job repairs it, raise requests.settleMs.']
       : []),

@@ -52,6 +52,12 @@ export async function reportRequests(
         ? 'raise budgetMs'
         : 'the path needs a request that succeeds, and changes rows that are compared',
     );
+  const { faults, hasChosenFaults } = reporter.settings;
+  if (hasChosenFaults && faults.length > 0 && rows.every((row) => row.faults + row.left === 0))
+    throw provesNothing(
+      `none of the requested faults could be injected (${faults.join(', ')})`,
+      'requests uses reset, http-error, crash and deploy, and spares reliable programs from the last two',
+    );
   const [unreached] = [...situations].find(([, times]) => times === 0) ?? [];
   if (unreached !== undefined)
     throw provesNothing(

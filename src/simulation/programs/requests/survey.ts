@@ -130,7 +130,8 @@ function expectHappyPath(
       [`${name} fails even without faults, with ${formatOutcome(outcome)}`, problem?.message ?? []]
         .flat()
         .join('\n'),
-      `correct the request or the service; if this is intended, pass requests: { except: ['${name}'] }`,
+      'correct the request or the service, and reset the variables of the test in the option setup;\n' +
+        `if this is intended, pass requests: { except: ['${name}'] }`,
     );
   }
 }

@@ -9,6 +9,8 @@ import { raceSizeMax } from './survey.ts';
 /** This is more than the ten connections that most pools have, so a leak empties the pool. */
 const repeatedFaults = 12;
 const holdMsMin = 700;
+/** How long a request is held on its own, so that its webhook can overtake it. */
+const overtakeMs = 10_000;
 const outageMs = 10;
 const effects = {
   reset: { kind: 'connection', how: 'reset', afterBytes: 0 },
@@ -29,14 +31,22 @@ export async function listRaces(references: References): Promise<readonly TrialP
   const durationsMs = alone.flatMap(({ attempts }) =>
     attempts.map(({ sentMs, endedMs }) => endedMs - sentMs),
   );
+  const hasWebhooks = references.survey.requests.some(({ isWebhook }) => isWebhook);
   const holdMs = Math.max(holdMsMin, ...durationsMs.map((ms) => all.length * ms));
   const held = firsts.flatMap((id, at) => {
     const order = [id, ...all.toSpliced(all.indexOf(id), 1)];
     const writes = selectCalls(references, alone[at] as TrialResult).filter(isWriteOfRequest);
-    const holds = writes.map(({ request }) =>
-      createFault(request, { kind: 'connection', how: 'delay' }, holdMs),
-    );
-    return holds.map((hold) => references.createPlan({ kind: 'race', order }, [hold]));
+    const hold = ({ request }: Call, sent: readonly string[], ms: number) =>
+      references.createPlan({ kind: 'race', order: sent }, [
+        createFault(request, { kind: 'connection', how: 'delay' }, ms),
+      ]);
+    const outsideAt = writes.findIndex(({ kinds }) => kinds.includes('http-error'));
+    const overtaken =
+      hasWebhooks && requests.length === 1 && outsideAt >= 0 ? writes.slice(outsideAt + 1) : [];
+    return [
+      ...writes.map((call) => hold(call, order, holdMs)),
+      ...overtaken.map((call) => hold(call, [id], overtakeMs)),
+    ];
   });
   return [references.createPlan({ kind: 'race', order: all }), ...held];
 }

@@ -54,7 +54,7 @@ export function checkRun(
   const conclusion = conclude(ending);
   const verdict: RunVerdict = {
     note: adviseOnError(ending, settings) ?? describeRefusal(record),
-    warnings: plan.seed === baselineSeed ? collectWarnings(record) : [],
+    warnings: plan.seed === baselineSeed ? collectWarnings(record, settings) : [],
     ...conclusion,
     isEndless: ending.kind === 'hang',
     evidence: collectEvidence(record, requestedFaults(record, settings, conclusion)),
@@ -110,16 +110,15 @@ function describeRefusal({ loggedRefusal }: RunRecord): string {
   return `The reason may be this error, which ${loggedRefusal.program} has logged: ${loggedRefusal.text}.`;
 }
 
-function collectWarnings({ steps, warnings }: RunRecord): readonly string[] {
-  const hosts = steps.flatMap(({ event }) =>
-    event.kind === 'network-failure' && event.failure.during === 'lookup' ? event.failure.peer : [],
-  );
-  return [
-    ...warnings,
-    ...[...new Set(hosts)]
-      .slice(0, unknownHostsMax)
-      .map((host) => `the host ${host} is unknown;\n  ${adviseOnUnknownHost(host)}`),
-  ];
+function collectWarnings({ steps, warnings }: RunRecord, { hosts }: Settings): readonly string[] {
+  const unreachable = steps.flatMap(({ event }) => {
+    if (event.kind !== 'network-failure') return [];
+    const { during, peer } = event.failure;
+    if (during === 'lookup') return `the host ${peer} is unknown;\n  ${adviseOnUnknownHost(peer)}`;
+    if (during !== 'connect' || !hosts.has(peer.replace(/:\d+$/, ''))) return [];
+    return `${peer} is closed, because hosts serve HTTP on ports 80 and 443;\n  use those, or a program`;
+  });
+  return [...warnings, ...[...new Set(unreachable)].slice(0, unknownHostsMax)];
 }
 
 /** The kinds of faults that the user asked for. By default, those that were possible in this run. */

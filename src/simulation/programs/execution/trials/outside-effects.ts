@@ -6,7 +6,10 @@ import type { Row } from '../../../../verification/effects/changes.ts';
 import { safeMethods } from '../../../network/protocols/http.ts';
 import type { TimedWrite } from '../../../postgres/decoding.ts';
 
-const idempotentMethods = ['PUT', 'DELETE'];
+interface Run {
+  readonly warnings: Set<string>;
+  wallMs(): number;
+}
 
 export class OutsideEffects {
   /** The hosts that have accepted mail. */
@@ -14,15 +17,17 @@ export class OutsideEffects {
   /** The host and path of each call. */
   readonly endpoints = new Set<string>();
   readonly #ignore: readonly string[];
-  readonly #wallMs: () => number;
+  readonly #run: Run;
   readonly #writes: TimedWrite[] = [];
+  /** By the method, URL, `Idempotency-Key` and body of their call. */
   readonly #responses = new Map<string, Promise<Response>>();
-  /** The latest PUT or DELETE of each URL. */
-  readonly #latest = new Map<string, string>();
+  readonly #countedKeys = new Set<string>();
+  /** The row of the latest PUT or DELETE of each URL, or null if a DELETE has undone the PUT. */
+  readonly #resources = new Map<string, Row | null>();
 
-  constructor(ignore: readonly string[], wallMs: () => number) {
+  constructor(ignore: readonly string[], run: Run) {
     this.#ignore = ignore;
-    this.#wallMs = wallMs;
+    this.#run = run;
   }
 
   /** Returns the effects since the previous call. */
@@ -43,14 +48,21 @@ export class OutsideEffects {
     handle: () => Promise<Response>,
   ): Promise<Response> {
     const { method, url, headers } = request;
+    const id =
+      headers.get('idempotency-key') && `${method} ${url} ${headers.get('idempotency-key')}`;
     const perform = async (): Promise<Response> => {
       const response = await handle();
-      if (response.status < 400 && !safeMethods.includes(method))
-        this.#addCall(host, request, body);
+      const isReplayed = response.headers.get('idempotent-replayed') === 'true';
+      if (response.status >= 400 || safeMethods.includes(method) || isReplayed) return response;
+      if (id && this.#countedKeys.has(id))
+        this.#run.warnings.add(`different calls to ${host} have the same Idempotency-Key`);
+      else this.#addCall(host, request, body);
+      if (id) this.#countedKeys.add(id);
       return response;
     };
-    if (!headers.get('idempotency-key')) return perform();
-    const key = `${method} ${url} ${headers.get('idempotency-key')}`;
+    if (!id) return perform();
+    // APIs differ in what they do with the same key and another body, so that is left to the handler.
+    const key = `${id} ${body.toString('latin1')}`;
     const response =
       this.#responses.get(key)?.then((first) => (first.ok ? first : perform()), perform) ??
       perform();
@@ -59,23 +71,35 @@ export class OutsideEffects {
   }
 
   #addCall(host: string, { method, url, headers }: Request, bytes: Buffer): void {
-    const { pathname, search } = new URL(url);
+    const { pathname, search, searchParams } = new URL(url);
     const text = bytes.toString(isUtf8(bytes) ? 'utf8' : 'base64');
     const body = headers.get('content-type')?.includes('x-www-form-urlencoded')
       ? formToJson(text)
       : text;
-    this.endpoints.add(host + pathname);
-    if (this.#ignore.includes(host + pathname) || this.#latest.get(url) === method + body) return;
-    if (idempotentMethods.includes(method)) this.#latest.set(url, method + body);
-    this.#add(host, {
+    const row = {
       [method]: pathname,
       ...(search && { query: formToJson(search) }),
       ...(body && { body }),
-    });
+    };
+    this.endpoints.add(host + pathname);
+    if (this.#ignore.includes(host + pathname)) return;
+    // The SDK of AWS names the operation in the query, which is not part of the resource.
+    searchParams.delete('x-id');
+    if (method === 'PUT' || method === 'DELETE')
+      this.#replace(host, `${host}${pathname}?${searchParams}`, row);
+    else this.#add(host, row);
   }
 
-  #add(table: string, after: Row): void {
-    this.#writes.push({ table, keyColumns: [], before: null, after, atMs: this.#wallMs() });
+  #replace(host: string, resource: string, row: Row): void {
+    const before = this.#resources.get(resource);
+    const undoesPut = 'DELETE' in row && (before === null || before?.PUT !== undefined);
+    const after = undoesPut ? null : row;
+    this.#resources.set(resource, after);
+    if (before || after) this.#add(host, after, before);
+  }
+
+  #add(table: string, after: Row | null, before: Row | null = null): void {
+    this.#writes.push({ table, keyColumns: [], before, after, atMs: this.#run.wallMs() });
   }
 }
 

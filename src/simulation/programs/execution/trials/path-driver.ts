@@ -35,8 +35,8 @@ const trailingMs = 100;
 const slowMs = 900;
 /** A server may listen before it has created its tables. */
 const warmUpMs = 3000;
-/** A provider sends a webhook again until it succeeds. */
-const redeliveriesMs = [1000, 2000, 4000, 8000, 16_000];
+/** The waits before the deliveries of a webhook, as shares of `settleMs`. They outlast a client's retry. */
+const deliveries = [0, 1 / 64, 1 / 32, 1 / 16, 1 / 8, 1 / 4, 1 / 4, 1 / 3, 1 / 3];
 const accepted = { bytes: Buffer.from('HTTP/1.1 202 Accepted\r\n\r\n'), status: 202 };
 
 export class PathDriver {
@@ -90,7 +90,7 @@ export class PathDriver {
     const { run, options } = this.#context;
     const mayGetWebhook = run.settings.hosts.size > 0 && this.#trial === null;
     if (mayGetWebhook) await run.watchdog.without(() => run.scheduler.sleep(options.settleMs));
-    await this.#ended;
+    await run.watchdog.without(() => this.#ended);
     this.#hasEnded = true;
     if (run.plan.experiment === 'survey') await run.watchdog.without(() => this.#observeIdle());
   }
@@ -132,11 +132,11 @@ export class PathDriver {
       await run.scheduler.sleep(pauseMs);
       return this.#runTrial(experiment, [{ request, seen }]);
     }
-    for (const delayMs of [0, ...redeliveriesMs]) {
-      await run.scheduler.sleep(delayMs);
+    for (const share of deliveries) {
+      await run.scheduler.sleep(Math.ceil(share * options.settleMs));
       const reply = await request.send(run.settings.timeMs);
       seen.outcome = describeReply(request, reply, options);
-      if (delayMs === 0) request.respond(seen.outcome.isSuccess ? reply : accepted);
+      if (share === 0) request.respond(seen.outcome.isSuccess ? reply : accepted);
       if (seen.outcome.isSuccess) return;
     }
   }
@@ -184,6 +184,7 @@ export class PathDriver {
     const [request] = find(trial.at) as [InterceptedRequest];
     const trialRun = new TrialRun(this.#context, trial, request);
     this.#trial = trialRun;
+    run.onTrial();
     const reply = await run.watchdog.without(() => trialRun.run(trial.order.flatMap(find)));
     if (reply === null || batch.length > 1 || this.#hasEnded) return run.end({ kind: 'return' });
     trialRun.observations.hasResumed = true;
