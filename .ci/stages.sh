@@ -269,7 +269,7 @@ stage_versions() {
 }
 
 stage_examples() {
-  need postgres cc
+  need postgres cc redis-server
   local tarball
   tarball=$work/$(npm pack --silent --pack-destination "$work" | tail -n 1)
   cd "$work"

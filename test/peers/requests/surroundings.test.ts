@@ -84,13 +84,16 @@ describe('a payment', () => {
     expect((await run({ headers: { 'Idempotent-Replayed': 'true' } })).failures).toEqual([]);
   });
 
-  it('passes with a repeated PUT, and a call that is ignored', async () => {
+  it('passes with a repeated PUT, a token, and a call that is ignored', async () => {
     const call = (method: string, path: string) =>
       fetch(`http://pay.test${path}`, { method, body: String(Date.now()) });
-    const store = () => call('POST', '/token').then(() => call('PUT', '/receipt'));
+    const store = () =>
+      fetch('http://pay.test/token', { method: 'POST', body: new URLSearchParams('grant_type=a') })
+        .then(() => call('POST', '/query'))
+        .then(() => call('PUT', '/receipt'));
     const lend: Route = async () => (await store().catch(store)).status;
     expect(
-      (await check({ lend }, { hosts, requests: { ignore: ['pay.test/token'] } })).failures,
+      (await check({ lend }, { hosts, requests: { ignore: ['pay.test/query'] } })).failures,
     ).toEqual([]);
   });
 });

@@ -76,7 +76,7 @@ const kinds = {
 const repeatedCall = [
   'The usual fix: send an Idempotency-Key that is the same in every attempt, such as an order id.',
   'If the host recognizes the repetition in another way, let it respond with Idempotent-Replayed: true.',
-  'If the call only reads, as for a token, add its host and path to requests.ignore.',
+  'If the call only reads, add its host and path to requests.ignore.',
 ];
 
 /** Requests that are sent one after the other, without faults. */

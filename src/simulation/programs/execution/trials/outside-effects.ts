@@ -82,7 +82,8 @@ export class OutsideEffects {
       ...(body && { body }),
     };
     this.endpoints.add(host + pathname);
-    if (this.#ignore.includes(host + pathname)) return;
+    // OAuth uses POST to fetch a token (RFC 6749, section 3.2).
+    if (this.#ignore.includes(host + pathname) || body.includes('"grant_type":')) return;
     // The SDK of AWS names the operation in the query, which is not part of the resource.
     searchParams.delete('x-id');
     if (method === 'PUT' || method === 'DELETE')
