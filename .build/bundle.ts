@@ -45,6 +45,7 @@ const programs = [
   'harness/proxy/lookup-thread',
   'harness/proxy/main',
   'harness/servers/adapters/worker',
+  'harness/servers/launcher/as-nobody',
   'redis/main',
   'simulation/runtime/typescript/import-hooks',
 ];

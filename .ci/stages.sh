@@ -282,29 +282,14 @@ stage_archive() {
   .ci/try-archive "$work"/dsys-*.tar.gz
 }
 
-# PostgreSQL refuses to run as root, so root becomes nobody. That user may be unable to read the project, Node.js or
-# the settings of npm, and therefore gets copies and installed drivers.
 stage_recipes() {
   need etcd redis-server postgres patroni mongod nats-server rabbitmq-server lsof curl
-  local copy=$work/recipes as=() drivers tests code=0
-  mkdir -p "$copy/dsys" "$copy/bin"
-  cp -R .oclif.manifest.json bench bin dist node_modules package.json src templates test tsconfig*.json "$copy/dsys"
-  drivers=$(node -e 'import("./dist/bench/correctness/recipes-drivers.js")
-    .then(({ projectWithDrivers }) => console.log(projectWithDrivers(process.argv[1])))' "$copy")
-  if [ "$(id -u)" -eq 0 ]; then
-    DSYS_TEST_DRIVERS=$drivers vitest test/peers/vitest.config.ts recipes.test -t 'as root'
-    cp "$(node -p process.execPath)" "$copy/bin"
-    chmod a+x "$work"
-    chown -R 65534:65534 "$copy"
-    as=(setpriv --reuid=65534 --regid=65534 --clear-groups)
-  fi
-  as+=(env "HOME=$copy" "PATH=$copy/bin:$PATH" "DSYS_TEST_DRIVERS=$drivers")
-  cd "$copy/dsys"
+  local tests code=0
   # Both spend most of their time waiting, so they run side by side.
-  "${as[@]}" node node_modules/vitest/vitest.mjs run --config test/peers/vitest.config.ts recipes.test \
+  node node_modules/vitest/vitest.mjs run --config test/peers/vitest.config.ts recipes.test \
     >"$work/recipes.log" 2>&1 &
   tests=$!
-  "${as[@]}" node dist/bench/correctness/recipes.js --no-goals --rounds 1 || code=$?
+  bench correctness/recipes --rounds 1 || code=$?
   wait "$tests" || code=$?
   counted cat "$work/recipes.log"
   return "$code"

@@ -15,12 +15,10 @@ import {
   possibleFaults,
 } from '../src/harness/runs/workloads/workload.ts';
 import type { ServerConfig } from '../src/harness/servers/config-file.ts';
+import { otherDatabaseWarnings } from '../src/harness/servers/other-databases.ts';
 import { findFileOfAnotherTool } from '../src/harness/servers/other-formats.ts';
-import {
-  configName,
-  describeServers,
-  type ServerSource,
-} from '../src/harness/servers/server-source.ts';
+import { configName } from '../src/harness/servers/recipes.ts';
+import { describeServers, type ServerSource } from '../src/harness/servers/server-source.ts';
 import { type ReportingOutput, withArtifacts } from '../src/ui/cli/artifacts.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import {
@@ -81,7 +79,12 @@ export default class Run extends DsysCommand<typeof Run> {
     }),
   };
   static override flags = {
-    recipe: recipeFlag(),
+    recipe: Flags.string({
+      description: `${recipeFlag().description}; can be repeated`,
+      helpValue: 'NAME',
+      multiple: true,
+      multipleNonGreedy: true,
+    }),
     config: Flags.string({
       description: 'a file with services (default ./dsys.yaml)',
       helpValue: 'FILE',
@@ -93,7 +96,7 @@ export default class Run extends DsysCommand<typeof Run> {
       multipleNonGreedy: true,
     }),
     set: Flags.string({
-      description: 'a setting of the recipe or file; can be repeated',
+      description: 'a setting of the recipe or file, or RECIPE.KEY=VALUE; can be repeated',
       helpValue: 'KEY=VALUE',
       multiple: true,
       multipleNonGreedy: true,
@@ -135,7 +138,7 @@ export default class Run extends DsysCommand<typeof Run> {
   static override examples = [
     '<%= config.bin %> run --recipe postgres',
     '<%= config.bin %> run --recipe redis-sentinel --workload set --faults split',
-    '<%= config.bin %> run --recipe postgres --faults kill -- npm start',
+    '<%= config.bin %> run --recipe postgres --recipe redis --faults kill -- npm start',
     '<%= config.bin %> run -- ./server --port {port} --peers {peers}',
     "<%= config.bin %> run --nodes 5 --name shop --ready 'GET /health' -- node shop.js",
   ];
@@ -145,6 +148,8 @@ export default class Run extends DsysCommand<typeof Run> {
     if (workload === undefined) assertNoWorkloadFlags(flags);
     assertIsolation(flags.isolation);
     const config = await describeServers(await sourceOf([args.server ?? []].flat(), flags));
+    for (const warning of otherDatabaseWarnings(config.servers))
+      process.stderr.write(`warning: ${warning}\n`);
     const title = ['run', flags.recipe ?? [], workload ?? []].flat().join(' ');
     return withArtifacts({ title, flags, output, configuration: config }, (reporting) => {
       if (workload !== undefined) return test(config, flags, reporting);

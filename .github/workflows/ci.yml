@@ -51,7 +51,8 @@ jobs:
     container:
       image: node:20-bookworm
       # Tests wait until processes are gone, so something must reap those that have lost their parent.
-      options: --init
+      # The launcher redirects connections with pidfd_getfd, which Docker allows only with SYS_PTRACE.
+      options: --init --cap-add SYS_PTRACE
     timeout-minutes: 45
     strategy:
       fail-fast: false

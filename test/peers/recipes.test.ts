@@ -1,5 +1,5 @@
 // The recipes, on the real servers: Redis, PostgreSQL, MongoDB, etcd, and NATS with curl. Drivers are
-// installed into a temporary folder. PostgreSQL needs a user other than root.
+// installed into a temporary folder.
 
 import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -28,7 +28,7 @@ afterAll(() => {
   rmSync(folder, { recursive: true, force: true });
 });
 
-async function start(recipe: string, settings = {}): Promise<TestCluster> {
+async function start(recipe: string | string[], settings = {}): Promise<TestCluster> {
   const cluster = await startCluster({ recipe, settings });
   onTestFinished(() => cluster.stop());
   return cluster;
@@ -48,10 +48,18 @@ function retried(work: () => Promise<unknown>): Promise<void> {
   return eventually(() => work().then(Boolean, () => false));
 }
 
-function dsys(cwd: string, ...words: string[]) {
-  const env = { DSYS_HOME: join(mkdtempSync(join(folder, 'home-')), `it's "my" home`) };
-  const args = [join(root, 'bin/dsys.js'), ...words];
-  return execa(process.execPath, args, { cwd, env, reject: false });
+/** RabbitMQ cannot use a home with quotes. */
+const homeFor = (recipe: string) => (recipe === 'rabbitmq' ? 'my home' : `it's "my" home`);
+
+function dsys({ cwd = project, home = homeFor(''), prefix = [] as string[] }, ...words: string[]) {
+  const env = { DSYS_HOME: join(mkdtempSync(join(folder, 'home-')), home) };
+  const [program = '', ...args] = [
+    ...prefix,
+    process.execPath,
+    join(root, 'bin/dsys.js'),
+    ...words,
+  ];
+  return execa(program, args, { cwd, env, reject: false });
 }
 
 test.each(Object.entries(applications))(
@@ -84,7 +92,7 @@ test.each(Object.entries(applications))(
 );
 
 describe('postgres', () => {
-  test.skipIf(isRoot)('replicates, survives a kill, and stops with an idle client', async () => {
+  test('replicates, survives a kill, and stops with an idle client', async () => {
     const cluster = await start('postgres');
     const open = async (url: unknown) => {
       const application = await onPostgres(url);
@@ -109,15 +117,9 @@ describe('postgres', () => {
     await cluster.stopNodes('primary1');
     expect((await cluster.status()).nodes[0]).toMatchObject({ name: 'primary1', state: 'stopped' });
   });
-
-  test.runIf(isRoot)('is refused as root', async () => {
-    const { exitCode, stderr } = await dsys(folder, 'run', '--recipe', 'postgres');
-    expect(stderr).toMatch(/root[\s\S]*user/);
-    expect(exitCode).not.toBe(0);
-  });
 });
 
-describe.skipIf(isRoot)('a failover of PostgreSQL', () => {
+describe('a failover of PostgreSQL', () => {
   const settings = { failover: 'on', 'synchronous-commit': 'on' };
   async function once<Result>(url: unknown, work: (db: Application) => Promise<Result>) {
     const application = await onPostgres(url);
@@ -180,20 +182,21 @@ describe('init --recipe, in a directory with spaces and quotes', () => {
     onTestFinished(() => rmSync(outer, { recursive: true }));
     const directory = join(outer, `Bob's "new" app`);
     mkdirSync(directory);
-    expect(await dsys(directory, 'init', '--recipe', recipe)).toMatchObject({ exitCode: 0 });
+    expect(await dsys({ cwd: directory }, 'init', '--recipe', recipe)).toMatchObject({
+      exitCode: 0,
+    });
     return directory;
   }
 
-  test.for(recipes)('%s runs', async (recipe, { skip }) => {
-    skip(isRoot && ['postgres', 'patroni'].includes(recipe));
+  test.for(recipes)('%s runs', async (recipe) => {
     const needsDriver = ['mongodb', 'nats', 'rabbitmq'].includes(recipe);
     const directory = await copy(recipe, needsDriver ? project : folder);
-    const { stdout } = await dsys(directory, ...run);
+    const { stdout } = await dsys({ cwd: directory, home: homeFor(recipe) }, ...run);
     expect(JSON.parse(stdout), stdout).toMatchObject({ verdict: 'valid' });
   });
 
   test('mongodb says how to install its driver', async () => {
-    const { stdout, exitCode } = await dsys(await copy('mongodb', folder), ...run);
+    const { stdout, exitCode } = await dsys({ cwd: await copy('mongodb', folder) }, ...run);
     expect(stdout).toContain('npm install mongodb');
     expect(exitCode).not.toBe(0);
   });
@@ -202,7 +205,7 @@ describe('init --recipe, in a directory with spaces and quotes', () => {
 describe.each(['nats', 'rabbitmq'])('%s', (recipe) => {
   const run = async (...words: string[]) => {
     const source = ['--recipe', recipe, '--workload', 'set', '--timeout', '5m', '--json'];
-    return JSON.parse((await dsys(project, 'run', ...source, ...words)).stdout);
+    return JSON.parse((await dsys({ home: homeFor(recipe) }, 'run', ...source, ...words)).stdout);
   };
 
   test('is valid without faults', async () => {
@@ -214,5 +217,53 @@ describe.each(['nats', 'rabbitmq'])('%s', (recipe) => {
     // Whether it loses messages depends on its version.
     expect(result.verdict, JSON.stringify(result)).toMatch(/^(valid|invalid)$/);
     expect(result.evidence.faults.effective.partition).toBeGreaterThan(0);
+  });
+});
+
+test('rabbitmq refuses a path that it cannot use', async () => {
+  const { stderr } = await dsys({}, 'run', '--recipe', 'rabbitmq', '--workload', 'set');
+  expect(stderr).toMatch(/RabbitMQ cannot use a path with quotes.*DSYS_HOME/s);
+});
+
+test('a second recipe is set up by its own adapter', async () => {
+  const cluster = await start(['redis', 'mongodb'], { 'mongodb.nodes': 1 });
+  const application = await applications.mongodb(
+    { url: cluster.urls.node1 } as TestCluster,
+    project,
+  );
+  onTestFinished(() => application.close());
+  await application.write('note', 'stored');
+  expect(cluster.url).toBe(cluster.urls.redis1);
+});
+
+describe.runIf(isRoot)('as root, without the capability that a container lacks', () => {
+  const prefix = ['setpriv', '--bounding-set=-sys_ptrace', '--inh-caps=-sys_ptrace'];
+  const run = async (flags: string, ...command: string[]) => {
+    const words = `run --json --timeout 5m --recipe postgres ${flags}`.split(' ');
+    return JSON.parse((await dsys({ prefix }, ...words, ...command)).stdout);
+  };
+
+  test.each([
+    ['gives-up', 'invalid'],
+    ['reconnects', 'valid'],
+  ])('an application that %s after a kill of Redis is %s', async (flaw, verdict) => {
+    const flags =
+      '--recipe redis --set postgres.replicas=0 --faults kill --time 3s --settle 10s --ready /';
+    const result = await run(flags, '--', 'node', join(root, 'test/peers/two-databases.mjs'), flaw);
+    expect(result, JSON.stringify(result)).toMatchObject({
+      verdict,
+      faults: { kill: 2 },
+      warnings: [],
+    });
+  });
+
+  test('splits and power cuts reach the servers of nobody', async () => {
+    const result = await run('--set replicas=1 --workload set --faults split,power-cut --time 10s');
+    expect(result.verdict, JSON.stringify(result)).toBe('valid');
+    expect(Object.keys(result.evidence.faults.effective).sort()).toEqual([
+      'partition',
+      'power-cut',
+    ]);
+    expect(result.evidence.warnings.join()).not.toContain('permission');
   });
 });

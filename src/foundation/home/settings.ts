@@ -190,7 +190,7 @@ export async function parseConfig(text: string, file: string): Promise<ClusterCo
       'the file must contain settings such as `nodes: 3`',
       advice`see ${dsys`up --help`}`,
     );
-  if ('services' in value)
+  if ('services' in value || 'recipes' in value)
     return { name: 'name' in value ? String(value.name) : serversName, hasServices: true };
   return Object.fromEntries(
     Object.entries(value)

@@ -262,8 +262,8 @@ export class YamlValue {
     }
   }
 
-  fail(what: string, hint = this.#source.hint): never {
-    const details = { file: this.#source.file, line: this.line };
+  fail(what: string, hint = this.#source.hint, line = this.line): never {
+    const details = { file: this.#source.file, line };
     const message = `${details.file}, line ${details.line}: ${what}`;
     throw new DsysError({ code: 'config-invalid', message, hint, details });
   }

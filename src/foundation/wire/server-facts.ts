@@ -21,8 +21,17 @@ export interface ServerFacts {
   /** The variables that tell an application where its servers are. Default: `DATABASE_URL`. */
   readonly appEnv?: Texts | undefined;
   readonly adapter?: AdapterFile | undefined;
+  /** The recipes that were combined with each other, or with a file. */
+  readonly recipes?: readonly Recipe[] | undefined;
   /** True if the launcher follows the writes of all nodes, so that their power can be cut. */
   readonly hasPowerCuts?: boolean | undefined;
+}
+
+/** What a recipe keeps for itself when it is combined. */
+export interface Recipe extends Pick<ServerFacts, 'setup' | 'settings'> {
+  /** The names of its services. */
+  readonly services: readonly string[];
+  readonly adapter: AdapterFile;
 }
 
 export interface AdapterFile {
@@ -65,6 +74,8 @@ export interface Service {
   readonly ignoresUdp?: boolean | undefined;
   /** True if the launcher sends the service's connections to other nodes through the proxy. */
   readonly redirects?: boolean | undefined;
+  /** True if the service refuses root, and root has started the cluster. */
+  readonly runsAsNobody?: boolean | undefined;
   /** The URL of each node. */
   readonly url?: string | undefined;
 }
@@ -94,6 +105,7 @@ export function readServerFacts(field: JsonField, nodes: number): ServerFacts {
     url: textIn(field, 'url'),
     appEnv: field.at('appEnv').ifPresent(readTexts) ?? undefined,
     adapter: field.at('adapter').ifPresent(readAdapterFile) ?? undefined,
+    recipes: field.at('recipes').ifPresent((all) => all.list().map(readRecipe)) ?? undefined,
     hasPowerCuts: field.at('hasPowerCuts').value === true || undefined,
   };
 }
@@ -116,8 +128,18 @@ function readService(field: JsonField): Service {
     dependsOn: readList(field.at('dependsOn')),
     stopSignal: textIn(field, 'stopSignal'),
     ignoresUdp: field.at('ignoresUdp').value === true || undefined,
+    runsAsNobody: field.at('runsAsNobody').value === true || undefined,
     redirects: field.at('redirects').value === true || undefined,
     url: textIn(field, 'url'),
+  };
+}
+
+function readRecipe(field: JsonField): Recipe {
+  return {
+    services: readList(field.at('services')),
+    setup: field.at('setup').list().map(readList),
+    settings: readTexts(field.at('settings')),
+    adapter: readAdapterFile(field.at('adapter')),
   };
 }
 

@@ -6,7 +6,7 @@ import { readdirSync } from 'node:fs';
 import type { NodeId } from '../../core/model/ids.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import {
-  inodesOf,
+  inodesByPid,
   listSockets,
   type OpenSocket,
   type PortPair,
@@ -58,9 +58,8 @@ export class SocketFinder {
       const ports = this.#known.get(inode);
       return ports === null || (ports !== undefined && !pairs.has(ports));
     };
-    return [...owners].every(
-      ([pid, node]) => !suspects.includes(node) || inodesOf(pid)?.every(isOther),
-    );
+    const pids = [...owners].filter(([, node]) => suspects.includes(node)).map(([pid]) => pid);
+    return [...inodesByPid(pids).values()].every((inodes) => inodes?.every(isOther));
   }
 
   #remember(owners: ReadonlyMap<number, NodeId>, sockets: readonly OpenSocket<NodeId>[]): void {
@@ -70,7 +69,9 @@ export class SocketFinder {
       if (socket.owner !== null && socket.inode !== undefined)
         this.#known.set(socket.inode, portsOf(socket));
     let others: ReadonlySet<string | undefined> | undefined;
-    for (const inode of [...owners.keys()].flatMap((pid) => inodesOf(pid) ?? [])) {
+    for (const inode of [...inodesByPid([...owners.keys()]).values()].flatMap(
+      (each) => each ?? [],
+    )) {
       if (this.#known.has(inode)) continue;
       if (former.get(inode) !== null) others ??= otherInodes();
       if (former.get(inode) === null || others?.has(inode)) this.#known.set(inode, null);

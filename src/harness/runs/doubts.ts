@@ -6,6 +6,7 @@ import type { FaultCounts } from '../../verification/faults/inject-fault.ts';
 import {
   isAcknowledged,
   isAcknowledgedWrite,
+  type Period,
   reads,
 } from '../../verification/workloads/acknowledgments.ts';
 import type { Recorded } from '../../verification/workloads/recorder.ts';
@@ -24,6 +25,10 @@ interface RunFacts {
 
 interface WorkloadFacts {
   readonly operations: readonly Recorded[];
+  /** When the clients ran. The writes before and after that are only probes of dsys. */
+  readonly period: Period;
+  /** The time of the last power cut, or null. */
+  readonly lastCutAt: number | null;
   readonly mostFrequentError: string | undefined;
   /** Why the power cuts could not have lost anything. */
   readonly powerCutDoubt: string | null;
@@ -63,14 +68,23 @@ export async function findDoubt(run: RunFacts): Promise<string | null> {
   return null;
 }
 
-function tooFewOperations({ operations, mostFrequentError: error }: WorkloadFacts): Doubt {
+function tooFewOperations(workload: WorkloadFacts): Doubt {
+  const { operations, period, lastCutAt, mostFrequentError: error } = workload;
+  const writes = operations
+    .filter(isAcknowledgedWrite)
+    .filter(({ call }) => call >= period.from && call <= period.until);
   const done = operations.filter(isAcknowledged);
   const unknown = operations.filter(({ outcome }) => outcome === 'unknown');
   const lack = [
     done.length === 0 && 'no operation succeeded',
-    !done.some(isAcknowledgedWrite) && 'no write succeeded',
+    writes.length === 0 && 'no write succeeded',
+    lastCutAt !== null &&
+      !writes.some(({ call }) => call < lastCutAt) &&
+      'no write succeeded before a power cut',
     !done.some(reads) && 'no read succeeded',
-    unknown.length > done.length && 'more operations have an unknown outcome than have succeeded',
+    unknown.length > done.length &&
+      'more operations have an unknown outcome than have succeeded ' +
+        "(the adapter's hadNoEffect can name errors that certainly had no effect)",
   ].find(Boolean);
   return lack && error !== undefined ? `${lack}; the most frequent error: ${error}` : lack;
 }

@@ -1,7 +1,7 @@
 // Counts the failovers of a run. A cluster with `{leader.address}` is there to test them, so a run that
 // should have caused one, and has not, proves too little.
 
-import { outages } from '../../verification/faults/random-faults.ts';
+import { leaderTarget, outages } from '../../verification/faults/random-faults.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { readProxyState } from '../cluster/processes/proxy-process.ts';
 import type { ServerPlan } from './workloads/server-work.ts';
@@ -18,7 +18,9 @@ export class Failovers {
     this.#cluster = cluster;
     this.#movesBefore = moves;
     this.#isExpected =
-      failoverMs > 0 && targets.includes(node) && faults.some((kind) => outages.includes(kind));
+      failoverMs > 0 &&
+      (targets.includes(node) || targets.includes(leaderTarget)) &&
+      faults.some((kind) => outages.includes(kind));
   }
 
   /** Undefined if the cluster has no address that follows its leader. */

@@ -1,13 +1,15 @@
 // The nodes that random faults may hit: the value of `--target`.
 
+import { expectCapability } from '../../database/client/capabilities.ts';
 import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
+import { leaderTarget } from '../../verification/faults/random-faults.ts';
 import { expectNode } from '../cluster/faults/target.ts';
 import { nodesByService } from '../cluster/services/layout.ts';
 import { applicationNodes, backendNodes } from '../servers/application.ts';
 
 /**
- * Resolves a list of services and nodes, such as `db,cache1`. Without one, the faults spare the application.
- * Returns undefined if they may hit every node.
+ * Resolves a list of services, nodes and `leader`, such as `db,cache1`. Without one, the faults spare the
+ * application. Returns undefined if they may hit every node.
  */
 export function resolveFaultTargets(
   text: string | undefined,
@@ -19,8 +21,11 @@ export function resolveFaultTargets(
   if (text === undefined)
     return servers && applicationNodes(servers).length > 0 ? backendNodes(servers) : undefined;
   const services = nodesByService(servers);
-  const named = text
-    .split(',')
-    .flatMap((word) => services.get(word.trim()) ?? expectNode(word.trim(), nodes));
-  return nodes.filter((node) => named.includes(node));
+  const words = text.split(',').map((word) => word.trim());
+  if (words.includes(leaderTarget) && servers && !servers.adapter)
+    expectCapability('servers', 'roles');
+  const named = words.flatMap((word) =>
+    word === leaderTarget ? word : (services.get(word) ?? expectNode(word, nodes)),
+  );
+  return [...nodes, leaderTarget].filter((node) => named.includes(node));
 }

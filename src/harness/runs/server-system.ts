@@ -12,7 +12,7 @@ import {
   adaptedNodes,
   adapterOperations,
 } from '../servers/adapters/connection.ts';
-import { askRoles, missingIn } from '../servers/adapters/roles.ts';
+import { askRoles, missingInAny } from '../servers/adapters/roles.ts';
 import { serversOf } from '../servers/endpoints.ts';
 import { readyServers } from '../servers/readiness.ts';
 import { ProcessSystem } from './process-system.ts';
@@ -29,7 +29,7 @@ export class ServerSystem extends ProcessSystem {
     this.adapter = {
       leaders: async () => (await askRoles(cluster))?.leaders ?? [],
       followers: async () => (await askRoles(cluster))?.followers ?? [],
-      missing: () => missingIn(cluster, loaded),
+      missing: () => missingInAny(cluster),
       failoverMs: loaded.failoverMs,
       register: (node) => this.#register(loaded, node),
     };

@@ -4,7 +4,8 @@
 import { DsysError } from '../../foundation/errors.ts';
 import { ranges } from '../../foundation/home/settings.ts';
 import type { ServerFacts, Service, Texts } from '../../foundation/wire/server-facts.ts';
-import { serverNodes } from '../cluster/services/layout.ts';
+import { nodesOfService, serverNodes } from '../cluster/services/layout.ts';
+import { fill, placeholdersIn } from '../cluster/services/placeholders.ts';
 
 type Services = Pick<ServerFacts, 'services'>;
 
@@ -71,4 +72,25 @@ export function applicationEnv({ appEnv, url, services }: ServerFacts, { ports }
     ...(ports.length > 0 && { PORT: '{port}' }),
     ...(appEnv ?? (hasUrl && { DATABASE_URL: '{url}' })),
   };
+}
+
+/** Returns the URL of the cluster with placeholders that name their node, or '' if there is none. */
+export function urlTemplate({ url, services }: ServerFacts): string {
+  const first = services.find((each) => !each.isApplication && each.url !== undefined);
+  return url ?? first?.url?.replaceAll(/\{(?=address|proxy-port)/g, `{${first.name}1.`) ?? '';
+}
+
+/** For each service whose address an application gets, returns the nodes to which that address leads. */
+export function usedNodes(servers: ServerFacts): readonly (readonly string[])[] {
+  const applications = servers.services.filter(({ isApplication }) => isApplication);
+  const given = JSON.stringify(applications.map((each) => [each, applicationEnv(servers, each)]));
+  const named = placeholdersIn(fill(given, { url: urlTemplate(servers) })).map(
+    (each) => each.split('.')[0],
+  );
+  return servers.services
+    .filter(({ isApplication }) => !isApplication)
+    .map((each) =>
+      nodesOfService(each).filter((node) => named.includes(node) || named.includes(each.name)),
+    )
+    .filter((nodes) => nodes.length > 0);
 }

@@ -15,6 +15,8 @@ const commentOrWord = new RegExp(`#.*|${word.source}`, 'g');
 const unfoldedBreak = /\\?(?<!\n)\n(?=[ \t])|(?<=^[ \t].*)\\?\n(?=.)/gm;
 const quoting = /\\([\s\S])|'([^']*)'|"((?:[^"\\]|\\[\s\S])*)"/g;
 const operator = /^(?:&&?|\|\|?|;|\d?>>?\S*|<)$/;
+/** Matches a word that begins or ends with an escaped blank, which is left of an intended continuation. */
+const blankAfterBackslash = /^\\[ \t]|[ \t]$/;
 const useShell = `write a script, or use a shell: sh -c 'mkdir "$DSYS_DIR/a" && …'`;
 
 /** Reads a command, given as one string or as a list of arguments. */
@@ -63,6 +65,7 @@ function splitCommand(found: YamlValue): string[] {
     );
   return [...first, ...others.flat()].map((each) => {
     if (/^['"\\]$/.test(each)) found.fail(`the command has an unmatched ${each}`, 'close it');
+    if (blankAfterBackslash.test(each)) refuseBlank(found);
     if (operator.test(each))
       found.fail(`commands do not run in a shell, so ${each} does not work`, useShell);
     return each.replaceAll(
@@ -71,6 +74,19 @@ function splitCommand(found: YamlValue): string[] {
         escaped ?? single ?? double.replaceAll(/\\(["\\])/g, '$1'),
     );
   });
+}
+
+function refuseBlank(found: YamlValue): never {
+  // Only a literal block keeps the lines of the file. It begins below its key.
+  const lines = found.isFolded ? [] : found.text().split('\n');
+  const below = lines.length > 1 ? lines.findIndex((line) => /\\[ \t]+$/.test(line)) + 1 : 0;
+  return found.fail(
+    'a backslash is followed by a space, so it does not continue the line',
+    below > 0
+      ? 'remove the space after it'
+      : 'remove the backslash, because YAML already joins these lines; to pass a space, use quotes',
+    found.line + below,
+  );
 }
 
 /** Returns the words of each line that has some. As in a shell, quotes and `\` continue a line. */

@@ -2,12 +2,14 @@
 // with it is found here, before a process starts, and reported with its line.
 
 import { existsSync } from 'node:fs';
-import { dirname, isAbsolute, resolve } from 'node:path';
+import { dirname, isAbsolute, join, resolve } from 'node:path';
 import { readGivenFile } from '../../foundation/atomic-files.ts';
 import { unknownChoice } from '../../foundation/did-you-mean.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { parseWhole, ranges } from '../../foundation/home/settings.ts';
 import { isExtension, readYaml, type YamlValue } from '../../foundation/home/yaml.ts';
+import { isRoot } from '../../foundation/nobody.ts';
+import { recipeNames } from '../../foundation/package.ts';
 import { extendedPath } from '../../foundation/search-path.ts';
 import type {
   AdapterFile,
@@ -28,6 +30,14 @@ import { withApplicationsLast } from './application.ts';
 import { readArgument, readCommand, readSteps } from './command-line.ts';
 import { assertInstalled } from './installation.ts';
 import { refuseComposeFile, refuseProcfile } from './other-formats.ts';
+import {
+  combineRecipes,
+  configName,
+  otherSettings,
+  recipeDirectory,
+  settingsOfRecipe,
+  withRecipes,
+} from './recipes.ts';
 import { selectVariant, type Variant } from './variants.ts';
 
 export interface ServerConfig {
@@ -41,6 +51,8 @@ export const fileKeys = [
   'name',
   'settings',
   'path',
+  'unsetEnv',
+  'recipes',
   'services',
   'setup',
   'url',
@@ -68,26 +80,79 @@ export async function readServerConfig(file: string, chosen: Texts): Promise<Ser
   refuseProcfile(file, text);
   const whole = await readYaml(text, file, { hint, proseKeys: ['install'] });
   refuseComposeFile(file, whole);
-  if (whole.value === null || whole.maybe('services') === null)
+  const included = readIncluded(whole.maybe('recipes'));
+  if (included.size === 0 && whole.maybe('services') === null)
     whole.at('services').keys('services');
   whole.expectKeys(fileKeys, 'a mapping with `services`');
-  const settings = readSettings(whole.maybe('settings'), chosen);
+  const settings = readSettings(
+    whole.maybe('settings'),
+    otherSettings(chosen, [...included.keys()]),
+  );
+  const recipes = included.size === 0 ? null : await readRecipes(included, chosen);
   const root = selectVariant(whole, settings);
   const directory = dirname(resolve(file));
   const searched = (root.maybe('path')?.oneOrMore() ?? []).map((each) => each.text());
-  const servers = {
-    services: readServices(root.at('services'), settings),
+  const own = {
+    services: readServices(root.at('services'), settings, recipes?.services ?? []),
     setup: readSteps(root.maybe('setup')),
     settings,
     directory,
-    env: { ...(process.env as Texts), PATH: extendedPath(searched, directory) },
+    env: { ...inheritedVariables(root.maybe('unsetEnv')), PATH: extendedPath(searched, directory) },
     url: optional(root.maybe('url'), readArgument),
     appEnv: optional(root.maybe('appEnv'), (found) => readTexts(found, assertVariable)),
     adapter: optional(root.maybe('adapter'), (found) => readAdapter(found, directory)),
   };
+  const servers = recipes === null ? own : withRecipes(own, recipes);
   assertNoTypos(root, servers);
   assertInstalled(root, servers);
   return { name: root.maybe('name')?.text(), servers };
+}
+
+/** Reads and combines recipes. `included` has the settings of each, which those in `chosen` override. */
+export async function readRecipes(
+  included: ReadonlyMap<string, Texts>,
+  chosen: Texts,
+): Promise<ServerFacts> {
+  const recipes = new Map<string, ServerFacts>();
+  for (const [name, given] of included) {
+    const settings = { ...given, ...settingsOfRecipe(chosen, name) };
+    const { servers } = await readServerConfig(join(recipeDirectory(name), configName), settings);
+    recipes.set(name, servers);
+  }
+  return combineRecipes(recipes);
+}
+
+/** `recipes` is a list of names, or a mapping of names to their settings. */
+function readIncluded(found: YamlValue | null): ReadonlyMap<string, Texts> {
+  if (found === null) return new Map();
+  if (Array.isArray(found.value))
+    return new Map(found.oneOrMore().map((each) => [each.oneOf(recipeNames()), {}]));
+  return new Map(
+    found
+      .keys('a list of recipes, or recipes with their settings')
+      .map((name) => [
+        found.at(name).oneOf(recipeNames(), name),
+        readTexts(found.maybe(name), assertName),
+      ]),
+  );
+}
+
+/** Returns the variables of this process without those in `unset`, where a name may end with `*`. */
+function inheritedVariables(unset: YamlValue | null): Texts {
+  const patterns = (unset?.oneOrMore() ?? []).map((each) => each.text());
+  const isUnset = (name: string) =>
+    patterns.some((each) =>
+      each.endsWith('*') ? name.startsWith(each.slice(0, -1)) : name === each,
+    );
+  return Object.fromEntries(
+    Object.entries(process.env as Texts).filter(([name]) => !isUnset(name)),
+  );
+}
+
+/** YAML also allows `True` and `TRUE`. */
+function readBoolean(found: YamlValue | null): boolean | undefined {
+  if (found === null) return undefined;
+  return found.oneOf(['true', 'false'], found.text().toLowerCase()) === 'true';
 }
 
 function optional<Value>(found: YamlValue | null, read: (found: YamlValue) => Value) {
@@ -120,12 +185,19 @@ function assertName(found: YamlValue, name: string): void {
   found.fail(`"${name}" is not a valid name`, 'use up to 24 letters, digits, - and _');
 }
 
-function readServices(found: YamlValue, settings: Texts): readonly Service[] {
-  const names = found.keys('services by their names');
+function readServices(
+  found: YamlValue,
+  settings: Texts,
+  ofRecipes: readonly Service[],
+): readonly Service[] {
+  const isLeftOut = ofRecipes.length > 0 && (found.value ?? null) === null;
+  const own = isLeftOut ? [] : found.keys('services by their names');
+  const names = [...ofRecipes.map(({ name }) => name), ...own];
   if (names.length === 0) found.fail('there is no service');
-  const services = withApplicationsLast(
-    names.map((name) => readService(found.at(name), name, { names, settings })),
-  );
+  const services = withApplicationsLast([
+    ...ofRecipes,
+    ...own.map((name) => readService(found.at(name), name, { names, settings })),
+  ]);
   if (services.every(({ isApplication }) => isApplication))
     found.fail('every service is an application', 'remove `application`, or add its servers');
   const nodes = serverNodes({ services });
@@ -187,7 +259,7 @@ function readService(
   const ready = readReady(found.maybe('ready'));
   return {
     name,
-    isApplication: found.maybe('application')?.oneOf(['true', 'false']) === 'true' || undefined,
+    isApplication: readBoolean(found.maybe('application')) || undefined,
     count: count ?? 1,
     ...readPorts(found, ready.readyPath !== undefined),
     files: readTexts(found.maybe('files'), assertFileName),
@@ -199,8 +271,9 @@ function readService(
     stopSignal: found
       .maybe('stopSignal')
       ?.oneOf(signalNames.filter((each) => effectOf(each) === 'kill')),
-    ignoresUdp: found.maybe('ignoreUdp')?.oneOf(['true', 'false']) === 'true' || undefined,
-    redirects: found.maybe('redirect')?.oneOf(['true', 'false']) === 'true' || undefined,
+    ignoresUdp: readBoolean(found.maybe('ignoreUdp')) || undefined,
+    runsAsNobody: (readBoolean(found.maybe('allowRoot')) === false && isRoot()) || undefined,
+    redirects: readBoolean(found.maybe('redirect')) || undefined,
     url: optional(found.maybe('url'), readArgument),
   };
 }
@@ -244,7 +317,7 @@ function readPorts(service: YamlValue, isHttp: boolean): Pick<Service, 'ports' |
   const found = service.maybe('ports');
   if (found === null) {
     const names = placeholdersIn(JSON.stringify(service.value));
-    const getsPort = isHttp || service.maybe('application')?.text() === 'true';
+    const getsPort = isHttp || readBoolean(service.maybe('application'));
     const isUsed = getsPort || names.some((name) => /^(port|address|proxy-port)(\.|$)/.test(name));
     return { ports: ['client'], isPortOptional: !isUsed || undefined };
   }

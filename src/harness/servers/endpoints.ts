@@ -2,10 +2,10 @@
 
 import { join } from 'node:path';
 import { assert } from '../../core/model/assert.ts';
-import { nodePaths } from '../../foundation/home/home.ts';
 import type { CommandLine, ServerFacts, Texts } from '../../foundation/wire/server-facts.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import type { LaunchOptions } from '../cluster/processes/child-process.ts';
+import { openDirectoryOf } from '../cluster/processes/open-directory.ts';
 import { linkPort, namedPorts, ownPorts, publicPorts } from '../cluster/processes/proxy-process.ts';
 import { nodesOfService, serviceOf, upstreamOf } from '../cluster/services/layout.ts';
 import { hasLeaderAddress, leaderPort } from '../cluster/services/leader-address.ts';
@@ -18,6 +18,7 @@ import {
   variablesOf,
 } from '../cluster/services/placeholders.ts';
 import { applicationEnv } from './application.ts';
+import { placeForNobody } from './unprivileged.ts';
 
 /** How clients reach a node. */
 export interface Endpoint {
@@ -37,8 +38,10 @@ export function serversOf({ file }: Pick<Cluster, 'file'>): ServerFacts {
   return file.servers;
 }
 
-export function dataDirectory({ paths }: Cluster, node: string): string {
-  return join(nodePaths(paths, node).root, 'data');
+export function dataDirectory(cluster: Cluster, node: string): string {
+  const { root } = cluster.paths;
+  const open = serviceOf(cluster, node)?.runsAsNobody ? openDirectoryOf(root) : null;
+  return join(open ?? root, node, 'data');
 }
 
 /**
@@ -86,14 +89,16 @@ export function launchOf(cluster: Cluster, command: CommandLine, node?: string):
     service?.isApplication &&
     fillAll(applicationEnv(servers, service), { ...values, url: clusterUrl(cluster) ?? '' });
   const own = fillAll(service?.env ?? {}, values);
+  const usual = { cwd: service?.directory ?? servers.directory, env: servers.env };
+  const place = service?.runsAsNobody ? placeForNobody(cluster, service, usual) : usual;
   return {
+    ...place,
     command: command.map((word) => fill(word, values)),
-    cwd: service?.directory ?? servers.directory,
-    env: { ...servers.env, ...variablesOf(values), ...ofApplication, ...own },
+    env: { ...place.env, ...variablesOf(values), ...ofApplication, ...own },
   };
 }
 
-function fillAll(texts: Texts, values: Texts): Texts {
+export function fillAll(texts: Texts, values: Texts): Texts {
   return Object.fromEntries(
     Object.entries(texts).map(([name, text]) => [name, fill(text, values)]),
   );

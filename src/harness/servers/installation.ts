@@ -6,10 +6,7 @@ import { isProgram } from '../../foundation/search-path.ts';
 import type { CommandLine, ServerFacts } from '../../foundation/wire/server-facts.ts';
 import type { Variant } from './variants.ts';
 
-/**
- * Throws if a program cannot run here. `root` is the parsed file, which may say how to install it and
- * whether root may run it.
- */
+/** Throws if a program is missing. `root` is the parsed file, which may say how to install it. */
 export function assertInstalled(root: Variant, { services, setup, env, directory }: ServerFacts) {
   const assertFound = (commands: readonly CommandLine[], path = '', install?: string): void => {
     // Skip programs that are named by a path, because a step may still create them.
@@ -24,8 +21,6 @@ export function assertInstalled(root: Variant, { services, setup, env, directory
     const found = root.at('services').at(name);
     const commands = [command, ...init, ...(readyCommand ? [readyCommand] : [])];
     if (own.PATH === undefined) assertFound(commands, env.PATH, found.maybe('install')?.text());
-    const allowsRoot = found.maybe('allowRoot')?.oneOf(['true', 'false']) !== 'false';
-    if (!allowsRoot && process.getuid?.() === 0) throw notAsRoot(command);
   }
   assertFound(setup, env.PATH);
 }
@@ -35,15 +30,6 @@ function notInstalled(program: string, install: string | undefined): DsysError {
     code: 'start-failed',
     message: `${program} is not installed, or not on PATH`,
     hint: install?.trim() ?? `install it, add its directory to \`path\`, or write ./${program}`,
-    details: { program },
-  });
-}
-
-function notAsRoot([program]: CommandLine): DsysError {
-  return new DsysError({
-    code: 'start-failed',
-    message: `${program} does not run as root`,
-    hint: 'run dsys as another user; in a container: useradd -m tester && su tester',
     details: { program },
   });
 }

@@ -2,10 +2,11 @@
 // cluster. Steps are started like servers, so they end with the cluster, whatever happens to this process.
 
 import { randomUUID } from 'node:crypto';
-import { existsSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { assert } from '../../core/model/assert.ts';
 import { type ClusterPaths, nodePaths } from '../../foundation/home/home.ts';
+import { handOver, nobody } from '../../foundation/nobody.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import type { CommandLine, Service } from '../../foundation/wire/server-facts.ts';
 import type { Cluster } from '../cluster/cluster.ts';
@@ -25,7 +26,7 @@ import { exitOf } from '../cluster/processes/server-exit.ts';
 import { serviceOf } from '../cluster/services/layout.ts';
 import { fill } from '../cluster/services/placeholders.ts';
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../cluster/wait-until.ts';
-import { dataDirectory, launchOf, serversOf, valuesOf } from './endpoints.ts';
+import { dataDirectory, launchOf, valuesOf } from './endpoints.ts';
 import { underLauncher } from './launcher/launcher.ts';
 import { startFailure } from './start-failure.ts';
 
@@ -43,7 +44,7 @@ export async function startServer(
   await initialize(cluster, node, service, limit);
   // Check the scripts only now, because `files` or `init` may have just created them.
   for (const command of [service.command, service.readyCommand ?? []])
-    assertUnixLineEnds(launchOf(cluster, command, node));
+    checkScripts(launchOf(cluster, command, node));
   const server = underLauncher(cluster, node, launchOf(cluster, service.command, node));
   const launch = { ...server, stopSignal: service.stopSignal };
   return spawnServer(cluster.paths, node, launch, () => confirmAddresses(cluster.paths, [node]));
@@ -52,24 +53,37 @@ export async function startServer(
 async function initialize(
   cluster: Cluster,
   node: string,
-  { files, init }: Service,
+  service: Service,
   limit: WaitLimit,
 ): Promise<void> {
   const directory = dataDirectory(cluster, node);
   mkdirSync(directory, { recursive: true, mode: 0o700 });
   const mark = join(nodePaths(cluster.paths, node).root, 'initialized');
   if (existsSync(mark)) return;
-  for (const [name, text] of Object.entries(files)) {
+  // After a start that failed in `init`, the directory may already belong to nobody.
+  const isHandedOver = service.runsAsNobody && statSync(directory).uid === nobody.uid;
+  for (const [name, text] of isHandedOver ? [] : Object.entries(service.files)) {
     mkdirSync(dirname(join(directory, name)), { recursive: true, mode: 0o700 });
     writeFileSync(join(directory, name), fill(text, valuesOf(cluster, node)), { mode: 0o600 });
   }
-  for (const command of init) await runStep(cluster, { kind: 'init', command, node }, limit);
+  if (service.runsAsNobody && !isHandedOver)
+    handOver(directory, readdirSync(directory, { recursive: true, encoding: 'utf8' }));
+  for (const command of service.init)
+    await runStep(cluster, { kind: 'init', command, node }, limit);
   writeFileSync(mark, '');
 }
 
-export async function runSetup(cluster: Cluster, limit: WaitLimit): Promise<void> {
-  for (const command of serversOf(cluster).setup)
-    await runStep(cluster, { kind: 'setup', command }, limit);
+export async function runSetup(
+  cluster: Cluster,
+  steps: readonly CommandLine[],
+  limit: WaitLimit,
+): Promise<void> {
+  for (const command of steps) await runStep(cluster, { kind: 'setup', command }, limit);
+}
+
+/** Root does not open the scripts of `nobody`, because they may be in a directory that it has handed over. */
+function checkScripts(launch: LaunchOptions): void {
+  if (launch.user === undefined) assertUnixLineEnds(launch);
 }
 
 interface Step {
@@ -82,7 +96,7 @@ interface Step {
 async function runStep(cluster: Cluster, step: Step, limit: WaitLimit): Promise<void> {
   const { kind, command, node = setupName } = step;
   const launch = launchOf(cluster, command, step.node);
-  assertUnixLineEnds(launch);
+  checkScripts(launch);
   const record = await spawnServer(cluster.paths, node, launch, async () => undefined);
   const ask = () => !isMonitored(record) || null;
   const hasEnded = await waitUntil({ ...limit, everyMs: pollMs, ask });

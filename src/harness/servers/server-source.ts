@@ -10,17 +10,16 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join, resolve } from 'node:path';
-import { unknownChoice } from '../../foundation/did-you-mean.ts';
 import { type Advice, DsysError } from '../../foundation/errors.ts';
 import { ranges } from '../../foundation/home/settings.ts';
-import { packageRoot, recipeNames } from '../../foundation/package.ts';
 import { type ServerFacts, singleService, type Texts } from '../../foundation/wire/server-facts.ts';
 import { parseUpstream } from '../cluster/services/layout.ts';
 import { hasLeaderAddress } from '../cluster/services/leader-address.ts';
 import { findTypo, placeholderNames } from '../cluster/services/placeholders.ts';
 import { type LoadedAdapter, withAdapter } from './adapters/adapter-thread.ts';
 import { withApplication } from './application.ts';
-import { readServerConfig, readyPathOf, type ServerConfig } from './config-file.ts';
+import { readRecipes, readServerConfig, readyPathOf, type ServerConfig } from './config-file.ts';
+import { configName, otherSettings, recipeDirectory, settingsOfRecipe } from './recipes.ts';
 
 /** One of `command`, `upstreams`, `config` and `recipe`. Beside the last two, `command` is an application. */
 export interface ServerSource {
@@ -28,14 +27,13 @@ export interface ServerSource {
   readonly upstreams?: readonly string[] | undefined;
   readonly ready?: string | undefined;
   readonly config?: string | undefined;
-  readonly recipe?: string | undefined;
+  readonly recipe?: string | readonly string[] | undefined;
   readonly settings?: Texts | undefined;
   /** The number of nodes. In a configuration file, this is the setting `nodes`. */
   readonly nodes?: number | undefined;
   readonly powerCuts?: boolean | undefined;
 }
 
-export const configName = 'dsys.yaml';
 const schemaName = 'dsys.schema.json';
 const nodesDefault = 3;
 
@@ -57,8 +55,7 @@ async function readSource(source: ServerSource): Promise<ServerConfig> {
       'describe both as services in a configuration file',
     );
   const readyPath = ready === undefined ? undefined : parseReady(ready);
-  const file = recipe === undefined ? config : join(recipeDirectory(recipe), configName);
-  if (file === undefined) {
+  if (config === undefined && recipe === undefined) {
     if (Object.keys(settings).length > 0)
       throw usage('only a recipe or a configuration file has settings', 'leave them out');
     const place = { directory: process.cwd(), env: { ...process.env } as Texts };
@@ -73,7 +70,9 @@ async function readSource(source: ServerSource): Promise<ServerConfig> {
   if (ready !== undefined && command === undefined)
     throw usage('the configuration file says when its nodes are ready', 'set `ready` there');
   const chosen = { ...settings, ...(nodes !== undefined && { nodes: String(nodes) }) };
-  const { name, servers: described } = await readServerConfig(file, chosen);
+  const { name, servers: described } = await (config === undefined
+    ? readNamedRecipes([recipe ?? []].flat(), chosen)
+    : readServerConfig(config, chosen));
   const servers = command
     ? withApplication(described, { command: checkedCommand(command), readyPath })
     : described;
@@ -81,7 +80,27 @@ async function readSource(source: ServerSource): Promise<ServerConfig> {
   // Load the adapter now, so that a missing driver is reported before any server starts.
   if (servers.adapter === undefined) assertLeaderAddress(null, servers);
   else await withAdapter(servers, (adapter) => assertFits(adapter, servers));
+  for (const { adapter } of servers.recipes ?? [])
+    await withAdapter({ ...servers, adapter }, () => null);
   return { name, servers };
+}
+
+async function readNamedRecipes(names: readonly string[], chosen: Texts): Promise<ServerConfig> {
+  const [first = ''] = names;
+  const plain = otherSettings(chosen, names);
+  if (new Set(names).size <= 1)
+    return readServerConfig(join(recipeDirectory(first), configName), {
+      ...plain,
+      ...settingsOfRecipe(chosen, first),
+    });
+  const [key] = Object.keys(plain);
+  if (key !== undefined)
+    throw usage(
+      `with several recipes, the setting ${key} must begin with the name of one`,
+      `write ${names.map((name) => `${name}.${key.split('.').at(-1)}`).join(' or ')}`,
+    );
+  const servers = await readRecipes(new Map(names.map((name) => [name, {}])), chosen);
+  return { name: undefined, servers };
 }
 
 function assertLeaderAddress(adapter: LoadedAdapter | null, servers: ServerFacts): void {
@@ -139,12 +158,6 @@ function assertNoTypo(servers: ServerFacts): void {
     const { name, similar } = findTypo(word, known) ?? {};
     if (similar) throw usage(`unknown placeholder {${name}}`, `did you mean {${similar}}?`);
   }
-}
-
-function recipeDirectory(name: string): string {
-  const names = recipeNames();
-  if (names.includes(name)) return join(packageRoot(), 'templates/recipes', name);
-  throw unknownChoice('recipe', name, names);
 }
 
 /** Copies its files and the JSON Schema into the current directory, and never overwrites a file. */

@@ -2,10 +2,12 @@
 
 import { DsysError } from '../../foundation/errors.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
+import { shortened } from '../../timeline/program-events.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import {
   errorLines,
   exitOf,
+  namesError,
   outputOf,
   waitForExitStatus,
 } from '../cluster/processes/server-exit.ts';
@@ -51,12 +53,37 @@ export async function earlyEnd(cluster: Cluster, node: string): Promise<Obstacle
 }
 
 export function startFailure(
-  { paths }: Cluster,
+  cluster: Cluster,
   code: 'start-failed' | 'not-ready',
   { node, subject = node, what, hint }: Obstacle,
 ): DsysError {
-  const lines = errorLines(outputOf(nodePaths(paths, node)));
+  const lines = errorLines(outputOf(nodePaths(cluster.paths, node)));
   const log = [lines.length === 0 ? 'its log is empty' : 'from its log:', ...lines];
   const message = `${subject} ${what}\n  ${log.join('\n    ')}`;
-  return new DsysError({ code, message, hint, details: { node, lastLines: lines } });
+  const isDenied =
+    serviceOf(cluster, node)?.runsAsNobody && lines.some((line) => /denied|not.found/i.test(line));
+  const asNobody = `under root, ${node} runs as the user nobody; let that user read its programs and files`;
+  return new DsysError({
+    code,
+    message,
+    hint: isDenied ? asNobody : hint,
+    details: { node, lastLines: lines },
+  });
+}
+
+const quoteLengthMax = 300;
+
+/**
+ * Adds the latest error, or else the last line, from the log of a server that has not recovered. By default,
+ * that is the first node that `problem` names.
+ */
+export function withLogLine(
+  cluster: Cluster,
+  problem: string,
+  node = problem.split(/[^\w-]/).find((word) => cluster.nodes.includes(word)),
+): string {
+  const lines = node === undefined ? [] : errorLines(outputOf(nodePaths(cluster.paths, node)));
+  const line = lines.findLast(namesError) ?? lines.at(-1);
+  if (line === undefined) return problem;
+  return `${problem}; the log of ${node} says: ${shortened(line.trim(), quoteLengthMax)}`;
 }

@@ -6,6 +6,7 @@
 
 import { DsysError } from '../../foundation/errors.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
+import type { AdapterFile } from '../../foundation/wire/server-facts.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { hasFaults } from '../cluster/faults/faults.ts';
 import { limitDuringFaults } from '../cluster/faults/start-limits.ts';
@@ -23,6 +24,7 @@ import { installLauncher } from './launcher/launcher.ts';
 import { keepAllWrites } from './launcher/power-cuts.ts';
 import { waitForServers, waitForServersDespiteFaults } from './readiness.ts';
 import { runSetup } from './server-program.ts';
+import { prepareForNobody } from './unprivileged.ts';
 
 const retryMs = 200;
 
@@ -35,9 +37,10 @@ export async function* groupsOfServices(
   { nodes, isNew }: { readonly nodes: readonly string[]; readonly isNew: boolean },
   limit: WaitLimit,
 ): AsyncIterable<readonly string[]> {
+  const servers = serversOf(cluster);
+  if (isNew) prepareForNobody(cluster, servers);
   await installLauncher(cluster);
   let before: readonly string[] = [];
-  const servers = serversOf(cluster);
   const groups = startOrder(servers);
   const firstApplications = groups.find((group) => group.some((each) => each.isApplication));
   for (const services of groups) {
@@ -67,9 +70,17 @@ export async function* groupsToRestart(
 
 /** Runs the setup steps and the adapter's `setUp` on a new cluster whose nodes are ready. */
 export async function setUpServers(cluster: Cluster, limit: WaitLimit): Promise<void> {
-  if (namesLeader(serversOf(cluster).setup)) await waitForLeaderAddress(cluster, limit);
-  await runSetup(cluster, limit);
-  if (hasAdapter(cluster)) await formCluster(cluster, limit);
+  const servers = serversOf(cluster);
+  const { recipes = [] } = servers;
+  for (const { setup, adapter } of recipes) {
+    await runSetup(cluster, setup, limit);
+    await formCluster(cluster, adapter, limit);
+  }
+  if (namesLeader(servers.setup)) await waitForLeaderAddress(cluster, limit);
+  await runSetup(cluster, servers.setup, limit);
+  const { adapter } = servers;
+  if (adapter !== undefined && recipes.every((each) => each.adapter.path !== adapter.path))
+    await formCluster(cluster, adapter, limit);
   // A real cluster is set up long before its power fails.
   keepAllWrites(cluster);
 }
@@ -80,7 +91,9 @@ export async function setUpServers(cluster: Cluster, limit: WaitLimit): Promise<
  */
 async function waitForBackends(cluster: Cluster, limit: WaitLimit): Promise<void> {
   if (!isWhole(cluster) || !hasAdapter(cluster)) return;
-  await withAdapter(serversOf(cluster), (adapter) => waitUntilFormed(cluster, adapter, limit));
+  const servers = serversOf(cluster);
+  for (const { adapter } of [servers, ...(servers.recipes ?? [])])
+    await withAdapter({ ...servers, adapter }, (loaded) => waitUntilFormed(cluster, loaded, limit));
 }
 
 /** True if all servers run, apart from applications, and no fault is active. */
@@ -91,8 +104,8 @@ export function isWhole(cluster: Cluster): boolean {
   );
 }
 
-async function formCluster(cluster: Cluster, limit: WaitLimit): Promise<void> {
-  await withAdapter(serversOf(cluster), async (adapter) => {
+async function formCluster(cluster: Cluster, file: AdapterFile, limit: WaitLimit): Promise<void> {
+  await withAdapter({ ...serversOf(cluster), adapter: file }, async (adapter) => {
     // Close the adapter on abort, or Ctrl-C would wait for a `setUp` that hangs.
     limit.signal?.addEventListener('abort', () => adapter.thread.close());
     if (adapter.functions.includes('setUp')) await setUpAdapter(cluster, adapter, limit);
@@ -124,7 +137,8 @@ async function setUpAdapter(cluster: Cluster, adapter: LoadedAdapter, limit: Wai
   let refusals = 0;
   let failure = null as DsysError | null;
   const ask = async (): Promise<true | null> => {
-    const [leader] = refusals === 0 ? [] : ((await askRoles(cluster))?.leaders ?? []);
+    const roles = refusals === 0 ? null : await askRoles(cluster);
+    const leader = roles?.leaders.find((each) => adapted.includes(each));
     node = leader ?? candidates[refusals % candidates.length] ?? '';
     const connection = new AdapterConnection(adapter, cluster, node);
     const leftMs = Math.max(adapter.timeoutMs, Math.round(endsAt - monotonicMs()));

@@ -118,7 +118,8 @@ export interface TestCluster extends AsyncDisposable {
    * Leaves a healthy, empty cluster for the next test: `afterEach(() => cluster.cleanup())`. Ends all faults,
    * starts and resumes all nodes, deletes all keys, and waits until the replicas are equal. After that, it
    * rejects with `not-as-expected` if a rule of `loseResponse` has never matched. Locks that clients still
-   * hold, the members and the time stay as they are.
+   * hold, the members and the time stay as they are. If one of your own servers or applications has crashed,
+   * it emits a `DsysWarning` with the code `crash`.
    */
   cleanup(options?: { readonly timeoutMs?: number }): Promise<void>;
   /**

@@ -34,6 +34,7 @@ import { leaveCluster, replaceNode } from '../cluster/membership/leave.ts';
 import type { Reaper } from '../cluster/processes/child-process.ts';
 import { actOnNodes, type NodeAction } from '../cluster/processes/node-actions.ts';
 import { gatewayOf, runningGateway } from '../cluster/processes/redis-gateway.ts';
+import { crashedNodes } from '../cluster/status/probe.ts';
 import { recoverySteps } from '../cluster/status/recovery.ts';
 import { noProgress, waitUntil } from '../cluster/wait-until.ts';
 import { partsOfCluster } from '../explain/failure-reports.ts';
@@ -41,6 +42,7 @@ import { type WaitGoal, waitForGoal } from '../inspection/goals.ts';
 import { readStatus } from '../inspection/status.ts';
 import { pastEventsOf } from '../inspection/timelines.ts';
 import { managerOf } from '../node-managers.ts';
+import { describeCrash } from '../runs/workloads/workload-system.ts';
 import { clientAddress, clusterUrl, endpointOf } from '../servers/endpoints.ts';
 import type {
   CheckedCalls,
@@ -326,6 +328,17 @@ export class LiveTestCluster implements TestCluster {
     }
   }
 
+  /** This is only a warning, because a test may have made a server or an application crash on purpose. */
+  #reportCrashes(): void {
+    const cluster = this.#cluster;
+    for (const { name, crash } of cluster.file.servers ? crashedNodes(cluster) : [])
+      if (crash)
+        process.emitWarning(`${name} crashed: ${describeCrash(crash)}`, {
+          type: 'DsysWarning',
+          code: 'crash',
+        });
+  }
+
   async join(options: { name?: string; zone?: string } = {}): Promise<string> {
     checks.joinOptions(options, 'options', 'join');
     const zone = options.zone ? parseZone(options.zone) : '';
@@ -378,6 +391,7 @@ export class LiveTestCluster implements TestCluster {
   async cleanup(options: { timeoutMs?: number } = {}): Promise<void> {
     checks.waitOptions(options, 'options', 'cleanup');
     const unmatched = this.#takeUnmatchedRules();
+    this.#reportCrashes();
     await this.heal();
     const all = ['all', ...gatewayOf(this.#cluster.paths)].join();
     // Resume paused nodes first, because a starting node waits for the others.
@@ -432,7 +446,10 @@ export class LiveTestCluster implements TestCluster {
     await Promise.all([...this.#connections].map((db) => db.close()));
     const unmatched = this.#takeUnmatchedRules();
     try {
-      if (existsSync(clusterPaths(this.#name, this.home).clusterFile)) this.#warn('ending');
+      if (existsSync(clusterPaths(this.#name, this.home).clusterFile)) {
+        this.#reportCrashes();
+        this.#warn('ending');
+      }
     } finally {
       await this.#reaper.end();
     }

@@ -28,6 +28,7 @@ import {
 import { reapOnExit, startTemporaryCluster } from '../cluster/lifecycle/temporary-cluster.ts';
 import { logsOfError } from '../explain/failure-reports.ts';
 import { managerOf } from '../node-managers.ts';
+import { otherDatabaseWarnings } from '../servers/other-databases.ts';
 import { describeServers } from '../servers/server-source.ts';
 import type { TestCluster } from './api.ts';
 import { LiveTestCluster } from './test-cluster.ts';
@@ -76,8 +77,8 @@ export interface StartOptions {
   readonly command?: readonly string[];
   /** With `command`: a node is up when this succeeds, such as `GET /health`. Default: when it listens. */
   readonly ready?: string;
-  /** Runs real servers from a recipe such as `postgres` as the nodes (docs/guide/recipes.md). */
-  readonly recipe?: string;
+  /** Runs real servers from a recipe such as `postgres`, or from several (docs/guide/recipes.md). */
+  readonly recipe?: string | readonly string[];
   /** Runs the services of this configuration file as the nodes (docs/reference/configuration.md). */
   readonly config?: string;
   /** `HOST:PORT` of servers that already run. The cluster is only the proxy in front of them. */
@@ -120,7 +121,9 @@ const checkOptions = optionsOf<StartOptions>({
   engine: oneOf(engineNames),
   command: anything,
   ready: aString,
-  recipe: aString,
+  recipe: (value, ...place) => {
+    for (const each of [value].flat()) aString(each, ...place);
+  },
   config: aString,
   upstream: anything,
   settings: anObject,
@@ -140,7 +143,7 @@ const timeoutMsDefault = 60_000;
 
 /** Resolves when every partition has a leader, or every server is ready. A recipe always has a `url`. */
 export function startCluster(
-  options: StartOptions & { readonly recipe: string },
+  options: StartOptions & { readonly recipe: string | readonly string[] },
 ): Promise<TestCluster & { readonly url: string }>;
 export function startCluster(options?: StartOptions): Promise<TestCluster>;
 export async function startCluster(options: StartOptions = {}): Promise<TestCluster> {
@@ -166,6 +169,8 @@ export async function startCluster(options: StartOptions = {}): Promise<TestClus
   const servers = isStore
     ? undefined
     : (await forCaller(describeServers({ ...source, powerCuts }))).servers;
+  for (const warning of servers ? otherDatabaseWarnings(servers) : [])
+    process.emitWarning(warning, { type: 'DsysWarning', code: 'other-database' });
   const home = await realpath(await mkdtemp(join(tmpdir(), 'dsys-test-')));
   const reaper = reapOnExit({ root: home });
   try {

@@ -2,32 +2,33 @@
 // however it ends. PostgreSQL refuses to run as root, so under root its programs run as `nobody`.
 
 import { type ChildProcess, spawn } from 'node:child_process';
-import { lchownSync, linkSync, lstatSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { linkSync, lstatSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
-import { dirname, join, resolve } from 'node:path';
+import { join, resolve } from 'node:path';
 import { DsysError } from '../../foundation/errors.ts';
+import {
+  handOver,
+  isOpenToOthers,
+  isRoot,
+  nobody,
+  searchVariables,
+} from '../../foundation/nobody.ts';
 import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
 
-const nobody = 65_534;
 /** The path of a Unix socket has at most 107 bytes, and the rest of it takes about 40. */
 const parentLengthMax = 60;
 
 export class PrivateDirectory {
-  readonly #user = process.getuid?.() === 0 ? { uid: nobody, gid: nobody } : null;
+  readonly #user = isRoot() ? nobody : null;
   readonly #directory = this.#create();
   readonly path = this.#directory.path;
   readonly #rootsDirectory = this.#user && this.#create();
   /** Where clients find a socket after `linkSocket`. */
   readonly socketDirectory = this.#rootsDirectory?.path ?? this.path;
 
-  /**
-   * Gives the directory and its files to the server's user. This process must not open files in it
-   * afterwards, because any process of that user can replace them with links.
-   */
+  /** Gives the directory and its files to the server's user. This process must not open them afterwards. */
   handOver(): void {
-    if (this.#user === null) return;
-    for (const name of [...readdirSync(this.path), '.'])
-      lchownSync(join(this.path, name), this.#user.uid, this.#user.gid);
+    if (this.#user !== null) handOver(this.path);
   }
 
   /** Starts a program of the server, with pipes for its standard streams and only the variables in `env`. */
@@ -35,7 +36,7 @@ export class PrivateDirectory {
     return spawn(program, args, {
       ...this.#user,
       cwd: this.path,
-      env: { PATH: process.env.PATH, LD_LIBRARY_PATH: process.env.LD_LIBRARY_PATH, ...env },
+      env: { ...searchVariables(process.env), ...env },
       // A separate session keeps Ctrl-C away, so that the program ends in order when its input is closed.
       detached: true,
       stdio: ['pipe', 'pipe', 'pipe', this.#directory.keepAlive],
@@ -81,10 +82,4 @@ export class PrivateDirectory {
       });
     }
   }
-}
-
-/** Can every user enter this directory and all above it? */
-function isOpenToOthers(path: string): boolean {
-  const isOpen = (statSync(path).mode & 0o001) !== 0;
-  return isOpen && (path === dirname(path) || isOpenToOthers(dirname(path)));
 }

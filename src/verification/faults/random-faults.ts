@@ -67,40 +67,46 @@ const restMs = [200, 1500] as const;
 const busyMs = 200;
 const afterPowerCutMs = 1000;
 
+/** Among the targets, this stands for the node that leads when a fault begins. */
+export const leaderTarget = 'leader';
+
 interface RandomFaultOptions {
   readonly system: SystemUnderTest;
   readonly random: Random;
   readonly kinds: readonly RandomFaultKind[];
-  /** The nodes that the faults may hit. Default: all. */
+  /** The nodes that the faults may hit, and perhaps `leaderTarget`. Default: all. */
   readonly targets?: readonly string[] | undefined;
   /**
    * If set, faults work as in Jepsen: they and the pauses between them last this long on average, and
    * splits have Jepsen's shapes.
    */
   readonly intervalMs?: number | undefined;
+  /** Injects only one fault of each kind. */
+  readonly isOnce?: boolean;
   readonly isOver: () => boolean;
 }
 
 /** Resolves when `isOver` is true and the last fault has ended. */
 export async function injectRandomFaults(options: RandomFaultOptions): Promise<FaultCounts> {
-  const { system, random, kinds, intervalMs, isOver } = options;
+  const { system, random, kinds, intervalMs, isOnce, isOver } = options;
   const lengthMs = ([min, max]: readonly [number, number]): number =>
     intervalMs === undefined
       ? random.between(min, max)
       : random.between(0, Math.ceil(2 * intervalMs));
   const injected: InjectedEffect[] = [];
   const tooShort = new Set<InjectedEffect>();
-  for (const kind of system.adapter === undefined ? [] : kinds) {
+  for (const kind of system.adapter === undefined && !isOnce ? [] : kinds) {
     await sleepUntil(system, random.between(...beforeFailoverMs), isOver);
-    if (isOver()) break;
+    const aimed = await resolveLeader(options);
+    if (aimed === null || isOver()) break;
     if (kind === 'power-cut') {
       // The first cut hits all targets, because then no replica can bring a lost write back.
-      const { effect, end } = await cutPowerOfServers(options, options.targets ?? system.nodes);
+      const { effect, end } = await cutPowerOfServers(aimed, aimed.targets ?? system.nodes);
       injected.push(effect);
       await end();
       continue;
     }
-    const { effect, lastedMs } = await failLeader(options, kind);
+    const { effect, lastedMs } = await failLeader(aimed, kind);
     injected.push(effect);
     // If the end of the run cut the fault short, do not count it as effective, because the servers may not
     // have noticed it. A kill or restart always has an effect.
@@ -108,16 +114,16 @@ export async function injectRandomFaults(options: RandomFaultOptions): Promise<F
       tooShort.add(effect);
   }
   if (injected.length > 0) await sleepUntil(system, lengthMs(restMs), isOver);
-  while (!isOver() && kinds.length > 0) {
+  while (!isOnce && !isOver() && kinds.length > 0) {
+    const aimed = await resolveLeader(options);
+    if (aimed === null) break;
     const kind = pick(random, kinds);
     const noise = noises.filter((each) => each !== kind && kinds.includes(each));
     const companion = random.chance(0.5) ? shuffled(random, noise)[0] : undefined;
     const started: StartedFault[] = [];
     for (const each of companion === undefined ? [kind] : [companion, kind]) {
       const isSymmetric = each === 'partition' && intervalMs !== undefined;
-      started.push(
-        await (isSymmetric ? beginSymmetricSplit(system, random) : begin(options, each)),
-      );
+      started.push(await (isSymmetric ? beginSymmetricSplit(system, random) : begin(aimed, each)));
     }
     injected.push(...started.map(({ effect }) => effect));
     await sleepUntil(system, lengthMs(lastsMs), isOver);
@@ -126,6 +132,18 @@ export async function injectRandomFaults(options: RandomFaultOptions): Promise<F
   }
   const tried = injected.filter((effect) => !tooShort.has(effect));
   return { ...countFaults(system, injected), effective: countFaults(system, tried).effective };
+}
+
+/** Replaces `leaderTarget` by its node. Returns null if there is no target before the run is over. */
+async function resolveLeader(options: RandomFaultOptions): Promise<RandomFaultOptions | null> {
+  const { system, targets, isOver } = options;
+  if (!targets?.includes(leaderTarget)) return options;
+  for (; !isOver(); await system.sleep(pollMs)) {
+    const leader = await leaderOf(system);
+    const nodes = system.nodes.filter((node) => node === leader || targets.includes(node));
+    if (nodes.length > 0) return { ...options, targets: nodes };
+  }
+  return null;
 }
 
 const beforeFailoverMs = [1000, 1500] as const;

@@ -7,6 +7,8 @@ settings:
   # In seconds: how long the primary keeps its lock in etcd without renewing it. Patroni 3.2 and newer
   # raise it to 20.
   ttl: 5
+  # How texts are sorted, and which letters have an upper and a lower case.
+  locale: C.UTF-8
 
 # Packages keep the server's programs off PATH.
 path:
@@ -14,6 +16,9 @@ path:
   - /usr/pgsql-*/bin
   - /opt/homebrew/opt/postgresql*/bin
   - /usr/local/opt/postgresql*/bin
+
+# These settings of libpq are meant for another server.
+unsetEnv: [PGSSL*, PGGSS*, PGREQUIRE*, PGCHANNELBINDING, PGHOSTADDR, PGSERVICE*, PGTARGETSESSIONATTRS]
 
 services:
   etcd:
@@ -41,7 +46,7 @@ services:
           mode: "off"
           safety_margin: -1
         bootstrap:
-          initdb: [no-sync, no-locale, encoding: UTF8, auth: trust]
+          initdb: [no-sync, locale: {settings.locale}, encoding: UTF8, auth: trust]
           dcs:
             ttl: {settings.ttl}
             loop_wait: 1
@@ -85,7 +90,8 @@ url: postgres://postgres@{leader.address}/postgres
 
 # A driver that gets no URL reads the PG variables. Without them, it would use the server on port 5432.
 appEnv:
-  DATABASE_URL: "{url}"
+  # SQLAlchemy refuses the shorter postgres://.
+  DATABASE_URL: postgresql://postgres@{leader.address}/postgres
   PGHOST: 127.0.0.1
   PGPORT: "{leader.proxy-port}"
   PGUSER: postgres

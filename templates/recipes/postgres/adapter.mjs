@@ -57,9 +57,10 @@ export default ({ settings, require }) => {
   };
   const failsOver = settings.failover === 'on';
   const readsPrimary = settings.reads === 'primary';
+  const services = settings.replicas === '0' ? ['primary'] : ['primary', 'replica'];
   const adapter = {
-    services: ['primary', 'replica'],
-    clients: readsPrimary && !failsOver ? ['primary'] : ['primary', 'replica'],
+    services,
+    clients: readsPrimary && !failsOver ? ['primary'] : services,
     async open({ url }) {
       // The next query reports a broken connection.
       const client = new Client({ connectionString: url, ssl: false }).on('error', () => undefined);

@@ -12,6 +12,8 @@ settings:
   synchronous-commit: [local, "off", remote_write, "on", remote_apply]
   # With replicas, workloads also have clients at the replicas, whose writes fail.
   reads: [primary, replicas]
+  # How texts are sorted, and which letters have an upper and a lower case.
+  locale: C.UTF-8
 
 # Packages keep the server's programs off PATH.
 path:
@@ -19,6 +21,9 @@ path:
   - /usr/pgsql-*/bin
   - /opt/homebrew/opt/postgresql*/bin
   - /usr/local/opt/postgresql*/bin
+
+# These settings of libpq are meant for another server.
+unsetEnv: [PGSSL*, PGGSS*, PGREQUIRE*, PGCHANNELBINDING, PGHOSTADDR, PGSERVICE*, PGTARGETSESSIONATTRS]
 
 x-server: &server
   # With mmap, a killed server leaves nothing in /dev/shm.
@@ -38,10 +43,10 @@ x-server: &server
   allowRoot: false
 
 services:
-  primary:
+  primary: &primary
     <<: *server
     ports: [client]
-    init: initdb -D {dir} -U postgres -A trust -E UTF8 --no-locale --no-sync
+    init: initdb -D {dir} -U postgres -A trust -E UTF8 --locale={settings.locale} --no-sync
   replica:
     <<: *server
     ports: [client]
@@ -53,13 +58,22 @@ services:
 
 # A driver that gets no URL reads the PG variables. Without them, it would use the server on port 5432.
 appEnv: &variables
-  DATABASE_URL: "{url}"
+  # SQLAlchemy refuses the shorter postgres://.
+  DATABASE_URL: postgresql://postgres@{primary1.address}/postgres
   PGHOST: 127.0.0.1
   PGPORT: "{primary1.proxy-port}"
   PGUSER: postgres
   PGDATABASE: postgres
 
 when:
+  replicas=0:
+    services:
+      primary:
+        <<: *primary
+        command: >-
+          postgres -D {dir} -h 127.0.0.1 -p {port} -k ''
+          -c dynamic_shared_memory_type=mmap -c shared_buffers=32MB -c deadlock_timeout=20ms
+          -c synchronous_commit={settings.synchronous-commit}
   failover=on:
     x-server: &managed
       <<: *server
@@ -76,7 +90,7 @@ when:
       primary:
         <<: *managed
         ports: [client]
-        init: initdb -D {dir}/data-0 -U postgres -A trust -E UTF8 --no-locale --no-sync
+        init: initdb -D {dir}/data-0 -U postgres -A trust -E UTF8 --locale={settings.locale} --no-sync
       replica:
         <<: *managed
         ports: [client]
@@ -89,9 +103,12 @@ when:
         ports: []
         dependsOn: [replica]
         command: node failover.mjs monitor
+        # It shares files with the servers, so it must run as the same user.
+        allowRoot: false
     url: postgres://postgres@{leader.address}/postgres
     appEnv:
       <<: *variables
+      DATABASE_URL: postgresql://postgres@{leader.address}/postgres
       PGPORT: "{leader.proxy-port}"
 
 adapter: ./adapter.mjs

@@ -29,7 +29,16 @@ services:
             false -> noport;
             Port -> {port, list_to_integer(Port), 6}
           end.
-    init: erlc -o {dir} {dir}/dsys_epmd.erl
+      # The path becomes part of Erlang's arguments, and of patterns for file names.
+      check-path.sh: |
+        case $DSYS_DIR in *[][\"\'\\*?{}]*)
+          echo "error: RabbitMQ cannot use a path with quotes, backslashes, brackets or wildcards: $DSYS_DIR"
+          echo "set DSYS_HOME, or in a test TMPDIR, to a directory without them"
+          exit 1
+        esac
+    init:
+      - sh {dir}/check-path.sh
+      - erlc -o {dir} {dir}/dsys_epmd.erl
     env:
       HOME: "{dir}"
       ERL_CRASH_DUMP_SECONDS: "0"
@@ -46,7 +55,7 @@ services:
       RABBITMQ_LOG_BASE: "{dir}"
       RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: -setcookie test -erl_epmd_port {port.peer}
     # Debian's /usr/sbin/rabbitmq-server would switch to the system's user and directories.
-    command: /usr/lib/rabbitmq/bin/rabbitmq-server
+    command: sh -c 'PATH=/usr/lib/rabbitmq/bin:$PATH; exec rabbitmq-server'
     url: amqp://{address}
     install: "install RabbitMQ: sudo apt install rabbitmq-server"
 

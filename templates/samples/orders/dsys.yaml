@@ -10,6 +10,9 @@ path:
   - /opt/homebrew/opt/postgresql*/bin
   - /usr/local/opt/postgresql*/bin
 
+# These settings of libpq are meant for another server.
+unsetEnv: [PGSSL*, PGGSS*, PGREQUIRE*, PGCHANNELBINDING, PGHOSTADDR, PGSERVICE*, PGTARGETSESSIONATTRS]
+
 services:
   db:
     init: initdb -D {dir} -U postgres -A trust -E UTF8 --no-locale --no-sync

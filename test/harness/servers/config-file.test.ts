@@ -185,6 +185,11 @@ test('an application starts last, must listen, and survives cluster.json', async
   expect(readServerFacts(stored(servers), 2)).toEqual(servers);
 });
 
+test('True and FALSE are booleans', async () => {
+  const { services } = await read(db('command: ./a', 'ignoreUdp: True', 'redirect: FALSE'));
+  expect(services).toMatchObject([{ ignoresUdp: true, redirects: undefined }]);
+});
+
 const withMode = `settings: { mode: [a, b] }\n${db('command: ./a')}when:\n`;
 const app = (...lines: string[]) =>
   db('ports: [client]', 'command: ./a') + db(...lines).replace(/.*\n.*db/, '  app');
@@ -214,6 +219,9 @@ test.each([
   [db('command: ./a', 'init:', '  - ./b', '  - "./c\\n./d"'), 6, 'a second command', ''],
   [db('command: ./a', 'ready: >', '  ./b', '', '  ./c'), 4, 'a second command', ''],
   [`${db('command: ./a')}setup: |\n  ./b\n  ./c\n`, 4, 'a second command', ''],
+  [db('command: |', '  ./a \\', '  b \\ ', '  --c'), 5, 'followed by a space', 'remove the space'],
+  [db('command: ./a \\', '  b'), 3, 'followed by a space', 'remove the backslash'],
+  ['recipes: [postgress]', 1, '"postgress"', 'did you mean postgres?'],
   [db('command: X=1 ./a'), 3, 'not a program', '`env`'],
   [db(`command: ./a 'b`), 3, "unmatched '", ''],
   [db(`command: sh -c 'cd {dir}'`), 3, 'shell script', '"$DSYS_DIR"'],
@@ -284,29 +292,52 @@ services:
     ['db', `"\${FROM_FILE}:5432"`, { db: '127.0.0.1:5434' }],
     ['db', '"[::1]:5433:5432", "0.0.0.0:81:80"', { db: '[::1]:5433', 'db-80': '127.0.0.1:81' }],
     ['db', '{ host_ip: 127.0.0.2, published: "5433", target: 1 }', { db: '127.0.0.2:5433' }],
+    ['db', `"\${DSYS_TEST_UNSET:-\${FROM_FILE:-1}}:5432"`, { db: '127.0.0.1:5434' }],
     ['Rabbit.MQ', '"70-71:80-81", "5672:5672"', { 'Rabbit-MQ': '127.0.0.1:5672' }],
     ['leader', '"81:80"', { 'leader-2': '127.0.0.1:81' }],
   ])('is valid for the container %s with the ports %s', async (name, ports, upstreams) => {
-    writeFileSync(join(directory, '.env'), 'FROM_FILE=5434\r\n');
+    writeFileSync(join(directory, '.env'), '\uFEFFFIRST: 5434\r\nBARE\r\nFROM_FILE=$FIRST\r\n');
     const compose = `services:\n  ${name}: { image: any, ports: [${ports}] }`;
     const { services } = await read(await read(compose).then(String, suggestionIn));
     const found = services.map((each) => [each.name, each.upstreams?.join()]);
     expect(Object.fromEntries(found)).toEqual(upstreams);
   });
 
-  test('runs a line of a Procfile in a shell if it needs one, and `release` only once', async () => {
+  test.each([
+    [`include: [a.yaml]\n`, 'not read: include'],
+    [db('extends: a', 'ports: ["1:1"]'), 'does not read extends: "db"'],
+    [db('image: a', 'profiles: [b]', 'ports: ["1:1"]'), 'only with a profile: "db"'],
+    [db('image: library/redis:7'), /no port: "db".*--recipe redis$/s],
+  ])('names what it leaves out of %j', async (compose, note) => {
+    const hint = await read(compose).then(String, (error) => error.hint);
+    expect(hint).toMatch(note);
+    expect(hint).not.toContain('upstream:');
+  });
+
+  test('is not printed if another file can change the ports', async () => {
+    const file = join(directory, 'compose.yaml');
+    writeFileSync(file, db('image: a', 'ports: ["1:1"]'));
+    writeFileSync(join(directory, 'compose.override.yml'), '');
+    await expect(readServerConfig(file, {})).rejects.toMatchObject({
+      hint: expect.stringMatching(/^dsys does not read compose.override.yml.*--config$/),
+    });
+  });
+
+  test('runs a line of a Procfile in a shell if it needs one, and `release` first', async () => {
     const file = join(directory, 'Procfile');
     const scripts = [`node app.js -p \${PORT:-3000}`, 'A=1 node a.js', 'node a.js && node b.js'];
     const lines = scripts.map((script, at) => `${'abc'[at]}: ${script}`);
     writeFileSync(file, [...lines, 'release: node migrate.js'].join('\n'));
-    const { services, setup } = await read(
-      await readServerConfig(file, {}).then(String, suggestionIn),
-    );
+    const { services } = await read(await readServerConfig(file, {}).then(String, suggestionIn));
     expect(services.map(({ command }) => command)).toEqual(
       scripts.map((each) => ['sh', '-c', each]),
     );
     expect(services.map(({ env }) => env)).toEqual([{ PORT: '{port}' }, {}, {}]);
-    expect(setup).toEqual([['sh', '-c', 'node migrate.js']]);
+    const release = [['sh', '-c', 'node migrate.js']];
+    expect(startOrder({ services }).map((group) => group.map(({ init }) => init))).toEqual([
+      [release],
+      [[], []],
+    ]);
   });
 
   test('has a command for each line of a Procfile', async () => {

@@ -12,6 +12,8 @@ const services = [
 function cut(node: string, loss: object = {}) {
   const nothing = {
     droppedBytes: 0,
+    droppedByFile: {},
+    outsideFiles: [],
     mappedFiles: [],
     renamedFiles: [],
     hasWritten: true,
@@ -20,7 +22,7 @@ function cut(node: string, loss: object = {}) {
   return { node, detail: { ...nothing, ...loss } };
 }
 
-const dropped = { droppedBytes: 9 };
+const dropped = { droppedBytes: 9, droppedByFile: { log: 1, wal: 8 } };
 
 test.each([
   ['one node has synced', [cut('db1', { hasSynced: true }), cut('db2')], null],
@@ -29,15 +31,17 @@ test.each([
   ['all nodes have lost bytes', [cut('db1', dropped), cut('db2', dropped)], /^db has synced no/],
   ['nothing was written', [cut('db1', { hasWritten: false })], /^no server wrote/],
 ])('the doubt when %s', (_, events, doubt) => {
-  expect(describePowerCuts(services, events).doubt).toEqual(doubt && expect.stringMatching(doubt));
+  expect(describePowerCuts(services, events, () => ['wal']).doubt).toEqual(
+    doubt && expect.stringMatching(doubt),
+  );
 });
 
 test('a service that never syncs is named, also if another one has been tested', () => {
   const events = [cut('db1', { hasSynced: true }), cut('queue1', dropped)];
-  expect(describePowerCuts(services, events)).toEqual({
+  expect(describePowerCuts(services, events, () => ['wal'])).toEqual({
     doubt: null,
     warnings: [
-      expect.stringContaining('dropped 9 unsynced bytes'),
+      expect.stringContaining('dropped 9 unsynced bytes of wal, log;'),
       expect.stringMatching(/^queue has synced no file/),
     ],
   });
@@ -45,5 +49,19 @@ test('a service that never syncs is named, also if another one has been tested',
 
 test('files that only a rename has kept are named', () => {
   const events = [cut('db1', { hasSynced: true, renamedFiles: ['data.json'] })];
-  expect(describePowerCuts(services, events).warnings[1]).toContain('without a sync: data.json;');
+  expect(describePowerCuts(services, events, () => ['wal']).warnings[1]).toContain(
+    'without a sync: data.json;',
+  );
 });
+
+test.each(['mappedFiles', 'renamedFiles', 'outsideFiles'])(
+  '%s are a doubt unless the keys are only in other files',
+  (kind) => {
+    const events = [cut('db1', { hasSynced: true, [kind]: ['table'] })];
+    const doubtWith = (...files: string[]) =>
+      describePowerCuts(services, events, () => files).doubt;
+    expect(doubtWith('wal')).toBeNull();
+    expect(doubtWith('wal', 'table')).toMatch(/hold the workload's writes: table \(/);
+    expect(doubtWith()).toMatch(/^no file .* spared table \(/);
+  },
+);

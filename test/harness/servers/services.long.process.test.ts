@@ -5,7 +5,7 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSy
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { startCluster } from '../../../src/harness/testing/testing.ts';
 import { eventually, Lab } from '../../commands/lab.ts';
 import { ask, server } from '../proxy/test-server.ts';
@@ -289,3 +289,54 @@ test('the crash of a server and its next start are events', async () => {
     'node1 was started again',
   ]);
 });
+
+test('a node that does not start leaves the others up, and cleanup() reports its crash', async () => {
+  const script = 'if [ -e "$DSYS_NODE.broken" ]; then echo bad header; exit 3; fi; exec "$@"';
+  const guarded = JSON.stringify(['sh', '-c', script, 'sh', ...server]);
+  const config = writeConfig(
+    `services: { db: { count: 2, ports: [client], command: ${guarded} } }`,
+  );
+  await using cluster = await startCluster({ config, timeoutMs: 200_000 });
+  const mark = join(config, '../db1.broken');
+  writeFileSync(mark, '');
+  await cluster.kill('all');
+  await expect(cluster.start()).rejects.toThrow('bad header');
+  expect((await cluster.status()).nodes).toMatchObject([
+    { state: 'crashed' },
+    { pid: expect.any(Number) },
+  ]);
+  rmSync(mark);
+  const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
+  onTestFinished(() => warn.mockRestore());
+  await cluster.cleanup({ timeoutMs: 200_000 });
+  expect(warn).toHaveBeenCalledWith(
+    expect.stringMatching(/^db1 crashed: .*bad header/),
+    expect.anything(),
+  );
+});
+
+test.runIf(process.getuid?.() === 0)(
+  'a server that refuses root runs as nobody, and leaves no files',
+  async () => {
+    const config = writeConfig(`services:
+  db:
+    allowRoot: false
+    files: { etc/db.conf: text }
+    init: rm {dir}/etc/db.conf
+    command: node server.cjs {port}
+    url: http://{address}
+`);
+    const facts =
+      'JSON.stringify({ ids: [process.getuid(), ...process.getgroups()], env: process.env })';
+    const listen = `createServer((_, response) => response.end(${facts})).listen(process.argv[2], '127.0.0.1')`;
+    writeFileSync(join(config, '../server.cjs'), `require('http').${listen}`);
+    await using cluster = await startCluster({ config, timeoutMs: 200_000 });
+    await cluster.restart('db1');
+    const { ids, env } = Object(await (await fetch(cluster.url ?? '')).json());
+    expect(ids).toEqual([65_534, 65_534]);
+    expect(process.env).toHaveProperty('VITEST');
+    expect(env).not.toHaveProperty('VITEST');
+    await cluster.stop();
+    expect(existsSync(join(env.DSYS_DIR, '../..'))).toBe(false);
+  },
+);

@@ -144,7 +144,7 @@ const otherSteps: Readonly<Record<string, (model: Model) => Promise<void>>> = {
     const { number, inode } = await model.descriptor();
     const call = pick(model.random, ['fsync', 'fdatasync', 'sync_file_range']);
     await model.machine.call(call, number, 0, 0, 7);
-    keep(inode);
+    if (call !== 'sync_file_range') keep(inode);
   },
   async syncThroughAnotherDescriptor({ machine, links, random }) {
     const name = pick(random, names);

@@ -42,8 +42,8 @@ test.each([
 );
 
 test.each([
-  ['none', 'valid', /dropped \d+ unsynced bytes; these count as durable/],
-  ['no-sync', 'invalid', /dropped [1-9]\d* unsynced bytes/],
+  ['none', 'valid', /dropped \d+ unsynced bytes.*; these count as durable/],
+  ['no-sync', 'invalid', /dropped [1-9]\d* unsynced bytes of elements/],
   ['elsewhere', 'unknown', /dropped 0 unsynced bytes/],
 ])('with power cuts and the flaw %s, the run is %s', async (flaw, verdict, warning) => {
   const result = await run(flaw, 'power-cut');
@@ -61,6 +61,13 @@ test.each(['only-a-log', 'renames'])(
     });
   },
 );
+
+test('a sync of another file does not hide that the cuts spared the data', async () => {
+  expect(await run('renames-and-logs', 'power-cut')).toMatchObject({
+    verdict: 'unknown',
+    why: expect.stringContaining("the workload's writes: elements (renamed without a sync)"),
+  });
+});
 
 test('a server that does not start after a power cut is named', async () => {
   expect(await run('fragile', 'power-cut')).toMatchObject({

@@ -16,7 +16,7 @@ const { DSYS_INDEX, DSYS_PORT, DSYS_DIR, DSYS_NODE1_PORT, DSYS_SETTINGS_FLAW: fl
 const isElsewhere = flaw === 'elsewhere' || flaw === 'only-a-log';
 const path = isElsewhere ? `${DSYS_DIR}/../elements` : `${DSYS_DIR}/elements`;
 const file = openSync(path, flaw === 'fragile' ? 'ax' : 'a');
-const log = flaw === 'only-a-log' ? openSync(`${DSYS_DIR}/log`, 'a') : null;
+const log = flaw.includes('log') ? openSync(`${DSYS_DIR}/log`, 'a') : null;
 // Like most servers, this one syncs something while it starts.
 fdatasyncSync(log ?? file);
 
@@ -30,7 +30,8 @@ function store({ key, element, asks }) {
   }
   const line = `${key} ${element}\n`;
   if (log !== null) appendFileSync(log, line);
-  if (flaw === 'renames') {
+  if (flaw === 'renames-and-logs') fdatasyncSync(log);
+  if (flaw.startsWith('renames')) {
     writeFileSync(`${path}.new`, readFileSync(path) + line);
     renameSync(`${path}.new`, path);
     return null;

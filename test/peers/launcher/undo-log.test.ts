@@ -52,6 +52,7 @@ test('a cut says how many bytes each file has lost', async () => {
 
 test.each([
   ['fsync', 'f', 0, true],
+  ['sync_file_range', 'f', 0, false],
   ['syncfs', 'f', 0, true],
   ['fsync', '../outside', 0, false],
   ['close', 'f', O_DSYNC, true],
@@ -160,14 +161,48 @@ test('a new file does not get the log of a deleted one with the same inode', asy
   expect(logsOf(machine)).toEqual([]);
 });
 
-test('a mapping that can never be written does not keep the file, and one that can is named', async () => {
-  const { machine, path } = await withUnsyncedFile();
-  const map = async (name: string, flags: number) =>
-    machine.call('mmap', 0, 4096, 1, 1, await machine.open(name, flags), 0);
-  await map('f', O_RDONLY);
-  await map('mapped', O_RDWR | O_CREAT);
-  expect((await machine.cutPower()).mappedFiles).toEqual(['mapped']);
-  expect(readFileSync(path, 'utf8')).toBe('synced');
+const access = { read: 1, readAndWrite: 3 };
+const sharing = { plain: 1, withUnknownFlag: 0x200_003 };
+
+test.each([
+  ['of a read-only descriptor', O_RDONLY, access.read, sharing.plain, []],
+  ['for reading', O_RDWR, access.read, sharing.plain, []],
+  ['that fails', O_RDWR, access.readAndWrite, sharing.withUnknownFlag, []],
+  ['for writing', O_RDWR, access.readAndWrite, sharing.plain, ['f']],
+])(
+  'only a writable mapping keeps a file: one %s',
+  async (_, mode, protection, flags, mappedFiles) => {
+    const { machine } = await withUnsyncedFile();
+    await machine.attempt('mmap', 0, 4096, protection, flags, await machine.open('f', mode), 0);
+    const droppedBytes = mappedFiles.length > 0 ? 0 : 11;
+    expect(await machine.cutPower()).toMatchObject({ mappedFiles, droppedBytes });
+  },
+);
+
+test.each([
+  ['msync', 4, 'XXnced+unsynced'],
+  ['mprotect', access.readAndWrite, 'laterd+unsynced'],
+])('%s of a mapping for reading is noticed', async (call, flags, expected) => {
+  const { machine, file, write, afterCut } = await withUnsyncedFile();
+  const address = await machine.call('mmap', 0, 4096, access.read, sharing.plain, file, 0);
+  await machine.call(call, address, 4096, flags);
+  await write('later', 0);
+  expect(await afterCut()).toBe(expected);
+});
+
+test.each(['/dev/stderr', '/dev/fd/2', '/proc/self/fd/2'])(
+  'opening %s keeps nothing',
+  async (name) => {
+    const { machine } = await withUnsyncedFile();
+    await machine.attempt('openat', currentDirectory, `s:${name}`, O_RDWR | O_TRUNC);
+    expect(await machine.cutPower()).toMatchObject({ droppedBytes: 11, hasSynced: true });
+  },
+);
+
+test('a file that is written outside the directory is named', async () => {
+  const machine = new Machine(programs).start();
+  await machine.call('write', await machine.open('../outside', O_RDWR | O_CREAT), 's:text', 4);
+  expect((await machine.cutPower()).outsideFiles).toEqual([join(machine.root, 'outside')]);
 });
 
 test('a symbolic link does not lead a cut out of the directory', async () => {

@@ -26,6 +26,7 @@ import { withUpLock } from '../lock-files.ts';
 import { makeDirectory, makeMember, signingKeyIn, writeKeys } from '../membership/join.ts';
 import { metricsPorts, nodePorts } from '../ports/port-blocks.ts';
 import { writeBrokenProgram } from '../processes/known-bugs.ts';
+import { removeOpenDirectory } from '../processes/open-directory.ts';
 import { removeSharedMemory } from '../processes/shared-memory.ts';
 import { serverNodes } from '../services/layout.ts';
 import type { WaitLimit } from '../wait-until.ts';
@@ -66,6 +67,7 @@ export async function createCluster(plan: NewCluster): Promise<Cluster> {
 /** Deletes the cluster's files and shared memory. None of its processes may be running. */
 export function removeCluster(paths: ClusterPaths): void {
   removeSharedMemory(paths.root);
+  removeOpenDirectory(paths.root);
   rmSync(paths.root, { recursive: true, force: true, maxRetries: 3 });
 }
 

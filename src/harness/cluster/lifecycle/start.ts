@@ -65,11 +65,17 @@ async function startNode(
   return { name, record, tail: new Tail({ name, path }, offset), hasFullDisk };
 }
 
-/** True if a dsys node or an etcd server failed for a reason of its own, such as its disk. */
-export function isFailureOfOneNode(cause: unknown): boolean {
-  if (!(cause instanceof DsysError)) return false;
+/** Returns the started nodes that must end. If one failed for a reason of its own, the others stay up. */
+export function nodesToUndo(
+  { file }: Cluster,
+  started: readonly StartedNode[],
+  cause: unknown,
+): readonly StartedNode[] {
+  if (!(cause instanceof DsysError)) return started;
   const { code, details } = cause;
-  return code === 'storage-wiped' || (code === 'start-failed' && 'exit' in details);
+  if (code === 'storage-wiped' || (code === 'start-failed' && 'exit' in details)) return [];
+  const failed = file.servers && started.find(({ name }) => name === details.node);
+  return failed ? [failed] : started;
 }
 
 /** Undoes a start. The nodes that were still running then count as stopped, not as crashed. */
@@ -106,7 +112,7 @@ export async function bringUp(
     await manager.waitUntilBack(started, { timeoutMs });
   } catch (cause) {
     const failure = diagnosed(cluster, cause);
-    if (!isFailureOfOneNode(cause)) await killStarted(cluster, started);
+    await killStarted(cluster, nodesToUndo(cluster, started, cause));
     await stopIdleProxy(cluster);
     throw failure;
   }

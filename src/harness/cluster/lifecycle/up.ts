@@ -21,7 +21,7 @@ import { hasProxy, stopIdleProxy } from '../processes/proxy-process.ts';
 import { gatewayReport, startGateway } from '../processes/redis-gateway.ts';
 import type { WaitProgress } from '../wait-until.ts';
 import { createCluster, makeHome, removeCluster } from './create.ts';
-import { isFailureOfOneNode, killStarted, startNodes } from './start.ts';
+import { killStarted, nodesToUndo, startNodes } from './start.ts';
 import { nameAndConfig, planUp, type UpOptions, type UpPlan } from './up-plan.ts';
 
 export interface UpResult extends Reached {
@@ -133,8 +133,8 @@ async function startAndWait(attempt: Attempt): Promise<UpResult> {
     };
   } catch (cause) {
     const diagnosis = diagnosed(cluster, cause);
-    const keepsRunning = plan.create === null && !attempt.foreground && isFailureOfOneNode(cause);
-    if (!keepsRunning) await killStarted(cluster, started);
+    const keepsRunning = plan.create === null && !attempt.foreground;
+    await killStarted(cluster, keepsRunning ? nodesToUndo(cluster, started, cause) : started);
     await stopIdleProxy(cluster);
     if (plan.create === null) throw diagnosis;
     const failure = cluster.file.servers ? withKeptLogs(cluster, cause) : cause;

@@ -77,6 +77,8 @@ export interface Loss {
   readonly mappedFiles: readonly string[];
   /** The files that were kept without a sync, because they have replaced others. */
   readonly renamedFiles: readonly string[];
+  /** The files that were kept because they have a name outside the directory. */
+  readonly outsideFiles: readonly string[];
   /** False if the server has written no file of its directory since it started. */
   readonly hasWritten: boolean;
   /** False if it has synced none of them since it became ready. */

@@ -5,6 +5,7 @@
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { hasCode } from '../../../foundation/atomic-files.ts';
+import { isRoot, nobody, searchVariables } from '../../../foundation/nobody.ts';
 import { runProgram } from '../processes/child-process.ts';
 import { processCommand } from '../processes/processes.ts';
 
@@ -89,8 +90,9 @@ function socketsFromProc<Owner>(
 ): SocketListing<Owner> {
   const byInode = new Map<string, Owner>();
   let problem: string | null = null;
+  const byPid = inodesByPid([...owners.keys()]);
   for (const [pid, owner] of owners) {
-    const inodes = inodesOf(pid);
+    const inodes = byPid.get(pid);
     if (inodes === null) problem = `no permission to read /proc/${pid}/fd`;
     for (const inode of inodes ?? []) byInode.set(inode, owner);
   }
@@ -136,10 +138,34 @@ function pidFromProc(port: number): number | null {
 }
 
 /**
+ * Like `inodesOf`, for several processes. In a container, root usually may not inspect the processes of other
+ * users, so `ls` does that as `nobody` for the servers that run as that user.
+ */
+export function inodesByPid(
+  pids: readonly number[],
+): ReadonlyMap<number, readonly string[] | null> {
+  const found = new Map(pids.map((pid) => [pid, inodesOf(pid)]));
+  const hidden = isRoot() ? pids.filter((pid) => found.get(pid) === null) : [];
+  if (hidden.length === 0) return found;
+  // With a second directory, `ls` prints the name of each before its entries.
+  const args = ['-ln', '/proc/self/fd', ...hidden.map((pid) => `/proc/${pid}/fd`)];
+  const options = { ...nobody, cwd: '/', env: searchVariables(process.env), maxBuffer: 64 << 20 };
+  const { stdout } = spawnSync('ls', args, options);
+  const listings = String(stdout).split(/^\/proc\//m);
+  for (const pid of hidden) {
+    const listing = listings.find((each) => each.startsWith(`${pid}/`));
+    const inodes = listing?.includes(' -> ') && (listing.match(/(?<=socket:\[)\d+/g) ?? []);
+    // If it is not listed, it may have ended meanwhile.
+    found.set(pid, inodes || inodesOf(pid));
+  }
+  return found;
+}
+
+/**
  * Returns the inodes of the process's sockets, or null if it belongs to another user or has changed its
  * user.
  */
-export function inodesOf(pid: number): readonly string[] | null {
+function inodesOf(pid: number): readonly string[] | null {
   try {
     const links = readdirSync(`/proc/${pid}/fd`).map((fd) => readLink(`/proc/${pid}/fd/${fd}`));
     return links.flatMap((link) => /^socket:\[(\d+)\]$/.exec(link)?.[1] ?? []);
@@ -176,7 +202,8 @@ function listDirectory(path: string): string[] {
 function readLink(path: string): string {
   try {
     return readlinkSync(path);
-  } catch {
+  } catch (cause) {
+    if (hasCode(cause, 'EACCES')) throw cause;
     return '';
   }
 }

@@ -38,6 +38,8 @@ export interface LaunchOptions {
   readonly command: readonly string[];
   readonly cwd: string;
   readonly env: NodeJS.ProcessEnv;
+  /** Default: the user of this process. */
+  readonly user?: { readonly uid: number; readonly gid: number };
 }
 
 /** macOS removes these variables when it starts one of its own programs, such as /bin/sh. */
@@ -175,10 +177,13 @@ function withFile<Result>(path: string, use: (descriptor: number) => Result): Re
   }
 }
 
-function detach({ command, cwd, env }: LaunchOptions, stdio: StdioOptions): ChildProcess | null {
+function detach(
+  { command, cwd, env, user }: LaunchOptions,
+  stdio: StdioOptions,
+): ChildProcess | null {
   const [file = '', ...args] = command;
   try {
-    const child = spawn(file, args, { cwd, env, detached: true, stdio });
+    const child = spawn(file, args, { ...user, cwd, env, detached: true, stdio });
     // Ignore the error event: the caller notices the missing pid, or that the process has ended.
     child.on('error', () => undefined);
     child.unref();

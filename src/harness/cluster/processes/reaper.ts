@@ -8,6 +8,7 @@ import { clusterNames, clusterPaths, nodePaths } from '../../../foundation/home/
 import { pause } from '../wait-until.ts';
 import type { ReaperCommand } from './child-process.ts';
 import { killProcess } from './node-process.ts';
+import { removeOpenDirectory } from './open-directory.ts';
 import { nodeOfCommand, readPidRecord, runningPrograms, signalIfAlive } from './processes.ts';
 import { removeSharedMemory } from './shared-memory.ts';
 
@@ -55,6 +56,7 @@ async function killServers(root: string): Promise<void> {
   const records = nodes.map(({ name }) => readPidRecord(nodePaths(paths, name)));
   await Promise.all(records.filter((record) => record?.isGroup).map(killProcess));
   removeSharedMemory(root);
+  removeOpenDirectory(root);
 }
 
 function nodesIn(directory: string): readonly number[] {

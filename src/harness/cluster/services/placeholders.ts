@@ -24,7 +24,7 @@ export interface Site {
   readonly links: readonly number[];
 }
 
-type Facts = Pick<ServerFacts, 'services' | 'settings'>;
+type Facts = Pick<ServerFacts, 'services' | 'settings' | 'recipes'>;
 type Entries = readonly (readonly [name: string, value: string | number])[];
 
 export const host = '127.0.0.1';
@@ -59,14 +59,17 @@ export function placeholderValues(
   siteOf: (node: string) => Site,
   node?: string,
 ): Texts {
+  const own = facts.services.find((service) => nodesOfService(service).includes(node ?? ''));
+  const { settings } =
+    facts.recipes?.find(({ services }) => services.includes(own?.name ?? '')) ?? facts;
   const entries: Entries = [
     ...facts.services.flatMap((service) => [
       ...serviceEntries(service, siteOf),
-      ...(node !== undefined && nodesOfService(service).includes(node)
+      ...(node !== undefined && service === own
         ? [...ownEntries(service, node, siteOf), ...realPortEntries(facts, service, siteOf)]
         : []),
     ]),
-    ...within('settings', Object.entries(facts.settings)),
+    ...within('settings', Object.entries(settings)),
   ];
   return Object.fromEntries(entries.map(([name, value]) => [name, String(value)]));
 }

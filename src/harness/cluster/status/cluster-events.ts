@@ -210,10 +210,20 @@ function recordedRoles({ leaders, followers }: ClusterEvent['detail'], t: number
 }
 
 /** Says what a user's server has lost in a power cut. */
-function lossIn({ droppedBytes }: ClusterEvent['detail']): { readonly why?: string } {
-  return droppedBytes === undefined
-    ? {}
-    : { why: `a power cut, and lost ${droppedBytes} unsynced bytes` };
+function lossIn({ droppedBytes, droppedByFile }: ClusterEvent['detail']): {
+  readonly why?: string;
+} {
+  if (droppedBytes === undefined) return {};
+  const files = listFiles(Object.keys(Object(droppedByFile)));
+  return { why: `a power cut, and lost ${droppedBytes} unsynced bytes${files && ` of ${files}`}` };
+}
+
+const filesShownMax = 3;
+
+export function listFiles(files: readonly string[]): string {
+  const names = [...new Set(files)];
+  const more = names.length > filesShownMax ? ` and ${names.length - filesShownMax} more` : '';
+  return `${names.slice(0, filesShownMax).join(', ')}${more}`;
 }
 
 /** Excludes the Redis gateway, whose condition is taken only from its status. */

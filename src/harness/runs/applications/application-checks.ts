@@ -3,8 +3,9 @@
 
 import { monotonicMs } from '../../../foundation/real-time.ts';
 import { pause, type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
+import { Stalls } from '../stalls.ts';
 import { type OutageEvent, Outages } from './outages.ts';
-import { type Outcome, SuccessStreak } from './success-streak.ts';
+import { type Outcome, responseMsMax, SuccessWindow, windowMs } from './success-window.ts';
 
 export type ApplicationEvent = OutageEvent & { readonly node: string };
 
@@ -21,16 +22,15 @@ export interface CheckedApplication {
 export interface Recovery {
   /** Why it has not, or null. */
   readonly failure: string | null;
-  /** How many requests have succeeded in a row. */
-  readonly streak: number;
+  /** How many requests have succeeded in the window, if none has failed. */
+  readonly successes: number;
+  /** True if requests have failed, but only around stalls of dsys itself. */
+  readonly isStalled: boolean;
 }
 
 export const applicationRateDefault = 100;
-const responseMsMax = 2000;
 const tickMsMax = 10;
 const outageMsMin = 1000;
-/** How many requests must succeed in a row. A slow application needs only as many as fit into `ms`. */
-const streaks = { usual: 300, least: 20, ms: 10_000 };
 /**
  * Now and then, several requests are sent at once. A pool then has more than one connection, so that a fault
  * breaks idle ones too, and a later burst uses them. A burst must fit into `rateMs` at the highest rate, and
@@ -146,24 +146,29 @@ export class ApplicationChecks {
     isHopeless: (failure: string | null) => boolean,
   ): Promise<Recovery> {
     const beganMs = monotonicMs();
-    const streak = new SuccessStreak(this.#streakMin, beganMs + timeoutMs);
-    return new Promise((resolve) => {
+    const window = new SuccessWindow(beganMs + timeoutMs);
+    const watch = (stalls: Stalls, resolve: (recovery: Recovery) => void): void => {
       this.#listener = (outcome) => {
         const { sentAtMs, failure } = outcome;
-        const isOpen = sentAtMs < beganMs || streak.add(outcome) === 'open';
-        if (isOpen && !signal?.aborted && !isHopeless(failure)) return;
+        // The application's own timeouts also expire in a stall, and a long one takes its time to recover.
+        const isStalled =
+          stalls.hasStalledSince(sentAtMs - responseMsMax) || stalls.totalMs > timeoutMs / 2;
+        const state = sentAtMs < beganMs ? 'open' : window.add(outcome, isStalled);
+        if (state === 'open' && !signal?.aborted && !isHopeless(failure)) return;
         this.#listener = undefined;
-        resolve({ failure, streak: streak.length });
+        const successes = state === 'works' ? window.successes : 0;
+        resolve({ failure, successes, isStalled: state === 'stalled' });
       };
-    });
+    };
+    return Stalls.during((stalls) => new Promise((resolve) => watch(stalls, resolve)));
   }
 
   /**
-   * Sends requests until one fails, because a cache may answer the first ones. It gives up after half the
-   * time of a streak, since a longer cache could have answered a whole streak. Returns the failure, or null.
+   * Sends requests until one fails, because a cache may answer the first ones. It gives up after half a
+   * window, since a longer cache could have answered a whole one. Returns the failure, or null.
    */
   findFailure(): Promise<string | null> {
-    const timeoutMs = (this.#streakMin * this.#intervalMs) / 2;
+    const timeoutMs = windowMs / 2;
     return waitUntil({ ask: () => this.#send(), everyMs: this.#everyMs, timeoutMs });
   }
 
@@ -189,11 +194,6 @@ export class ApplicationChecks {
   get #burstSize(): number {
     const fitting = Math.min(bursts.rateMs / this.#everyMs, bursts.workMs / this.#usualMs);
     return Math.max(1, Math.min(bursts.size, Math.floor(fitting)));
-  }
-
-  get #streakMin(): number {
-    const fitting = Math.round(streaks.ms / this.#intervalMs);
-    return Math.min(streaks.usual, Math.max(streaks.least, fitting));
   }
 
   #answers(status: number): string {

@@ -12,16 +12,17 @@ import { DsysError } from '../../../foundation/errors.ts';
 import type { LiveEffect } from '../../../foundation/faults/kinds.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
 import type { FaultCounts } from '../../../verification/faults/inject-fault.ts';
-import { injectRandomFaults } from '../../../verification/faults/random-faults.ts';
+import { injectRandomFaults, leaderTarget } from '../../../verification/faults/random-faults.ts';
 import type { ProcessAction } from '../../../verification/system-under-test.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
-import { serviceOf } from '../../cluster/services/layout.ts';
+import { listens, nodesOfService, serviceOf } from '../../cluster/services/layout.ts';
 import { crashedNodes } from '../../cluster/status/probe.ts';
 import { pause, type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
 import { type LoadedAdapter, withAdapter } from '../../servers/adapters/adapter-thread.ts';
 import { hasAdapter } from '../../servers/adapters/roles.ts';
-import { applicationNodes, backendNodes } from '../../servers/application.ts';
+import { applicationNodes, backendNodes, usedNodes } from '../../servers/application.ts';
 import { endpointOf, serversOf } from '../../servers/endpoints.ts';
+import { withLogLine } from '../../servers/start-failure.ts';
 import { findDoubt } from '../doubts.ts';
 import { Failovers } from '../failovers.ts';
 import { ServerSystem } from '../server-system.ts';
@@ -29,6 +30,7 @@ import type { ServerPlan } from '../workloads/server-work.ts';
 import { describeCrash } from '../workloads/workload-system.ts';
 import { ApplicationChecks, type ApplicationEvent } from './application-checks.ts';
 import { phasesOf, sumOf, type Targets } from './fault-phases.ts';
+import { missedOneIn } from './success-window.ts';
 
 export type FaultPlan = Pick<
   ServerPlan,
@@ -62,6 +64,8 @@ export interface ApplicationResult extends Finding {
   readonly longestOutageMs: number;
   /** How many requests have succeeded in a row after the faults. */
   readonly finalSuccesses: number;
+  /** If the application works again: failures rarer than one in this many requests may have been missed. */
+  readonly missedOneIn: number | undefined;
   readonly warnings: readonly string[];
 }
 
@@ -104,7 +108,8 @@ class FaultRun {
   readonly #over = new AbortController();
   #watching: Promise<unknown> | undefined;
   #leaders: readonly string[] = [];
-  #finalSuccesses = 0;
+  /** For each application, the number of requests in its latest window. */
+  #finalSuccesses: number[] = [];
   #isDisturbed: boolean | undefined;
   #crash: Finding | null = null;
 
@@ -141,10 +146,15 @@ class FaultRun {
   async check(): Promise<ApplicationResult> {
     const finding = await this.#injectAndRecover().catch((cause): Finding => {
       if (!(cause instanceof DsysError)) throw cause;
-      return this.#findCrash() ?? unknown(cause.message.split('\n')[0] ?? '');
+      return (
+        this.#findCrash() ?? unknown(withLogLine(this.#cluster, cause.message.split('\n')[0] ?? ''))
+      );
     });
     await this.stopWatching();
-    const warnings = this.#system.warnings();
+    const warnings = [
+      ...this.#system.warnings(),
+      ...(finding === null ? this.#untestedServices() : []),
+    ];
     const doubt = finding === null ? await this.#findDoubt() : null;
     const sum = (outcome: 'ok' | 'fail') =>
       this.#checks.reduce((total, { outcomes }) => total + outcomes[outcome], 0);
@@ -154,9 +164,22 @@ class FaultRun {
       failovers: this.#failovers.count,
       outcomes: { ok: sum('ok'), fail: sum('fail') },
       longestOutageMs: Math.max(0, ...this.#checks.map((each) => each.longestOutageMs)),
-      finalSuccesses: this.#finalSuccesses,
+      finalSuccesses: this.#finalSuccesses.reduce((total, each) => total + each, 0),
+      missedOneIn: finding === null ? missedOneIn(Math.min(...this.#finalSuccesses)) : undefined,
       warnings,
     };
+  }
+
+  #untestedServices(): readonly string[] {
+    const names = serversOf(this.#cluster)
+      .services.filter(
+        (each) =>
+          !each.isApplication && listens(each) && !this.#system.wasHit(nodesOfService(each)),
+      )
+      .map(({ name }) => name);
+    return names.length === 0
+      ? []
+      : [`no fault hit these services, so they were not tested: ${names.join(', ')}`];
   }
 
   async stopWatching(): Promise<void> {
@@ -176,7 +199,9 @@ class FaultRun {
     for (const checks of this.#checks) {
       const isHopeless = (failure: string | null) =>
         checks.isRateLimit(failure) || (failure !== null && this.#findCrash() !== null);
-      assertWorks(checks, (await checks.waitForRecovery(this.#limit, isHopeless)).failure);
+      const { failure, isStalled } = await checks.waitForRecovery(this.#limit, isHopeless);
+      if (isStalled) throw new DsysError({ code: 'not-ready', message: stallText(checks) });
+      assertWorks(checks, failure);
     }
     for (const checks of this.#checks) checks.startCounting();
     this.#options.onEvent({ kind: 'begin' });
@@ -185,15 +210,32 @@ class FaultRun {
   async #inject(targets: Targets, timeMs: number, isOver: () => boolean): Promise<void> {
     const { signal } = this.#options;
     const endMs = monotonicMs() + timeMs;
-    const counts = await injectRandomFaults({
-      system: this.#system,
-      random: this.#random,
-      kinds: this.#plan.faults,
-      targets,
-      isOver: () =>
-        signal.aborted || this.#system.failure !== null || monotonicMs() >= endMs || isOver(),
+    const system = this.#system;
+    const isCutOff = () => signal.aborted || system.failure !== null || isOver();
+    const options = { system, random: this.#random, kinds: this.#plan.faults, targets };
+    const timed = await injectRandomFaults({
+      ...options,
+      isOver: () => isCutOff() || monotonicMs() >= endMs,
     });
-    this.#phases.push(counts);
+    const counts = [timed];
+    // The random faults may have missed a service that the application uses, so it gets them now.
+    for (const used of usedNodes(serversOf(this.#cluster))) {
+      const nodes = used.filter((node) => targets?.includes(node));
+      const kinds = options.kinds.filter(
+        (kind) => kind in timed.injected && !system.wasHit(nodes, kind),
+      );
+      if (nodes.length > 0)
+        counts.push(
+          await injectRandomFaults({
+            ...options,
+            kinds,
+            targets: nodes,
+            isOnce: true,
+            isOver: isCutOff,
+          }),
+        );
+    }
+    this.#phases.push(sumOf(counts));
     if (this.#system.failure !== null) throw this.#system.failure;
   }
 
@@ -202,7 +244,7 @@ class FaultRun {
     const { timeMs, targets } = this.#plan;
     const hasCrashed = throttled(() => this.#findCrash() !== null);
     await this.#startWatching();
-    const phases = phasesOf(targets, backendNodes(serversOf(this.#cluster)));
+    const phases = phasesOf(targets, [...backendNodes(serversOf(this.#cluster)), leaderTarget]);
     for (const nodes of phases) {
       await this.#inject(nodes, timeMs / phases.length, hasCrashed);
       const finding = await this.#recover(hasCrashed);
@@ -215,12 +257,17 @@ class FaultRun {
 
   async #recover(hasCrashed: () => boolean): Promise<Finding | null> {
     const missing = await this.#waitForServers();
-    if (missing !== '') return unknown(`the servers have not recovered: ${missing}`);
+    if (missing !== '')
+      return unknown(withLogLine(this.#cluster, `the servers have not recovered: ${missing}`));
     const late = `still fails requests ${this.#plan.settleMs / 1000} s after its servers have recovered`;
-    this.#finalSuccesses = 0;
+    this.#finalSuccesses = [];
     const judge = async (checks: ApplicationChecks): Promise<Finding | null> => {
-      const { failure, streak } = await checks.waitForRecovery(this.#limit, hasCrashed);
-      this.#finalSuccesses += streak;
+      const { failure, successes, isStalled } = await checks.waitForRecovery(
+        this.#limit,
+        hasCrashed,
+      );
+      this.#finalSuccesses.push(successes);
+      if (isStalled) return unknown(stallText(checks));
       if (checks.isRateLimit(failure)) return unknown(rateLimitText(checks));
       return failure === null
         ? null
@@ -322,6 +369,10 @@ function rateLimitText({ node, request }: ApplicationChecks): string {
   return `${node} limits the rate of ${request} (status 429); lift its limit, or use a lower --rate`;
 }
 
+function stallText({ node }: ApplicationChecks): string {
+  return `requests to ${node} failed, but dsys itself stalled at that time; use a less busy machine`;
+}
+
 function unknown(why: string): Finding {
   return { verdict: 'unknown', why };
 }
@@ -344,6 +395,8 @@ class ReportingSystem extends ServerSystem {
   /** The first action that has failed. It is not thrown, so that the faults until then are counted. */
   failure: DsysError | null = null;
   readonly #onEvent: FaultRunOptions['onEvent'];
+  /** The faults that have taken effect, with the nodes that they name. */
+  readonly #hits: { readonly kind: string; readonly nodes: readonly unknown[] }[] = [];
 
   constructor(
     cluster: Cluster,
@@ -354,9 +407,17 @@ class ReportingSystem extends ServerSystem {
     this.#onEvent = (event) => void (this.isSilent || onEvent(event));
   }
 
+  /** Has a fault of this kind, or of any, taken effect at one of these nodes? */
+  wasHit(nodes: readonly string[], kind?: string): boolean {
+    return this.#hits.some(
+      (hit) => hit.kind === (kind ?? hit.kind) && nodes.some((node) => hit.nodes.includes(node)),
+    );
+  }
+
   override async act(action: ProcessAction, node: string): Promise<void> {
     if (this.failure !== null) return;
     this.#onEvent({ kind: 'action', action, node });
+    this.#hits.push({ kind: action, nodes: node.split(',') });
     await super.act(action, node).catch((cause) => {
       if (!(cause instanceof DsysError)) throw cause;
       this.failure = cause;
@@ -366,9 +427,11 @@ class ReportingSystem extends ServerSystem {
   override async inject(effect: LiveEffect, forMs?: number | null): Promise<() => Promise<void>> {
     this.#onEvent({ kind: 'fault-start', effect });
     const end = await super.inject(effect, forMs);
-    return () => {
+    return async () => {
       this.#onEvent({ kind: 'fault-end', effect });
-      return end();
+      await end();
+      if (this.hasHit(effect))
+        this.#hits.push({ kind: effect.kind, nodes: Object.values(effect).flat(2) });
     };
   }
 }

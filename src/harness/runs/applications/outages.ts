@@ -1,6 +1,6 @@
 // Tells from the outcomes of requests when an application goes down, and when it works again.
 
-import type { Outcome } from './success-streak.ts';
+import type { Outcome } from './success-window.ts';
 
 export type OutageEvent =
   | { readonly kind: 'down'; readonly reason: string }

@@ -15,6 +15,7 @@ import type { Recorded } from '../../../verification/workloads/recorder.ts';
 import { readPidRecord } from '../../cluster/processes/processes.ts';
 import { pause, waitUntil } from '../../cluster/wait-until.ts';
 import { adaptedNodes } from '../../servers/adapters/connection.ts';
+import { Stalls } from '../stalls.ts';
 import type { NodeClient, ServerClients } from './server-clients.ts';
 import type { ServerWork } from './server-work.ts';
 
@@ -30,6 +31,8 @@ export interface FinalReads {
   /** When the round began in which all nodes agreed, on the monotonic clock. Null if they never agreed. */
   readonly agreedAtMs: number | null;
   readonly doubt: string | null;
+  /** Why writes that the reads lack are not a violation. */
+  readonly distrust?: string;
   readonly warnings: readonly string[];
 }
 
@@ -108,15 +111,25 @@ export class FullReads {
   async finish(leader: string, down: readonly string[], isFormed: boolean): Promise<FinalReads> {
     const isWhole = down.length === 0 && isFormed;
     if (this.#hasSideEffects) return this.#readOnce(leader, isWhole);
-    const { plan, signal, adapter } = this.#work;
     const nodes = [...new Set([...this.#clients.nodes, leader])].filter(
       (node) => !down.includes(node),
     );
-    const endMs = monotonicMs() + (isWhole ? plan.settleMs : 0);
+    return Stalls.during((stalls) => this.#readUntilEqual(nodes, isWhole, stalls));
+  }
+
+  async #readUntilEqual(
+    nodes: readonly string[],
+    isWhole: boolean,
+    stalls: Stalls,
+  ): Promise<FinalReads> {
+    const { plan, signal, adapter } = this.#work;
+    const startMs = monotonicMs();
     let reads: readonly FullRead[] = [];
     for (let pauseMs = retryMs; ; pauseMs = Math.min(1.5 * pauseMs, roundPauseMsMax)) {
       const previous = reads;
       const beganMs = monotonicMs();
+      // The nodes cannot catch up while the machine stalls, so that time is added.
+      const endMs = startMs + (isWhole ? plan.settleMs + stalls.totalMs : 0);
       reads = await Promise.all(nodes.map((node) => this.#readAgain(node)));
       this.#forget(previous.filter((read, at) => isSuperseded(read, reads[at])));
       const silent = this.#findSilent(reads);
@@ -129,7 +142,7 @@ export class FullReads {
           ...describeRefusals(reads, silent),
         };
       }
-      await pause(Math.max(0, Math.min(pauseMs, endMs - monotonicMs())));
+      await pause(Math.max(retryMs, Math.min(pauseMs, endMs - monotonicMs())));
     }
   }
 
@@ -140,7 +153,8 @@ export class FullReads {
   async #probeSideEffects(leader: string): Promise<boolean> {
     const { workload, recorder, signal } = this.#work;
     const { nodes } = this.#clients;
-    for (const node of nodes.includes(leader) ? [leader] : nodes) {
+    const candidates = nodes.includes(leader) ? [leader] : nodes;
+    for (const node of [...candidates, ...candidates]) {
       const reader = this.#clients.readerAt(node);
       const [add] = await reader.record((client) => workload.step(client, this.steps++));
       if (add === undefined || !isAcknowledged(add)) continue;
@@ -151,7 +165,13 @@ export class FullReads {
         return (isList(output) && output.includes(add.input)) || null;
       };
       const appears = () => waitUntil({ ask, everyMs: retryMs, timeoutMs: probeMsMax, signal });
-      if (!(await appears()) || (await appears())) return false;
+      const hasAppeared = await appears();
+      if (!hasAppeared && reads.some(({ error }) => error !== null)) {
+        // A read that failed may have consumed the element, so this tries once more with another.
+        recorder.doubt(add);
+        continue;
+      }
+      if (!hasAppeared || (await appears())) return false;
       this.#forget(reads);
       // The first read has consumed the element. Mark its add as having an unknown outcome, because the queue
       // may or may not deliver the element again.
@@ -165,18 +185,27 @@ export class FullReads {
   async #readOnce(leader: string, isWhole: boolean): Promise<FinalReads> {
     const { plan, signal, workload } = this.#work;
     const reader = this.#clients.readerAt(leader);
-    let error: string | null = null;
+    const reads: FullRead[] = [];
     const ask = async () => {
-      error = errorIn(await reader.record((client) => workload.readAll(client, this.steps)));
+      const operations = await reader.record((client) => workload.readAll(client, this.steps));
+      const error = errorIn(operations);
+      reads.push({ node: leader, operations, error });
       await reader.disconnect();
       return error === null || null;
     };
     if (isWhole) await waitUntil({ ask, everyMs: retryMs, timeoutMs: plan.settleMs, signal });
-    return {
+    const error = reads.at(-1)?.error ?? null;
+    const finals = {
       agreedAtMs: null,
       doubt: error && noFinalRead(leader, error),
       warnings: [queueWarning],
     };
+    const abandoned = reads.find((read) => read.error !== null);
+    if (abandoned === undefined || error !== null || this.#agree(reads)) return finals;
+    const distrust =
+      `a read that removes elements failed (${abandoned.error}), and may have taken the missing ones; ` +
+      'if it needs more time, raise timeoutMs in the adapter, or lower --rate';
+    return { ...finals, distrust };
   }
 
   /** Reads over a new connection, because a fault may have broken the old one. */

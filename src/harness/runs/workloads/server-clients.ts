@@ -41,8 +41,8 @@ export interface NodeClient {
 const fullReadMsMax = 10_000;
 const errorsKeptMax = 1000;
 const errorsShown = 5;
-/** Matches the numbers to mask in error messages. Status codes are kept, because they distinguish errors. */
-const numbers = /(?<!(?:status|code):? )\b\d[\d.:]*\b/gi;
+/** Matches the numbers to mask in error messages. Status codes and refused addresses distinguish errors. */
+const numbers = /(?<!(?:status|code):? |ECONNREFUSED [\d.:]*)\b\d[\d.:]*\b/gi;
 
 export class ServerClients {
   readonly all: readonly NodeClient[];

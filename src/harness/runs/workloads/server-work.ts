@@ -17,6 +17,8 @@ export interface ServerWork {
   readonly cluster: Cluster;
   readonly adapter: LoadedAdapter;
   readonly workload: ReadableWorkload;
+  /** The name of the run, with which all keys of the workload begin. */
+  readonly runName: string;
   readonly plan: ServerPlan;
   readonly recorder: Recorder;
   readonly signal: AbortSignal;

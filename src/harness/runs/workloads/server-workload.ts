@@ -24,7 +24,9 @@ import type { LoadedAdapter } from '../../servers/adapters/adapter-thread.ts';
 import { waitUntilFormed } from '../../servers/adapters/roles.ts';
 import { serversOf } from '../../servers/endpoints.ts';
 import { describePowerCuts } from '../../servers/launcher/cut-evidence.ts';
+import { searchFiles } from '../../servers/launcher/power-cuts.ts';
 import { recordRoles } from '../../servers/server-events.ts';
+import { withLogLine } from '../../servers/start-failure.ts';
 import { findDoubt } from '../doubts.ts';
 import { Failovers } from '../failovers.ts';
 import { FullReads } from './full-reads.ts';
@@ -84,6 +86,7 @@ class ServerWorkload {
   #faults: FaultCounts = { injected: {}, effective: {} };
   #period: Period = { from: 0, until: 0 };
   #convergedMs: number | null = null;
+  #distrust: string | undefined;
   readonly #problems: (string | null)[] = [];
   readonly #warnings: string[] = [];
   readonly #earlierEvents: number;
@@ -170,13 +173,16 @@ class ServerWorkload {
     progress.begin('waiting until the cluster has recovered');
     const limit = { timeoutMs: plan.settleMs, signal };
     const missing = isWhole() ? await waitUntilFormed(cluster, adapter, limit) : null;
-    this.#problems.push(missing && `the cluster has not recovered after its faults: ${missing}`);
+    this.#problems.push(
+      missing && withLogLine(cluster, `the cluster has not recovered after its faults: ${missing}`),
+    );
     if (isWhole() && missing === null) this.#problems.push(await this.#writeAgain());
     progress.begin(`waiting up to ${plan.settleMs / 1000} s until all nodes have every write`);
     await recordRoles(cluster);
     const leader = await this.#system.leaderOrFirst();
     const finals = await this.#reads.finish(leader, this.#system.downNodes(), missing === null);
-    this.#problems.push(finals.doubt);
+    this.#problems.push(finals.doubt && withLogLine(cluster, finals.doubt));
+    this.#distrust = finals.distrust;
     this.#warnings.push(...finals.warnings);
     this.#convergedMs = finals.agreedAtMs && Math.round(finals.agreedAtMs - endedMs);
     if (!signal.aborted && isWhole() && this.#system.bypass === null) await this.#lookForBypass();
@@ -232,7 +238,8 @@ class ServerWorkload {
     if (await waitUntil({ ask, everyMs: retryMs, timeoutMs: plan.settleMs, signal })) return null;
     const [[node, error] = []] = errors;
     const who = errors.size === clients.length ? 'no node accepts' : `${node} accepts no`;
-    return `${who} writes after the workload and its faults have ended: ${error}`;
+    const problem = `${who} writes after the workload and its faults have ended: ${error}`;
+    return withLogLine(this.#work.cluster, problem, node);
   }
 
   async #result(): Promise<ServerRun> {
@@ -240,7 +247,9 @@ class ServerWorkload {
     const { errors, nodes, all } = this.#clients;
     const [crashed] = crashedNodes(cluster);
     const events = readEvents(cluster.paths).slice(this.#earlierEvents);
-    const cuts = describePowerCuts(serversOf(cluster).services, events);
+    const cuts = describePowerCuts(serversOf(cluster).services, events, (node) =>
+      searchFiles(cluster, node, this.#work.runName),
+    );
     const problems = [
       adapter.thread.bug && `${adapter.thread.name} has a bug: ${adapter.thread.bug}`,
       signal.aborted && 'the workload was interrupted',
@@ -255,12 +264,14 @@ class ServerWorkload {
       failovers: this.#failovers,
       workload: {
         operations: recorder.operations,
+        period: this.#period,
+        lastCutAt: this.#system.lastCutAt,
         mostFrequentError: errors[0]?.message,
         powerCutDoubt: cuts.doubt,
       },
     });
     const idle = nodes.slice(all.length);
-    const { distrust, warning } = this.#judgeAdapter();
+    const { distrust = this.#distrust, warning } = this.#judgeAdapter();
     return {
       faults: this.#faults,
       failovers: this.#failovers.count,

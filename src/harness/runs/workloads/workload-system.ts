@@ -7,16 +7,19 @@ import type { Downtime } from '../../../verification/workloads/acknowledgments.t
 import { namesError } from '../../cluster/processes/server-exit.ts';
 import { crashedNodes } from '../../cluster/status/probe.ts';
 import type { CrashReport } from '../../cluster/status/report.ts';
+import { withLogLine } from '../../servers/start-failure.ts';
 import { ServerSystem } from '../server-system.ts';
 import type { ServerWork } from './server-work.ts';
 
 const startMsMin = 30_000;
 
-/** Describes a crash in one line, with the error from the log if there is one. */
+/** Describes a crash in one line, with the error from the log, or else its last line. */
 export function describeCrash({ message, lastLines }: CrashReport): string {
   // Node.js prints the place of an unhandled `error` event below the error itself.
   const error = lastLines.findLast((line) => namesError(line) && !line.startsWith('Emitted '));
-  return error === undefined ? message : `${message}: ${error.trim()}`;
+  if (error !== undefined) return `${message}: ${error.trim()}`;
+  const last = lastLines.at(-1)?.trim();
+  return last ? `${message}; its log ends with: ${last}` : message;
 }
 
 export class WorkloadSystem extends ServerSystem {
@@ -26,6 +29,7 @@ export class WorkloadSystem extends ServerSystem {
   readonly downtimes: Downtime[] = [];
   /** How many power cuts were carried out. One that was refused has not taken effect. */
   powerCuts = 0;
+  lastCutAt: number | null = null;
   readonly #work: ServerWork;
   readonly #stop = new AbortController();
   readonly #killedAt = new Map<string, number>();
@@ -60,7 +64,10 @@ export class WorkloadSystem extends ServerSystem {
       await super.act(action, target);
       if (action !== 'kill' && action !== 'power-cut') return;
       this.#lastKill = action;
-      if (action === 'power-cut') this.powerCuts += 1;
+      if (action === 'power-cut') {
+        this.powerCuts += 1;
+        this.lastCutAt = recorder.now();
+      }
       for (const node of nodes) this.#killedAt.set(node, recorder.now());
     } catch (cause) {
       if (!(cause instanceof DsysError)) throw cause;
@@ -73,7 +80,9 @@ export class WorkloadSystem extends ServerSystem {
 
   #describe(action: ProcessAction, node: string, { message }: DsysError): string {
     const crash = crashedNodes(this.cluster).find(({ name }) => name === node)?.crash;
-    const reason = crash ? describeCrash(crash) : message.split('\n')[0];
+    const reason = crash
+      ? describeCrash(crash)
+      : withLogLine(this.cluster, message.split('\n')[0] ?? '');
     if (action === 'start') return `${node} did not start again after ${this.#lastKill}: ${reason}`;
     if (action === 'restart') return `${node} did not start again after restart: ${reason}`;
     if (crash) return `${node} has crashed: ${reason}`;

@@ -114,7 +114,7 @@ export async function runWorkload(
     cluster.file.servers && recordLogs(cluster, run, over.signal),
   ]);
   try {
-    const work = { cluster, workload, plan, recorder, ...options };
+    const work = { cluster, workload, runName: run.name, plan, recorder, ...options };
     options.progress.begin(`${plan.workload}: ${plan.clients} clients`);
     const played: Played = hasAdapter(cluster)
       ? {

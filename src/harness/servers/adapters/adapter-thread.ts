@@ -27,12 +27,14 @@ class AdapterThread {
   /** The first error of the adapter itself; null: none so far. */
   bug: string | null = null;
   readonly name: string;
+  readonly path: string;
   readonly #worker: Worker;
   readonly #waiting = new Map<number, (outcome: AdapterOutcome) => void>();
   #lastId = 0;
   #end: AdapterError | null = null;
 
   constructor(workerData: AdapterSource) {
+    this.path = workerData.path;
     this.name = basename(workerData.path);
     this.#worker = new Worker(join(packageRoot(), program), { workerData, execArgv: [] });
     this.#worker.on('message', (response: AdapterResponse) => this.#onResponse(response));
@@ -88,6 +90,8 @@ class AdapterThread {
 
 export interface LoadedAdapter extends AdapterDescription {
   readonly thread: AdapterThread;
+  /** For the adapter of a combined recipe: the services of that recipe. It is told of no others. */
+  readonly scope?: readonly string[] | undefined;
 }
 
 interface Shared {
@@ -101,10 +105,13 @@ const shared = new Map<string, Shared>();
 
 /** Rejects with `config-invalid` if the adapter cannot be loaded. */
 export async function withAdapter<Result>(
-  { adapter, settings, services }: ServerFacts,
+  servers: ServerFacts,
   work: (adapter: LoadedAdapter) => Promise<Result> | Result,
 ): Promise<Result> {
+  const { adapter, services, recipes } = servers;
   assert(adapter !== undefined, 'the servers have an adapter');
+  const recipe = recipes?.find((each) => each.adapter.path === adapter.path);
+  const { settings } = recipe ?? servers;
   const key = JSON.stringify([adapter.path, settings]);
   const entry = shared.get(key) ?? startThread({ ...adapter, settings });
   shared.set(key, entry);
@@ -122,7 +129,13 @@ export async function withAdapter<Result>(
     const unknown = named.find((name) => !services.some((each) => each.name === name));
     if (unknown !== undefined)
       throw invalidAdapter(adapter.path, { message: `there is no service ${unknown}` });
-    return await work({ ...description, thread: entry.thread });
+    const scope = recipe?.services;
+    return await work({
+      ...description,
+      services: description.services ?? scope ?? null,
+      scope,
+      thread: entry.thread,
+    });
   } finally {
     entry.users -= 1;
     if (entry.users === 0 && entry.thread.bug !== null) end();

@@ -52,7 +52,10 @@ export interface ClientAdapter<Client> {
   readonly failoverMs?: number;
   /** After this time, an operation has an unknown outcome. Default 1,000. */
   readonly timeoutMs?: number;
-  /** True only if the operation certainly had no effect. Any other error is an unknown outcome. */
+  /**
+   * True only if the operation certainly had no effect. Any other error is an unknown outcome, except a
+   * connection that is refused before the operation has sent anything.
+   */
   hadNoEffect?(error: Error & { readonly code?: unknown }): boolean;
   readonly workloads?: AdapterWorkloads<Client>;
 }

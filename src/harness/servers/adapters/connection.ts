@@ -64,7 +64,9 @@ export class AdapterConnection {
    */
   constructor(adapter: LoadedAdapter, cluster: Cluster, node: string, { isDirect = false } = {}) {
     this.node = node;
-    this.endpoints = cluster.nodes.map((each) => endpointOf(cluster, each));
+    this.endpoints = cluster.nodes
+      .map((each) => endpointOf(cluster, each))
+      .filter(({ service }) => adapter.scope?.includes(service) ?? true);
     this.#adapter = adapter;
     this.#endpoint = endpointOf(cluster, node, { isDirect });
     this.#destinations = destinationsOf(cluster);
@@ -83,7 +85,7 @@ export class AdapterConnection {
     );
     if ('value' in outcome) return outcome.value as Result;
     if (!outcome.error.hadNoEffect) void this.close(false);
-    throw failure(outcome.error, name.endsWith('.read'));
+    throw failure(outcome.error, name.endsWith('.read') || outcome.error.isRefused === true);
   }
 
   /** Closes the client. Never rejects. */

@@ -42,6 +42,8 @@ export interface AdapterDescription {
 export interface AdapterError {
   readonly message: string;
   readonly hadNoEffect: boolean;
+  /** True if a connection was refused before the operation had sent anything. */
+  readonly isRefused?: boolean;
   /** True if the error is a bug in the adapter, not a response of the server. */
   readonly isBug: boolean;
   readonly hint?: string;

@@ -95,7 +95,20 @@ export async function waitUntilFormed(
   return missing;
 }
 
-export async function missingIn(cluster: Cluster, adapter: LoadedAdapter): Promise<string | null> {
+/** Like `missingIn`, for the cluster's adapter and those of all its recipes. */
+export async function missingInAny(cluster: Cluster): Promise<string | null> {
+  const servers = serversOf(cluster);
+  const others = servers.recipes?.filter(({ adapter }) => adapter.path !== servers.adapter?.path);
+  for (const { adapter } of [servers, ...(others ?? [])]) {
+    const missing =
+      adapter &&
+      (await withAdapter({ ...servers, adapter }, (loaded) => missingIn(cluster, loaded)));
+    if (missing) return missing;
+  }
+  return null;
+}
+
+async function missingIn(cluster: Cluster, adapter: LoadedAdapter): Promise<string | null> {
   if (adapter.functions.includes('isReady')) {
     const { no, problem } = await askEach(cluster, adapter, 'isReady');
     if (problem !== null || no.length > 0) return problem ?? `isReady is false at ${no.join(', ')}`;
@@ -103,7 +116,9 @@ export async function missingIn(cluster: Cluster, adapter: LoadedAdapter): Promi
   if (!adapter.functions.includes('isLeader')) return null;
   const { leaders, problem } = await rolesOf(cluster, adapter);
   if (problem !== null) return problem;
-  if (leaders.length === adapter.leaders) return lagOfLeaderAddress(cluster, leaders);
+  const isMain = adapter.thread.path === serversOf(cluster).adapter?.path;
+  if (leaders.length === adapter.leaders)
+    return isMain ? lagOfLeaderAddress(cluster, leaders) : null;
   const found = leaders.length === 0 ? 'none' : leaders.join(', ');
   return `expected ${adapter.leaders} ${adapter.leaders === 1 ? 'leader' : 'leaders'}, found ${found}`;
 }

@@ -12,6 +12,7 @@ import type { AdapterModule, ClientAdapter } from './adapter.ts';
 import { ContractError, checkedResult, describeAdapter } from './contract.ts';
 import { Destinations } from './destinations.ts';
 import type { AdapterError, AdapterRequest, AdapterResponse, AdapterSource } from './messages.ts';
+import { Attempt } from './refusals.ts';
 
 type Functions = Readonly<Record<string, (...args: unknown[]) => unknown>>;
 
@@ -32,14 +33,20 @@ destinations.enforce((destination) => {
   return error;
 });
 
+Attempt.followWrites();
+
 // Redirect the adapter's stdout to stderr, because stdout is reserved for the command's result.
 process.stdout.write = process.stderr.write.bind(process.stderr);
 
 parentPort?.on('message', ({ id, ...request }: AdapterRequest & { readonly id: number }) => {
-  serve(request).then(
-    (value) => respond({ id, value }),
-    (cause) => respond({ id, error: errorOf(cause) }),
-  );
+  const attempt = new Attempt();
+  attempt
+    .run(() => serve(request))
+    .then(
+      (value) => respond({ id, value }),
+      (cause) =>
+        respond({ id, error: { ...errorOf(cause), isRefused: attempt.wasRefused(cause) } }),
+    );
 });
 process.on('uncaughtException', (cause) => {
   const message = `uncaught ${textOf(cause)}${placeOf(cause)}`;

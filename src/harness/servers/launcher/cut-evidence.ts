@@ -1,10 +1,12 @@
 // Says what the power cuts of a run have tested. A server that never syncs must lose writes when all its
 // nodes lose power. If it loses none, its data is out of the reach of a cut, and the run proves nothing.
+// The same holds if the keys of the workload are in a file that the cuts have spared.
 
 import type { Service } from '../../../foundation/wire/server-facts.ts';
 import type { ClusterEvent } from '../../cluster/events.ts';
 import type { Loss } from '../../cluster/nodes/node-manager.ts';
 import { nodesOfService } from '../../cluster/services/layout.ts';
+import { listFiles } from '../../cluster/status/cluster-events.ts';
 
 interface NodeLoss extends Loss {
   readonly node: string;
@@ -16,12 +18,13 @@ interface CutEvidence {
   readonly doubt: string | null;
 }
 
-const filesShownMax = 3;
 const outOfReach = 'a cut spares files outside {dir}, mapped files, and files that replace others';
 
+/** `filesWithKeys` lists the files of a node in which the keys of the workload occur. */
 export function describePowerCuts(
   services: readonly Service[],
   events: readonly Pick<ClusterEvent, 'node' | 'detail'>[],
+  filesWithKeys: (node: string) => readonly string[],
 ): CutEvidence {
   const losses = events.flatMap(({ node, detail }) =>
     'droppedBytes' in detail ? [{ ...detail, node } as NodeLoss] : [],
@@ -35,10 +38,33 @@ export function describePowerCuts(
     ({ name }) => `${name} has synced no file in its {dir}, and ${outOfReach}`,
   );
   const warnings = [describeLosses(losses), ...describeRenames(losses)];
+  const spared = findSparedData(losses, filesWithKeys);
   if (untested.length < writers.length)
-    return { warnings: [...warnings, ...unsynced], doubt: null };
+    return { warnings: [...warnings, ...unsynced], doubt: spared };
   const unwritten = 'no server wrote to its {dir} before a power cut, and other files lose nothing';
-  return { warnings, doubt: unsynced[0] ?? unwritten };
+  return { warnings, doubt: [unsynced[0] ?? unwritten, spared ?? []].flat().join('; ') };
+}
+
+/** Most servers map or replace some files, such as a lock table, so only those with their data count. */
+function findSparedData(
+  losses: readonly NodeLoss[],
+  filesWithKeys: (node: string) => readonly string[],
+): string | null {
+  const spared = losses.flatMap(({ node, mappedFiles, renamedFiles, outsideFiles }) => [
+    ...mappedFiles.map((file) => ({ node, file, why: 'mapped for writing' })),
+    ...renamedFiles.map((file) => ({ node, file, why: 'renamed without a sync' })),
+    ...outsideFiles.map((file) => ({ node, file, why: 'outside {dir}' })),
+  ]);
+  if (spared.length === 0) return null;
+  const nodes = new Set(losses.map(({ node }) => node));
+  const found = new Map([...nodes].map((node) => [node, filesWithKeys(node)]));
+  const list = (files: typeof spared) =>
+    listFiles(files.map(({ file, why }) => `${file} (${why})`));
+  const withKeys = spared.filter(({ node, file }) => found.get(node)?.includes(file));
+  if (withKeys.length > 0)
+    return `the power cuts spared files that hold the workload's writes: ${list(withKeys)}`;
+  if ([...found.values()].some((files) => files.length > 0)) return null;
+  return `no file in {dir} shows the workload's keys, and the power cuts spared ${list(spared)}`;
 }
 
 /** Without a sync, only a node that was never cut can have brought the dropped bytes back. */
@@ -51,9 +77,14 @@ function isTested(service: Service, losses: readonly NodeLoss[]): boolean {
 function describeLosses(losses: readonly Loss[]): string {
   const bytes = losses.reduce((sum, { droppedBytes }) => sum + droppedBytes, 0);
   const mapped = losses.flatMap(({ mappedFiles }) => mappedFiles);
-  const examples = mapped.length > 0 ? ` (${listOf(mapped)})` : '';
+  const examples = mapped.length > 0 ? ` (${listFiles(mapped)})` : '';
+  const files = losses
+    .flatMap(({ droppedByFile }) => Object.entries(droppedByFile))
+    .sort(([, a], [, b]) => b - a)
+    .map(([file]) => file);
+  const source = files.length > 0 ? ` of ${listFiles(files)}` : '';
   return (
-    `power cuts dropped ${bytes} unsynced bytes; these count as durable without a sync: creating, ` +
+    `power cuts dropped ${bytes} unsynced bytes${source}; these count as durable without a sync: creating, ` +
     'renaming, truncating and deleting files, files outside {dir}, and files that are mapped for ' +
     `writing${examples}`
   );
@@ -63,11 +94,5 @@ function describeRenames(losses: readonly Loss[]): readonly string[] {
   const files = losses.flatMap(({ renamedFiles }) => renamedFiles);
   if (files.length === 0) return [];
   const risk = 'dsys has kept them, but a real power cut can bring the old files back';
-  return [`these files replaced others without a sync: ${listOf(files)}; ${risk}`];
-}
-
-function listOf(files: readonly string[]): string {
-  const names = [...new Set(files)];
-  const more = names.length > filesShownMax ? ` and ${names.length - filesShownMax} more` : '';
-  return `${names.slice(0, filesShownMax).join(', ')}${more}`;
+  return [`these files replaced others without a sync: ${listFiles(files)}; ${risk}`];
 }

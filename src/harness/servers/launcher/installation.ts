@@ -54,7 +54,8 @@ function explainFailure(output: string): DsysError {
   if (call === 'seccomp' && Number(errno) === constants.errno.EBUSY)
     return refusal(
       'need a seccomp listener, but the program that has started dsys already has one',
-      'run dsys outside of that container or sandbox',
+      'run dsys outside of that container or sandbox; ' +
+        'on WSL 2, remove networkingMode=mirrored from .wslconfig, and restart WSL',
     );
   return refusal(
     `need ${call}, which this system refuses: ${reason}`,

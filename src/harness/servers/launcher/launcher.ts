@@ -6,20 +6,20 @@
 //
 // docs/internals/decisions/023-one-launcher.md has the reasons.
 
-import { existsSync, renameSync } from 'node:fs';
+import { chmodSync, existsSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Cluster } from '../../cluster/cluster.ts';
 import type { LaunchOptions } from '../../cluster/processes/child-process.ts';
+import { openDirectoryOf } from '../../cluster/processes/open-directory.ts';
 import { launcherName } from '../../cluster/processes/processes.ts';
 import { namedPorts, redirectedRoutes } from '../../cluster/processes/proxy-process.ts';
 import { serversOf } from '../endpoints.ts';
 import { buildLauncher } from './installation.ts';
-import { undoPlaceOf } from './power-cuts.ts';
-import { startUndoLogs } from './undo-log.ts';
+import { followWrites } from './power-cuts.ts';
 
 /** The cluster has its own copy, so that any later command can start a node without a compiler. */
 function launcherOf({ paths }: Cluster): string {
-  return join(paths.root, launcherName);
+  return join(openDirectoryOf(paths.root) ?? paths.root, launcherName);
 }
 
 /** Prepares the launcher if a node needs it. Rejects with `unsupported` if it cannot work here. */
@@ -29,6 +29,7 @@ export async function installLauncher(cluster: Cluster): Promise<void> {
   const path = launcherOf(cluster);
   if (!(redirects || hasPowerCuts) || existsSync(path)) return;
   await buildLauncher(`${path}.new`, { redirects });
+  chmodSync(`${path}.new`, 0o755);
   renameSync(`${path}.new`, path);
 }
 
@@ -40,7 +41,7 @@ export function underLauncher(
 ): LaunchOptions {
   const options = [
     ...redirectionsOf(cluster, node).flatMap(({ from, to }) => ['-r', `${from}:${to}`]),
-    ...(serversOf(cluster).hasPowerCuts ? startUndoLogs(undoPlaceOf(cluster, node)) : []),
+    ...(serversOf(cluster).hasPowerCuts ? followWrites(cluster, node) : []),
   ];
   if (options.length === 0) return launch;
   return { ...launch, command: [launcherOf(cluster), ...options, '--', ...launch.command] };

@@ -1,30 +1,73 @@
 // Cuts the power of a user's servers: kills them, and then drops what they have not synced. If the launcher
 // may have missed a sync, nothing is dropped and the cut fails, because a correct server could look broken.
 
-import { existsSync } from 'node:fs';
+import { execFileSync } from 'node:child_process';
+import { existsSync, lchownSync } from 'node:fs';
 import { join } from 'node:path';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
-import { nodePaths } from '../../../foundation/home/home.ts';
+import { nobody, searchVariables } from '../../../foundation/nobody.ts';
+import { packageRoot } from '../../../foundation/package.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { withStartLock } from '../../cluster/lock-files.ts';
 import type { Loss, PowerCuts } from '../../cluster/nodes/node-manager.ts';
 import { killNode } from '../../cluster/processes/node-process.ts';
+import { removeHandedOver } from '../../cluster/processes/open-directory.ts';
+import { serviceOf } from '../../cluster/services/layout.ts';
 import { dataDirectory } from '../endpoints.ts';
 import {
-  applyUndoLogs,
   deleteSyncMark,
   deleteUndoLogs,
+  fileTasks,
   readProblem,
+  startUndoLogs,
   type UndoPlace,
 } from './undo-log.ts';
 
-export function undoPlaceOf(cluster: Cluster, node: string): UndoPlace {
-  const { root } = nodePaths(cluster.paths, node);
-  return {
-    data: dataDirectory(cluster, node),
-    logs: join(root, 'undo'),
-    problem: join(root, 'undo-problem'),
-  };
+const taskProgram = 'dist/src/harness/servers/launcher/as-nobody.js';
+
+function undoPlaceOf(cluster: Cluster, node: string): UndoPlace {
+  const data = dataDirectory(cluster, node);
+  return { data, logs: join(data, '../undo'), problem: join(data, '../undo-problem') };
+}
+
+/** Forgets the old logs of the node, and returns the launcher's arguments. */
+export function followWrites(cluster: Cluster, node: string): readonly string[] {
+  const place = undoPlaceOf(cluster, node);
+  if (!serviceOf(cluster, node)?.runsAsNobody) return startUndoLogs(place);
+  removeHandedOver(place.logs);
+  const options = startUndoLogs(place);
+  for (const path of [place.logs, place.problem]) lchownSync(path, nobody.uid, nobody.gid);
+  return options;
+}
+
+/** Lists the files of the node that contain this text. If they cannot be read, none does. */
+export function searchFiles(cluster: Cluster, node: string, text: string): readonly string[] {
+  try {
+    return runFileTask(cluster, node, 'findFilesWith', text);
+  } catch (cause) {
+    if (cause instanceof Error && 'syscall' in cause) return [];
+    throw cause;
+  }
+}
+
+function runFileTask<Name extends keyof typeof fileTasks>(
+  cluster: Cluster,
+  node: string,
+  name: Name,
+  text = '',
+): ReturnType<(typeof fileTasks)[Name]> {
+  const place = undoPlaceOf(cluster, node);
+  const args = [join(packageRoot(), taskProgram), JSON.stringify([name, place, text])];
+  const options = {
+    env: searchVariables(process.env),
+    encoding: 'utf8',
+    maxBuffer: 64 << 20,
+  } as const;
+  const { value, error } = serviceOf(cluster, node)?.runsAsNobody
+    ? JSON.parse(execFileSync(process.execPath, args, options))
+    : { value: fileTasks[name](place, text) };
+  if (error !== undefined) throw Object.assign(new Error(), error);
+  return value;
 }
 
 /** Makes all that the nodes have written so far durable. */
@@ -67,7 +110,7 @@ function assertFollowed(cluster: Cluster, node: string): void {
 
 function dropUnsynced(cluster: Cluster, node: string): Loss {
   try {
-    return applyUndoLogs(undoPlaceOf(cluster, node));
+    return runFileTask(cluster, node, 'applyUndoLogs');
   } catch (cause) {
     if (!(cause instanceof Error && 'syscall' in cause)) throw cause;
     throw new DsysError({

@@ -29,7 +29,7 @@ typedef struct {
 } Record;
 
 // A file with a longer log is kept, as if the kernel had written it back. That limits the space of the logs.
-enum { LOG_BYTES_MAX = 256 << 20, RECORD_BYTES_MAX = 64 << 10, CHANGES_MAX = 1024 };
+enum { LOG_BYTES_MAX = 256 << 20, RECORD_BYTES_MAX = 64 << 10, CHANGES_MAX = 1024, VIEWS_MAX = 1024 };
 
 // The name of a log: the device, the inode and its time of birth. It is the same for all names of a file.
 typedef char Key[80];
@@ -49,12 +49,23 @@ typedef struct {
   Key key;
 } Change;
 
+// A file that is open for writing, but mapped only for reading. mprotect can make such a mapping writable.
+typedef struct {
+  unsigned long long inode;
+  Key key;
+} View;
+
+static const char sync_mark[] = "synced";
+static const char outside_mark_end[] = ".outside";
+
 static const char *data_directory;
 static int logs;
 static int problem;
 static bool has_given_up;
 static Change changes[CHANGES_MAX];
 static int change_count;
+static View views[VIEWS_MAX];
+static int view_count;
 
 static void keep_all(void);
 
@@ -81,7 +92,9 @@ static void keep(const char *key) {
 static void keep_all(void) {
   DIR *all = fdopendir(openat(logs, ".", O_RDONLY | O_CLOEXEC));
   if (all == NULL) return give_up("list the undo logs");
-  for (struct dirent *entry; (entry = readdir(all)) != NULL;) keep(entry->d_name);
+  for (struct dirent *entry; (entry = readdir(all)) != NULL;)
+    if (strcmp(entry->d_name, sync_mark) != 0 && !strstr(entry->d_name, outside_mark_end))
+      keep(entry->d_name);
   closedir(all);
 }
 
@@ -141,6 +154,19 @@ static bool starts_with(const char *text, const char *start) {
   return strncmp(text, start, strlen(start)) == 0;
 }
 
+// These paths depend on the process that uses them, so they would lead to the launcher's own descriptors.
+static void translate_own_path(pid_t thread, const char *name, File *file) {
+  static const char *const paths[][2] = {
+      {"/dev/stdin", "fd/0"}, {"/dev/stdout", "fd/1"}, {"/dev/stderr", "fd/2"},
+      {"/dev/fd/", "fd/"},    {"/proc/self/", ""},     {"/proc/thread-self/", ""},
+  };
+  for (size_t at = 0; at < sizeof paths / sizeof *paths; at++) {
+    if (!starts_with(name, paths[at][0])) continue;
+    const char *rest = name + strlen(paths[at][0]);
+    snprintf(file->path, sizeof file->path, "/proc/%d/%s%s", thread, paths[at][1], rest);
+  }
+}
+
 // The path is in `argument`. With `is_at`, the argument before it is the directory in which it begins.
 static bool find_named_file(const Call *call, int argument, bool is_at, int flags, File *file) {
   char name[PATH_MAX] = {0};
@@ -148,16 +174,12 @@ static bool find_named_file(const Call *call, int argument, bool is_at, int flag
     give_up_unless_call_fails();
     return false;
   }
-  // These paths would lead to the launcher's own descriptors.
-  if (starts_with(name, "/proc/") || starts_with(name, "/dev/fd/") || starts_with(name, "/dev/std")) {
-    keep_during(call, "");
-    return false;
-  }
   int directory = is_at ? (int)call->data.args[argument - 1] : AT_FDCWD;
   size_t size = sizeof file->path;
   if (name[0] == '/') snprintf(file->path, size, "/proc/%u/root%s", call->pid, name);
   else if (directory == AT_FDCWD) snprintf(file->path, size, "/proc/%u/cwd/%s", call->pid, name);
   else snprintf(file->path, size, "/proc/%u/fd/%d/%s", call->pid, directory, name);
+  translate_own_path(call->pid, name, file);
   if (identify(file, flags)) return true;
   if (errno != ENOENT && errno != ENOTDIR) keep_during(call, "");
   return false;
@@ -169,19 +191,28 @@ static bool find_descriptor(const Call *call, int argument, Descriptor *descript
   return false;
 }
 
-// Marks are empty files among the logs. They change nothing at a cut, but show what it has tested.
+// Marks are empty files or links among the logs. They change nothing at a cut, but show what it has tested.
 
 static void mark(const char *name) {
   if (mknodat(logs, name, S_IFREG | 0600, 0) != 0 && errno != EEXIST) give_up("create a mark");
 }
 
-static void mark_sync(void) { mark("synced"); }
+static void mark_sync(void) { mark(sync_mark); }
 
 // This mark says that the file has unsynced bytes, which are kept only because it has replaced another.
 static const char *rename_mark(const File *file) {
   static char name[sizeof(Key) + 8];
   snprintf(name, sizeof name, "%s.renamed", file->key);
   return name;
+}
+
+// This mark is a link to a file that the server has written outside its directory.
+static void mark_outside(const File *file) {
+  char name[sizeof(Key) + sizeof outside_mark_end];
+  char target[PATH_MAX] = {0};
+  snprintf(name, sizeof name, "%s%s", file->key, outside_mark_end);
+  if (file->facts.stx_nlink == 0 || readlink(file->path, target, sizeof target - 1) <= 0) return;
+  if (symlinkat(target, logs, name) != 0 && errno != EEXIST) give_up("create a mark");
 }
 
 // Recording writes.
@@ -256,8 +287,11 @@ static void on_write(const Call *call, int argument) {
   Descriptor descriptor;
   if (!find_descriptor(call, argument, &descriptor) || is_socket(&descriptor)) return;
   if (!find_open_file(call, argument, &file)) return;
-  // A file outside the directory may have another name inside, now or later.
-  if (!is_node_data(&file)) return keep_during(call, file.key);
+  if (!is_node_data(&file)) {
+    if ((int)call->data.args[argument] > STDERR_FILENO) mark_outside(&file);
+    // A file outside the directory may have another name inside, now or later.
+    return keep_during(call, file.key);
+  }
   unsigned flags = descriptor.flags;
   int number = call->data.nr;
   int64_t given_offset = number == SYS_write || number == SYS_writev ? -1 : (int64_t)call->data.args[3];
@@ -291,16 +325,76 @@ static void on_change(const Call *call, int argument) {
   if (find_open_file(call, argument, &file)) keep_during(call, file.key);
 }
 
-// Writes to memory are invisible, so a file that can be written through a mapping is kept from now on. That
-// also covers msync and mprotect. A directory in the place of the log marks such a file.
+// Writes to memory are invisible, so a file that can be written through a mapping is kept from now on. A
+// directory in the place of the log marks such a file.
+static void keep_mapped(const char *key) {
+  keep(key);
+  if (mkdirat(logs, key, 0700) != 0 && errno != EEXIST) give_up("mark a mapped file");
+}
+
+// The launcher never sees the result of a call, so it tries the same mapping itself. Only errors that do not
+// depend on the process count, such as that of MAP_SYNC on an ordinary disk.
+static bool mapping_fails(const Call *call, const File *file) {
+  const __u64 *args = call->data.args;
+  int source = open(file->path, O_RDWR | O_NONBLOCK | O_CLOEXEC);
+  if (source < 0) return false;
+  int flags = args[3] & ~(MAP_FIXED | MAP_FIXED_NOREPLACE | MAP_POPULATE | MAP_LOCKED);
+  void *address = mmap(NULL, args[1], args[2], flags, source, args[5]);
+  bool fails = address == MAP_FAILED && (errno == EOPNOTSUPP || errno == EINVAL || errno == ENODEV);
+  if (address != MAP_FAILED) munmap(address, args[1]);
+  close(source);
+  return fails;
+}
+
+// Returns false if there are too many.
+static bool add_view(const File *file) {
+  for (int at = 0; at < view_count; at++)
+    if (strcmp(views[at].key, file->key) == 0) return true;
+  if (view_count == VIEWS_MAX) return false;
+  views[view_count].inode = file->facts.stx_ino;
+  strcpy(views[view_count++].key, file->key);
+  return true;
+}
+
 static void on_shared_mapping(const Call *call, int argument) {
   File file;
   Descriptor descriptor;
   if (call->data.args[3] & MAP_ANONYMOUS || !find_open_file(call, argument, &file)) return;
-  if (find_descriptor(call, argument, &descriptor) && (descriptor.flags & O_ACCMODE) == O_RDONLY) return;
-  keep(file.key);
-  if (mkdirat(logs, file.key, 0700) != 0 && errno != EEXIST) give_up("mark a mapped file");
+  if (find_descriptor(call, argument, &descriptor) && (descriptor.flags & O_ACCMODE) != O_RDWR) return;
+  if (mapping_fails(call, &file)) return;
+  if (!(call->data.args[2] & PROT_WRITE) && add_view(&file)) return;
+  keep_mapped(file.key);
+  if (!is_node_data(&file)) mark_outside(&file);
 }
+
+// Calls `handle` for each view in the memory whose address is in `argument`, followed by its length.
+static void for_each_view(const Call *call, int argument, void (*handle)(const char *key)) {
+  if (view_count == 0) return;
+  char path[64];
+  snprintf(path, sizeof path, "/proc/%u/maps", call->pid);
+  FILE *maps = fopen(path, "re");
+  if (maps == NULL) return give_up_unless_call_fails();
+  const __u64 *range = call->data.args + argument;
+  unsigned long long start, end, inode;
+  char access[5];
+  while (fscanf(maps, "%llx-%llx %4s %*s %*s %llu%*[^\n]", &start, &end, access, &inode) == 4) {
+    if (start >= range[0] + range[1]) break;
+    if (end <= range[0] || access[3] != 's') continue;
+    for (int at = 0; at < view_count; at++)
+      if (views[at].inode == inode) handle(views[at].key);
+  }
+  fclose(maps);
+}
+
+static void on_writable_memory(const Call *call, int argument) { for_each_view(call, argument, keep_mapped); }
+
+static void sync_view(const char *key) {
+  keep(key);
+  mark_sync();
+}
+
+// msync also syncs what `write` has changed in the mapped part of the file.
+static void on_memory_sync(const Call *call, int argument) { for_each_view(call, argument, sync_view); }
 
 // All calls that begin at a directory have their first path in the second argument.
 static void on_truncate(const Call *call, int argument) {
@@ -356,9 +450,9 @@ static const struct {
     {ALWAYS(writev), on_write, 0},
     {ALWAYS(pwritev), on_write, 0},
     {ALWAYS(pwritev2), on_write, 0},
+    // sync_file_range is not listed, because it flushes neither the metadata nor the cache of the disk.
     {ALWAYS(fsync), on_sync, 0},
     {ALWAYS(fdatasync), on_sync, 0},
-    {ALWAYS(sync_file_range), on_sync, 0},
     {ALWAYS(sync), on_sync_all, 0},
     {ALWAYS(syncfs), on_sync_all, 0},
     {ALWAYS(ftruncate), on_change, 0},
@@ -371,6 +465,9 @@ static const struct {
     {IOCTL_OF_TYPE('f'), on_change, 0},
     {IOCTL_OF_TYPE('X'), on_change, 0},
     {WITH_FLAG(mmap, 3, MAP_SHARED), on_shared_mapping, 4},
+    {WITH_FLAG(mprotect, 2, PROT_WRITE), on_writable_memory, 0},
+    {WITH_FLAG(pkey_mprotect, 2, PROT_WRITE), on_writable_memory, 0},
+    {WITH_FLAG(msync, 2, MS_SYNC), on_memory_sync, 0},
     {ALWAYS(truncate), on_truncate, 0},
     {WITH_FLAG(openat, 2, O_TRUNC), on_truncate, 1},
     {ALWAYS(openat2), on_indirect_open, 2},

@@ -7,6 +7,7 @@ import {
   chmodSync,
   closeSync,
   constants,
+  existsSync,
   fstatSync,
   ftruncateSync,
   lstatSync,
@@ -14,6 +15,7 @@ import {
   openSync,
   readdirSync,
   readFileSync,
+  readlinkSync,
   readSync,
   realpathSync,
   rmSync,
@@ -21,6 +23,7 @@ import {
   writeSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import { hasCode } from '../../../foundation/atomic-files.ts';
 import type { Loss } from '../../cluster/nodes/node-manager.ts';
 
 export interface UndoPlace {
@@ -47,6 +50,8 @@ const recordBytes = 24;
 const problemBytesMax = 200;
 /** A file is restored in blocks of this size, so that memory does not depend on the size of its log. */
 const blockBytes = 64 << 10;
+/** Only the beginning of a file is searched, because a mapped one can be terabytes of holes. */
+const searchedBytesMax = 256 << 20;
 
 /**
  * Forgets the old logs, and returns the launcher's arguments. What is in the directory now counts as synced,
@@ -76,6 +81,9 @@ export function readProblem({ problem }: UndoPlace): string | null {
   return readFileSync(problem, 'utf8').trim() || null;
 }
 
+/** The functions that open the files of a node, and must therefore run as its user. */
+export const fileTasks = { applyUndoLogs, findFilesWith };
+
 /** Drops the unsynced writes. All processes of the node must have ended, and there must be no problem. */
 export function applyUndoLogs(place: UndoPlace): Loss {
   const logs = new Map(
@@ -85,6 +93,10 @@ export function applyUndoLogs(place: UndoPlace): Loss {
   const dropped: [name: string, bytes: number][] = [];
   const mappedFiles: string[] = [];
   const renamedFiles: string[] = [];
+  const outsideFiles = [...logs.values()]
+    .filter((log) => log.isSymbolicLink())
+    .map(({ name }) => readlinkSync(join(place.logs, name)))
+    .filter((path) => existsSync(path) && !/^\/(proc|sys)\//.test(path));
   let hasWritten = false;
   for (const [key, { path, stats, names }] of findFiles(place.data)) {
     const name = String(path).slice(place.data.length + 1);
@@ -93,15 +105,44 @@ export function applyUndoLogs(place: UndoPlace): Loss {
     if (logs.get(key)?.isDirectory()) mappedFiles.push(name);
     else if (logs.has(key) && names === stats.nlink)
       dropped.push([name, restoreFile(path, Number(stats.mode), join(place.logs, key))]);
+    else if (logs.has(key)) outsideFiles.push(name);
   }
   return {
     droppedBytes: dropped.reduce((sum, [, bytes]) => sum + bytes, 0),
     droppedByFile: Object.fromEntries(dropped.filter(([, bytes]) => bytes > 0)),
     mappedFiles,
     renamedFiles,
+    outsideFiles,
     hasWritten,
     hasSynced: logs.has(syncMark),
   };
+}
+
+/** Lists the files of the node that have this text in their name or content. The server may be running. */
+function findFilesWith({ data }: UndoPlace, text: string): readonly string[] {
+  const block = Buffer.alloc(blockBytes + Buffer.byteLength(text));
+  const hasText = (file: number): boolean => {
+    for (let position = 0; position < searchedBytesMax; position += blockBytes) {
+      const length = readSync(file, block, { position });
+      if (block.subarray(0, length).includes(text)) return true;
+      if (length < block.length) break;
+    }
+    return false;
+  };
+  return [...findFiles(data).values()].flatMap(({ path }) => {
+    const name = String(path).slice(data.length + 1);
+    const search = () => withOpenFile(path, constants.O_RDONLY, hasText);
+    return name.includes(text) || unlessDeleted(search) ? [name] : [];
+  });
+}
+
+function unlessDeleted<Result>(read: () => Result): Result | null {
+  try {
+    return read();
+  } catch (cause) {
+    if (hasCode(cause, 'ENOENT')) return null;
+    throw cause;
+  }
 }
 
 interface FoundFile {
@@ -117,8 +158,8 @@ function findFiles(directory: string): ReadonlyMap<string, FoundFile> {
   const files = new Map<string, FoundFile>();
   const visit = (path: Buffer): void => {
     const stats = lstatSync(path, { bigint: true, throwIfNoEntry: false });
-    for (const name of stats?.isDirectory() ? readdirSync(path, 'buffer') : [])
-      visit(Buffer.concat([path, Buffer.from('/'), name]));
+    const names = stats?.isDirectory() ? unlessDeleted(() => readdirSync(path, 'buffer')) : null;
+    for (const name of names ?? []) visit(Buffer.concat([path, Buffer.from('/'), name]));
     if (!stats?.isFile()) return;
     const key = `${stats.dev}-${stats.ino}-${stats.birthtimeNs}`;
     const file = files.get(key) ?? { path, stats, names: 0n };
@@ -143,7 +184,11 @@ function restoreFile(path: Buffer, mode: number, logPath: string): number {
   }
 }
 
-function withOpenFile(path: Buffer | string, flags: number, use: (file: number) => number): number {
+function withOpenFile<Result>(
+  path: Buffer | string,
+  flags: number,
+  use: (file: number) => Result,
+): Result {
   const file = openSync(path, flags | constants.O_NOFOLLOW);
   try {
     return use(file);

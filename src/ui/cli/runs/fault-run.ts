@@ -82,6 +82,9 @@ function resultLines(result: ApplicationResult, logs: string | null): readonly s
     '',
     verdictText(verdict),
     wrapped(why ?? survived),
+    ...(verdict === 'valid'
+      ? [`failures rarer than 1 in ${result.missedOneIn} requests can go unnoticed`]
+      : []),
     ...warnings.map((warning) => wrapped(`warning: ${warning}`)),
   ];
 }

@@ -51,7 +51,7 @@ export const workloadFlags = {
   faults: faultsFlag(randomFaultKinds),
   target: Flags.string({
     description:
-      'random faults hit only these services or nodes (default: all but the application)',
+      'random faults hit only these services, nodes or the leader (default: all but the application)',
     helpValue: 'NAMES',
   }),
   lose: Flags.string({

@@ -18,7 +18,10 @@ import { checkFinalReads } from './final-reads.ts';
 export function checkReplicatedSet(operations: readonly Operation[]): CheckerResult {
   const about = { model: 'set', operations: operations.length };
   const reads = operations.filter(({ f, outcome }) => f === 'read' && outcome === 'ok');
-  const findings = new ReadFindings(operations.filter(({ f }) => f === 'add'));
+  const findings = new ReadFindings(
+    operations.filter(({ f }) => f === 'add'),
+    reads.filter(({ isFinal }) => isFinal),
+  );
   for (const read of reads) findings.add(read);
   const anomalies = [...checkFinalReads('set', operations), ...findings.anomalies];
   const result =
@@ -31,6 +34,8 @@ export function checkReplicatedSet(operations: readonly Operation[]): CheckerRes
 /** Takes the reads in the order of their calls, and keeps only the latest one of each node. */
 class ReadFindings {
   readonly #adds: AddIndex;
+  /** An element that no final read has is lost, so a read without it is not stale. */
+  readonly #isLost: (element: string) => boolean;
   /** When the adds were acknowledged, in ascending order. */
   readonly #acknowledgments: readonly number[];
   readonly #latest = new Map<string | undefined, SetRead>();
@@ -43,9 +48,12 @@ class ReadFindings {
   #staleReads = 0;
   #acknowledged = 0;
 
-  constructor(adds: readonly Operation[]) {
+  constructor(adds: readonly Operation[], finals: readonly Operation[]) {
+    const kept = finals.map((read) => setReadOf(read).set);
+    this.#isLost = (element) => kept.length > 0 && !kept.some((set) => set.has(element));
     this.#adds = indexAdds(adds);
     this.#acknowledgments = adds
+      .filter(({ input }) => !this.#isLost(canonical(input)))
       .flatMap(({ outcome, return: end }) => (outcome === 'ok' && end !== null ? [end] : []))
       .sort((a, b) => a - b);
   }
@@ -82,7 +90,8 @@ class ReadFindings {
     let found = 0;
     for (const element of elements) {
       const add = this.#adds.get(element);
-      if (add?.outcome === 'ok' && (add.return ?? Infinity) < call) found += 1;
+      if (add?.outcome === 'ok' && (add.return ?? Infinity) < call && !this.#isLost(element))
+        found += 1;
     }
     this.#reads += 1;
     if (found < this.#acknowledged) this.#staleReads += 1;

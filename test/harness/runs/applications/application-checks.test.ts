@@ -3,37 +3,53 @@
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../../src/core/model/random.ts';
 import { type OutageEvent, Outages } from '../../../../src/harness/runs/applications/outages.ts';
-import { SuccessStreak } from '../../../../src/harness/runs/applications/success-streak.ts';
+import {
+  missedOneIn,
+  SuccessWindow,
+} from '../../../../src/harness/runs/applications/success-window.ts';
 
 /** Sends 100 requests a second, which may fail for 30 s. */
-function judge(fails: (request: number) => boolean) {
-  const streak = new SuccessStreak(300, 30_000);
+function check(fails: (request: number) => boolean, isStalled = (_: number) => false) {
+  const window = new SuccessWindow(30_000);
   for (let request = 0; ; request++) {
-    const state = streak.add({ sentAtMs: request * 10, failure: fails(request) ? '503' : null });
+    const outcome = { sentAtMs: request * 10, failure: fails(request) ? '503' : null };
+    const state = window.add(outcome, isStalled(request));
     if (state !== 'open') return { state, requests: request + 1 };
   }
 }
 
 test('an application works once it has stopped failing, even just before the deadline', () => {
-  expect(judge(() => false)).toEqual({ state: 'works', requests: 300 });
-  expect(judge((request) => request <= 3000)).toEqual({ state: 'works', requests: 3301 });
-  expect(judge((request) => request <= 3001).state).toBe('fails');
+  expect(check(() => false)).toEqual({ state: 'works', requests: 1001 });
+  expect(check((request) => request <= 3000)).toEqual({ state: 'works', requests: 4002 });
+  expect(check((request) => request <= 3001).state).toBe('fails');
 });
 
-test('a late failure asks for a longer streak, but never more than five times the minimum', () => {
-  expect(judge((request) => request === 100)).toEqual({ state: 'works', requests: 601 });
-  const late = [299, 1700];
-  expect(judge((request) => late.includes(request))).toEqual({ state: 'works', requests: 3201 });
+test('after a failure in the window, the only other one begins at the deadline', () => {
+  expect(check((request) => request === 100)).toEqual({ state: 'works', requests: 4002 });
 });
 
-test.each([2, 60, 300])('an application that fails one request in %d does not work', (period) => {
-  expect(judge((request) => request % period === period - 1).state).toBe('fails');
+test.each([2, 60, 300, 1000])(
+  'an application that fails one request in %d does not work',
+  (period) => {
+    expect(check((request) => request % period === period - 1).state).toBe('fails');
+  },
+);
+
+test('an application that is down for one second in ten never works', () => {
+  for (let phase = 0; phase < 1000; phase += 50)
+    expect(check((request) => (request + phase) % 1000 < 100).state).toBe('fails');
 });
 
-test('an application that fails one request in 60 at random seldom passes', () => {
+test('the stated rate of failures is missed in about one run of twenty', () => {
   const random = seededRandom('streaks');
-  const runs = Array.from({ length: 500 }, () => judge(() => random.chance(1 / 60)));
-  expect(runs.filter(({ state }) => state === 'works').length).toBeLessThan(15);
+  const runs = Array.from({ length: 500 }, () => check(() => random.chance(1 / missedOneIn(1001))));
+  expect(runs.filter(({ state }) => state === 'works').length / runs.length).toBeCloseTo(0.05, 1);
+});
+
+test('failures in stalls prove nothing, but do not hide other failures', () => {
+  const isStalled = (request: number) => request % 400 < 250;
+  expect(check(isStalled, isStalled).state).toBe('stalled');
+  expect(check(() => true, isStalled).state).toBe('fails');
 });
 
 function watch() {

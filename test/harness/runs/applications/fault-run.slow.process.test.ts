@@ -29,6 +29,12 @@ test.each(['none', 'slow', 'caches'])(
   },
 );
 
+test('the target leader is the node that leads', async () => {
+  const { code, stderr } = await run(`${failover} --ready / --time 8s --target leader`);
+  expect(stderr).toMatch(/kill db1.*has become the leader/s);
+  expect(code).toBe(0);
+});
+
 test('a restart of the application does not hide that it stays down', async () => {
   const flags = `${failover} --ready / --time 12s --settle 8s --target app,db`;
   const { code, stderr } = await run(flags, 'gives-up');

@@ -9,8 +9,8 @@ import { expect, onTestFinished, test } from 'vitest';
 import { singleService } from '../../../../src/foundation/wire/server-facts.ts';
 import { withAdapter } from '../../../../src/harness/servers/adapters/adapter-thread.ts';
 
-/** The bug that dsys finds when this adapter opens a client. */
-async function bugOf(name: string, source: string, destinations: readonly string[] = []) {
+/** Lets this adapter open a client. */
+async function open(name: string, source: string, destinations: readonly string[] = []) {
   const directory = realpathSync(mkdtempSync(join(tmpdir(), 'dsys adapter-')));
   onTestFinished(() => rmSync(directory, { recursive: true }));
   const path = join(directory, name);
@@ -18,10 +18,15 @@ async function bugOf(name: string, source: string, destinations: readonly string
   const servers = singleService({ command: ['server'], count: 1 }, { directory, env: {} });
   const node = { name: 'node1', service: 'node', address: '', addresses: {}, url: null };
   return withAdapter({ ...servers, adapter: { path, project: directory } }, async ({ thread }) => {
-    await thread.request({ kind: 'open', client: 1, node, nodes: [node], destinations }, 60_000);
-    return thread.bug;
+    const outcome = await thread.request(
+      { kind: 'open', client: 1, node, nodes: [node], destinations },
+      60_000,
+    );
+    return { outcome, bug: thread.bug };
   });
 }
+
+const bugOf = async (...given: Parameters<typeof open>) => (await open(...given)).bug;
 
 test.each([
   ['adapter.mjs', 'export default'],
@@ -57,3 +62,27 @@ test.each([
   expect(await bugOf('adapter.mjs', source, [`127.0.0.1:${port}`])).toBeNull();
   expect(connections).toBe(1);
 });
+
+test.each([
+  [1, true],
+  [2, false],
+])(
+  'an operation whose connection number %d is refused had no effect: %s',
+  async (number, isRefused) => {
+    const server = createServer((socket) => {
+      server.close();
+      socket.once('data', () => socket.end());
+    }).listen(0, '127.0.0.1');
+    await once(server, 'listening');
+    const { port } = server.address() as AddressInfo;
+    if (number === 1) server.close();
+    const source = `import { once } from 'node:events';
+    import net from 'node:net';
+    const send = () => once(net.connect(${port}, '127.0.0.1').end('add').resume(), 'close');
+    export default { open: () => send().then(send) };`;
+    const { outcome } = await open('adapter.mjs', source, [`127.0.0.1:${port}`]);
+    expect(outcome).toMatchObject({
+      error: { message: expect.stringContaining('ECONNREFUSED'), isRefused },
+    });
+  },
+);

@@ -12,6 +12,11 @@ export default ({ settings: { mistake, read } }) => {
       const result = post(url, [f, ...args, ...defaults]);
       return mistake === 'swallows' && f !== 'get' ? result.catch(() => null) : result;
     };
+  const readSet = async (...args) => {
+    const elements = await call(read === 'keeps' ? 'get' : 'take', [])(...args);
+    if (read === 'breaks-off' && elements.length > 1) throw new Error('the connection broke');
+    return elements;
+  };
   return {
     open: (node) => node,
     isLeader: ({ name }) => name === 'node1',
@@ -20,7 +25,7 @@ export default ({ settings: { mistake, read } }) => {
       mistake === 'no-effect' || ['no leader', 'out of order'].includes(message),
     workloads: {
       register: { read: call('get', null), write: call('put') },
-      set: { add: call('push'), read: call(read === 'consumes' ? 'take' : 'get', []) },
+      set: { add: call('push'), read: readSet },
       counter: { add: call('add'), read: call('get', 0) },
       append: { transact: call('transact') },
       bank: { create: call('put'), read: call('get', {}), transfer: call('transfer') },

@@ -1,7 +1,7 @@
 settings:
   flaw: [none, lost-on-followers, lost-in-split, duplicated, stale, never-recovers, late]
   mistake: [none, swallows, no-effect]
-  read: [keeps, consumes]
+  read: [keeps, consumes, breaks-off]
 services:
   node:
     count: 3

@@ -108,3 +108,11 @@ test.each([
   expect(result.verdict, result.why).toBe(verdict);
   expect(result.evidence.warnings).toContainEqual(expect.stringContaining('as from a queue'));
 });
+
+test('elements that a failed read has taken from a queue are not called lost', async () => {
+  const { result } = await run('--workload set --set read=breaks-off --time 2s');
+  expect(result).toMatchObject({
+    verdict: 'unknown',
+    why: expect.stringContaining('may have taken'),
+  });
+});

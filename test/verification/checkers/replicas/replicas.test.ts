@@ -52,6 +52,11 @@ describe('a set', () => {
     ]);
   });
 
+  test('does not count the reads that lack a lost element as stale', () => {
+    const result = check([add(1), add(2), add(3), ...ending]);
+    expect(result).toMatchObject({ verdict: 'invalid', evidence: { warnings: [] } });
+  });
+
   test('may lack elements for a while after a restart', () => {
     const reads = [read('a', [1]), read('a', [], 2), final('a', [1], 2)];
     expect(check([add(1), ...reads]).verdict).toBe('valid');

@@ -1,0 +1,86 @@
+// Recipes that are combined, and the variables of their applications. No server is started.
+
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { delimiter, join } from 'node:path';
+import { afterAll, afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { packageRoot, recipeNames } from '../../../src/foundation/package.ts';
+import { parseJsonFile } from '../../../src/foundation/wire/json-file.ts';
+import { readServerFacts } from '../../../src/foundation/wire/server-facts.ts';
+import { serverNodes } from '../../../src/harness/cluster/services/layout.ts';
+import { usedNodes } from '../../../src/harness/servers/application.ts';
+import { readServerConfig } from '../../../src/harness/servers/config-file.ts';
+import { otherDatabaseWarnings } from '../../../src/harness/servers/other-databases.ts';
+
+const directory = mkdtempSync(join(tmpdir(), 'dsys-combined-'));
+const programs = 'postgres initdb pg_basebackup pg_isready redis-server redis-cli';
+for (const name of programs.split(' ')) writeFileSync(join(directory, name), '', { mode: 0o700 });
+beforeEach(() => void vi.stubEnv('PATH', [process.env.PATH, directory].join(delimiter)));
+afterEach(() => void vi.unstubAllEnvs());
+afterAll(() => rmSync(directory, { recursive: true }));
+
+async function read(recipes: string, settings = {}) {
+  const file = join(directory, 'dsys.yaml');
+  writeFileSync(
+    file,
+    `recipes: ${recipes}\nservices: { shop: { command: ./a, application: true } }`,
+  );
+  return (await readServerConfig(file, settings)).servers;
+}
+
+test('an application gets the variables of every recipe, and each recipe its own settings', async () => {
+  const servers = await read('{ postgres: { replicas: 0 }, redis: }', {
+    'redis.appendfsync': 'no',
+  });
+  expect(serverNodes(servers)).toEqual(['primary1', 'redis1', 'shop1']);
+  expect(usedNodes(servers)).toEqual([['primary1'], ['redis1']]);
+  expect(servers).toMatchObject({
+    url: 'postgres://postgres@{primary1.address}/postgres',
+    appEnv: {
+      DATABASE_URL: 'postgresql://postgres@{primary1.address}/postgres',
+      REDIS_URL: 'redis://{redis1.address}',
+    },
+    recipes: [{ settings: { replicas: '0' } }, { settings: { appendfsync: 'no' } }],
+  });
+  expect(
+    readServerFacts(parseJsonFile(JSON.stringify(servers), { path: 'f', hint: '' }), 3),
+  ).toEqual(servers);
+});
+
+test('a recipe that fails over provides the leader, even if it is not the first', async () => {
+  const { adapter } = await read('[redis, postgres]', { 'postgres.failover': 'on' });
+  expect(adapter?.path).toMatch(/postgres\/adapter.mjs$/);
+});
+
+test.each([
+  ['[redis, redis-sentinel]', 'both have a service redis'],
+  ['{ postgres: { failover: on }, redis-sentinel: }', 'follows the leader'],
+])('%s is refused', async (recipes, message) => {
+  await expect(read(recipes)).rejects.toThrow(message);
+});
+
+test('the settings of libpq for another server are not inherited', async () => {
+  vi.stubEnv('PGSSLMODE', 'require');
+  expect((await read('[redis]')).env.PGSSLMODE).toBe('require');
+  expect((await read('[redis, postgres]')).env.PGSSLMODE).toBeUndefined();
+});
+
+test('variables that point to another database are named, without their values', async () => {
+  const servers = await read('[postgres]');
+  const url = 'postgres://ann:secret@db.invalid/shop';
+  const warningsWith = (env: Record<string, string>) => otherDatabaseWarnings({ ...servers, env });
+  expect(warningsWith({ DATABASE_URL: url, SITE: 'https://shop.invalid' })).toEqual([]);
+  writeFileSync(join(directory, '.env.local'), `DIRECT_URL="${url}"\n`);
+  const warnings = warningsWith({ DB_HOST: 'db.invalid' });
+  expect(warnings.join('\n')).toMatch(
+    /^the environment .* DB_HOST,.*\n\.env\.local .* DIRECT_URL,/,
+  );
+  expect(warnings.join()).not.toContain('secret');
+});
+
+test('the JSON Schema knows every recipe', () => {
+  const schema = JSON.parse(
+    readFileSync(join(packageRoot(), 'templates/dsys.schema.json'), 'utf8'),
+  );
+  expect(schema.definitions.recipe.enum).toEqual(recipeNames());
+});
