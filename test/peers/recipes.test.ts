@@ -1,7 +1,7 @@
 // The recipes, on the real servers: Redis, PostgreSQL, MongoDB, etcd, and NATS with curl. Drivers are
 // installed into a temporary folder.
 
-import { mkdirSync, mkdtempSync, readdirSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
@@ -234,6 +234,15 @@ test('a second recipe is set up by its own adapter', async () => {
   onTestFinished(() => application.close());
   await application.write('note', 'stored');
   expect(cluster.url).toBe(cluster.urls.redis1);
+});
+
+test('the faults of a workload hit only the recipe that gets it', async () => {
+  const flags = '--recipe redis --recipe etcd --workload set --faults power-cut --settle 1s --json';
+  const { directory } = JSON.parse((await dsys({}, 'run', ...flags.split(' '))).stdout);
+  const events = readFileSync(join(directory, 'timeline.jsonl'), 'utf8').split('\n');
+  const cuts = events.filter((line) => line.includes('a power cut')).join();
+  expect(cuts).toContain('redis1');
+  expect(cuts).not.toMatch(/node\d/);
 });
 
 describe.runIf(isRoot)('as root, without the capability that a container lacks', () => {

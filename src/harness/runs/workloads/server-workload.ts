@@ -21,6 +21,7 @@ import { findShortBypasses } from '../../cluster/faults/short-connections.ts';
 import { crashedNodes } from '../../cluster/status/probe.ts';
 import { pause, waitUntil } from '../../cluster/wait-until.ts';
 import type { LoadedAdapter } from '../../servers/adapters/adapter-thread.ts';
+import { adaptedNodes } from '../../servers/adapters/connection.ts';
 import { waitUntilFormed } from '../../servers/adapters/roles.ts';
 import { serversOf } from '../../servers/endpoints.ts';
 import { describePowerCuts } from '../../servers/launcher/cut-evidence.ts';
@@ -133,14 +134,16 @@ class ServerWorkload {
   }
 
   async #runLoad(): Promise<void> {
-    const { cluster, plan, workload, recorder } = this.#work;
+    const { cluster, adapter, plan, workload, recorder } = this.#work;
+    // Faults at the servers of another recipe would not test those that get the workload.
+    const ownNodes = adapter.scope && adaptedNodes(cluster, { services: adapter.scope });
     const from = recorder.now();
     const over = new AbortController();
     const load = runLoad({
       system: this.#system,
       workload,
       clients: this.#clients.all.map(({ client }) => client),
-      plan,
+      plan: { ...plan, targets: plan.targets ?? ownNodes },
       signal: AbortSignal.any([this.#work.signal, this.#system.signal]),
       firstStep: this.#reads.steps,
     }).finally(() => {
