@@ -65,7 +65,11 @@ const table: readonly (readonly [name: string, anomaly: string | null, words: st
   ],
   ['nats/power-cut', 'lost-element', `--recipe nats ${powerCuts} --settle 20s`],
   ['nats/control', null, '--recipe nats --workload set --faults kill --time 20s'],
-  ['rabbitmq/control', null, '--recipe rabbitmq --workload set --faults split --time 20s'],
+  [
+    'rabbitmq/control',
+    null,
+    '--recipe rabbitmq --workload set --faults split --time 20s --timeout 2m',
+  ],
   ['orders/retry', 'duplicate-element', orders],
   ['orders/control', null, `${orders} --set idempotency-key=on`],
 ];

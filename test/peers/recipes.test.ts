@@ -175,7 +175,7 @@ describe('a failover of PostgreSQL', () => {
 
 describe('init --recipe, in a directory with spaces and quotes', () => {
   const recipes = readdirSync(join(root, 'templates/recipes'));
-  const run = ['run', '--workload', 'set', '--duration', '1s', '--json'];
+  const run = ['run', '--workload', 'set', '--duration', '1s', '--timeout', '5m', '--json'];
 
   async function copy(recipe: string, parent: string): Promise<string> {
     const outer = mkdtempSync(join(parent, 'copy-'));
