@@ -26,6 +26,8 @@ import {
 const racesOnly = { faults: [] };
 const lend: Route = ({ sql }) => takeCopy(sql);
 const swallow: Route = ({ sql }) => takeCopy(sql).catch(() => ({ ok: false }));
+const flood: Route = ({ sql }) =>
+  sql('INSERT INTO events (tries) SELECT generate_series(0, 50000)');
 const lost = 'POST /lend reports success, but has no effect';
 
 describe('the data', () => {
@@ -201,6 +203,13 @@ describe('the option', () => {
     expect(failures).toEqual([]);
   });
 
+  it('except allows a request that changes too many rows', async () => {
+    const options = { ...racesOnly, requests: { except: ['POST /flood'] } };
+    expect(
+      (await check({ lend, flood }, options, () => post().then(() => post('/flood')))).failures,
+    ).toEqual([]);
+  });
+
   it('budgetMs says what is left', async () => {
     const { verdict, text } = await check({ lend }, { budgetMs: 1 });
     expect([verdict, text]).toEqual([
@@ -212,8 +221,6 @@ describe('the option', () => {
 
 describe('requests rejects', () => {
   let counter = 0;
-  const flood: Route = ({ sql }) =>
-    sql('INSERT INTO events (tries) SELECT generate_series(0, 50000)');
   const thrower = () => JSON.parse('');
   it.each<[string, RegExp, ...Parameters<typeof check>]>([
     ['invalid-argument', /needs the option postgres/, {}, { postgres: false }],

@@ -32,6 +32,7 @@ interface Held {
 const togetherMs = 20;
 /** Writes that follow a response this closely still belong to its request. */
 const trailingMs = 100;
+/** If the path fails while it has waited this long for a response, that response is named as the cause. */
 const slowMs = 900;
 /** A server may listen before it has created its tables. */
 const warmUpMs = 3000;
@@ -101,7 +102,7 @@ export class PathDriver {
       return false;
     const seen = describeRequest(head, '');
     if (!run.isHealed && !matchesAny(options.except, seen)) return true;
-    this.#requests.push(seen);
+    if (!this.#hasEnded) this.#requests.push(seen);
     return false;
   }
 
@@ -194,7 +195,10 @@ export class PathDriver {
   async #observeWrites(batch: readonly PathRequest[]): Promise<void> {
     const { run, options } = this.#context;
     if (batch.some((seen) => matchesAny(options.except, seen))) return;
-    await run.scheduler.sleep(trailingMs);
+    const { length } = this.#requests;
+    // The next request may be one that is not held, and its writes do not belong here.
+    for (let ms = 0; ms < trailingMs && this.#requests[length]?.id !== ''; ms++)
+      await run.scheduler.sleep(1);
     const writes = await readWrites(this.#context, String(batch[0]?.name));
     const kinds = groupBy(writes, (write) => netChanges([write]).map(subjectOf).join());
     const examples = Array.from(kinds.values(), ([first]) => first as TimedWrite);
