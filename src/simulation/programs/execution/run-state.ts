@@ -5,9 +5,7 @@ import { seededRandom } from '../../../core/model/random.ts';
 import { faultName } from '../../../foundation/faults/kinds.ts';
 import type { NemesisEvent } from '../../../verification/faults/nemesis.ts';
 import { type CallFault, isClusterEffect } from '../../../verification/faults/planned-fault.ts';
-import type { Guest } from '../../guest/guest.ts';
 import { UseLog } from '../../guest/leftover-state.ts';
-import { trackOrigins } from '../../guest/origins.ts';
 import { Scheduler } from '../../guest/scheduler.ts';
 import { findHttpMock } from '../../network/modules/mocks.ts';
 import { Network } from '../../network/network.ts';
@@ -80,8 +78,6 @@ export class RunState implements ServiceRun {
   lackedRoles = false;
   /** The calls of `heal` that have not been undone. */
   #heals = 0;
-  /** The processes whose source lines are collected only from the trial on. Null if there is no such wait. */
-  #untracked: Guest[] | null;
   readonly #options: RunStateOptions;
   readonly #owner: RunOwner;
   readonly #tally = new Tally();
@@ -104,8 +100,6 @@ export class RunState implements ServiceRun {
     this.settings = settings;
     this.chooser = chooser;
     this.isExplained = options.detail !== undefined;
-    this.#untracked =
-      options.detail === 'explained' && typeof plan.experiment === 'object' ? [] : null;
     this.uses = options.isExamined ? new UseLog() : null;
     this.network = new Network(scheduler, seededRandom(`${plan.seed}/network`), variant);
     this.outsideEffects = settings.requests && new OutsideEffects(settings.requests.ignore, this);
@@ -172,17 +166,6 @@ export class RunState implements ServiceRun {
       this.warnings.add(
         `${mock} is active, and mocked calls get no faults;\n  use the option hosts instead`,
       );
-  }
-
-  /** Collecting source lines is slow, and the counterexample of a trial shows no earlier step. */
-  trackOrigins(guest: Guest, program: string): void {
-    if (this.#untracked === null || program === 'test') trackOrigins(guest);
-    else this.#untracked.push(guest);
-  }
-
-  onTrial(): void {
-    for (const guest of this.#untracked ?? []) trackOrigins(guest);
-    this.#untracked = null;
   }
 
   sometimes(label: string, isReached: boolean): void {

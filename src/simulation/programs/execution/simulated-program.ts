@@ -5,7 +5,7 @@ import { seededRandom } from '../../../core/model/random.ts';
 import type { Db } from '../../../database/client/api.ts';
 import type { CallFault } from '../../../verification/faults/planned-fault.ts';
 import { type Guest, outside } from '../../guest/guest.ts';
-import { originHere, waitingAt } from '../../guest/origins.ts';
+import { originHere, trackOrigins, waitingAt } from '../../guest/origins.ts';
 import type { Host } from '../../network/host.ts';
 import { ProcessSockets } from '../../network/process-sockets.ts';
 import type { FaultSite, Location, ProgramEvent } from '../../trace/steps.ts';
@@ -199,7 +199,7 @@ export class SimulatedProgram implements Resident {
       connect,
     };
     setWorld(guest, createWorld(guest, own, run, this.#owner.controls));
-    if (run.isExplained && !this.#isService) run.trackOrigins(guest, this.name);
+    if (run.isExplained && !this.#isService) trackOrigins(guest);
   }
 
   /**

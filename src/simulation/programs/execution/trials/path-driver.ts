@@ -185,7 +185,6 @@ export class PathDriver {
     const [request] = find(trial.at) as [InterceptedRequest];
     const trialRun = new TrialRun(this.#context, trial, request);
     this.#trial = trialRun;
-    run.onTrial();
     const reply = await run.watchdog.without(() => trialRun.run(trial.order.flatMap(find)));
     if (reply === null || batch.length > 1 || this.#hasEnded) return run.end({ kind: 'return' });
     trialRun.observations.hasResumed = true;
