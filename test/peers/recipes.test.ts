@@ -1,7 +1,7 @@
 // The recipes, on the real servers: Redis, PostgreSQL, MongoDB, etcd, and NATS with curl. Drivers are
 // installed into a temporary folder.
 
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
@@ -255,6 +255,7 @@ describe.runIf(isRoot)('as root, without the capability that a container lacks',
   test.each([
     ['gives-up', 'invalid'],
     ['reconnects', 'valid'],
+    ['unused', 'valid'],
   ])('an application that %s after a kill of Redis is %s', async (flaw, verdict) => {
     const flags =
       '--recipe redis --set postgres.replicas=0 --faults kill --time 3s --settle 10s --ready /';
@@ -262,7 +263,32 @@ describe.runIf(isRoot)('as root, without the capability that a container lacks',
     expect(result, JSON.stringify(result)).toMatchObject({
       verdict,
       faults: { kill: 2 },
-      warnings: [],
+      warnings: flaw === 'unused' ? [expect.stringContaining('without redis1')] : [],
+    });
+  });
+
+  test('a setup step gets the URL of the recipe, and an application without a request is named', async () => {
+    const file = join(mkdtempSync(join(tmpdir(), 'dsys-setup-')), 'dsys.yaml');
+    onTestFinished(() => rmSync(join(file, '..'), { recursive: true }));
+    const web = {
+      application: true,
+      command: ['node', join(root, 'test/peers/two-databases.mjs')],
+      ready: 'GET /',
+    };
+    const services = { web, idle: { application: true, command: 'sleep 900', ports: [] } };
+    const recipes = { postgres: { replicas: 0 }, redis: {} };
+    writeFileSync(
+      file,
+      JSON.stringify({ recipes, services, setup: `sh -c 'test -n "$REDIS_URL"'` }),
+    );
+    const { stdout } = await dsys(
+      { prefix },
+      ...'run --json --timeout 5m --faults kill --duration 3s --config'.split(' '),
+      file,
+    );
+    expect(JSON.parse(stdout)).toMatchObject({
+      verdict: 'valid',
+      warnings: [expect.stringContaining('idle1 has no')],
     });
   });
 

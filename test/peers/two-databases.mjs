@@ -1,4 +1,5 @@
 // An application that uses PostgreSQL and Redis. With the argument `gives-up`, it never reconnects to Redis.
+// With `unused`, its requests do not need Redis.
 
 import { createServer } from 'node:http';
 import { Redis } from 'ioredis';
@@ -10,7 +11,10 @@ const retryStrategy = () => (process.argv[2] === 'gives-up' ? null : 100);
 const redis = new Redis(REDIS_URL, { retryStrategy }).on('error', console.error);
 
 createServer((_, response) =>
-  Promise.all([pool.query("select 1 where 'É' ilike 'é'"), redis.incr('visits')]).then(
+  Promise.all([
+    pool.query("select 1 where 'É' ilike 'é'"),
+    process.argv[2] === 'unused' || redis.incr('visits'),
+  ]).then(
     ([{ rowCount }]) => response.writeHead(rowCount === 1 ? 200 : 500).end(),
     () => response.writeHead(503).end(),
   ),

@@ -85,9 +85,11 @@ export function launchOf(cluster: Cluster, command: CommandLine, node?: string):
   const servers = serversOf(cluster);
   const service = serviceOf(cluster, node ?? '');
   const values = valuesOf(cluster, node);
+  // A setup step beside recipes is usually a migration, which must not get the shell's DATABASE_URL.
+  const ofSetup = node === undefined && servers.recipes ? servers.appEnv : undefined;
+  const variables = service?.isApplication ? applicationEnv(servers, service) : ofSetup;
   const ofApplication =
-    service?.isApplication &&
-    fillAll(applicationEnv(servers, service), { ...values, url: clusterUrl(cluster) ?? '' });
+    variables && fillAll(variables, { ...values, url: clusterUrl(cluster) ?? '' });
   const own = fillAll(service?.env ?? {}, values);
   const usual = { cwd: service?.directory ?? servers.directory, env: servers.env };
   const place = service?.runsAsNobody ? placeForNobody(cluster, service, usual) : usual;

@@ -7,7 +7,7 @@ import type { ServerFacts, Service } from '../../foundation/wire/server-facts.ts
 import { applicationEnv } from './application.ts';
 
 const databaseUrl =
-  /^(jdbc:)?(postgres(ql)?|mysql|mariadb|rediss?|valkey|mongodb|amqps?|nats)(\+\w+)?:\/\//;
+  /^(jdbc:)?(postgres(ql)?|mysql|mariadb|rediss?|valkey|mongodb|amqps?|nats)(\+\w+)?:\/\/|\bdbname=/;
 const hostName =
   /(^|_)(DB|DATABASE|PG|POSTGRES(QL)?|MYSQL|REDIS|MONGO(DB)?|RABBITMQ)_?HOST(NAME|ADDR)?$/;
 
@@ -29,12 +29,21 @@ function warningsFor(servers: ServerFacts, application: Service): readonly strin
     const names = variables
       .filter(([name, value]) => databaseUrl.test(value) || (hostName.test(name) && value !== ''))
       .map(([name]) => name);
-    if (names.length === 0) return [];
-    const kept = names.filter((name) => !(name in given));
-    const risk =
-      kept.length > 0
-        ? `${kept.join(', ')}, which ${service} may use; set that in its command or in appEnv`
-        : `${names.join(', ')}, which ${service} uses if it lets that file override its environment`;
-    return [`${source} points to a database outside this cluster with ${risk}`];
+    const warn = (listed: readonly string[], risk: string) =>
+      listed.length === 0
+        ? []
+        : [
+            `${source} points to a database outside this cluster with ${listed.join(', ')}, ${risk}`,
+          ];
+    return [
+      ...warn(
+        names.filter((name) => !(name in given)),
+        `which ${service} may use; set that in its command or in appEnv`,
+      ),
+      ...warn(
+        names.filter((name) => name in given),
+        `which ${service} uses if it lets that file override its environment`,
+      ),
+    ];
   });
 }

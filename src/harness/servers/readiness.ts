@@ -102,7 +102,11 @@ async function obstacleOf(
   if (refusal)
     return { node, what: refusal, hint: 'start the server, or correct its address', isFinal: true };
   if (upstream === null && (service === undefined || listens(service)) && !(await isAnswered(port)))
-    return { node, what: `nothing listens at port ${port}`, hint: usePort(cluster, node) };
+    return {
+      node,
+      what: `nothing listens at port ${port}`,
+      hint: usePort(cluster, node) + (service?.isApplication ? '; a worker needs `ports: []`' : ''),
+    };
   if (goal === 'listening') return null;
   if (readyCommand !== undefined) return commandObstacle(cluster, node, readyCommand);
   if (readyPath === undefined) return null;

@@ -47,7 +47,7 @@ async function readSource(source: ServerSource): Promise<ServerConfig> {
   if ([upstreams, config, recipe].filter((each) => each !== undefined).length > 1)
     throw usage(
       'an upstream, a configuration file and a recipe exclude each other',
-      'use one of them',
+      'use one of them; a file can add recipes, as in `recipes: [redis]`',
     );
   if (command !== undefined && upstreams !== undefined)
     throw usage(
@@ -68,7 +68,10 @@ async function readSource(source: ServerSource): Promise<ServerConfig> {
     return { name: undefined, servers };
   }
   if (ready !== undefined && command === undefined)
-    throw usage('the configuration file says when its nodes are ready', 'set `ready` there');
+    throw usage(
+      'the configuration file says when its nodes are ready',
+      'set `ready` there, or add your application after --',
+    );
   const chosen = { ...settings, ...(nodes !== undefined && { nodes: String(nodes) }) };
   const { name, servers: described } = await (config === undefined
     ? readNamedRecipes([recipe ?? []].flat(), chosen)

@@ -62,11 +62,16 @@ export function startFailure(
   const message = `${subject} ${what}\n  ${log.join('\n    ')}`;
   const isDenied =
     serviceOf(cluster, node)?.runsAsNobody && lines.some((line) => /denied|not.found/i.test(line));
+  const refusesRoot = lines.some((line) => /not .*run as root|"root" execution/i.test(line));
   const asNobody = `under root, ${node} runs as the user nobody; let that user read its programs and files`;
   return new DsysError({
     code,
     message,
-    hint: isDenied ? asNobody : hint,
+    hint: isDenied
+      ? asNobody
+      : refusesRoot
+        ? 'give the service `allowRoot: false`, so that it runs as nobody'
+        : hint,
     details: { node, lastLines: lines },
   });
 }

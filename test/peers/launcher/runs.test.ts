@@ -65,7 +65,9 @@ test.each(['only-a-log', 'renames'])(
 test('a sync of another file does not hide that the cuts spared the data', async () => {
   expect(await run('renames-and-logs', 'power-cut')).toMatchObject({
     verdict: 'unknown',
-    why: expect.stringContaining("the workload's writes: elements (renamed without a sync)"),
+    why: expect.stringContaining(
+      "the workload's writes: elements (renamed, copied or truncated without a sync)",
+    ),
   });
 });
 

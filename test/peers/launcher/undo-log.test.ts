@@ -81,6 +81,20 @@ test.each([
   },
 );
 
+test.each([false, true])(
+  'a copy and a truncated file are reported, unless synced: %s',
+  async (isSynced) => {
+    const { machine, file } = await withUnsyncedFile();
+    const copy = await machine.open('copy', O_RDWR | O_CREAT);
+    await machine.call('copy_file_range', file, 0, copy, 0, 2, 0);
+    await machine.call('ftruncate', file, 2);
+    for (const each of isSynced ? [file, copy] : []) await machine.call('fsync', each);
+    expect((await machine.cutPower()).renamedFiles.toSorted()).toEqual(
+      isSynced ? [] : ['copy', 'f'],
+    );
+  },
+);
+
 test('a descriptor is not mistaken for an earlier one with its number', async () => {
   const machine = new Machine(programs).start();
   const unix = 1;

@@ -75,7 +75,7 @@ export interface Loss {
   readonly droppedByFile: Readonly<Record<string, number>>;
   /** The files that were kept because the server can write to them through memory. */
   readonly mappedFiles: readonly string[];
-  /** The files that were kept without a sync, because they have replaced others. */
+  /** The files that were kept without a sync, because they were renamed, copied or truncated. */
   readonly renamedFiles: readonly string[];
   /** The files that were kept because they have a name outside the directory. */
   readonly outsideFiles: readonly string[];

@@ -153,9 +153,10 @@ class FaultRun {
     await this.stopWatching();
     const warnings = [
       ...this.#system.warnings(),
-      ...(finding === null ? this.#untestedServices() : []),
+      ...(finding === null ? [...this.#untestedServices(), ...this.#uncheckedApplications()] : []),
     ];
     const doubt = finding === null ? await this.#findDoubt() : null;
+    if (finding === null && doubt === null) warnings.push(...(await this.#findUnusedRecipes()));
     const sum = (outcome: 'ok' | 'fail') =>
       this.#checks.reduce((total, { outcomes }) => total + outcomes[outcome], 0);
     return {
@@ -180,6 +181,12 @@ class FaultRun {
     return names.length === 0
       ? []
       : [`no fault hit these services, so they were not tested: ${names.join(', ')}`];
+  }
+
+  #uncheckedApplications(): readonly string[] {
+    return applicationNodes(serversOf(this.#cluster))
+      .filter((node) => this.#checks.every((checks) => checks.node !== node))
+      .map((node) => `${node} has no \`ready\` with GET, so it was checked only for crashes`);
   }
 
   async stopWatching(): Promise<void> {
@@ -338,6 +345,33 @@ class FaultRun {
         return `${request} also succeeds while ${node} is cut off from its servers, ${cause}`;
     }
     return null;
+  }
+
+  /** With several recipes, the request may use only some of them. */
+  async #findUnusedRecipes(): Promise<readonly string[]> {
+    const { recipes = [], services } = serversOf(this.#cluster);
+    const applications = this.#checks.map(({ node }) => nodeId(node));
+    const warnings = [];
+    for (const recipe of recipes.length > 1 ? recipes : []) {
+      const nodes = services
+        .filter(({ name }) => recipe.services.includes(name))
+        .flatMap(nodesOfService);
+      const groups = [applications, nodes.map(nodeId)];
+      const end = await this.#system.inject({
+        kind: 'partition',
+        groups,
+        oneWay: false,
+        breaks: false,
+      });
+      const failures = await Promise.all(this.#checks.map((each) => each.findFailure())).finally(
+        end,
+      );
+      if (failures.every((failure) => failure === null))
+        warnings.push(
+          `requests also succeed without ${nodes.join(', ')}, so reconnecting there is not tested`,
+        );
+    }
+    return warnings;
   }
 
   async #watchLeaders(): Promise<void> {

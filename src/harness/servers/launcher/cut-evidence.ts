@@ -52,7 +52,11 @@ function findSparedData(
 ): string | null {
   const spared = losses.flatMap(({ node, mappedFiles, renamedFiles, outsideFiles }) => [
     ...mappedFiles.map((file) => ({ node, file, why: 'mapped for writing' })),
-    ...renamedFiles.map((file) => ({ node, file, why: 'renamed without a sync' })),
+    ...renamedFiles.map((file) => ({
+      node,
+      file,
+      why: 'renamed, copied or truncated without a sync',
+    })),
     ...outsideFiles.map((file) => ({ node, file, why: 'outside {dir}' })),
   ]);
   if (spared.length === 0) return null;
@@ -94,5 +98,7 @@ function describeRenames(losses: readonly Loss[]): readonly string[] {
   const files = losses.flatMap(({ renamedFiles }) => renamedFiles);
   if (files.length === 0) return [];
   const risk = 'dsys has kept them, but a real power cut can bring the old files back';
-  return [`these files replaced others without a sync: ${listFiles(files)}; ${risk}`];
+  return [
+    `these files were renamed, copied or truncated without a sync: ${listFiles(files)}; ${risk}`,
+  ];
 }

@@ -199,8 +199,8 @@ static void mark(const char *name) {
 
 static void mark_sync(void) { mark(sync_mark); }
 
-// This mark says that the file has unsynced bytes, which are kept only because it has replaced another.
-static const char *rename_mark(const File *file) {
+// This mark says that the file has unsynced bytes, which a rename, a copy or a truncation has kept.
+static const char *unsynced_mark(const File *file) {
   static char name[sizeof(Key) + 8];
   snprintf(name, sizeof name, "%s.renamed", file->key);
   return name;
@@ -309,7 +309,7 @@ static void on_sync(const Call *call, int argument) {
   File file;
   if (!find_open_file(call, argument, &file)) return;
   keep(file.key);
-  unlinkat(logs, rename_mark(&file), 0);
+  unlinkat(logs, unsynced_mark(&file), 0);
   if (is_node_data(&file)) mark_sync();
 }
 
@@ -323,6 +323,20 @@ static void on_sync_all(const Call *call, int argument) {
 static void on_change(const Call *call, int argument) {
   File file;
   if (find_open_file(call, argument, &file)) keep_during(call, file.key);
+}
+
+static void on_copy(const Call *call, int argument) {
+  File file;
+  if (!find_open_file(call, argument, &file)) return;
+  mark(unsynced_mark(&file));
+  keep_during(call, file.key);
+}
+
+static void on_resize(const Call *call, int argument) {
+  File file;
+  if (!find_open_file(call, argument, &file)) return;
+  if (call->data.args[1] > 0 && faccessat(logs, file.key, F_OK, 0) == 0) mark(unsynced_mark(&file));
+  keep_during(call, file.key);
 }
 
 // Writes to memory are invisible, so a file that can be written through a mapping is kept from now on. A
@@ -420,7 +434,7 @@ static void on_unlink(const Call *call, int argument) {
   File file;
   if (!find_named_file(call, argument, argument == 1, AT_SYMLINK_NOFOLLOW, &file)) return;
   keep_during(call, file.key);
-  unlinkat(logs, rename_mark(&file), 0);
+  unlinkat(logs, unsynced_mark(&file), 0);
 }
 
 // ext4 and Btrfs write a file's data before a rename that replaces another file, and programs rely on that.
@@ -429,9 +443,9 @@ static void on_rename(const Call *call, int argument) {
   bool is_at = argument == 1;
   if (!find_named_file(call, is_at ? 3 : 1, is_at, AT_SYMLINK_NOFOLLOW, &file)) return;
   keep_during(call, file.key);
-  unlinkat(logs, rename_mark(&file), 0);
+  unlinkat(logs, unsynced_mark(&file), 0);
   if (!find_named_file(call, argument, is_at, AT_SYMLINK_NOFOLLOW, &file)) return;
-  if (faccessat(logs, file.key, F_OK, 0) == 0) mark(rename_mark(&file));
+  if (faccessat(logs, file.key, F_OK, 0) == 0) mark(unsynced_mark(&file));
   keep(file.key);
 }
 
@@ -455,11 +469,11 @@ static const struct {
     {ALWAYS(fdatasync), on_sync, 0},
     {ALWAYS(sync), on_sync_all, 0},
     {ALWAYS(syncfs), on_sync_all, 0},
-    {ALWAYS(ftruncate), on_change, 0},
+    {ALWAYS(ftruncate), on_resize, 0},
     {ALWAYS(fallocate), on_change, 0},
-    {ALWAYS(sendfile), on_change, 0},
-    {ALWAYS(splice), on_change, 2},
-    {ALWAYS(copy_file_range), on_change, 2},
+    {ALWAYS(sendfile), on_copy, 0},
+    {ALWAYS(splice), on_copy, 2},
+    {ALWAYS(copy_file_range), on_copy, 2},
     // The ioctls of file systems clone, move and erase parts of files, and set their attributes.
     {IOCTL_OF_TYPE(0x94), on_change, 0},
     {IOCTL_OF_TYPE('f'), on_change, 0},
