@@ -63,13 +63,20 @@ export function combineRecipes(named: ReadonlyMap<string, ServerFacts>): ServerF
 
 /** Adds the recipes of a file to what the file describes itself. */
 export function withRecipes(own: ServerFacts, recipes: ServerFacts): ServerFacts {
-  const inherited = Object.entries(own.env).filter(([name]) => name in recipes.env);
+  // A service that is not marked as an application must not get the shell's DATABASE_URL instead.
+  const inherited = Object.entries(own.env).filter(
+    ([name]) => name in recipes.env && recipes.appEnv?.[name] === undefined,
+  );
+  const services = own.services.filter(({ name }) =>
+    recipes.services.every((each) => each.name !== name),
+  );
+  const ownUrl = own.appEnv === undefined ? urlTemplate({ ...own, services }) : '';
   return {
     ...own,
     recipes: recipes.recipes,
     env: { ...Object.fromEntries(inherited), PATH: joinPaths([own.env.PATH, recipes.env.PATH]) },
     url: own.url ?? recipes.url,
-    appEnv: { ...recipes.appEnv, ...own.appEnv },
+    appEnv: { ...(ownUrl && { DATABASE_URL: ownUrl }), ...recipes.appEnv, ...own.appEnv },
     adapter: own.adapter ?? recipes.adapter,
   };
 }

@@ -112,7 +112,9 @@ function assertLeaderAddress(adapter: LoadedAdapter | null, servers: ServerFacts
   throw new DsysError({
     code: 'config-invalid',
     message: '{leader.address} needs an adapter with isLeader, and a cluster with one leader',
-    hint: 'see docs/guide/adapters.md, or use the address of a node',
+    hint: servers.recipes
+      ? 'a recipe that fails over needs its own adapter; remove `adapter`, and test with `ready` instead'
+      : 'see docs/guide/adapters.md, or use the address of a node',
   });
 }
 

@@ -59,6 +59,12 @@ test.each([
   await expect(read(recipes)).rejects.toThrow(message);
 });
 
+test("a file keeps its own URL, and does not inherit the shell's URL of a recipe", async () => {
+  vi.stubEnv('REDIS_URL', 'redis://cache.invalid');
+  const { env, appEnv } = await read('[redis]\nurl: mysql://db');
+  expect([env.REDIS_URL, appEnv?.DATABASE_URL]).toEqual([undefined, 'mysql://db']);
+});
+
 test('the settings of libpq for another server are not inherited', async () => {
   vi.stubEnv('PGSSLMODE', 'require');
   expect((await read('[redis]')).env.PGSSLMODE).toBe('require');

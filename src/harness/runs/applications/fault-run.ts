@@ -10,6 +10,7 @@ import { nodeId } from '../../../core/model/ids.ts';
 import { type Random, seededRandom } from '../../../core/model/random.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import type { LiveEffect } from '../../../foundation/faults/kinds.ts';
+import { faultName } from '../../../foundation/faults/kinds.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
 import type { FaultCounts } from '../../../verification/faults/inject-fault.ts';
 import { injectRandomFaults, leaderTarget } from '../../../verification/faults/random-faults.ts';
@@ -153,7 +154,9 @@ class FaultRun {
     await this.stopWatching();
     const warnings = [
       ...this.#system.warnings(),
-      ...(finding === null ? [...this.#untestedServices(), ...this.#uncheckedApplications()] : []),
+      ...(finding === null
+        ? [...this.#untestedServices(), ...this.#untestedFaults(), ...this.#uncheckedApplications()]
+        : []),
     ];
     const doubt = finding === null ? await this.#findDoubt() : null;
     if (finding === null && doubt === null) warnings.push(...(await this.#findUnusedRecipes()));
@@ -181,6 +184,14 @@ class FaultRun {
     return names.length === 0
       ? []
       : [`no fault hit these services, so they were not tested: ${names.join(', ')}`];
+  }
+
+  #untestedFaults(): readonly string[] {
+    const { effective } = sumOf(this.#phases);
+    const kinds = this.#plan.faults.filter((kind) => !(kind in effective)).map(faultName);
+    return kinds.length === 0
+      ? []
+      : [`these faults were not tested: ${kinds.join(', ')}; use a longer --duration`];
   }
 
   #uncheckedApplications(): readonly string[] {

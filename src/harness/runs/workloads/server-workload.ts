@@ -9,6 +9,7 @@ import { DsysError } from '../../../foundation/errors.ts';
 import { faultName } from '../../../foundation/faults/kinds.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
 import type { FaultCounts } from '../../../verification/faults/inject-fault.ts';
+import { leaderTarget } from '../../../verification/faults/random-faults.ts';
 import {
   findAnsweredWhileDown,
   isAcknowledgedWrite,
@@ -137,6 +138,13 @@ class ServerWorkload {
     const { cluster, adapter, plan, workload, recorder } = this.#work;
     // Faults at the servers of another recipe would not test those that get the workload.
     const ownNodes = adapter.scope && adaptedNodes(cluster, { services: adapter.scope });
+    if (
+      ownNodes &&
+      plan.targets?.every((node) => node !== leaderTarget && !ownNodes.includes(node))
+    )
+      this.#problems.push(
+        `the workload uses only ${ownNodes.join(', ')}, which --target leaves out`,
+      );
     const from = recorder.now();
     const over = new AbortController();
     const load = runLoad({
