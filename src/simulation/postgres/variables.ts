@@ -2,8 +2,8 @@
 // address from the environment or a `.env` file, where it is that of the developer's own database. Loaders
 // of such files leave a variable alone if it is set, so the setup gets each of them with another value.
 
-import { readdirSync, readFileSync, statSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { dirname } from 'node:path';
+import { envFilesIn, readEnvFile } from '../../foundation/env-files.js';
 
 type Variable = readonly [name: string, value: string];
 
@@ -75,27 +75,4 @@ function redirect(
 function envFilesUpFrom(directory: string): string[] {
   const parent = dirname(directory);
   return [...(parent === directory ? [] : envFilesUpFrom(parent)), ...envFilesIn(directory)];
-}
-
-function envFilesIn(directory: string): string[] {
-  return ifReadable(() => readdirSync(directory))
-    .filter((name) => /^\.env\.|\.env$/.test(name) && !/example|sample|template/.test(name))
-    .map((name) => join(directory, name));
-}
-
-/** `util.parseEnv` misses forms that dotenv accepts, such as a BOM or `NAME: value`. */
-function readEnvFile(path: string): Variable[] {
-  const assignment = /^\s*(?:export\s+)?(\w+)[ \t]*[=:][ \t]*["'`]?([^\s"'`]*)/gm;
-  return ifReadable(() =>
-    statSync(path).isFile() ? [...readFileSync(path, 'utf8').matchAll(assignment)] : [],
-  ).map(([, name = '', value = '']) => [name, value]);
-}
-
-/** What this process cannot read, the setup cannot read either. */
-function ifReadable<Item>(read: () => Item[]): Item[] {
-  try {
-    return read();
-  } catch {
-    return [];
-  }
 }

@@ -361,13 +361,13 @@ class FaultRun {
   /** With several recipes, the request may use only some of them. */
   async #findUnusedRecipes(): Promise<readonly string[]> {
     const { recipes = [], services } = serversOf(this.#cluster);
-    const applications = this.#checks.map(({ node }) => nodeId(node));
     const warnings = [];
     for (const recipe of recipes.length > 1 ? recipes : []) {
       const nodes = services
         .filter(({ name }) => recipe.services.includes(name))
         .flatMap(nodesOfService);
-      const groups = [applications, nodes.map(nodeId)];
+      const others = services.flatMap(nodesOfService).filter((node) => !nodes.includes(node));
+      const groups = [others.map(nodeId), nodes.map(nodeId)];
       const end = await this.#system.inject({
         kind: 'partition',
         groups,
