@@ -3,7 +3,7 @@
 // of such files leave a variable alone if it is set, so the setup gets each of them with another value.
 
 import { dirname } from 'node:path';
-import { envFilesIn, readEnvFile } from '../../foundation/env-files.js';
+import { envFilesIn, readEnvFile } from '../../foundation/env-files.ts';
 
 type Variable = readonly [name: string, value: string];
 
