@@ -95,6 +95,10 @@ export interface ProgramFile {
   readonly instances?: number;
 }
 
+/** The classes of `fetch`, named so that the declarations also compile without the types of Node.js. */
+type Request = typeof globalThis extends { Request: { prototype: infer Type } } ? Type : unknown;
+type Response = typeof globalThis extends { Response: { prototype: infer Type } } ? Type : unknown;
+
 /** It is an error to return no `Response`. The type allows it, because `getResponse` of msw has this type. */
 export type HostHandler = (request: Request) => Response | Promise<Response | undefined>;
 
