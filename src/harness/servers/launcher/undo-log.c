@@ -327,8 +327,10 @@ static void on_change(const Call *call, int argument) {
 
 static void on_copy(const Call *call, int argument) {
   File file;
+  Descriptor descriptor;
   if (!find_open_file(call, argument, &file)) return;
-  mark(unsynced_mark(&file));
+  bool is_synchronous = find_descriptor(call, argument, &descriptor) && descriptor.flags & O_DSYNC;
+  if (!is_synchronous) mark(unsynced_mark(&file));
   keep_during(call, file.key);
 }
 
