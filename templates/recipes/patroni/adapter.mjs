@@ -5,10 +5,9 @@ const schema = `
   create table dsys_registers (key text primary key, value text);
   create table dsys_elements (key text, element int)`;
 
-/** A primary is ready when Patroni has chosen its synchronous replica, and a replica when it streams. */
-const isReady = `select to_regclass('dsys_elements') is not null and case
-  when pg_is_in_recovery() then exists (select from pg_stat_wal_receiver where flushed_lsn is not null)
-  else current_setting('synchronous_standby_names') <> '*' end`;
+/** A replica has joined when it streams. */
+const hasJoined = `select to_regclass('dsys_elements') is not null and (
+  not pg_is_in_recovery() or exists (select from pg_stat_wal_receiver where flushed_lsn is not null))`;
 const write =
   'insert into dsys_registers values ($1, $2) on conflict (key) do update set value = $2';
 /** The SQLSTATE of a write at a replica. */
@@ -27,20 +26,33 @@ async function readAtPrimary(client, ...query) {
   throw Object.assign(new Error('this node is a replica'), { code: readOnly });
 }
 
-/** @type {import('dsys/testing').AdapterModule<import('pg').Client>} */
-export default ({ require }) => {
+/**
+ * Patroni promotes only the synchronous replica that it has recorded in etcd. It records one seconds after
+ * PostgreSQL begins to use it, and a primary that fails in between is never replaced.
+ */
+async function hasSuccessor({ api }) {
+  const { members } = await (await fetch(`http://${api}/cluster`)).json();
+  return members.some(({ role }) => role === 'sync_standby');
+}
+
+/** @type {import('dsys/testing').AdapterModule<import('pg').Client & { api: string }>} */
+export default ({ require, settings }) => {
   const { Client } = require('pg');
   return {
     services: ['pg'],
-    async open({ url }) {
+    async open({ url, addresses }) {
       // The next query reports a broken connection.
       const client = new Client({ connectionString: url, ssl: false }).on('error', () => undefined);
       await client.connect();
-      return client;
+      return Object.assign(client, { api: addresses.api });
     },
     close: (client) => client.end(),
     setUp: (client) => client.query(schema),
-    isReady: (client) => first(client, isReady),
+    isReady: async (client) =>
+      (await first(client, hasJoined)) &&
+      (settings['synchronous-mode'] === 'off' ||
+        !(await isPrimary(client)) ||
+        hasSuccessor(client)),
     isLeader: isPrimary,
     failoverMs: 30_000,
     hadNoEffect: ({ code }) => code === readOnly,

@@ -7,6 +7,9 @@ settings:
   # In seconds: how long the primary keeps its lock in etcd without renewing it. Patroni 3.2 and newer
   # raise it to 20.
   ttl: 5
+  # How Patroni talks to etcd. With etcd3, a paused primary of Patroni 3.0.2 can take the lock back from its
+  # successor. With etcd, it uses the v2 API, which needs etcd 3.5 or older.
+  dcs: [etcd3, etcd]
   # How texts are sorted, and which letters have an upper and a lower case.
   locale: C.UTF-8
 
@@ -27,6 +30,7 @@ services:
       etcd --name {node} --data-dir {dir} --initial-cluster {member-urls}
       --listen-client-urls http://127.0.0.1:{port.client} --advertise-client-urls http://{address.client}
       --listen-peer-urls http://127.0.0.1:{port.peer} --initial-advertise-peer-urls http://{address.peer}
+    env: { ETCD_ENABLE_V2: "true" }
     ready: GET /health
     install: &install "install Patroni: sudo apt install patroni postgresql python3-etcd etcd-server"
   pg:
@@ -37,7 +41,7 @@ services:
       patroni.yml: |
         scope: dsys
         name: {node}
-        etcd3:
+        {settings.dcs}:
           host: {etcd1.address.client}
         restapi:
           listen: 127.0.0.1:{port.api}
