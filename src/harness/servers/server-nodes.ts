@@ -14,13 +14,12 @@ import type {
 import type { PidRecord } from '../cluster/processes/processes.ts';
 import type { WaitLimit } from '../cluster/wait-until.ts';
 import { askRoles } from './adapters/roles.ts';
-import { applicationNodes } from './application.ts';
 import { serversOf } from './endpoints.ts';
 import { cutPowerOfServers, forgetSyncs } from './launcher/power-cuts.ts';
 import { waitForServersDespiteFaults } from './readiness.ts';
 import { startServer } from './server-program.ts';
 import { probeServers } from './server-report.ts';
-import { groupsOfServices, groupsToRestart, isWhole, setUpServers } from './start-services.ts';
+import { finishSetup, groupsOfServices, groupsToRestart, isWhole } from './start-services.ts';
 
 export class ServerNodes implements NodeManager {
   readonly cluster: Cluster;
@@ -49,9 +48,7 @@ export class ServerNodes implements NodeManager {
   ): Promise<Reached> {
     const { cluster } = this;
     const isReady = await waitForServersDespiteFaults(cluster, cluster.nodes, limit);
-    // A cluster with an application was set up before that started.
-    if (occasion === 'create' && applicationNodes(serversOf(cluster)).length === 0)
-      await setUpServers(cluster, limit);
+    if (occasion === 'create') await finishSetup(cluster, limit);
     const { length } = cluster.nodes;
     progress.done(`${length} ${length === 1 ? 'node' : 'nodes'} ${isReady ? 'ready' : 'running'}`);
     return { report: await probeServers(cluster), isReady };

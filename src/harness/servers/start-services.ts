@@ -2,11 +2,11 @@
 //
 //   for each group of services: files ─► init ─► command ─► ready
 //   then, in a new cluster:     setup ─► setUp of the adapter ─► every node has joined, and one leads
-//   last, for applications:     files ─► init ─► command ─► ready
+//   last, for applications:     files ─► init ─► command ─► ready ─► setUp of an adapter that names one
 
 import { DsysError } from '../../foundation/errors.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
-import type { AdapterFile } from '../../foundation/wire/server-facts.ts';
+import type { AdapterFile, ServerFacts } from '../../foundation/wire/server-facts.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { hasFaults } from '../cluster/faults/faults.ts';
 import { limitDuringFaults } from '../cluster/faults/start-limits.ts';
@@ -18,7 +18,7 @@ import { assertNotInterrupted, type WaitLimit, waitUntil } from '../cluster/wait
 import { type LoadedAdapter, withAdapter } from './adapters/adapter-thread.ts';
 import { AdapterConnection, adaptedNodes } from './adapters/connection.ts';
 import { askRoles, hasAdapter, waitUntilFormed } from './adapters/roles.ts';
-import { backendNodes } from './application.ts';
+import { applicationNodes, backendNodes } from './application.ts';
 import { serversOf } from './endpoints.ts';
 import { installLauncher } from './launcher/launcher.ts';
 import { keepAllWrites } from './launcher/power-cuts.ts';
@@ -69,7 +69,7 @@ export async function* groupsToRestart(
 }
 
 /** Runs the setup steps and the adapter's `setUp` on a new cluster whose nodes are ready. */
-export async function setUpServers(cluster: Cluster, limit: WaitLimit): Promise<void> {
+async function setUpServers(cluster: Cluster, limit: WaitLimit): Promise<void> {
   const servers = serversOf(cluster);
   const { recipes = [] } = servers;
   for (const { setup, adapter } of recipes) {
@@ -79,20 +79,40 @@ export async function setUpServers(cluster: Cluster, limit: WaitLimit): Promise<
   if (namesLeader(servers.setup)) await waitForLeaderAddress(cluster, limit);
   await runSetup(cluster, servers.setup, limit);
   const { adapter } = servers;
-  if (adapter !== undefined && recipes.every((each) => each.adapter.path !== adapter.path))
-    await formCluster(cluster, adapter, limit);
+  const isOwn = adapter && recipes.every((each) => each.adapter.path !== adapter.path);
+  if (isOwn && !(await adaptsApplication(servers))) await formCluster(cluster, adapter, limit);
   // A real cluster is set up long before its power fails.
   keepAllWrites(cluster);
 }
 
+/** Does what is left of the setup when all nodes of a new cluster are ready. */
+export async function finishSetup(cluster: Cluster, limit: WaitLimit): Promise<void> {
+  const servers = serversOf(cluster);
+  if (applicationNodes(servers).length === 0) return setUpServers(cluster, limit);
+  if (servers.adapter === undefined || !(await adaptsApplication(servers))) return;
+  await formCluster(cluster, servers.adapter, limit);
+  keepAllWrites(cluster);
+}
+
+/** An adapter that names an application cannot be used before that has started. */
+function adaptsApplication(servers: ServerFacts): Promise<boolean> {
+  return withAdapter(servers, ({ services, clients }) =>
+    servers.services.some(
+      ({ name, isApplication }) =>
+        isApplication && (services?.includes(name) || clients?.includes(name)),
+    ),
+  );
+}
+
 /**
- * Gives the servers time to elect a leader before an application starts again, since many exit if their
+ * Gives the servers time to elect a leader and to join their cluster. Many applications exit if their
  * first query fails. It does not wait while a server is down or a fault is active.
  */
-async function waitForBackends(cluster: Cluster, limit: WaitLimit): Promise<void> {
+export async function waitForBackends(cluster: Cluster, limit: WaitLimit): Promise<void> {
   if (!isWhole(cluster) || !hasAdapter(cluster)) return;
   const servers = serversOf(cluster);
-  for (const { adapter } of [servers, ...(servers.recipes ?? [])])
+  const own = (await adaptsApplication(servers)) ? [] : [servers];
+  for (const { adapter } of [...own, ...(servers.recipes ?? [])])
     await withAdapter({ ...servers, adapter }, (loaded) => waitUntilFormed(cluster, loaded, limit));
 }
 

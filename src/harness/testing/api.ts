@@ -119,9 +119,9 @@ export interface TestCluster extends AsyncDisposable {
    * starts and resumes all nodes, deletes all keys, and waits until the replicas are equal. After that, it
    * rejects with `not-as-expected` if a rule of `loseResponse` has never matched. Locks that clients still
    * hold, the members and the time stay as they are. If one of your own servers or applications has crashed,
-   * it emits a `DsysWarning` with the code `crash`.
+   * it emits a `DsysWarning` with the code `crash`; with `failOnCrash`, it also rejects at the end.
    */
-  cleanup(options?: { readonly timeoutMs?: number }): Promise<void>;
+  cleanup(options?: { readonly timeoutMs?: number; readonly failOnCrash?: boolean }): Promise<void>;
   /**
    * Checks what all clients of this cluster have done since its start or the last reset. Rejects with
    * `not-as-expected` if that is not linearizable (`details.verdict` is `invalid`), or if nothing could be

@@ -44,6 +44,7 @@ import { pastEventsOf } from '../inspection/timelines.ts';
 import { managerOf } from '../node-managers.ts';
 import { describeCrash } from '../runs/workloads/workload-system.ts';
 import { clientAddress, clusterUrl, endpointOf } from '../servers/endpoints.ts';
+import { waitForBackends } from '../servers/start-services.ts';
 import type {
   CheckedCalls,
   CheckOptions,
@@ -328,15 +329,14 @@ export class LiveTestCluster implements TestCluster {
     }
   }
 
-  /** This is only a warning, because a test may have made a server or an application crash on purpose. */
-  #reportCrashes(): void {
+  /** Warns of crashes and returns them. They are not errors, because a test may cause one on purpose. */
+  #reportCrashes(): readonly string[] {
     const cluster = this.#cluster;
-    for (const { name, crash } of cluster.file.servers ? crashedNodes(cluster) : [])
-      if (crash)
-        process.emitWarning(`${name} crashed: ${describeCrash(crash)}`, {
-          type: 'DsysWarning',
-          code: 'crash',
-        });
+    const crashes = (cluster.file.servers ? crashedNodes(cluster) : []).flatMap(
+      ({ name, crash }) => (crash ? `${name} crashed: ${describeCrash(crash)}` : []),
+    );
+    for (const crash of crashes) process.emitWarning(crash, { type: 'DsysWarning', code: 'crash' });
+    return crashes;
   }
 
   async join(options: { name?: string; zone?: string } = {}): Promise<string> {
@@ -388,16 +388,24 @@ export class LiveTestCluster implements TestCluster {
     }
   }
 
-  async cleanup(options: { timeoutMs?: number } = {}): Promise<void> {
-    checks.waitOptions(options, 'options', 'cleanup');
+  async cleanup(options: { timeoutMs?: number; failOnCrash?: boolean } = {}): Promise<void> {
+    checks.cleanupOptions(options, 'options', 'cleanup');
     const unmatched = this.#takeUnmatchedRules();
-    this.#reportCrashes();
+    const crashes = this.#reportCrashes();
+    const timeoutMs = options.timeoutMs ?? waitMsDefault;
     await this.heal();
     const all = ['all', ...gatewayOf(this.#cluster.paths)].join();
     // Resume paused nodes first, because a starting node waits for the others.
     await this.#actWherePossible(['resume', 'start'], all);
-    await this.waitFor('all-up', options);
-    if (this.#history !== null) await this.#deleteEverywhere(options.timeoutMs ?? waitMsDefault);
+    await this.waitFor('all-up', { timeoutMs });
+    if (this.#history === null) await waitForBackends(this.#cluster, { timeoutMs });
+    else await this.#deleteEverywhere(timeoutMs);
+    if (options.failOnCrash && crashes.length > 0)
+      throw new DsysError({
+        code: 'not-as-expected',
+        message: crashes.join('\n'),
+        hint: 'if the test expects this crash, call start() before cleanup()',
+      });
     expectMatched(unmatched);
   }
 

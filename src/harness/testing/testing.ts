@@ -77,7 +77,7 @@ export interface StartOptions {
   readonly command?: readonly string[];
   /** With `command`: a node is up when this succeeds, such as `GET /health`. Default: when it listens. */
   readonly ready?: string;
-  /** Runs real servers from a recipe such as `postgres`, or from several (docs/guide/recipes.md). */
+  /** Runs real servers from a recipe such as `postgres`, or from several (docs/reference/recipes.md). */
   readonly recipe?: string | readonly string[];
   /** Runs the services of this configuration file as the nodes (docs/reference/configuration.md). */
   readonly config?: string;

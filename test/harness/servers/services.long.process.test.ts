@@ -28,7 +28,11 @@ async function openLab(): Promise<Lab> {
 
 async function serve(lab: Lab, ...args: string[]) {
   const running = lab.start(['run', '--json', '--timeout', '200s', ...args]);
-  onTestFinished(() => void running.kill('SIGINT'));
+  // Wait for its end, because closing the lab deletes the pid files through which it finds its servers.
+  onTestFinished(async () => {
+    running.kill('SIGINT');
+    await running;
+  });
   const { nodes } = JSON.parse(String(await once(running.stdout, 'data')));
   return {
     running,
@@ -315,6 +319,32 @@ test('a node that does not start leaves the others up, and cleanup() reports its
   );
 });
 
+test('cleanup() with failOnCrash starts a crashed node, and then rejects once', async () => {
+  await using cluster = await startCluster({ command: server, nodes: 1, timeoutMs: 200_000 });
+  const node = async () => (await cluster.status()).nodes[0];
+  const cleanup = () => cluster.cleanup({ failOnCrash: true, timeoutMs: 200_000 });
+  process.kill((await node())?.pid ?? Number.NaN, 'SIGKILL');
+  await eventually(async () => (await node())?.state === 'crashed');
+  await expect(cleanup()).rejects.toThrow(/^node1 crashed/);
+  expect(await node()).toMatchObject({ state: 'up' });
+  await cluster.kill('node1');
+  await cleanup();
+});
+
+test.each([
+  [
+    'command: [sh, -c, "echo initdb cannot be run as root; exit 1"], ports: [a]',
+    200_000,
+    'allowRoot: false',
+  ],
+  ['command: sleep 999, application: true', 500, 'ports: []'],
+])('a service with %s is told what it lacks', async (keys, timeoutMs, remedy) => {
+  const config = writeConfig(`services: { db: { command: sleep 999 }, other: { ${keys} } }`);
+  await expect(startCluster({ config, timeoutMs })).rejects.toMatchObject({
+    hint: expect.stringContaining(remedy),
+  });
+});
+
 test.runIf(process.getuid?.() === 0)(
   'a server that refuses root runs as nobody, and leaves no files',
   async () => {
@@ -340,3 +370,19 @@ test.runIf(process.getuid?.() === 0)(
     expect(existsSync(join(env.DSYS_DIR, '../..'))).toBe(false);
   },
 );
+
+test('cleanup() waits until the adapter says that the nodes have joined', async () => {
+  const config = writeConfig(
+    `adapter: a.mjs\nservices: { db: { ports: [a], command: ${command} } }`,
+  );
+  const mark = join(config, '../asked');
+  const isReady = `() => fs.writeFileSync(${JSON.stringify(mark)}, '') ?? true`;
+  writeFileSync(
+    join(config, '../a.mjs'),
+    `import fs from 'node:fs'; export default { open: () => ({}), isReady: ${isReady} };`,
+  );
+  await using cluster = await startCluster({ config, timeoutMs: 200_000 });
+  rmSync(mark);
+  await cluster.cleanup({ timeoutMs: 200_000 });
+  expect(existsSync(mark)).toBe(true);
+});
