@@ -18,6 +18,9 @@ export function findFileOfAnotherTool(): string | undefined {
   return [...composeNames, 'Procfile'].find((name) => existsSync(name));
 }
 
+const recipeNote =
+  '# If you add `recipes`, give each service `application: true`, so that it gets their URLs.';
+
 /** Throws `config-invalid` for a Procfile. It need not be valid YAML, so this gets its text. */
 export function refuseProcfile(file: string, text: string): void {
   if (!/^Procfile(\.(?!ya?ml$)\w+)?$/.test(basename(file))) return;
@@ -45,7 +48,7 @@ export function refuseProcfile(file: string, text: string): void {
   throw refusal(
     `${file} lists processes in a format that dsys does not read`,
     'save this as dsys.yaml',
-    services.length === 0 ? [] : servicesKey(services),
+    services.length === 0 ? [] : servicesKey([recipeNote, ...services]),
   );
 }
 

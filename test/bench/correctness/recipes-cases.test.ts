@@ -9,7 +9,7 @@ test('the benchmark runs exactly the commands of the guides that give a verdict'
     .map((name) => readFileSync(new URL(`../../../docs/guide/${name}.md`, import.meta.url), 'utf8'))
     .join('')
     .replaceAll(/\\\n +/g, '')
-    .matchAll(/^ +(?:\$ )?dsys run (.*--(?:workload|time).*)$/gm);
+    .matchAll(/^ +(?:\$ )?dsys run (.*--(?:workload|duration).*)$/gm);
   expect([...commands].map(([, words]) => words).sort()).toEqual(
     recipeCases.map(({ words }) => words).sort(),
   );

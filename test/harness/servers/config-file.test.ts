@@ -96,7 +96,7 @@ test('the JSON Schema and the reference have the same keys as the parser', () =>
     [...serviceKeys].sort(),
   );
   for (const key of [...fileKeys, ...serviceKeys])
-    expect(textOf('docs/reference/configuration.md')).toContain(`\n| \`${key}\` |`);
+    expect(textOf('docs/reference/configuration.md')).toContain(`\n### \`${key}\`\n`);
 });
 
 describe('commands', () => {
@@ -346,7 +346,9 @@ services:
       file,
       '\uFEFFweb: node app.js -p $PORT\r\n# idle: no\r\njobs: node -e "a: 1"\r\n',
     );
-    const { services } = await read(await readServerConfig(file, {}).then(String, suggestionIn));
+    const suggestion = await readServerConfig(file, {}).then(String, suggestionIn);
+    expect(suggestion).toMatch(/# .*`recipes`.*`application: true`/);
+    const { services } = await read(suggestion);
     expect(services.map(({ command }) => command)).toEqual([
       ['node', 'app.js', '-p', '{port}'],
       ['node', '-e', 'a: 1'],
