@@ -29,7 +29,7 @@ afterAll(() => {
 });
 
 async function start(recipe: string | string[], settings = {}): Promise<TestCluster> {
-  const cluster = await startCluster({ recipe, settings });
+  const cluster = await startCluster({ recipe, settings, timeoutMs: 200_000 });
   onTestFinished(() => cluster.stop());
   return cluster;
 }
@@ -130,17 +130,20 @@ describe('a failover of PostgreSQL', () => {
   const awaitKey = (url: unknown, key: string) => retried(() => once(url, (db) => db.read(key)));
 
   test.for([
-    ['postgres', settings],
-    ['patroni', { 'synchronous-mode': 'on' }],
-  ] as const)('in %s moves the URL, and brings the old primary back', async ([recipe, given]) => {
+    ['postgres', ['kill', 'isolate', 'pause'], settings],
+    ['patroni', ['kill', 'isolate'], { 'synchronous-mode': 'on' }],
+    // With etcd3, Patroni 3.0.2 loses commits after a pause (docs/reference/recipes.md).
+    ['patroni', ['pause'], { 'synchronous-mode': 'on', dcs: 'etcd' }],
+  ] as const)('in %s after %j moves the URL, and brings the old primary back', async (row) => {
+    const [recipe, faults, given] = row;
     const cluster = await start(recipe, given);
-    for (const fault of ['kill', 'isolate', 'pause'] as const) {
+    for (const fault of faults) {
       await write(cluster.url, fault);
       const [old = ''] = await cluster[fault]('leader');
       await eventually(async () => (await leadersOf(cluster)).some((node) => node !== old));
       await write(cluster.url, `after ${fault}`);
       expect(await once(cluster.url, (db) => db.read(fault))).toBe('stored');
-      await cluster.cleanup();
+      await cluster.cleanup({ timeoutMs: 200_000 });
       await awaitKey(cluster.urls[old], `after ${fault}`);
       expect(await leadersOf(cluster)).not.toContain(old);
       expect(await bypassesOf(cluster)).toEqual([]);
@@ -158,6 +161,34 @@ describe('a failover of PostgreSQL', () => {
     await cluster.waitFor('leader');
     expect(await leadersOf(cluster)).toEqual([current]);
     await awaitKey(cluster.urls[lagging], 'at one replica');
+  });
+
+  test('can be tested through an application with an adapter of its own', async () => {
+    const shop = join(root, 'templates/samples/orders');
+    const file = join(folder, 'shop.yaml');
+    const table = 'create table orders (customer text, item int, key uuid unique)';
+    const app = {
+      application: true,
+      command: ['node', join(shop, 'app.mjs')],
+      env: { IDEMPOTENCY_KEY: 'on' },
+      url: 'http://{address}',
+    };
+    writeFileSync(
+      file,
+      JSON.stringify({
+        recipes: { postgres: settings },
+        services: { app },
+        setup: `psql -c '${table}'`,
+        adapter: join(shop, 'adapter.mjs'),
+      }),
+    );
+    const flags =
+      'run --json --timeout 5m --settle 2m --workload set --faults kill --duration 15s --config';
+    const { stdout } = await dsys({}, ...flags.split(' '), file);
+    expect(JSON.parse(stdout), stdout).toMatchObject({
+      verdict: 'valid',
+      failovers: expect.toSatisfy((count) => count > 0),
+    });
   });
 
   test('waits for a replica that may be the only one with a commit', async () => {
@@ -258,7 +289,7 @@ describe.runIf(isRoot)('as root, without the capability that a container lacks',
     ['unused', 'valid'],
   ])('an application that %s after a kill of Redis is %s', async (flaw, verdict) => {
     const flags =
-      '--recipe redis --set postgres.replicas=0 --faults kill --time 3s --settle 10s --ready /';
+      '--recipe redis --set postgres.replicas=0 --faults kill --duration 3s --settle 10s --ready /';
     const result = await run(flags, '--', 'node', join(root, 'test/peers/two-databases.mjs'), flaw);
     expect(result, JSON.stringify(result)).toMatchObject({
       verdict,
@@ -293,7 +324,9 @@ describe.runIf(isRoot)('as root, without the capability that a container lacks',
   });
 
   test('splits and power cuts reach the servers of nobody', async () => {
-    const result = await run('--set replicas=1 --workload set --faults split,power-cut --time 10s');
+    const result = await run(
+      '--set replicas=1 --workload set --faults split,power-cut --duration 10s',
+    );
     expect(result.verdict, JSON.stringify(result)).toBe('valid');
     expect(Object.keys(result.evidence.faults.effective).sort()).toEqual([
       'partition',

@@ -57,7 +57,8 @@ const reasons: readonly ((run: RunFacts) => Doubt | Promise<Doubt>)[] = [
     'no other node has become the leader, so no failover was tested; use a longer --duration',
   ({ application }) => application?.tryWithoutServers(),
   ({ application }) =>
-    application?.isDisturbed === false && 'the faults have not disturbed the application',
+    application?.isDisturbed === false &&
+    `the faults${application.phases.length > 1 ? ' at its servers' : ''} have not disturbed the application`,
 ];
 
 export async function findDoubt(run: RunFacts): Promise<string | null> {

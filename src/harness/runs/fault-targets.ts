@@ -24,8 +24,10 @@ export function resolveFaultTargets(
   const words = text.split(',').map((word) => word.trim());
   if (words.includes(leaderTarget) && servers && !servers.adapter)
     expectCapability('servers', 'roles');
+  const hint =
+    servers && `name a node, or a service: ${servers.services.map(({ name }) => name).join(', ')}`;
   const named = words.flatMap((word) =>
-    word === leaderTarget ? word : (services.get(word) ?? expectNode(word, nodes)),
+    word === leaderTarget ? word : (services.get(word) ?? expectNode(word, nodes, hint)),
   );
   return [...nodes, leaderTarget].filter((node) => named.includes(node));
 }

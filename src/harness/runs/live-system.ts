@@ -75,7 +75,10 @@ export async function withLiveSystem<Result>(
 export async function expectPlayable(cluster: Cluster, steps: readonly Step[]): Promise<void> {
   const kind = kindOf(cluster);
   const functions = hasAdapter(cluster)
-    ? await withAdapter(serversOf(cluster), (each) => each.functions)
+    ? await withAdapter(serversOf(cluster), (each) => [
+        ...each.functions,
+        ...(each.roleAdapter?.functions.filter((name) => name === 'isLeader') ?? []),
+      ])
     : [];
   const isPossible = (capability: Capability): boolean =>
     can(kind, capability) ||

@@ -5,7 +5,7 @@ import { DsysError } from '../../foundation/errors.ts';
 import type { Adapted } from '../../verification/system-under-test.ts';
 import type { Register } from '../../verification/workloads/operations.ts';
 import type { Cluster } from '../cluster/cluster.ts';
-import { nodesOfService, startOrder } from '../cluster/services/layout.ts';
+import { nodesOfService, serviceOf, startOrder } from '../cluster/services/layout.ts';
 import type { LoadedAdapter } from '../servers/adapters/adapter-thread.ts';
 import {
   AdapterConnection,
@@ -14,7 +14,7 @@ import {
 } from '../servers/adapters/connection.ts';
 import { askRoles, missingInAny } from '../servers/adapters/roles.ts';
 import { serversOf } from '../servers/endpoints.ts';
-import { readyServers } from '../servers/readiness.ts';
+import { readyServers, waitForServersDespiteFaults } from '../servers/readiness.ts';
 import { ProcessSystem } from './process-system.ts';
 
 export class ServerSystem extends ProcessSystem {
@@ -42,18 +42,32 @@ export class ServerSystem extends ProcessSystem {
   async cutPower(nodes: readonly string[]): Promise<() => Promise<void>> {
     await this.act('power-cut', nodes.join());
     return async () => {
-      // A server may exit at once if a service that it depends on does not listen yet.
+      // A server may exit at once if a service that it depends on is not ready yet.
       for (const services of startOrder(serversOf(this.cluster))) {
         const group = services.flatMap(nodesOfService).filter((node) => nodes.includes(node));
-        if (group.length > 0) await this.act('start', group.join());
+        if (group.length === 0) continue;
+        const needed = group.flatMap((node) => serviceOf(this.cluster, node)?.dependsOn ?? []);
+        await this.#waitUntilReady(
+          nodes.filter((node) => needed.includes(serviceOf(this.cluster, node)?.name ?? '')),
+        );
+        await this.act('start', group.join());
       }
     };
   }
 
+  async #waitUntilReady(nodes: readonly string[]): Promise<void> {
+    try {
+      await waitForServersDespiteFaults(this.cluster, nodes, { timeoutMs: this.actionTimeoutMs });
+    } catch (cause) {
+      // The other nodes must start anyway. The run reports a server that has not recovered by its end.
+      if (!(cause instanceof DsysError)) throw cause;
+    }
+  }
+
   /** Returns the node for a client that is not tied to one: the leader, or else the first suitable node. */
   async leaderOrFirst(): Promise<string> {
-    const [leader] = (await this.adapter?.leaders()) ?? [];
     const nodes = this.#loaded === null ? this.nodes : adaptedNodes(this.cluster, this.#loaded);
+    const leader = (await this.adapter?.leaders())?.find((node) => nodes.includes(node));
     const ready = leader === undefined ? await this.ready() : [];
     return leader ?? nodes.find((node) => ready.includes(node)) ?? nodes[0] ?? '';
   }

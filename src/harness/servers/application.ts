@@ -1,5 +1,6 @@
 // The application of the user among the servers that it uses. It starts after their setup, is told where they
-// are, and is left alone by adapters and random faults. `dsys run --recipe NAME -- APP…` adds one.
+// are, and by default is left alone by adapters and random faults.
+// `dsys run --recipe NAME -- APP…` adds one.
 
 import { DsysError } from '../../foundation/errors.ts';
 import { ranges } from '../../foundation/home/settings.ts';

@@ -108,6 +108,10 @@ export async function readServerConfig(file: string, chosen: Texts): Promise<Ser
   return { name: root.maybe('name')?.text(), servers };
 }
 
+export function readRecipe(name: string, chosen: Texts): Promise<ServerConfig> {
+  return readServerConfig(join(recipeDirectory(name), configName), chosen);
+}
+
 /** Reads and combines recipes. `included` has the settings of each, which those in `chosen` override. */
 export async function readRecipes(
   included: ReadonlyMap<string, Texts>,
@@ -116,7 +120,7 @@ export async function readRecipes(
   const recipes = new Map<string, ServerFacts>();
   for (const [name, given] of included) {
     const settings = { ...given, ...settingsOfRecipe(chosen, name) };
-    const { servers } = await readServerConfig(join(recipeDirectory(name), configName), settings);
+    const { servers } = await readRecipe(name, settings);
     recipes.set(name, servers);
   }
   return combineRecipes(recipes);

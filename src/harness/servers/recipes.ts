@@ -46,7 +46,8 @@ export function combineRecipes(named: ReadonlyMap<string, ServerFacts>): ServerF
     services: all.flatMap(({ services, directory }) =>
       services.map((each) => ({ ...each, directory })),
     ),
-    recipes: all.map(asRecipe),
+    // The main recipe comes first, which identifies it even if a file replaces `adapter`.
+    recipes: [main, ...all.filter((each) => each !== main)].map(asRecipe),
     setup: [],
     settings: {},
     directory: process.cwd(),

@@ -16,9 +16,15 @@ import { type ServerFacts, singleService, type Texts } from '../../foundation/wi
 import { parseUpstream } from '../cluster/services/layout.ts';
 import { hasLeaderAddress } from '../cluster/services/leader-address.ts';
 import { findTypo, placeholderNames } from '../cluster/services/placeholders.ts';
-import { type LoadedAdapter, withAdapter } from './adapters/adapter-thread.ts';
+import { type LoadedAdapter, withAdapter, withRoleAdapter } from './adapters/adapter-thread.ts';
 import { withApplication } from './application.ts';
-import { readRecipes, readServerConfig, readyPathOf, type ServerConfig } from './config-file.ts';
+import {
+  readRecipe,
+  readRecipes,
+  readServerConfig,
+  readyPathOf,
+  type ServerConfig,
+} from './config-file.ts';
 import { configName, otherSettings, recipeDirectory, settingsOfRecipe } from './recipes.ts';
 
 /** One of `command`, `upstreams`, `config` and `recipe`. Beside the last two, `command` is an application. */
@@ -69,8 +75,8 @@ async function readSource(source: ServerSource): Promise<ServerConfig> {
   }
   if (ready !== undefined && command === undefined)
     throw usage(
-      'the configuration file says when its nodes are ready',
-      'set `ready` there, or add your application after --',
+      '`ready` is a request to your application, but its command is missing',
+      `add the command after --${config === undefined ? '' : ', or set `ready` in the file'}`,
     );
   const chosen = { ...settings, ...(nodes !== undefined && { nodes: String(nodes) }) };
   const { name, servers: described } = await (config === undefined
@@ -82,7 +88,7 @@ async function readSource(source: ServerSource): Promise<ServerConfig> {
   if (command) assertNoTypo(servers);
   // Load the adapter now, so that a missing driver is reported before any server starts.
   if (servers.adapter === undefined) assertLeaderAddress(null, servers);
-  else await withAdapter(servers, (adapter) => assertFits(adapter, servers));
+  else await withRoleAdapter(servers, (adapter) => assertLeaderAddress(adapter, servers));
   for (const { adapter } of servers.recipes ?? [])
     await withAdapter({ ...servers, adapter }, () => null);
   return { name, servers };
@@ -92,18 +98,26 @@ async function readNamedRecipes(names: readonly string[], chosen: Texts): Promis
   const [first = ''] = names;
   const plain = otherSettings(chosen, names);
   if (new Set(names).size <= 1)
-    return readServerConfig(join(recipeDirectory(first), configName), {
-      ...plain,
-      ...settingsOfRecipe(chosen, first),
-    });
+    return readRecipe(first, { ...plain, ...settingsOfRecipe(chosen, first) });
   const [key] = Object.keys(plain);
-  if (key !== undefined)
-    throw usage(
-      `with several recipes, the setting ${key} must begin with the name of one`,
-      `write ${names.map((name) => `${name}.${key.split('.').at(-1)}`).join(' or ')}`,
-    );
+  if (key !== undefined) throw await unqualifiedSetting(key, names);
   const servers = await readRecipes(new Map(names.map((name) => [name, {}])), chosen);
   return { name: undefined, servers };
+}
+
+async function unqualifiedSetting(key: string, recipes: readonly string[]): Promise<DsysError> {
+  const known: string[] = [];
+  for (const recipe of recipes) {
+    const { settings } = (await readRecipe(recipe, {})).servers;
+    known.push(...Object.keys(settings).map((setting) => `${recipe}.${setting}`));
+  }
+  const similar = known.filter((each) =>
+    key.split('.').some((part) => each.split('.').includes(part)),
+  );
+  return usage(
+    `with several recipes, a setting is named RECIPE.SETTING, not "${key}"`,
+    `use ${(similar.length > 0 ? similar : known).join(', ')}`,
+  );
 }
 
 function assertLeaderAddress(adapter: LoadedAdapter | null, servers: ServerFacts): void {
@@ -112,24 +126,8 @@ function assertLeaderAddress(adapter: LoadedAdapter | null, servers: ServerFacts
   throw new DsysError({
     code: 'config-invalid',
     message: '{leader.address} needs an adapter with isLeader, and a cluster with one leader',
-    hint: servers.recipes
-      ? 'a recipe that fails over needs its own adapter; remove `adapter`, and test with `ready` instead'
-      : 'see docs/guide/adapters.md, or use the address of a node',
+    hint: 'see docs/guide/adapters.md, or use the address of a node',
   });
-}
-
-function assertFits(adapter: LoadedAdapter, servers: ServerFacts): void {
-  assertLeaderAddress(adapter, servers);
-  const named = [...(adapter.services ?? []), ...(adapter.clients ?? [])];
-  const application = servers.services.find(
-    ({ name, isApplication }) => isApplication && named.includes(name),
-  );
-  if (application !== undefined)
-    throw new DsysError({
-      code: 'config-invalid',
-      message: `the adapter names ${application.name}, but an application starts after the adapter's setup`,
-      hint: 'make it a service without `application`, which gets its variables from `env`',
-    });
 }
 
 function checkedCommand(command: readonly string[]): readonly string[] {

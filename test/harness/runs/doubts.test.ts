@@ -1,4 +1,4 @@
-// Which writes count as the evidence of a workload.
+// What counts as the evidence of a run.
 
 import { expect, test } from 'vitest';
 import { findDoubt } from '../../../src/harness/runs/doubts.ts';
@@ -27,3 +27,16 @@ test.each([
     );
   },
 );
+
+test('if faults also hit the application, the doubt says that those at its servers did too little', async () => {
+  const counts = { injected: { restart: 1 }, effective: { restart: 1 } };
+  const application = {
+    phases: [counts, counts],
+    isDisturbed: false,
+    tryWithoutServers: async () => null,
+  };
+  const faults = { requested: ['restart'], ...counts };
+  expect(
+    await findDoubt({ application, faults, bypass: null, failovers: {} as Failovers }),
+  ).toMatch(/^the faults at its servers/);
+});

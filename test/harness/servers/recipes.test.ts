@@ -8,9 +8,13 @@ import { packageRoot, recipeNames } from '../../../src/foundation/package.ts';
 import { parseJsonFile } from '../../../src/foundation/wire/json-file.ts';
 import { readServerFacts } from '../../../src/foundation/wire/server-facts.ts';
 import { serverNodes } from '../../../src/harness/cluster/services/layout.ts';
+import { resolveFaultTargets } from '../../../src/harness/runs/fault-targets.ts';
+import { expectWorkload } from '../../../src/harness/runs/workloads/server-workload.ts';
+import type { LoadedAdapter } from '../../../src/harness/servers/adapters/adapter-thread.ts';
 import { usedNodes } from '../../../src/harness/servers/application.ts';
 import { readServerConfig } from '../../../src/harness/servers/config-file.ts';
 import { otherDatabaseWarnings } from '../../../src/harness/servers/other-databases.ts';
+import { describeServers } from '../../../src/harness/servers/server-source.ts';
 
 const directory = mkdtempSync(join(tmpdir(), 'dsys-combined-'));
 const programs = 'postgres initdb pg_basebackup pg_isready redis-server redis-cli';
@@ -48,8 +52,9 @@ test('an application gets the variables of every recipe, and each recipe its own
 });
 
 test('a recipe that fails over provides the leader, even if it is not the first', async () => {
-  const { adapter } = await read('[redis, postgres]', { 'postgres.failover': 'on' });
+  const { adapter, recipes } = await read('[redis, postgres]', { 'postgres.failover': 'on' });
   expect(adapter?.path).toMatch(/postgres\/adapter.mjs$/);
+  expect(recipes?.[0]?.adapter).toEqual(adapter);
 });
 
 test.each([
@@ -82,6 +87,32 @@ test('variables that point to another database are named, without their values',
     /^the environment .* DB_HOST,.*\n\.env\.local .* DIRECT_URL,/,
   );
   expect(warnings.join()).not.toContain('secret');
+});
+
+test.each([
+  [{ settings: { failover: 'on' } }, /^use postgres.failover$/],
+  [{ settings: { redis: String({}) } }, /^use redis.appendfsync$/],
+  [{ ready: '/' }, /^add the command after --$/],
+])('the hint for %j names only what exists', async (source, hint) => {
+  await expect(describeServers({ recipe: ['postgres', 'redis'], ...source })).rejects.toMatchObject(
+    {
+      hint: expect.stringMatching(hint),
+    },
+  );
+});
+
+test('the hint for a recipe as a target lists the services', async () => {
+  const servers = await read('[postgres, redis]');
+  expect(() => resolveFaultTargets('postgres', { nodes: serverNodes(servers), servers })).toThrow(
+    expect.objectContaining({ hint: expect.stringContaining('primary, replica, redis') }),
+  );
+});
+
+test('the hint for a workload of another recipe says which recipe gets it', () => {
+  const adapter: Partial<LoadedAdapter> = { functions: ['set.add'], scope: ['redis'] };
+  expect(() => expectWorkload(adapter as LoadedAdapter, 'bank')).toThrow(
+    expect.objectContaining({ hint: expect.stringMatching(/^use set; .* the first$/) }),
+  );
 });
 
 test('the JSON Schema knows every recipe', () => {

@@ -1,12 +1,14 @@
 // `redirect: true` and power cuts through the command line and the library, with the flaws of server.mjs.
 
 import { once } from 'node:events';
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { clusterPaths } from '../../../src/foundation/home/home.ts';
+import { readCluster } from '../../../src/harness/cluster/cluster.ts';
 import { readProxyState } from '../../../src/harness/cluster/processes/proxy-process.ts';
+import { ServerSystem } from '../../../src/harness/runs/server-system.ts';
 import { startCluster } from '../../../src/harness/testing/testing.ts';
 import { eventually, Lab } from '../../commands/lab.ts';
 
@@ -160,4 +162,25 @@ test('a cluster that was started without power cuts says how to get them', async
     code: 'unsupported',
     hint: expect.stringContaining('powerCuts'),
   });
+});
+
+test('after a power cut, a service starts when those that it depends on are ready', async () => {
+  const lab = await Lab.open();
+  onTestFinished(() => lab.close());
+  const file = join(lab.home, 'dsys.yaml');
+  const services = {
+    db: { command: 'sleep 999', ready: 'touch checked' },
+    web: {
+      command: `sh -c 'test -e checked && touch started && exec sleep 999'`,
+      ready: 'test -e started',
+      dependsOn: 'db',
+    },
+  };
+  writeFileSync(file, JSON.stringify({ services }));
+  await using cluster = await startCluster({ config: file, powerCuts: true, timeoutMs: 200_000 });
+  const system = new ServerSystem(readCluster(clusterPaths('test', cluster.home)), null);
+  const restorePower = await system.cutPower(cluster.nodes);
+  for (const mark of ['checked', 'started']) rmSync(join(lab.home, mark));
+  await restorePower();
+  expect(await system.ready()).toEqual(cluster.nodes);
 });

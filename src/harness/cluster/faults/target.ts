@@ -7,7 +7,7 @@ import { quorumOf } from '../../../core/model/configuration.ts';
 import { type NodeId, nodeId } from '../../../core/model/ids.ts';
 import { type Random, seededRandom, shuffled } from '../../../core/model/random.ts';
 import { didYouMean } from '../../../foundation/did-you-mean.ts';
-import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { type Advice, advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import type { LiveEffect } from '../../../foundation/faults/kinds.ts';
 import { type Cluster, consensusOf } from '../cluster.ts';
 import type { NodeManager } from '../nodes/node-manager.ts';
@@ -107,9 +107,9 @@ function nodeNamed(word: string, nodes: readonly string[]): string | null {
 }
 
 /** Like `nodeNamed`, but throws `node-not-found` with a suggestion. */
-export function expectNode(word: string, nodes: readonly string[]): string {
+export function expectNode(word: string, nodes: readonly string[], hint?: string): string {
   const name = nodeNamed(word, nodes);
-  if (name === null) throw nodeNotFound(word, nodes, nodes);
+  if (name === null) throw nodeNotFound(word, nodes, nodes, hint);
   return name;
 }
 
@@ -201,6 +201,7 @@ function nodeNotFound(
   word: string,
   nodes: readonly string[],
   candidates: readonly string[],
+  hint: Advice = advice`${dsys`status`} lists the nodes`,
 ): DsysError {
   // Other tools call their nodes n1, n2, …
   const numbered = nodeNamed(word.replace(/^\D+(?=\d+$)/, ''), nodes);
@@ -208,7 +209,7 @@ function nodeNotFound(
   return new DsysError({
     code: 'node-not-found',
     message: `node "${word}" does not exist; the nodes are ${nodes.join(', ')}`,
-    hint: similar === null ? advice`${dsys`status`} lists the nodes` : `did you mean ${similar}?`,
+    hint: similar === null ? hint : `did you mean ${similar}?`,
     details: { node: word, nodes },
   });
 }

@@ -60,7 +60,7 @@ const callMs = 250;
 const faultlessMicros = 1_000_000;
 
 /** Throws `unsupported` if the adapter does not implement this workload. */
-export function expectWorkload({ functions }: LoadedAdapter, workload: WorkloadName): void {
+export function expectWorkload({ functions, scope }: LoadedAdapter, workload: WorkloadName): void {
   const names = new Set(
     functions.filter((name) => name.includes('.')).map((name) => name.split('.')[0]),
   );
@@ -68,7 +68,10 @@ export function expectWorkload({ functions }: LoadedAdapter, workload: WorkloadN
   const instead =
     names.size > 0 ? `use ${[...names].join(', ')}` : 'add `workloads` to the adapter';
   const message = `the adapter of these servers has no workload ${workload}`;
-  throw new DsysError({ code: 'unsupported', message, hint: instead });
+  const order = scope
+    ? '; of several recipes, the one that fails over gets the workload, or else the first'
+    : '';
+  throw new DsysError({ code: 'unsupported', message, hint: instead + order });
 }
 
 export function requestedFaults({ faults, lose }: ServerPlan): readonly string[] {

@@ -92,6 +92,8 @@ export interface LoadedAdapter extends AdapterDescription {
   readonly thread: AdapterThread;
   /** For the adapter of a combined recipe: the services of that recipe. It is told of no others. */
   readonly scope?: readonly string[] | undefined;
+  /** For a file's own adapter without `isLeader`: the adapter of its main recipe, which knows the roles. */
+  readonly roleAdapter?: LoadedAdapter;
 }
 
 interface Shared {
@@ -130,17 +132,31 @@ export async function withAdapter<Result>(
     if (unknown !== undefined)
       throw invalidAdapter(adapter.path, { message: `there is no service ${unknown}` });
     const scope = recipe?.services;
-    return await work({
+    const loaded = {
       ...description,
       services: description.services ?? scope ?? null,
       scope,
       thread: entry.thread,
-    });
+    };
+    const main = recipes?.[0];
+    if (main === undefined || recipe !== undefined || loaded.functions.includes('isLeader'))
+      return await work(loaded);
+    return await withAdapter({ ...servers, adapter: main.adapter }, (roleAdapter) =>
+      work({ ...loaded, roleAdapter, failoverMs: roleAdapter.failoverMs }),
+    );
   } finally {
     entry.users -= 1;
     if (entry.users === 0 && entry.thread.bug !== null) end();
     else if (entry.users === 0) entry.timer = setTimeout(end, idleMs).unref();
   }
+}
+
+/** Like `withAdapter`, with the adapter that decides which nodes lead the cluster. */
+export function withRoleAdapter<Result>(
+  servers: ServerFacts,
+  work: (adapter: LoadedAdapter) => Promise<Result> | Result,
+): Promise<Result> {
+  return withAdapter(servers, (adapter) => work(adapter.roleAdapter ?? adapter));
 }
 
 function startThread(source: AdapterSource): Shared {

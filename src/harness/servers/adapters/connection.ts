@@ -19,8 +19,8 @@ export function adaptedNodes(
 ): readonly string[] {
   return cluster.nodes.filter((node) => {
     const service = serviceOf(cluster, node);
-    if (service === undefined || service.isApplication) return false;
-    return services?.includes(service.name) ?? listens(service);
+    if (service === undefined) return false;
+    return services?.includes(service.name) ?? (!service.isApplication && listens(service));
   });
 }
 

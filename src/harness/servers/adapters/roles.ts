@@ -9,7 +9,7 @@ import { isServing } from '../../cluster/processes/proxy-process.ts';
 import { lagOfLeaderAddress } from '../../cluster/services/leader-address.ts';
 import { type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
 import { serversOf } from '../endpoints.ts';
-import { type LoadedAdapter, withAdapter } from './adapter-thread.ts';
+import { type LoadedAdapter, withAdapter, withRoleAdapter } from './adapter-thread.ts';
 import { AdapterConnection, adaptedNodes } from './connection.ts';
 
 export interface Roles {
@@ -37,7 +37,7 @@ export function hasAdapter({ file }: Pick<Cluster, 'file'>): boolean {
  */
 export async function askRoles(cluster: Cluster, preferred?: string): Promise<Roles | null> {
   if (!hasAdapter(cluster)) return null;
-  return withAdapter(serversOf(cluster), (adapter) =>
+  return withRoleAdapter(serversOf(cluster), (adapter) =>
     adapter.functions.includes('isLeader') ? rolesOf(cluster, adapter, preferred) : null,
   );
 }
@@ -113,10 +113,14 @@ async function missingIn(cluster: Cluster, adapter: LoadedAdapter): Promise<stri
     const { no, problem } = await askEach(cluster, adapter, 'isReady');
     if (problem !== null || no.length > 0) return problem ?? `isReady is false at ${no.join(', ')}`;
   }
+  if (adapter.roleAdapter) return missingIn(cluster, adapter.roleAdapter);
   if (!adapter.functions.includes('isLeader')) return null;
   const { leaders, problem } = await rolesOf(cluster, adapter);
   if (problem !== null) return problem;
-  const isMain = adapter.thread.path === serversOf(cluster).adapter?.path;
+  const isMain = await withRoleAdapter(
+    serversOf(cluster),
+    ({ thread }) => thread === adapter.thread,
+  );
   if (leaders.length === adapter.leaders)
     return isMain ? lagOfLeaderAddress(cluster, leaders) : null;
   const found = leaders.length === 0 ? 'none' : leaders.join(', ');
