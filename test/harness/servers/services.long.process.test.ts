@@ -6,6 +6,10 @@ import { type AddressInfo, connect, createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { clusterPaths } from '../../../src/foundation/home/home.ts';
+import { readCluster } from '../../../src/harness/cluster/cluster.ts';
+import type { LoadedAdapter } from '../../../src/harness/servers/adapters/adapter-thread.ts';
+import { AdapterConnection } from '../../../src/harness/servers/adapters/connection.ts';
 import { startCluster } from '../../../src/harness/testing/testing.ts';
 import { eventually, Lab } from '../../commands/lab.ts';
 import { ask, server } from '../proxy/test-server.ts';
@@ -385,4 +389,12 @@ test('cleanup() waits until the adapter says that the nodes have joined', async 
   rmSync(mark);
   await cluster.cleanup({ timeoutMs: 200_000 });
   expect(existsSync(mark)).toBe(true);
+});
+
+test('the connections of an adapter share the addresses of their cluster', async () => {
+  await using running = await startCluster({ command: server, nodes: 1, timeoutMs: 200_000 });
+  const cluster = readCluster(clusterPaths('test', running.home));
+  const endpoint = () => new AdapterConnection({} as LoadedAdapter, cluster, 'node1').endpoints[0];
+  expect(endpoint()?.address).toBe(running.addresses[0]);
+  expect(endpoint()).toBe(endpoint());
 });

@@ -1,10 +1,11 @@
 // One client of an adapter at one node. It connects when it is needed, and again after every error that may
 // have left it in an unknown state.
 
+import { assert } from '../../../core/model/assert.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import type { Operations } from '../../../verification/workloads/operations.ts';
 import type { Cluster } from '../../cluster/cluster.ts';
-import { routesOf } from '../../cluster/processes/proxy-process.ts';
+import { ownPorts, routesOf } from '../../cluster/processes/proxy-process.ts';
 import { listens, serviceOf } from '../../cluster/services/layout.ts';
 import { leaderPort } from '../../cluster/services/leader-address.ts';
 import { endpointOf } from '../endpoints.ts';
@@ -32,19 +33,35 @@ export function clientNodes(
   return adaptedNodes(cluster, { services: clients ?? services });
 }
 
-/**
- * Returns every address that the adapter may connect to, because a driver may discover the other nodes from
- * a server.
- */
-function destinationsOf(cluster: Cluster): readonly string[] {
-  const endpoints = [false, true].flatMap((isDirect) =>
-    cluster.nodes.map((node) => endpointOf(cluster, node, { isDirect })),
-  );
-  return [
-    ...endpoints.flatMap(({ url, addresses }) => [url ?? '', ...Object.values(addresses)]),
+interface Addresses {
+  /** The port of the first server, which changes if a restart of the cluster chooses other ports. */
+  readonly firstPort: number;
+  readonly proxied: readonly AdapterNode[];
+  readonly direct: readonly AdapterNode[];
+  /** Every address that the adapter may connect to, because a driver may discover the other nodes. */
+  readonly destinations: readonly string[];
+}
+
+/** Finding the addresses takes long, and every poll of the roles makes a new connection to each node. */
+const knownAddresses = new WeakMap<Cluster, Addresses>();
+
+function findAddresses(cluster: Cluster): Addresses {
+  const firstPort = ownPorts(cluster, cluster.nodes[0] ?? '').client;
+  const known = knownAddresses.get(cluster);
+  if (known?.firstPort === firstPort) return known;
+  const proxied = cluster.nodes.map((node) => endpointOf(cluster, node));
+  const direct = cluster.nodes.map((node) => endpointOf(cluster, node, { isDirect: true }));
+  const destinations = [
+    ...[...proxied, ...direct].flatMap((each) => [
+      each.url ?? '',
+      ...Object.values(each.addresses),
+    ]),
     ...routesOf(cluster).map(({ port }) => String(port)),
     String(leaderPort(cluster)),
   ];
+  const addresses = { firstPort, proxied, direct, destinations };
+  knownAddresses.set(cluster, addresses);
+  return addresses;
 }
 
 /** The minimum timeout for connecting. A driver's first connection and a server's new session can be slow. */
@@ -63,13 +80,14 @@ export class AdapterConnection {
    * up.
    */
   constructor(adapter: LoadedAdapter, cluster: Cluster, node: string, { isDirect = false } = {}) {
+    const { proxied, direct, destinations } = findAddresses(cluster);
+    const endpoint = (isDirect ? direct : proxied).find(({ name }) => name === node);
+    assert(endpoint !== undefined, () => `${node} belongs to no service`);
     this.node = node;
-    this.endpoints = cluster.nodes
-      .map((each) => endpointOf(cluster, each))
-      .filter(({ service }) => adapter.scope?.includes(service) ?? true);
+    this.endpoints = proxied.filter(({ service }) => adapter.scope?.includes(service) ?? true);
     this.#adapter = adapter;
-    this.#endpoint = endpointOf(cluster, node, { isDirect });
-    this.#destinations = destinationsOf(cluster);
+    this.#endpoint = endpoint;
+    this.#destinations = destinations;
   }
 
   /** Calls a function of the adapter. Rejects with a DsysError that carries the outcome. */
