@@ -48,7 +48,7 @@ export function refuseProcfile(file: string, text: string): void {
   throw refusal(
     `${file} lists processes in a format that dsys does not read`,
     'save this as dsys.yaml',
-    services.length === 0 ? [] : servicesKey([recipeNote, ...services]),
+    services.length === 0 ? [] : servicesKey([...services, recipeNote]),
   );
 }
 
