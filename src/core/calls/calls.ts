@@ -120,9 +120,15 @@ const endings: { readonly [Each in Event]: Ending } = {
   },
   confirmation: unconfirmed,
   state: unconfirmed,
-  // The write is committed, but a node that has left the group cannot find out which replicas have it.
-  copies: { left: 'unknown' },
-  // Only a leader knows what the others have applied, so send the client to the new leader.
+  // Only a leader knows what the others have applied, so these two send the client to the new leader. The
+  // session of a write keeps it from being executed again there.
+  copies: {
+    notLeading: {
+      reason: 'not-leader',
+      effect: 'unknown',
+      message: 'this node lost the leadership before every replica had applied the write',
+    },
+  },
   proofs: {
     notLeading: {
       reason: 'not-leader',

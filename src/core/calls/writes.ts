@@ -291,8 +291,8 @@ export class AllReplicas {
   }
 
   /**
-   * Starts waiting for all replicas. The call's index must be committed and applied here, and this node
-   * must lead.
+   * Starts waiting for all replicas. The call's index must be committed and applied here. If this node no
+   * longer leads, `Calls.onFollowing` ends the wait in the same step.
    */
   start(committed: Committed): void {
     committed.replica.raft.broadcastCommit();
@@ -301,19 +301,19 @@ export class AllReplicas {
 
   /** Checks the waiting calls again. Call it after an acknowledgement, and when a connection has changed. */
   check(replica: Replica): void {
+    if (!replica.raft.isLeader) return;
     this.#calls.wake(replica, 'copies', undefined);
-    if (replica.raft.isLeader) this.#calls.wake(replica, 'proofs', undefined);
-    else this.#calls.onFollowing(replica, 'proofs');
+    this.#calls.wake(replica, 'proofs', undefined);
   }
 
   #check(committed: Committed): void {
     const { call, replica, written, result } = committed;
-    const isLeading = replica.raft.isLeader || written !== null;
+    const { isLeader } = replica.raft;
     const missing = this.#missing(committed);
     // Give up at once if a replica is down, because waiting would only use up the deadline.
     const down = missing.filter((node) => !this.#liveness.reachable(node));
-    if (isLeading && missing.length === 0) this.#calls.answer(call, result(replica.voters));
-    else if (isLeading && down.length > 0) this.#giveUp(committed, down);
+    if (isLeader && missing.length === 0) this.#calls.answer(call, result(replica.voters));
+    else if (isLeader && down.length > 0) this.#giveUp(committed, down);
     else {
       this.#calls.wait(call, {
         for: written === null ? 'proofs' : 'copies',

@@ -218,6 +218,22 @@ describe('all', () => {
     expect(refusal).toMatchObject({ effect: 'none', missing: [follower(0)] });
   });
 
+  it('continues a committed write at the next leader, which does not execute it again', () => {
+    const [old, slow] = [leader, follower(1)];
+    const increment = { kind: 'increment', key, delta: 1 } as const;
+    const ask = { consistency: 'all', timeoutMs: 60_000 } as const;
+    world.stopDisk(slow);
+    const write = world.ask(old, increment, ask);
+    world.run(5);
+    world.node(old).step({ kind: 'drain' });
+    world.runUntil(() => world.answer(write.id) !== undefined, 100);
+    const refusal = refusalOf(world.answer(write.id) as Result);
+    expect(refusal).toMatchObject({ reason: 'not-leader', effect: 'unknown' });
+    world.startDisk(slow);
+    const again = world.call(slow, increment, { ...ask, seq: write.seq, forward: true });
+    expect(again).toMatchObject({ kind: 'written', number: 1, acks: world.names });
+  });
+
   it('a read is refused at once when its node loses the leadership', () => {
     world.cut(leader, follower(0));
     world.put(leader, key, 'v');

@@ -209,7 +209,7 @@ function hasReplicaMerged({ node }: MachineView, { group }: ObservedRequest, dot
 
 /**
  * When the leader answers a request at `all`, every voter has applied what the response is based on.
- * Learners do not count as copies yet.
+ * Learners do not count as copies yet. If a committed write fails instead, at least the leader has it.
  */
 export class AppliedEverywhere implements Invariant {
   /**
@@ -236,6 +236,11 @@ export class AppliedEverywhere implements Invariant {
     if (result.kind === 'written') this.#demand(machine, group, result.version.index);
     else if (result.kind === 'read' || result.kind === 'scanned') {
       this.#demand(machine, group, committed);
+    } else if (result.kind === 'refused' && result.refusal.reason === 'not-at-all') {
+      const { replicas, missing } = result.refusal;
+      if (replicas.some((node) => !missing.includes(node))) return;
+      const facts = `group ${group}: ${machine.name} reported that no replica has a committed write`;
+      throw new Violation('acknowledged-at-all', facts, { group });
     }
   }
 
