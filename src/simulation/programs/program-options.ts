@@ -16,7 +16,7 @@ export interface FileProgram extends Required<Pick<ProgramFile, 'args' | 'env'>>
 export interface OutsideHost {
   readonly name: string;
   readonly handler: HostHandler;
-  /** The stack of the call of `simulate`, for errors that the handler has not thrown itself. */
+  /** The stack of the call of `simulate`, which an error names if the handler is not the user's code. */
   readonly stack: string;
 }
 

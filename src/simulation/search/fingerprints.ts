@@ -4,10 +4,9 @@
 
 import { createHash } from 'node:crypto';
 import { existsSync, readFileSync } from 'node:fs';
-import { createRequire } from 'node:module';
 import { isAbsolute, join, relative, resolve } from 'node:path';
-import { fileURLToPath } from 'node:url';
 import { tokenizer } from 'acorn';
+import { listScripts } from '../guest/loaded-scripts.ts';
 import { isOwnFile } from '../guest/source-locations.ts';
 import { nodeModule } from '../runtime/modules/node-module.ts';
 import { javaScriptOf } from '../runtime/modules/sources.ts';
@@ -85,27 +84,11 @@ export function changedCode(
   return code.filter(hasChanged).map(({ path }) => path);
 }
 
-/**
- * Lists the loaded files. Only the inspector knows them all, whether Node.js, a test runner or the
- * simulator loaded them.
- */
 function loadedFiles(): readonly string[] {
-  const { Session }: typeof import('node:inspector') = createRequire(import.meta.url)(
-    'node:inspector',
-  );
-  const session = new Session();
   // Start with the files in the `require` cache. The inspector does not list JSON files, and may omit a
   // script none of whose functions are still in use.
-  const files = new Set(Object.keys(nodeModule.createRequire(import.meta.url).cache));
-  session.connect();
-  session.on('Debugger.scriptParsed', ({ params }) => {
-    // The prefix comes from code-coverage.ts.
-    const url = params.url.replace(/^dsys:/, '');
-    files.add(url.startsWith('file://') ? fileURLToPath(url) : url);
-  });
-  session.post('Debugger.enable');
-  session.disconnect();
-  return [...files]
+  const cached = Object.keys(nodeModule.createRequire(import.meta.url).cache);
+  return [...new Set([...cached, ...listScripts().values()])]
     .filter((file) => isAbsolute(file) && !isOwnFile(file) && existsSync(file))
     .sort();
 }

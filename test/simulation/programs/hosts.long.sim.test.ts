@@ -3,6 +3,7 @@
 import assert from 'node:assert/strict';
 import dns from 'node:dns';
 import { writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import {
   type HostHandler,
@@ -92,7 +93,8 @@ describe('an outside host', () => {
       hosts: { 'pay.test': handler as HostHandler },
     };
     const { message } = await simulate(options, call).catch((error) => error);
-    expect(message).toMatch(new RegExp(`✖ pay.test .*${text.source}.*hosts.long.sim.test.ts:\\d+`));
+    const [, line] = message.match(`✖ pay.test .*${text.source}.*hosts.long.sim.test.ts:(\\d+)`);
+    expect(readFileSync(import.meta.filename, 'utf8').split('\n')[line - 1]).toContain('() =>');
   });
 
   it('is found by a dns.Resolver', () =>

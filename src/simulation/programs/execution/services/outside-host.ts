@@ -5,6 +5,8 @@ import http, { type IncomingMessage, type ServerResponse } from 'node:http';
 import https from 'node:https';
 import { buffer } from 'node:stream/consumers';
 import { inspect } from 'node:util';
+import { outside } from '../../../guest/guest.ts';
+import { findDefinition } from '../../../guest/loaded-scripts.ts';
 import type { OutsideHost } from '../../program-options.ts';
 import type { RunState } from '../run-state.ts';
 import type { ServiceProgram } from './service.ts';
@@ -57,7 +59,8 @@ async function callHandler(
   const error = new TypeError(
     `the handler of ${name} must return a new Response for ${call}, not ${found}`,
   );
-  throw Object.assign(error, { stack: stack.replace(/.*/, () => String(error)) });
+  const top = [error, outside(() => findDefinition(handler)) ?? []].flat().join('\n');
+  throw Object.assign(error, { stack: stack.replace(/.*/, () => top) });
 }
 
 function toRequest(
