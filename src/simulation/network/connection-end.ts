@@ -140,6 +140,7 @@ export class ConnectionEnd implements Endpoint {
    */
   read(bytesMax = chunkBytes): Buffer | EndCode | null {
     if (this.#receivedBytes === 0) return this.#hasEof ? 'EOF' : this.#error;
+    // Copying the rest of a large buffer at each read would take quadratic time.
     const [first, second] = this.#received;
     const all =
       first !== undefined && second === undefined && first.length > chunkBytes

@@ -76,10 +76,13 @@ const sql = {
     FROM pg_class c WHERE ${userTables}`,
   catalog: `SELECT ${shownName}, to_json(ARRAY(${columns})), relpersistence
     FROM pg_class c WHERE ${userTables}`,
-  shiftSequences: `SELECT setval(seqrelid, shifted::bigint)
-    FROM pg_sequence JOIN pg_class c ON c.oid = seqrelid,
-    LATERAL (SELECT coalesce(pg_sequence_last_value(seqrelid), seqstart) + 1001.0 * seqincrement) s (shifted)
-    WHERE CASE WHEN relpersistence <> 't' THEN shifted BETWEEN seqmin AND seqmax END`,
+  // Each sequence moves by another amount, so ids of two tables that are equal by chance then differ. The
+  // modulus is a prime that fits a smallserial.
+  shiftSequences: (order: 'ASC' | 'DESC') => `SELECT setval(seqrelid, shifted::bigint)
+    FROM (SELECT s.*, coalesce(pg_sequence_last_value(seqrelid), seqstart) + seqincrement *
+        (900 + 101 * rank() OVER (ORDER BY seqrelid ${order}) % 30011.0) AS shifted
+      FROM pg_sequence s JOIN pg_class c ON c.oid = seqrelid WHERE relpersistence <> 't') s
+    WHERE shifted BETWEEN seqmin AND seqmax`,
 };
 
 /** Runs after the setup, because a slot cannot be created while a program keeps a transaction open. */
@@ -131,8 +134,8 @@ export class WriteLog {
     );
   }
 
-  async shiftSequences(): Promise<void> {
-    await this.#inEachDatabase([sql.shiftSequences], () => []);
+  async shiftSequences(variant: number): Promise<void> {
+    await this.#inEachDatabase([sql.shiftSequences(variant % 2 ? 'ASC' : 'DESC')], () => []);
   }
 
   async #inEachDatabase<Item>(

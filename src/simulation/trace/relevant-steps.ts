@@ -2,7 +2,7 @@
 // and keep-alives, are left out first. Of the others, those nearest to a fault or to the end stay. Requests
 // and writes get lines of their own, because an ORM can put hundreds of reads between them and the failure.
 
-import type { Message } from '../network/protocols/message.ts';
+import { findsNothing, type Message } from '../network/protocols/message.ts';
 import { formatProgramEvent } from './format-step.ts';
 import { connectionOf, messageOf, roleOf, type Step } from './steps.ts';
 
@@ -35,7 +35,6 @@ const contextSteps = 2;
 const outlineSteps = 6;
 /** A request is a poll if it finds nothing at this many different seconds. */
 const pollSecondsMin = 3;
-const emptyResult = /^(nil|no rows|(UPDATE|DELETE) 0|\[[0 ]*\])$/;
 /** Every queue of bullmq stores its settings when it connects. A response with an error does not match. */
 const queueStart = /^HM?SET \S+:meta opts\.[^→]*→ \d*$/;
 
@@ -94,7 +93,7 @@ function withoutPolls(steps: readonly Step[]): readonly Step[] {
     // A client of Redis sends the text of a script once, and from then on its hash.
     const key = `${step.who} ${text.replace(/^EVALSHA \w+/, 'EVAL')}`;
     if (role === 'request') requests.set(key, step);
-    if (!emptyResult.test(result)) continue;
+    if (!findsNothing(step.event.message)) continue;
     const alike = polls.get(patternOf(key)) ?? [];
     alike.push({ request: requests.get(key), response: step });
     polls.set(patternOf(key), alike);

@@ -3,11 +3,13 @@
 //
 //   what those runs show                        what is then compared
 //   a value differs in a variant                whether it is null, and whether it has changed
+//   two columns share such a value in all runs  whether they still do
 //   a value or a row exists in only one run     nothing of that column, or of such rows
 //   a change also happens without the request   in that table or column, only the request's own rows
 
 import { type Change, groupBy, placeOf, subjectOf } from './changes.ts';
 import { splitIntoLeaves } from './leaves.ts';
+import { countLinks, type Link } from './links.ts';
 
 export type MaskReason = 'ignored' | 'volatile' | 'unstable' | 'background' | 'read' | 'refusal';
 
@@ -63,6 +65,7 @@ export class Reference {
   readonly #ownValues: ReadonlySet<string>;
   readonly #ownRows: ReadonlySet<string>;
   readonly #expected: readonly MaskedChange[];
+  readonly #links: readonly (readonly [key: string, link: Link])[];
 
   constructor({ effect, variants, noise, ignore, atLeastOnce }: ReferenceRuns) {
     this.#atLeastOnce = atLeastOnce;
@@ -78,6 +81,10 @@ export class Reference {
     const own = this.#withoutNoise(likelyOwn, noise);
     this.#ownRows = new Set(own.map((change) => this.#identify(change)));
     this.#expected = this.#select(own);
+    const ofVariants = variants.map((variant) => linksIn(this.#select(variant)));
+    this.#links = [...linksIn(this.#expected)].filter(([key, { count }]) =>
+      ofVariants.every((links) => links.get(key)?.count === count),
+    );
     for (const place of ignore) this.masks.set(place, 'ignored');
   }
 
@@ -93,12 +100,29 @@ export class Reference {
       change.kind === 'insert' &&
       this.#atLeastOnce.includes(change.table) &&
       !incomplete.has(change.table);
-    return {
-      equal,
-      missing,
-      extra: others.filter((change) => !isAllowed(change)),
-      repeated: others.filter(isAllowed),
-    };
+    const extra = others.filter((change) => !isAllowed(change));
+    // A missing row also breaks its links, which would only repeat the difference.
+    const differences =
+      missing.length + extra.length > 0
+        ? { missing, extra }
+        : this.#compareLinks([...equal, ...others]);
+    return { equal, ...differences, repeated: others.filter(isAllowed) };
+  }
+
+  /** Describes the first broken link as a row that differs. */
+  #compareLinks(changes: readonly MaskedChange[]): Pick<Comparison, 'missing' | 'extra'> {
+    const links = linksIn(changes);
+    const broken = this.#links.find(([key, { count }]) => (links.get(key)?.count ?? 0) < count);
+    if (broken === undefined) return { missing: [], extra: [] };
+    const [, { table, column, target }] = broken;
+    const toChange = (value: string): MaskedChange => ({
+      kind: 'insert',
+      table,
+      key: {},
+      values: {},
+      cells: [{ column, name: `${column} in ${target}:`, isKey: false, value }],
+    });
+    return { missing: [toChange('true')], extra: [toChange('false')] };
   }
 
   /** In a table with background rows, the values that all variants insert, and no background row has. */
@@ -211,6 +235,18 @@ export class Reference {
 
 export function differencesIn({ missing, extra }: Comparison): readonly MaskedChange[] {
   return [...missing, ...extra];
+}
+
+function linksIn(changes: readonly MaskedChange[]): ReadonlyMap<string, Link> {
+  const generated = changes.flatMap((change) => {
+    const names = new Set(
+      change.cells.flatMap(({ name, value }) => (value === null ? [name] : [])),
+    );
+    return cellsOf(change)
+      .filter(({ name }) => names.has(name))
+      .map(({ column, value }) => ({ table: change.table, column, value: String(value) }));
+  });
+  return countLinks(generated);
 }
 
 function cellsOf({ key, values }: Change): readonly Cell[] {

@@ -64,6 +64,17 @@ describe('requests finds', () => {
     ]);
   });
 
+  it('a row that refers to the row of another request', async () => {
+    const latest: Route = async ({ sql }) => {
+      await sql('INSERT INTO loans DEFAULT VALUES');
+      await sql('INSERT INTO events (tries) SELECT max(id) FROM loans');
+    };
+    const { failures, text } = await check({ lend: latest }, racesOnly);
+    expect(failures).toHaveLength(1);
+    expect(text).toMatch(/✖ loans +\+ id in events.tries: true +\+ id in events.tries: false/);
+    expect(text).toContain('work that begins more than 144 s after a request');
+  });
+
   it('a write that is repeated behind a success', async () => {
     const { failures } = await check({
       lend: ({ sql }) => takeCopy(sql).catch(() => takeCopy(sql)),
@@ -175,6 +186,14 @@ describe('requests passes', () => {
       assert.deepEqual(await response.json(), { id: 1 });
     });
     expect([failures, ...seen]).toEqual([[], 200]);
+  });
+
+  it('two sequences that a rollback separates', async () => {
+    const both: Route = ({ transaction }) =>
+      transaction((sql) =>
+        sql('INSERT INTO loans DEFAULT VALUES').then(() => logEvent(sql, 'lent')),
+      );
+    expect((await check({ lend: both })).failures).toEqual([]);
   });
 
   it('a row lock, and the loser of optimistic locking', async () => {

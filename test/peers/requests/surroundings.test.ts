@@ -154,9 +154,10 @@ describe('a mail', () => {
         );
       })
       .listen(25);
-  const sendMail = async () => {
+  const sendMail = async (text = '') => {
+    const mail = `Subject: Lent\r\nContent-Transfer-Encoding: quoted-printable\r\n\r\n${text}\r\n.`;
     const socket = net.connect(25, 'smtp');
-    for (const line of ['RCPT TO:<ann@example.test>', 'DATA', 'Subject: Lent\r\n\r\n.', 'QUIT'])
+    for (const line of ['RCPT TO:<ann@example.test>', 'DATA', mail, 'QUIT'])
       await once(socket, 'data').then(() => socket.write(`${line}\r\n`));
     socket.destroy();
   };
@@ -167,6 +168,16 @@ describe('a mail', () => {
     const { failures, text } = await check({ lend }, { programs: { smtp }, reliable: ['smtp'] });
     expect(failures).toEqual(['POST /lend stays half done, even after a retry']);
     expect(text).toMatch(/✖ smtp +\+ to 'ann@example.test'.* nothing/);
+  });
+
+  it('fails if a retry sends another token than the stored one', async () => {
+    const lend: Route = async ({ sql }) => {
+      const code = randomUUID();
+      await sql('INSERT INTO loans (id, code) VALUES (1, $1) ON CONFLICT DO NOTHING', code);
+      await sendMail(`/confirm?code=3D${code.replace('-', '=\r\n-')}`);
+    };
+    const { text } = await check({ lend }, { programs: { smtp }, faults: ['reset'] });
+    expect(text).toMatch(/✖ .*smtp.body: false/);
   });
 
   it('passes if it is sent at least once', async () => {

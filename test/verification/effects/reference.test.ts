@@ -187,6 +187,24 @@ describe('a reference', () => {
     expect([accepts(effect, effect), accepts(inserted({ to: 'bob' }))]).toEqual([true, false]);
   });
 
+  it('compares where a generated value is repeated', () => {
+    const rows = (token: string, sent = token) =>
+      inserted({ token }, { mail: `open /?t=${sent}.` });
+    const { accepts } = createReference({ effect: rows('a1'), variants: [rows('b2')] });
+    expect([accepts(rows('c3')), accepts(rows('c3', 'd4'))]).toEqual([true, false]);
+  });
+
+  it('does not link ids that are equal by chance', () => {
+    const row = (a: string, b: string) => inserted({ a, b });
+    const { accepts } = createReference({ effect: row('1', '1'), variants: [row('7', '9')] });
+    expect(accepts(row('2', '1'))).toBe(true);
+  });
+
+  it('does not link times', () => {
+    const row = (a: number, b = a) => inserted({ a: `${2e9 + a}`, b: `${2e9 + b}` });
+    expect(createReference({ effect: row(0), variants: [row(72)] }).accepts(row(0, 72))).toBe(true);
+  });
+
   it('shows where two long values differ, without control characters', () => {
     const row = (end: string) => inserted({ same: '1', text: `${'x'.repeat(100)}\n${end}` });
     const { reference } = createReference({ effect: row('a') });

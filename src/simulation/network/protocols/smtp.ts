@@ -29,7 +29,11 @@ export class SmtpDialog {
       ([, address]) => address,
     ).join(', ');
     const [, subject = ''] = /^Subject: ?(.*)/im.exec(this.#sent) ?? [];
-    const [, body = ''] = /\r\n\r\n(.*)/s.exec(this.#sent) ?? [];
+    const [, text = ''] = /\r\n\r\n(.*)/s.exec(this.#sent) ?? [];
+    // Quoted-printable wraps long lines and escapes `=`, which would hide the token in a link.
+    const body = /^Content-Transfer-Encoding: *quoted-printable/im.test(this.#sent)
+      ? text.replaceAll('=\r\n', '').replaceAll('=3D', '=')
+      : text;
     this.#sent = '';
     return reply.startsWith('250') ? { to, subject, body } : null;
   }

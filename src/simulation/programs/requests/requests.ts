@@ -68,6 +68,11 @@ export class RequestSearch {
     };
   }
 
+  /** How long after a request its effect is read. */
+  get observedMs(): number {
+    return 2 * Number(this.#settings.requests?.settleMs);
+  }
+
   /** With `saved`, only its request is tested: first with that plan, and if it passes, with all. */
   async run(saved?: TrialPlan): Promise<void> {
     const survey = await surveyPath(this.#runner, this.#settings);

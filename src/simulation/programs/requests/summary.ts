@@ -1,5 +1,6 @@
 // The summary of a search of `requests`: a line for each request, and what was not compared.
 
+import { timeOf } from '../../../foundation/faults/description.ts';
 import { groupBy } from '../../../verification/effects/changes.ts';
 import type { RequestResult } from '../types.ts';
 import { formatFinding } from './findings.ts';
@@ -12,12 +13,17 @@ const reasons = {
   background: 'rows that background work changes',
   read: 'rows that a GET changes too',
   refusal: 'rows that a refused request changes too',
-  volatile: 'generated values, except whether they are set',
+  volatile: 'generated values, except whether they are set and match',
 };
 const lineLengthMax = 78;
 const nameLengthMax = 44;
 
-export function formatSummary({ rows, causes, masks }: RequestSearch): readonly string[] {
+export function formatSummary({
+  rows,
+  causes,
+  masks,
+  observedMs,
+}: RequestSearch): readonly string[] {
   const messages = causes.map(({ first }) => formatFinding(first));
   const width = Math.min(nameLengthMax, Math.max(...rows.map(({ request }) => request.length)));
   // A path that polls or loops has many equal rows.
@@ -37,7 +43,9 @@ export function formatSummary({ rows, causes, masks }: RequestSearch): readonly 
   });
   return [
     ...table,
-    ...(uncompared.length > 0 ? ['Not compared:', ...uncompared] : []),
+    'Not compared:',
+    ...uncompared,
+    `  work that begins more than ${timeOf(observedMs)} after a request (twice settleMs)`,
     ...formatRest(rows),
   ];
 }

@@ -85,7 +85,7 @@ export class TrialRun {
 
   async #vary({ number, delayMs }: NonNullable<Trial['variant']>): Promise<void> {
     const { run, writeLog, callLog, options } = this.#context;
-    await writeLog.shiftSequences();
+    await writeLog.shiftSequences(number);
     callLog.phase = 'idle';
     await run.scheduler.sleep(delayMs);
     this.observations.calls = [...callLog.calls];
