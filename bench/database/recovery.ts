@@ -14,7 +14,7 @@ const inFlight = 256;
 const fewKeys = 1000;
 /** Goal: the operations per second, as a percentage of those with few keys. */
 const speedMin = 90;
-/** Between the keys of successive operations, because neighbours in a table may be faster to use. */
+/** Between the keys of successive operations, because neighbors in a table may be faster to use. */
 const stride = 7919;
 
 const keyOf = (number: number): string => `key:${String(number).padStart(7, '0')}`;

@@ -68,7 +68,7 @@ function notCompiled(
 ): DsysError {
   const { code, stderr = '' } = Object(cause);
   const reason = /^.*error.*$/m.exec(stderr)?.[0] ?? stderr.trim().split('\n')[0];
-  const why = code === 'ENOENT' ? `${program} is not installed` : reason || `${program} has failed`;
+  const why = code === 'ENOENT' ? `${program} is not installed` : reason || `${program} failed`;
   const message = `cannot compile ${basename(sources[0])}: ${why}`;
   return new DsysError({ code: errorCode, message, hint: compilerHint, cause });
 }

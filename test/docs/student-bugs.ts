@@ -124,7 +124,7 @@ export const studentBugs: readonly StudentBug[] = [
     ],
   },
   {
-    name: 'the leader does not count itself towards the majority',
+    name: 'the leader does not count itself toward the majority',
     stage: 4,
     patches: [
       [4, '[this.lastIndex, ...this.matchIndex.values()]', '[...this.matchIndex.values()]'],

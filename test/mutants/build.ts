@@ -47,7 +47,7 @@ function insertBug(root: string, bug: Bug): Plugin {
   return {
     name: 'plant',
     setup: ({ onLoad, onEnd }) => {
-      onLoad({ filter: /\.ts$/ }, async (file) => {
+      onLoad({ filter: new RegExp(`${bug.file}$`) }, async (file) => {
         if (file.path !== path) return null;
         isInserted = true;
         return { contents: withBug(await readFile(path, 'utf8'), bug), loader: 'ts' };

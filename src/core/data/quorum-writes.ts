@@ -1,5 +1,5 @@
 // What a quorum write does to a key. It is ordered after everything that the log contains, so it
-// always takes effect and gets a greater timestamp: dropping an acknowledged write in favour of an
+// always takes effect and gets a greater timestamp: dropping an acknowledged write in favor of an
 // older one would not be linearizable. The context only decides whether the replaced value is
 // recorded as a conflict.
 

@@ -1,4 +1,4 @@
-// The contract between a Raft group and its driver (modelled on etcd's raft). The driver calls the
+// The contract between a Raft group and its driver (modeled on etcd's raft). The driver calls the
 // inputs and then takes the output; the machine does nothing by itself.
 //
 //   inputs                                     output, to be carried out in this order

@@ -457,7 +457,7 @@ export function followConfiguration(state: RaftState, leadership: Leadership): v
 
 /**
  * Leadership transfer (thesis, section 3.10): the leader stops accepting proposals, brings the
- * successor up to date, and asks it to start an election. Cancelled after an election timeout.
+ * successor up to date, and asks it to start an election. Canceled after an election timeout.
  *
  * Returns false when `to` cannot take over. It must be a connected voter that is not being removed.
  */

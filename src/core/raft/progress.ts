@@ -1,4 +1,4 @@
-// What a leader knows about another member, and how it sends the log to it (modelled on etcd's
+// What a leader knows about another member, and how it sends the log to it (modeled on etcd's
 // tracker):
 //
 //   probe      one append at a time, to find where the logs agree

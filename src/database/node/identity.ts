@@ -50,7 +50,7 @@ export async function openIdentity(
   return { incarnation: next };
 }
 
-/** Records a clean shutdown, so that copies which were made before it can be recognised as old. */
+/** Records a clean shutdown, so that copies which were made before it can be recognized as old. */
 export async function countStop(directory: string): Promise<void> {
   const path = join(directory, 'identity.json');
   const found = parseIdentityFile(await readFile(path, 'utf8'), path);

@@ -200,7 +200,7 @@ async function createDataDirectory(
   if (code === 0) return;
   throw new DsysError({
     code: 'start-failed',
-    message: `initdb has failed: ${errors.trim().split('\n').slice(0, 3).join('\n  ')}`,
+    message: `initdb failed: ${errors.trim().split('\n').slice(0, 3).join('\n  ')}`,
     hint: /EACCES|Permission denied/.test(errors)
       ? 'as root, dsys runs PostgreSQL as the user nobody; install it where every user can read it'
       : 'check that TMPDIR has free space',

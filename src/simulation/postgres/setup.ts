@@ -161,7 +161,7 @@ function setupFailed(why: string, hint: string, cause?: unknown): DsysError {
   const lines = why.trim().split('\n').slice(0, errorLinesMax);
   return new DsysError({
     code: 'program-failed',
-    message: `the setup of postgres has failed: ${lines.join('\n  ')}`,
+    message: `the setup of postgres failed: ${lines.join('\n  ')}`,
     hint: hintFor(why) ?? hint,
     cause,
   });
@@ -176,7 +176,7 @@ function hintFor(why: string): string | null {
     return 'create that database in the setup, or use DATABASE_URL if it is the main one';
   if (why.includes('invalid byte sequence')) return 'save the file as UTF-8';
   if (/server closed the connection|Connection terminated unexpectedly/.test(why))
-    return `a backend has crashed, or has computed for ${processorSecondsMax} s; check that statement`;
+    return `a backend crashed, or computed for ${processorSecondsMax} s; check that statement`;
   if (!why.includes(unusedHost)) return null;
   return `this driver ignores ?host= in a URL; give it postgres:///${account}, so that it uses PGHOST`;
 }

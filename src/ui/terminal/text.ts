@@ -73,7 +73,7 @@ const ansi =
   (text) =>
     `${introducer}${open}m${text}${introducer}${close}m`;
 
-const coloured: Palette = {
+const colored: Palette = {
   bold: ansi(1, 22),
   dim: ansi(2, 22),
   red: ansi(31, 39),
@@ -86,7 +86,7 @@ export const plain: Palette = { bold: same, dim: same, red: same, green: same, y
 
 export function paletteFor(stream: { readonly isTTY?: boolean }): Palette {
   const wanted = stream.isTTY === true && !process.env.NO_COLOR && process.env.TERM !== 'dumb';
-  return wanted ? coloured : plain;
+  return wanted ? colored : plain;
 }
 
 /** Formats a verdict in the colors of stdout. */

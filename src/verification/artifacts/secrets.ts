@@ -3,7 +3,7 @@
 
 import { unescape as unescapeUrl } from 'node:querystring';
 import { inspect } from 'node:util';
-import { replaceSpans, type Span } from './colours.ts';
+import { replaceSpans, type Span } from './colors.ts';
 
 /** The shortest value that is masked. Shorter ones would match ordinary words and numbers. */
 const lengthMin = 6;

@@ -22,7 +22,7 @@ export const node3 = nodeId('node3');
 export const cluster = clusterId('00000000-0000-4000-8000-000000000001');
 const client = connectionId('c1');
 
-/** A valid frame, which is recognised by its incarnation. */
+/** A valid frame, which is recognized by its incarnation. */
 export function frameOf(sender: NodeId, number: number): Uint8Array {
   const storage = storageId('00000000-0000-4000-9000-000000000001');
   const header = {

@@ -1,4 +1,4 @@
-// Data of another version is recognised by its number, and not reported as damaged.
+// Data of another version is recognized by its number, and not reported as damaged.
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -43,13 +43,13 @@ describe('data of another version', () => {
     details: { expected: storageFormat, found: another },
   };
 
-  test('is recognised by the engine', async () => {
+  test('is recognized by the engine', async () => {
     const { error } = await recoverIn(await writtenByAnotherVersion());
     expect(error).toMatchObject(expectedError);
     expect(error?.message).toContain('/state');
   });
 
-  test('is recognised by the log if the engine is empty', async () => {
+  test('is recognized by the log if the engine is empty', async () => {
     const directory = await writtenByAnotherVersion();
     rmSync(join(directory, 'state'), { recursive: true });
     const { error } = await recoverIn(directory);

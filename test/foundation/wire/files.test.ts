@@ -192,7 +192,7 @@ describe('cluster.json', () => {
   });
 
   test('may have unknown fields', () => {
-    const text = changed(['colour'], 'blue');
+    const text = changed(['color'], 'blue');
     expect(parseClusterFile(text, path)).toEqual(file);
   });
 

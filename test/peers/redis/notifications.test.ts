@@ -68,7 +68,7 @@ test.each(['AKE', 'Kl', 'Egz', 'Em', 'A'])('the flags %s choose the events', (fl
   );
 });
 
-test('flags are normalised', async () => {
+test('flags are normalized', async () => {
   const repliesOf = async (port: number) => {
     using client = new RawClient(port);
     const replies: string[] = [];

@@ -98,7 +98,7 @@ test.each(['REGION=X', "REGION: 'X',", '{"REGION":"X"}', "{'REGION': 'X'}"])(
 );
 
 test.each(['\x1b', '\\u001b', '\\\\u001b', '\\x1B', ' '])(
-  'colour codes that begin with %j hide no value, and stay',
+  'color codes that begin with %j hide no value, and stay',
   (start) => {
     const log = (password: string, apiKey: string, REGION: string) =>
       inspect({ user: 'u', password, 'api-key': apiKey, REGION }, { colors: true })

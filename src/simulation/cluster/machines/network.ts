@@ -82,13 +82,13 @@ export class SimulatedNetwork implements Fabric {
     return {
       monotonicMs: () => this.#now * limits.tickMs,
       after: (ms, callback) => {
-        let isCancelled = false;
+        let isCanceled = false;
         const call = () => {
-          if (!isCancelled) callback();
+          if (!isCanceled) callback();
         };
         this.schedule(call, Math.ceil(ms / limits.tickMs));
         return () => {
-          isCancelled = true;
+          isCanceled = true;
         };
       },
     };

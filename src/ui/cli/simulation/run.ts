@@ -43,8 +43,8 @@ export async function runPlan(
 }
 
 /** Stops a run whose result is no longer needed. */
-class Cancelled extends Error {
-  override readonly name = 'Cancelled';
+class Canceled extends Error {
+  override readonly name = 'Canceled';
 }
 
 /** Runs all seeds, and returns their reports in seed order. */
@@ -71,7 +71,7 @@ export async function serveWorker(generator: GeneratorOptions, output: Output): 
   const input = workerInput();
   const whileWanted = async (): Promise<void> => {
     await yieldToEventLoop();
-    if (input.isClosed) throw new Cancelled();
+    if (input.isClosed) throw new Canceled();
   };
   for await (const seed of input.jobs) {
     const plan = generateAnyPlan(seed, generator);

@@ -28,8 +28,8 @@ import {
   findCycle,
   hasCycles,
 } from './dependency-graph.ts';
-import { analyseListAppend } from './list-append.ts';
-import { analyseRwRegister } from './rw-register.ts';
+import { analyzeListAppend } from './list-append.ts';
+import { analyzeRwRegister } from './rw-register.ts';
 import {
   addProcessOrder,
   addRealtimeOrder,
@@ -57,8 +57,8 @@ export function checkTransactions(options: TransactionOptions): CheckerResult {
     return unknownResult(about, `line ${transactions.line}: ${transactions.why}`);
   const analysis =
     options.word === 'append'
-      ? analyseListAppend(transactions)
-      : analyseRwRegister(transactions, options.isolation);
+      ? analyzeListAppend(transactions)
+      : analyzeRwRegister(transactions, options.isolation);
   if (analysis.kind === 'fault') return unknownResult(about, analysis.why);
   const seen = analysis.findings
     .filter((finding) => forbids(options.isolation, finding))

@@ -1,4 +1,4 @@
-// Analyses lists to which elements are appended. Each element is appended only once, so the longest
+// Analyzes lists to which elements are appended. Each element is appended only once, so the longest
 // list that was read shows the order of all versions, from which the dependencies follow (Kingsbury
 // & Alvaro 2020, section 4).
 
@@ -40,7 +40,7 @@ interface KeyHistory {
 
 type Read = KeyHistory['reads'][number];
 
-export function analyseListAppend(
+export function analyzeListAppend(
   transactions: readonly Transaction[],
 ): Analysis | MalformedHistory {
   const keys = new Map<string, KeyHistory>();

@@ -1,4 +1,4 @@
-// Analyses registers that are read and overwritten. Each value is written only once, so a read
+// Analyzes registers that are read and overwritten. Each value is written only once, so a read
 // shows which write it saw. The order of versions is known only in part, so some
 // anomalies are not found, but those that are found are certain.
 
@@ -32,7 +32,7 @@ interface Write {
 /** The writes by key, and then by the canonical text of their value. */
 type Writes = ReadonlyMap<string, ReadonlyMap<string, Write>>;
 
-export function analyseRwRegister(
+export function analyzeRwRegister(
   transactions: readonly Transaction[],
   isolation: Isolation,
 ): Analysis | MalformedHistory {

@@ -122,7 +122,7 @@ describe('the comparison with transcripts', () => {
     const unknown = [
       'raft-state\n----\n\nstabilize\n----\nsomething new\n',
       'dance 1\n----\nok\n',
-      'add-nodes 1 voters=(1) colour=red\n----\nok\n',
+      'add-nodes 1 voters=(1) color=red\n----\nok\n',
       'stabilize\n----\n1->2 MsgNew Term:1 Log:0/0\n',
       'stabilize log-level=none\n----\nnot ok\n',
     ];

@@ -1,5 +1,5 @@
 // Throughput and latency over the whole timeline, in a limited number of intervals: when there are too many,
-// two neighbours become one.
+// two neighbors become one.
 
 import type { OperationEvent, RateEvent } from '../../../../database/events/node-events.ts';
 

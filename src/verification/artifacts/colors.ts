@@ -1,4 +1,4 @@
-// Searches a text as if it had no colour codes, because those may stand between a name and its value.
+// Searches a text as if it had no color codes, because those may stand between a name and its value.
 
 /** A part of a text. */
 export interface Span {
@@ -7,10 +7,10 @@ export interface Span {
 }
 
 /**
- * Matches a colour code. Its escape character may be escaped itself, as in JSON, or replaced by a space in
+ * Matches a color code. Its escape character may be escaped itself, as in JSON, or replaced by a space in
  * a quoted log.
  */
-const colourCode = new RegExp(
+const colorCode = new RegExp(
   [
     String.raw`(?:\x1b|\^\[|\\{1,8}(?:u001[bB]|x1[bB]|033|e))\[[\d;:]{0,64}[mK]`,
     String.raw` \[[\d;]{1,64}m`,
@@ -19,7 +19,7 @@ const colourCode = new RegExp(
 );
 
 /**
- * Replaces the spans that `find` returns, in order, for the text without colour codes. The codes around
+ * Replaces the spans that `find` returns, in order, for the text without color codes. The codes around
  * them are kept.
  */
 export function replaceSpans(
@@ -27,7 +27,7 @@ export function replaceSpans(
   find: (plain: string) => Iterable<Span>,
   replace: (value: string) => string,
 ): string {
-  const codes = text.matchAll(colourCode);
+  const codes = text.matchAll(colorCode);
   let code: RegExpMatchArray | undefined;
   let skipped = 0;
   const placeInText = (at: number) => {
@@ -40,7 +40,7 @@ export function replaceSpans(
   };
   let result = '';
   let copied = 0;
-  for (const { at, value } of find(text.replace(colourCode, ''))) {
+  for (const { at, value } of find(text.replace(colorCode, ''))) {
     const start = placeInText(at);
     const end = placeInText(at + value.length - 1) + 1;
     result += text.slice(copied, start) + replace(text.slice(start, end));
