@@ -7,6 +7,7 @@ import { dirname } from 'node:path';
 import * as acorn from 'acorn';
 import { type Options, transform } from 'sucrase';
 import { type Layout, loadedLayouts } from '../../guest/source-positions.ts';
+import { isDeclaredModule } from '../modules/node-module.ts';
 import { remembered } from '../modules/remembered.ts';
 import { type Compiler, CompilerProblem, compilerIn, emit } from './compiler.ts';
 import { restoreLayout } from './layout.ts';
@@ -46,7 +47,11 @@ export function tracedJavaScript(text: string, path: string): string {
 export function withoutTypes(text: string, filePath: string): string {
   const options = { filePath, disableESTransforms: true, preserveDynamicImport: true };
   const jsx = filePath.endsWith('.tsx') && jsxOptions(filePath);
-  return transform(text, { transforms: ['typescript'], ...options, ...jsx }).code;
+  const { code } = transform(text, { transforms: ['typescript'], ...options, ...jsx });
+  // As an ES module, a file that mixes `import` with `exports` would export nothing.
+  const isMixed = /^(module\.)?exports[.\w]* *=/m.test(code) && /^import /m.test(code);
+  if (!isMixed || isDeclaredModule(filePath)) return code;
+  return transform(code, { transforms: ['imports'], ...options }).code;
 }
 
 function jsxOptions(path: string): Options {

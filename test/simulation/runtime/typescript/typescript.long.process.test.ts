@@ -167,3 +167,12 @@ test.each([
   };
   expect(await run(saveProject(files, options))).toMatchObject({ status: 0, stdout: 'p\n' });
 });
+
+test('a file may mix import with the exports of CommonJS', async () => {
+  const main = save({
+    'main.ts': `import { a } from './a'; console.log(a, require('./b'));`,
+    'a.ts': `import path from 'node:path';\nexports.a = path.sep;`,
+    'b.ts': `import { sep } from 'node:path';\nexport = [sep];`,
+  });
+  expect(await run(main)).toMatchObject({ status: 0, stdout: "/ [ '/' ]\n" });
+});
