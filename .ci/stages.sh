@@ -36,6 +36,8 @@ STAGES
 # `start_stage NAME WORK`. WORK is a temporary directory that all stages share.
 start_stage() {
   stage=$1 work=$2 root=$PWD
+  # Node.js reads these certificates at every start, and only npm needs them.
+  [[ ! $stage =~ ^(page|more-pages|postgres|launcher|mutants|torture)$ ]] || unset NODE_EXTRA_CA_CERTS
   "stage_${stage//-/_}"
 }
 

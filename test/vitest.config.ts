@@ -8,6 +8,9 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 
+// These tests download nothing, and reading the certificates would delay each of their many processes.
+delete process.env.NODE_EXTRA_CA_CERTS;
+
 const root = join(import.meta.dirname, '..');
 const selected = process.env.DSYS_TESTS ?? 'quick';
 if (!['quick', 'long', 'slow', 'all'].includes(selected))

@@ -63,16 +63,24 @@ export function lineAt(text: string, offset: number): number {
   return line;
 }
 
+type Visit = readonly [node: Node, parent: Node | null];
+
+/** Many rules walk each file, and finding the children of a node takes most of their time. */
+const visits = new WeakMap<Node, readonly Visit[]>();
+
 /** Calls `visit` for every node below `root`, parents first. */
 export function walk(root: Node, visit: (node: Node, parent: Node | null) => void): void {
-  const step = (node: Node, parent: Node | null): void => {
-    visit(node, parent);
-    for (const value of Object.values(node)) {
-      for (const child of Array.isArray(value) ? value : [value])
-        if (isNode(child)) step(child, node);
-    }
-  };
-  step(root, null);
+  const all = visits.get(root) ?? listVisits(root, null, []);
+  visits.set(root, all);
+  for (const [node, parent] of all) visit(node, parent);
+}
+
+function listVisits(node: Node, parent: Node | null, found: Visit[]): readonly Visit[] {
+  found.push([node, parent]);
+  for (const value of Object.values(node))
+    for (const child of Array.isArray(value) ? value : [value])
+      if (isNode(child)) listVisits(child, node, found);
+  return found;
 }
 
 function isNode(value: unknown): value is Node {
