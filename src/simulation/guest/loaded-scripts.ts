@@ -1,5 +1,5 @@
-// Asks the inspector about the scripts of this process. Only it knows them all, whether Node.js, a test runner
-// or the simulator has loaded them. That is slow, so it is done only for a failure.
+// Asks the inspector about the scripts of this process. Only it knows them all, whether Node.js, a test
+// runner or the simulator has loaded them. That is slow, so it is done only for a failure.
 
 import type { Debugger, Session } from 'node:inspector';
 import { createRequire } from 'node:module';
@@ -40,8 +40,7 @@ export function findDefinition(definition: object): string | null {
   const stack: string = runInThisContext('new Error().stack', {
     filename: listScripts().get(location.scriptId) ?? '',
     lineOffset: location.lineNumber,
-    // In the map of vitest, the first column of a line can belong to the line before.
-    columnOffset: (location.columnNumber ?? 0) + 1,
+    columnOffset: location.columnNumber ?? 0,
   });
   return stack.split('\n')[1] ?? null;
 }

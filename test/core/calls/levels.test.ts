@@ -219,13 +219,13 @@ describe('all', () => {
   });
 
   it('continues a committed write at the next leader, which does not execute it again', () => {
-    const [old, slow] = [leader, follower(1)];
+    const slow = follower(1);
     const increment = { kind: 'increment', key, delta: 1 } as const;
     const ask = { consistency: 'all', timeoutMs: 60_000 } as const;
     world.stopDisk(slow);
-    const write = world.ask(old, increment, ask);
+    const write = world.ask(leader, increment, ask);
     world.run(5);
-    world.node(old).step({ kind: 'drain' });
+    world.node(leader).step({ kind: 'drain' });
     world.runUntil(() => world.answer(write.id) !== undefined, 100);
     const refusal = refusalOf(world.answer(write.id) as Result);
     expect(refusal).toMatchObject({ reason: 'not-leader', effect: 'unknown' });

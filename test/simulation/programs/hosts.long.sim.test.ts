@@ -73,18 +73,12 @@ describe('an outside host', () => {
   });
 
   const used = new Response('a');
+  const reuse = () => used;
   it.each<[RegExp, () => unknown]>([
     [/not valid JSON/, () => JSON.parse('x')],
     [/must return a new Response for GET \/a, not { id: 1 }/, () => ({ id: 1 })],
     [/not undefined/, async () => undefined],
-    [
-      /one that was read before/,
-      () =>
-        used.text().then(
-          () => used,
-          () => used,
-        ),
-    ],
+    [/one that was read before/, () => used.text().then(reuse, reuse)],
   ])('fails the test with %s and its line', async (text, handler) => {
     const options = {
       out,
@@ -94,7 +88,7 @@ describe('an outside host', () => {
     };
     const { message } = await simulate(options, call).catch((error) => error);
     const [, line] = message.match(`✖ pay.test .*${text.source}.*hosts.long.sim.test.ts:(\\d+)`);
-    expect(readFileSync(import.meta.filename, 'utf8').split('\n')[line - 1]).toContain('() =>');
+    expect(readFileSync(import.meta.filename, 'utf8').split('\n')[line - 1]).toContain(text.source);
   });
 
   it('is found by a dns.Resolver', () =>
