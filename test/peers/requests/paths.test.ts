@@ -77,6 +77,14 @@ describe('the data', () => {
   });
 });
 
+it('a repetition that fails, but leaves a row, is reported', async () => {
+  const orphan: Route = ({ sql }) =>
+    logEvent(sql, 'lent').then(() => sql("INSERT INTO loans (code) VALUES ('a')"));
+  expect((await check({ lend: orphan }, racesOnly)).requests[0].notes).toEqual([
+    'sent again, it fails, but still changes events',
+  ]);
+});
+
 describe('a path may use', () => {
   it('TLS, redirects, cookies and large uploads', async () => {
     const routes: Record<string, Route> = {

@@ -47,7 +47,11 @@ async function checkRepetition(references: References, result: TrialResult): Pro
     return match && (findDifference('not-idempotent', result, match) ?? noteDuplicates(match));
   }
   const { extra, repeated } = (await references.reference(once)).compare(effectOf(result));
-  return extra.length + repeated.length > 0 ? { note: 'sent twice, it takes effect twice' } : null;
+  const tables = [...new Set([...extra, ...repeated].map(({ table }) => table))];
+  if (tables.length === 0) return null;
+  return result.attempts[1]?.isSuccess
+    ? { note: 'sent twice, it takes effect twice' }
+    : { note: `sent again, it fails, but still changes ${tables.join(', ')}` };
 }
 
 async function checkRace(references: References, result: TrialResult): Promise<Verdict> {
