@@ -2,8 +2,7 @@
 
 import assert from 'node:assert/strict';
 import dns from 'node:dns';
-import { writeFileSync } from 'node:fs';
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import {
   type HostHandler,
