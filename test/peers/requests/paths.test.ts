@@ -85,6 +85,14 @@ it('a repetition that fails, but leaves a row, is reported', async () => {
   ]);
 });
 
+it('the counterexample of a long request has its first write to each table', async () => {
+  const long: Route = async (context) => {
+    for (let n = 0; n < 20; n++) await context.sql('UPDATE events SET tries = 1');
+    return swallow(context);
+  };
+  expect((await check({ lend: long })).text.match(/UPDATE events/g)).toHaveLength(1);
+});
+
 describe('a path may use', () => {
   it('TLS, redirects, cookies and large uploads', async () => {
     const routes: Record<string, Route> = {

@@ -126,6 +126,8 @@ function createRanking(
     if (error !== undefined || name === 'COMMIT') return 1;
     if (isRead) return kind === 'race' && concernsTable && isFirst ? 2 : Infinity;
     if (concernsTable && isFirst) return 1;
-    return preliminary.test(name) && name !== 'BEGIN' ? Infinity : 3;
+    if (preliminary.test(name)) return name === 'BEGIN' ? 3 : Infinity;
+    // After a fault, the writes to other tables show which part of the request is done.
+    return isFirst && kind !== 'race' ? 2 : 3;
   };
 }
