@@ -50,6 +50,8 @@ export interface Comparison {
   readonly extra: readonly MaskedChange[];
   /** Extra rows that `atLeastOnce` allows. */
   readonly repeated: readonly MaskedChange[];
+  /** True if all rows are equal, and `missing` and `extra` describe a link between two of them. */
+  readonly isLinkBroken?: boolean;
 }
 
 export class Reference {
@@ -110,7 +112,7 @@ export class Reference {
   }
 
   /** Describes the first broken link as a row that differs. */
-  #compareLinks(changes: readonly MaskedChange[]): Pick<Comparison, 'missing' | 'extra'> {
+  #compareLinks(changes: readonly MaskedChange[]): Omit<Comparison, 'equal' | 'repeated'> {
     const links = linksIn(changes);
     const broken = this.#links.find(([key, { count }]) => (links.get(key)?.count ?? 0) < count);
     if (broken === undefined) return { missing: [], extra: [] };
@@ -122,7 +124,7 @@ export class Reference {
       values: {},
       cells: [{ column, name: `${column} in ${target}:`, isKey: false, value }],
     });
-    return { missing: [toChange('true')], extra: [toChange('false')] };
+    return { missing: [toChange('true')], extra: [toChange('false')], isLinkBroken: true };
   }
 
   /** In a table with background rows, the values that all variants insert, and no background row has. */

@@ -7,8 +7,12 @@ import {
   subjectOf,
   type Write,
 } from '../../../verification/effects/changes.ts';
-import { type Comparison, type Noise, Reference } from '../../../verification/effects/reference.ts';
-import { pairDifferences } from '../../../verification/effects/side-by-side.ts';
+import {
+  type Comparison,
+  differencesIn,
+  type Noise,
+  Reference,
+} from '../../../verification/effects/reference.ts';
 import type { TimedWrite } from '../../postgres/decoding.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
 import type { ExpectedResponse, Trial } from '../../search/trial.ts';
@@ -211,9 +215,8 @@ export function effectOf({ writes }: TrialResult): readonly Change[] {
   return netChanges(writes ?? []);
 }
 
-/** The number of rows that differ. */
 export function distanceOf({ comparison }: Match): number {
-  return pairDifferences(comparison).length;
+  return comparison.isLinkBroken ? 1 : differencesIn(comparison).length;
 }
 
 function isSameRefusal(
