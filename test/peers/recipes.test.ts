@@ -183,7 +183,7 @@ describe('a failover of PostgreSQL', () => {
       }),
     );
     const flags =
-      'run --json --timeout 5m --settle 2m --workload set --faults kill --duration 15s --config';
+      'run --json --timeout 5m --settle 2m --workload set --faults kill --duration 40s --config';
     const { stdout } = await dsys({}, ...flags.split(' '), file);
     expect(JSON.parse(stdout), stdout).toMatchObject({
       verdict: 'valid',
