@@ -240,10 +240,7 @@ describe.each(['nats', 'rabbitmq'])('%s', (recipe) => {
   };
 
   test('is valid without faults', async () => {
-    const { verdict, errors } = await run('--duration', '2s');
-    // A timeout depends on how busy the machine is. Any other error is a bug in the recipe.
-    const isTimeout = ({ message }: Error) => message.startsWith('no response within');
-    expect([verdict, errors.filter((error: Error) => !isTimeout(error))]).toEqual(['valid', []]);
+    expect(await run('--duration', '2s')).toMatchObject({ verdict: 'valid', errors: [] });
   });
 
   test('gets a verdict under splits', async () => {
