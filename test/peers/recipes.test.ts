@@ -1,7 +1,15 @@
 // The recipes, on the real servers: Redis, PostgreSQL, MongoDB, etcd, and NATS with curl. Drivers are
 // installed into a temporary folder.
 
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
@@ -204,20 +212,20 @@ describe('a failover of PostgreSQL', () => {
   });
 });
 
+async function copy(recipe: string, parent: string): Promise<string> {
+  const outer = mkdtempSync(join(parent, 'copy-'));
+  onTestFinished(() => rmSync(outer, { recursive: true }));
+  const directory = join(outer, `Bob's "new" app`);
+  mkdirSync(directory);
+  expect(await dsys({ cwd: directory }, 'init', '--recipe', recipe)).toMatchObject({
+    exitCode: 0,
+  });
+  return directory;
+}
+
 describe('init --recipe, in a directory with spaces and quotes', () => {
   const recipes = readdirSync(join(root, 'templates/recipes'));
   const run = ['run', '--workload', 'set', '--duration', '1s', '--timeout', '5m', '--json'];
-
-  async function copy(recipe: string, parent: string): Promise<string> {
-    const outer = mkdtempSync(join(parent, 'copy-'));
-    onTestFinished(() => rmSync(outer, { recursive: true }));
-    const directory = join(outer, `Bob's "new" app`);
-    mkdirSync(directory);
-    expect(await dsys({ cwd: directory }, 'init', '--recipe', recipe)).toMatchObject({
-      exitCode: 0,
-    });
-    return directory;
-  }
 
   test.for(recipes)('%s runs', async (recipe) => {
     const needsDriver = ['mongodb', 'nats', 'rabbitmq'].includes(recipe);
@@ -234,17 +242,25 @@ describe('init --recipe, in a directory with spaces and quotes', () => {
 });
 
 describe.each(['nats', 'rabbitmq'])('%s', (recipe) => {
-  const run = async (...words: string[]) => {
-    const source = ['--recipe', recipe, '--workload', 'set', '--timeout', '5m', '--json'];
-    return JSON.parse((await dsys({ home: homeFor(recipe) }, 'run', ...source, ...words)).stdout);
+  const run = async (cwd: string, flags: string) => {
+    const words = `run --workload set --timeout 5m --json ${flags}`.split(' ');
+    return JSON.parse((await dsys({ cwd, home: homeFor(recipe) }, ...words)).stdout);
   };
 
   test('is valid without faults', async () => {
-    expect(await run('--duration', '2s')).toMatchObject({ verdict: 'valid', errors: [] });
+    const cwd = await copy(recipe, project);
+    // On a busy machine, a healthy server can take longer than the recipe's timeout.
+    renameSync(join(cwd, 'adapter.mjs'), join(cwd, 'original.mjs'));
+    writeFileSync(
+      join(cwd, 'adapter.mjs'),
+      `import original from './original.mjs';
+       export default (context) => ({ ...original(context), timeoutMs: 200_000 });`,
+    );
+    expect(await run(cwd, '--duration 2s')).toMatchObject({ verdict: 'valid', errors: [] });
   });
 
   test('gets a verdict under splits', async () => {
-    const result = await run('--duration', '10s', '--faults', 'split');
+    const result = await run(project, `--recipe ${recipe} --duration 10s --faults split`);
     // Whether it loses messages depends on its version.
     expect(result.verdict, JSON.stringify(result)).toMatch(/^(valid|invalid)$/);
     expect(result.evidence.faults.effective.partition).toBeGreaterThan(0);

@@ -41,6 +41,30 @@ export function longestOutageMs(operations: readonly Recorded[], { from, until }
   return Math.round(gaps.reduce((longest, gap) => Math.max(longest, gap), 0) / 1000);
 }
 
+/** The largest number of acknowledged writes in this period of which no two overlap. */
+export function countSequentialWrites(
+  operations: readonly Recorded[],
+  { from, until }: Period,
+): number {
+  const periods = operations
+    .filter((each) => isAcknowledgedWrite(each) && !isTransferToItself(each))
+    .map(({ call, return: end }) => ({ call, end: end ?? Infinity }))
+    .sort((a, b) => a.end - b.end);
+  let count = 0;
+  let lastEnd = from;
+  for (const { call, end } of periods) {
+    if (call <= lastEnd || end >= until) continue;
+    count += 1;
+    lastEnd = end;
+  }
+  return count;
+}
+
+/** This is the only write of a workload that changes nothing. */
+function isTransferToItself({ f, input }: Recorded): boolean {
+  return f === 'transfer' && Object(input).from === Object(input).to;
+}
+
 export interface Downtime extends Period {
   readonly node: string;
 }

@@ -52,7 +52,7 @@ export default ({ require }) => {
             const {
               value: [delivery],
             } = await client.deliveries.next();
-            if (delivery === null) throw new Error('the server has cancelled the consumer');
+            if (delivery === null) throw new Error('the server canceled the consumer');
             const message = JSON.parse(delivery.content);
             if (message.marker === marker) return elements;
             if (message.key === key) elements.push(message.element);

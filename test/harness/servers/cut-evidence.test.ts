@@ -18,6 +18,7 @@ function cut(node: string, loss: object = {}) {
     renamedFiles: [],
     hasWritten: true,
     hasSynced: false,
+    syncCount: 0,
   };
   return { node, detail: { ...nothing, ...loss } };
 }
@@ -31,14 +32,14 @@ test.each([
   ['all nodes have lost bytes', [cut('db1', dropped), cut('db2', dropped)], /^db has synced no/],
   ['nothing was written', [cut('db1', { hasWritten: false })], /^no server wrote/],
 ])('the doubt when %s', (_, events, doubt) => {
-  expect(describePowerCuts(services, events, () => ['wal']).doubt).toEqual(
+  expect(describePowerCuts(services, events, () => ['wal'], 0).doubt).toEqual(
     doubt && expect.stringMatching(doubt),
   );
 });
 
 test('a service that never syncs is named, also if another one has been tested', () => {
   const events = [cut('db1', { hasSynced: true }), cut('queue1', dropped)];
-  expect(describePowerCuts(services, events, () => ['wal'])).toEqual({
+  expect(describePowerCuts(services, events, () => ['wal'], 0)).toEqual({
     doubt: null,
     warnings: [
       expect.stringContaining('dropped 9 unsynced bytes of wal, log;'),
@@ -49,7 +50,7 @@ test('a service that never syncs is named, also if another one has been tested',
 
 test('files that only a rename has kept are named', () => {
   const events = [cut('db1', { hasSynced: true, renamedFiles: ['data.json'] })];
-  expect(describePowerCuts(services, events, () => ['wal']).warnings[1]).toContain(
+  expect(describePowerCuts(services, events, () => ['wal'], 0).warnings[1]).toContain(
     'without a sync: data.json;',
   );
 });
@@ -59,9 +60,18 @@ test.each(['mappedFiles', 'renamedFiles', 'outsideFiles'])(
   (kind) => {
     const events = [cut('db1', { hasSynced: true, [kind]: ['table'] })];
     const doubtWith = (...files: string[]) =>
-      describePowerCuts(services, events, () => files).doubt;
+      describePowerCuts(services, events, () => files, 0).doubt;
     expect(doubtWith('wal')).toBeNull();
     expect(doubtWith('wal', 'table')).toMatch(/hold the workload's writes: table \(/);
     expect(doubtWith()).toMatch(/^no file .* spared table \(/);
   },
 );
+
+test.each([
+  [3, null],
+  [4, expect.stringContaining('more writes in a row (4) than they made syncs (3)')],
+])('three syncs before the first cut, for %d writes in a row', (writes, doubt) => {
+  const synced = (node: string, syncCount: number) => cut(node, { hasSynced: true, syncCount });
+  const events = [synced('db1', 1), synced('db2', 2), synced('db1', 50)];
+  expect(describePowerCuts(services, events, () => ['wal'], writes).doubt).toEqual(doubt);
+});

@@ -10,7 +10,8 @@ export default () => ({
   open: (node) => node,
   isLeader: ({ name }) => name === 'node1',
   failoverMs: 0,
-  hadNoEffect: ({ message, cause }) => [message, cause?.code].includes('ECONNREFUSED'),
+  hadNoEffect: ({ message, cause }) =>
+    message === 'full' || [message, cause?.code].includes('ECONNREFUSED'),
   workloads: {
     set: {
       add: ({ url }, key, element) => post(url, { key, element }),

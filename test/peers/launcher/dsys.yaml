@@ -1,5 +1,5 @@
 settings:
-  flaw: [none, no-sync, hides-errors, elsewhere, only-a-log, renames, renames-and-logs, fragile]
+  flaw: [none, no-sync, hides-errors, elsewhere, only-a-log, renames, renames-and-logs, fragile, lucky]
   nodes: 2
 services:
   node:

@@ -73,6 +73,11 @@ test('a sync of another file does not hide that the cuts spared the data', async
   });
 });
 
+test('a server that happens to sync just before the cut is not valid', async () => {
+  // On a busy machine, the cut can come before that sync, or even before the first write.
+  expect((await run('lucky', 'power-cut')).verdict).toMatch(/^(unknown|invalid)$/);
+});
+
 test('a server that does not start after a power cut is named', async () => {
   expect(await run('fragile', 'power-cut')).toMatchObject({
     verdict: 'unknown',

@@ -20,6 +20,9 @@ const log = flaw.includes('log') ? openSync(`${DSYS_DIR}/log`, 'a') : null;
 // Like most servers, this one syncs something while it starts.
 fdatasyncSync(log ?? file);
 
+// With the flaw `lucky`, it syncs its first writes together, and then takes no more until it is restarted.
+let writesUntilSync = flaw === 'lucky' && readFileSync(path).length === 0 ? 20 : null;
+
 function store({ key, element, asks }) {
   if (asks === 'pid') return process.pid;
   if (element === undefined) {
@@ -28,6 +31,7 @@ function store({ key, element, asks }) {
       .filter((line) => line.startsWith(`${key} `))
       .map((line) => Number(line.split(' ')[1]));
   }
+  if (writesUntilSync === 0) throw new Error('full');
   const line = `${key} ${element}\n`;
   if (log !== null) appendFileSync(log, line);
   if (flaw === 'renames-and-logs') fdatasyncSync(log);
@@ -37,6 +41,7 @@ function store({ key, element, asks }) {
     return null;
   }
   appendFileSync(file, line);
+  if (writesUntilSync !== null && --writesUntilSync > 0) return null;
   if (flaw !== 'no-sync' && !isElsewhere) fdatasyncSync(file);
   return null;
 }
@@ -49,9 +54,9 @@ async function forward(request) {
   };
   const signal = AbortSignal.timeout(500);
   try {
-    return await (
-      await fetch(`http://127.0.0.1:${DSYS_NODE1_PORT}`, { ...options, signal })
-    ).json();
+    const response = await fetch(`http://127.0.0.1:${DSYS_NODE1_PORT}`, { ...options, signal });
+    if (!response.ok) throw new Error(await response.json());
+    return await response.json();
   } catch (error) {
     if (flaw === 'hides-errors' && request.element !== undefined) return null;
     throw error;

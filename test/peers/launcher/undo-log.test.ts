@@ -65,6 +65,14 @@ test.each([
   expect(await machine.cutPower()).toMatchObject({ hasSynced });
 });
 
+test('a cut says how often the server has synced', async () => {
+  const machine = new Machine(programs).start();
+  const file = await machine.open('f', O_RDWR | O_CREAT | O_DSYNC);
+  await machine.call('write', file, 's:text', 4);
+  for (const call of ['fsync', 'syncfs', 'fdatasync']) await machine.call(call, file);
+  expect(await machine.cutPower()).toMatchObject({ syncCount: 4 });
+});
+
 test.each([
   ['never', ['old']],
   ['before', []],

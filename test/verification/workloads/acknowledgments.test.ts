@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest';
 import {
+  countSequentialWrites,
   findAnsweredWhileDown,
   longestOutageMs,
 } from '../../../src/verification/workloads/acknowledgments.ts';
@@ -35,4 +36,15 @@ test.each([
 ])('a killed node has answered %s', (_, operations, isRedirected) => {
   const found = findAnsweredWhileDown(operations, [{ node: 'a', from: 10_000, until: 20_000 }]);
   expect(found?.isRedirected ?? null).toBe(isRedirected);
+});
+
+const transfer = (to: string) => at(15, 'transfer', { input: { from: '1', to } });
+
+test.each([
+  ['one after another', [at(12, 'add'), at(11, 'add'), transfer('2')], 3],
+  ['that overlap', [at(14, 'add', { call: 10_500 }), at(12, 'add'), at(13, 'add')], 2],
+  ['at the edges of the period', [at(11, 'add', { call: 9000 }), at(20, 'add')], 0],
+  ['that change nothing', [at(11, 'read'), at(12, 'add', { outcome: 'fail' }), transfer('1')], 0],
+])('counts the sequential writes among operations %s', (_, operations, count) => {
+  expect(countSequentialWrites(operations, { from: 10_000, until: 20_000 })).toBe(count);
 });

@@ -83,4 +83,6 @@ export interface Loss {
   readonly hasWritten: boolean;
   /** False if it has synced none of them since it became ready. */
   readonly hasSynced: boolean;
+  /** How often it has synced them in that time. A synchronous write counts as a sync. */
+  readonly syncCount: number;
 }

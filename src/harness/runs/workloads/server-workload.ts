@@ -11,6 +11,7 @@ import { monotonicMs } from '../../../foundation/real-time.ts';
 import type { FaultCounts } from '../../../verification/faults/inject-fault.ts';
 import { leaderTarget } from '../../../verification/faults/random-faults.ts';
 import {
+  countSequentialWrites,
   findAnsweredWhileDown,
   isAcknowledgedWrite,
   type Period,
@@ -137,10 +138,15 @@ class ServerWorkload {
       }
   }
 
+  /** Faults at the servers of another recipe would not test those that get the workload. */
+  #ownNodes(): readonly string[] | undefined {
+    const { cluster, adapter } = this.#work;
+    return adapter.scope && adaptedNodes(cluster, { services: adapter.scope });
+  }
+
   async #runLoad(): Promise<void> {
-    const { cluster, adapter, plan, workload, recorder } = this.#work;
-    // Faults at the servers of another recipe would not test those that get the workload.
-    const ownNodes = adapter.scope && adaptedNodes(cluster, { services: adapter.scope });
+    const { cluster, plan, workload, recorder } = this.#work;
+    const ownNodes = this.#ownNodes();
     if (
       ownNodes &&
       plan.targets?.every((node) => node !== leaderTarget && !ownNodes.includes(node))
@@ -260,10 +266,7 @@ class ServerWorkload {
     const { cluster, adapter, plan, recorder, signal } = this.#work;
     const { errors, nodes, all } = this.#clients;
     const [crashed] = crashedNodes(cluster);
-    const events = readEvents(cluster.paths).slice(this.#earlierEvents);
-    const cuts = describePowerCuts(serversOf(cluster).services, events, (node) =>
-      searchFiles(cluster, node, this.#work.runName),
-    );
+    const cuts = this.#describePowerCuts();
     const problems = [
       adapter.thread.bug && `${adapter.thread.name} has a bug: ${adapter.thread.bug}`,
       signal.aborted && 'the workload was interrupted',
@@ -303,6 +306,19 @@ class ServerWorkload {
       ],
       errors,
     };
+  }
+
+  #describePowerCuts() {
+    const { cluster, recorder, runName } = this.#work;
+    const { firstCut } = this.#system;
+    const nodes = this.#ownNodes() ?? cluster.nodes;
+    const hitAll = firstCut !== null && nodes.every((node) => firstCut.nodes.includes(node));
+    return describePowerCuts(
+      serversOf(cluster).services,
+      readEvents(cluster.paths).slice(this.#earlierEvents),
+      (node) => searchFiles(cluster, node, runName),
+      hitAll ? countSequentialWrites(recorder.operations, firstCut) : 0,
+    );
   }
 
   /**

@@ -3,7 +3,7 @@
 
 import { DsysError } from '../../../foundation/errors.ts';
 import type { ProcessAction } from '../../../verification/system-under-test.ts';
-import type { Downtime } from '../../../verification/workloads/acknowledgments.ts';
+import type { Downtime, Period } from '../../../verification/workloads/acknowledgments.ts';
 import { namesError } from '../../cluster/processes/server-exit.ts';
 import { crashedNodes } from '../../cluster/status/probe.ts';
 import type { CrashReport } from '../../cluster/status/report.ts';
@@ -30,10 +30,13 @@ export class WorkloadSystem extends ServerSystem {
   /** How many power cuts were carried out. One that was refused has not taken effect. */
   powerCuts = 0;
   lastCutAt: number | null = null;
+  /** The nodes that the first power cut hit, and the period before it in which none was started. */
+  firstCut: (Period & { readonly nodes: readonly string[] }) | null = null;
   readonly #work: ServerWork;
   readonly #stop = new AbortController();
   readonly #killedAt = new Map<string, number>();
   readonly #failedNodes = new Set<string>();
+  #lastStartAt = 0;
   #lastKill: 'kill' | 'power-cut' = 'kill';
 
   constructor(work: ServerWork) {
@@ -62,11 +65,13 @@ export class WorkloadSystem extends ServerSystem {
     }
     try {
       await super.act(action, target);
+      if (action === 'start' || action === 'restart') this.#lastStartAt = recorder.now();
       if (action !== 'kill' && action !== 'power-cut') return;
       this.#lastKill = action;
       if (action === 'power-cut') {
         this.powerCuts += 1;
         this.lastCutAt = recorder.now();
+        this.firstCut ??= { nodes, from: this.#lastStartAt, until: this.lastCutAt };
       }
       for (const node of nodes) this.#killedAt.set(node, recorder.now());
     } catch (cause) {

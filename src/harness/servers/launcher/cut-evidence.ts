@@ -1,6 +1,7 @@
 // Says what the power cuts of a run have tested. A server that never syncs must lose writes when all its
 // nodes lose power. If it loses none, its data is out of the reach of a cut, and the run proves nothing.
-// The same holds if the keys of the workload are in a file that the cuts have spared.
+// The same holds if the keys of the workload are in a file that the cuts have spared, or if the server
+// syncs only now and then, and happened to do so just before each cut.
 
 import type { Service } from '../../../foundation/wire/server-facts.ts';
 import type { ClusterEvent } from '../../cluster/events.ts';
@@ -20,11 +21,15 @@ interface CutEvidence {
 
 const outOfReach = 'a cut spares files outside {dir}, mapped files, and files that replace others';
 
-/** `filesWithKeys` lists the files of a node in which the keys of the workload occur. */
+/**
+ * `filesWithKeys` lists the files of a node in which the keys of the workload occur. `sequentialWrites` were
+ * acknowledged one after another before the first cut, and count only if that cut hit all nodes.
+ */
 export function describePowerCuts(
   services: readonly Service[],
   events: readonly Pick<ClusterEvent, 'node' | 'detail'>[],
   filesWithKeys: (node: string) => readonly string[],
+  sequentialWrites: number,
 ): CutEvidence {
   const losses = events.flatMap(({ node, detail }) =>
     'droppedBytes' in detail ? [{ ...detail, node } as NodeLoss] : [],
@@ -40,9 +45,23 @@ export function describePowerCuts(
   const warnings = [describeLosses(losses), ...describeRenames(losses)];
   const spared = findSparedData(losses, filesWithKeys);
   if (untested.length < writers.length)
-    return { warnings: [...warnings, ...unsynced], doubt: spared };
+    return {
+      warnings: [...warnings, ...unsynced],
+      doubt: spared ?? findTooFewSyncs(losses, sequentialWrites),
+    };
   const unwritten = 'no server wrote to its {dir} before a power cut, and other files lose nothing';
   return { warnings, doubt: [unsynced[0] ?? unwritten, spared ?? []].flat().join('; ') };
+}
+
+/** Writes can share a sync only if they overlap, so with fewer syncs, some were acknowledged without one. */
+function findTooFewSyncs(losses: readonly NodeLoss[], sequentialWrites: number): string | null {
+  const atFirstCut = new Map(losses.toReversed().map(({ node, syncCount }) => [node, syncCount]));
+  const syncs = [...atFirstCut.values()].reduce((sum, count) => sum + count, 0);
+  if (syncs >= sequentialWrites) return null;
+  return (
+    `the servers acknowledged more writes in a row (${sequentialWrites}) than they made syncs (${syncs}), ` +
+    'so a power cut at another moment may lose some; use a longer --duration'
+  );
 }
 
 /** Most servers map or replace some files, such as a lock table, so only those with their data count. */

@@ -191,13 +191,18 @@ static bool find_descriptor(const Call *call, int argument, Descriptor *descript
   return false;
 }
 
-// Marks are empty files or links among the logs. They change nothing at a cut, but show what it has tested.
+// Marks are files or links among the logs. They change nothing at a cut, but show what it has tested.
 
 static void mark(const char *name) {
   if (mknodat(logs, name, S_IFREG | 0600, 0) != 0 && errno != EEXIST) give_up("create a mark");
 }
 
-static void mark_sync(void) { mark(sync_mark); }
+// The size of this mark is the number of syncs. It is one hole, so it can also grow on a full disk.
+static void mark_sync(void) {
+  int file = openat(logs, sync_mark, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+  if (file < 0 || ftruncate(file, lseek(file, 0, SEEK_END) + 1) != 0) give_up("count a sync");
+  if (file >= 0) close(file);
+}
 
 // This mark says that the file has unsynced bytes, which a rename, a copy or a truncation has kept.
 static const char *unsynced_mark(const File *file) {

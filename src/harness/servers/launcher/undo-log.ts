@@ -71,7 +71,7 @@ export function deleteUndoLogs({ logs }: UndoPlace): void {
     if (entry.isFile()) rmSync(join(logs, entry.name), { force: true });
 }
 
-/** Makes `hasSynced` false until the next sync. */
+/** Resets `syncCount` to zero. */
 export function deleteSyncMark({ logs }: UndoPlace): void {
   rmSync(join(logs, syncMark), { force: true });
 }
@@ -115,6 +115,7 @@ export function applyUndoLogs(place: UndoPlace): Loss {
     outsideFiles,
     hasWritten,
     hasSynced: logs.has(syncMark),
+    syncCount: logs.has(syncMark) ? lstatSync(join(place.logs, syncMark)).size : 0,
   };
 }
 
