@@ -222,7 +222,7 @@ function presentResult(
     },
     text: () => [
       isImpaired
-        ? `Cluster ${name} has started in ${time}, but faults keep it from working fully`
+        ? `Cluster ${name} started in ${time}, but faults keep it from working fully`
         : `Cluster ${name} is ${isReady ? 'ready' : 'started'} in ${time}`,
       ...removed.map(removedLine),
       ...bugLines(report?.cluster.bug ?? null),

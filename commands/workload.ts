@@ -134,5 +134,5 @@ function replicasText({
 }: NonNullable<WorkloadResult['settled']>): string {
   if (verdict === 'different') return `different: ${difference}`;
   const time = durationText(afterMs);
-  return verdict === 'equal' ? `equal after ${time}` : `not all have responded after ${time}`;
+  return verdict === 'equal' ? `equal after ${time}` : `not all responded within ${time}`;
 }

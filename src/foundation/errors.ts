@@ -92,7 +92,7 @@ export const errorCodes = {
   'disk-failed': facts(1, false, 'the disk reported an error, and the node stopped'),
   declined: facts(1, false, 'the user answered no'),
   'not-as-expected': facts(1, false, 'a scenario or lesson did not end as it should'),
-  'program-failed': facts(1, false, 'a program under test has ended, or has broken the protocol'),
+  'program-failed': facts(1, false, 'a program under test ended, or broke the protocol'),
   'not-simulated': facts(1, false, 'a simulated program uses something that is not simulated'),
   'not-deterministic': facts(
     1,

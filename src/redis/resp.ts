@@ -274,7 +274,7 @@ export function errorReply(cause: unknown): { readonly error: string } {
   // This is a bug. Log it and keep running, because other clients need the gateway.
   console.error(cause);
   return {
-    error: 'ERR the gateway has failed, which is a bug in dsys: see dsys logs redis.gateway',
+    error: 'ERR the gateway failed, which is a bug in dsys: see dsys logs redis.gateway',
   };
 }
 

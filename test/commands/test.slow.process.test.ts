@@ -87,13 +87,13 @@ it.each([
 );
 
 it.each([
-  [`console.log('hello'), {}`, /^n\d has printed a line that is not a message.*\n {2}hello/],
+  [`console.log('hello'), {}`, /^n\d printed a line that is not a message.*\n {2}hello/],
   [`console.error('boom'), process.exit(3)`, /^n\d has ended \(exit code 3\)\n.*log:\n {2}boom/],
   ['{ in_reply_to: 1 }', /has answered a request that c\d has never sent\n.*"in_reply_to":1/],
   ['{ in_reply_to: undefined }', /has answered a request that c\d has never sent/],
   [`{ type: 'read_ok' }`, /has answered echo with "read_ok"/],
-  ['{}', /has answered echo in a wrong form/],
-  [`{ to: 'n7' }`, /has sent a message to "n7", which does not exist/],
+  ['{}', /answered echo in the wrong form/],
+  [`{ to: 'n7' }`, /sent a message to "n7", which does not exist/],
 ])('a program that answers with %s is told so', async (fields, message) => {
   const { code, verdict, error } = await test('echo --time 2m', answering(fields));
   expect([code, verdict, error.code]).toEqual([1, 'invalid', 'program-failed']);

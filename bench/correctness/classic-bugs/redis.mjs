@@ -25,7 +25,7 @@ export function counterWithoutExpiry(isFixed) {
 }
 
 /** A job whose result is recorded only after it has left the list of jobs in progress. */
-export function earlyAcknowledgement(isFixed) {
+export function earlyAcknowledgment(isFixed) {
   const jobs = ['a', 'b', 'c'];
   const setup = ({ redisUrl }) => open(redisUrl).rpush('waiting', ...jobs);
   const worker = async ({ redisUrl }) => {

@@ -60,7 +60,7 @@ export class Terminal {
     const { exitCode, output, words } = ran;
     if (exitCode < 0) throw new Violation(`dsys ${line} hangs, or was ended by a signal`);
     if (exitCode === exitCodes.bug || /^\s+at .+:\d+:\d+\)?$/m.test(output))
-      throw new Violation(`dsys ${line} has crashed`);
+      throw new Violation(`dsys ${line} crashed`);
     // `join` may give the name to a new node, and every command may repeat what the user has typed.
     const gone = this.#removed().filter((node) => removed.includes(node) && !words.includes(node));
     const advice = exitCode === 0 ? hintsIn(output).join('\n') : errorIn(output);

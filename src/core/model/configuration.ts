@@ -105,7 +105,7 @@ export function majorityIndex(
 }
 
 /**
- * Inserts into a list in descending order. This runs for every acknowledgement, so it avoids the copy that
+ * Inserts into a list in descending order. This runs for every acknowledgment, so it avoids the copy that
  * sorting needs.
  */
 function insertFalling(falling: number[], index: number): void {

@@ -7,7 +7,7 @@
 //   proposeConfiguration                       committed        to apply, in order; then onApplied
 //   onPersisted  onApplied  compact
 //
-// Messages that depend on durability (votes, acknowledgements) are held back and appear in an
+// Messages that depend on durability (votes, acknowledgments) are held back and appear in an
 // output only after `onPersisted` has been called for the data that they depend on.
 
 import type { Snapshot, StateRow } from '../model/applied-state.ts';

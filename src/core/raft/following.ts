@@ -1,5 +1,5 @@
 // The follower's side of log replication (Raft paper, section 5.3 and figure 2, "AppendEntries
-// RPC") and of snapshots (section 7). Acknowledgements are sent only after the data is durable.
+// RPC") and of snapshots (section 7). Acknowledgments are sent only after the data is durable.
 // Late or repeated appends never remove entries.
 
 import { assert } from '../model/assert.ts';
@@ -169,7 +169,7 @@ function install(state: RaftState, message: InstallSnapshot, incoming: IncomingS
 }
 
 /**
- * Acknowledges a snapshot chunk. The last acknowledgement promises durability; the others only ask for the
+ * Acknowledges a snapshot chunk. The last acknowledgment promises durability; the others only ask for the
  * next chunk.
  */
 function acknowledgeChunk(

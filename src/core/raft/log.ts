@@ -405,7 +405,7 @@ interface ReadAnswer {
 
 /**
  * Messages that may be sent at once, messages that wait until data is durable, and confirmed or
- * lost reads. Acknowledgements that wait for the same data are combined.
+ * lost reads. Acknowledgments that wait for the same data are combined.
  */
 export class RaftOutbox {
   #messages: Envelope[] = [];
@@ -468,7 +468,7 @@ export class RaftOutbox {
   }
 }
 
-/** True when a later acknowledgement to the same leader in the same term covers the earlier one. */
+/** True when a later acknowledgment to the same leader in the same term covers the earlier one. */
 function supersedes(later: Envelope, earlier: Envelope): boolean {
   const a = later.message;
   const b = earlier.message;

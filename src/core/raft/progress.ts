@@ -2,7 +2,7 @@
 // tracker):
 //
 //   probe      one append at a time, to find where the logs agree
-//   replicate  appends are sent without waiting for acknowledgements, up to a limit
+//   replicate  appends are sent without waiting for acknowledgments, up to a limit
 //   snapshot   the member needs compacted entries; one chunk of a snapshot is in flight
 
 import type { Lane, NodeId } from '../model/ids.ts';
@@ -17,7 +17,7 @@ export interface SnapshotTransfer {
   chunk: number;
   sentAt: number;
   /**
-   * True if this chunk was sent a second time. Only then may an acknowledgement make the transfer go back to
+   * True if this chunk was sent a second time. Only then may an acknowledgment make the transfer go back to
    * an earlier chunk.
    */
   resent: boolean;
@@ -211,7 +211,7 @@ export class CatchUp {
     return this.#isCaughtUp;
   }
 
-  /** Called after every acknowledgement and with every heartbeat. */
+  /** Called after every acknowledgment and with every heartbeat. */
   observe(seen: {
     readonly match: number;
     readonly lastIndex: number;
@@ -236,7 +236,7 @@ export class CatchUp {
 const rememberTicks = 3000;
 
 /**
- * The nodes that were late with an acknowledgement. All groups of a node share this, because they reach the
+ * The nodes that were late with an acknowledgment. All groups of a node share this, because they reach the
  * same nodes over the same connections.
  */
 export class LateMembers {

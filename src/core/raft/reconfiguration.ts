@@ -55,7 +55,7 @@ function appendConfiguration(
   return index;
 }
 
-/** Called with every heartbeat, so that a slow learner is noticed even without acknowledgements. */
+/** Called with every heartbeat, so that a slow learner is noticed even without acknowledgments. */
 export function observeCatchUps(state: RaftState, leadership: Leadership): void {
   for (const progress of leadership.progress.values()) observeCatchUp(state, progress);
 }

@@ -209,7 +209,7 @@ export function onSnapshotAck(
 
 /**
  * Moves a snapshot transfer to the chunk that the member asks for, or returns false to ignore the request. A
- * request for an earlier chunk is usually a delayed acknowledgement. It counts only after the current chunk
+ * request for an earlier chunk is usually a delayed acknowledgment. It counts only after the current chunk
  * had to be resent, because the member may then have restarted and lost its chunks.
  */
 function moveTo(transfer: SnapshotTransfer, nextChunk: number): boolean {

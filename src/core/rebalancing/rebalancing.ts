@@ -250,7 +250,7 @@ export class Rebalancer {
   /**
    * Updates the node after the members may have changed. `newDisks` are members with a data directory that
    * was not known here. If this node leads a group that still lists one of them, it steps down, so that it
-   * does not mistake the new disk's acknowledgements for those of the old one.
+   * does not mistake the new disk's acknowledgments for those of the old one.
    */
   #onMembers(newDisks: readonly NodeId[]): void {
     if (!this.hasNews) return;

@@ -32,7 +32,7 @@ interface Waiting {
 
 /**
  * Numbers the batches that must become durable, and remembers what waits for each of them: Raft groups
- * that may then send their acknowledgements, and writes with consistency `one`.
+ * that may then send their acknowledgments, and writes with consistency `one`.
  */
 export class Durability {
   #open = newBatch(1);

@@ -103,7 +103,7 @@ const missing = {
   redis: { pbft: 'Redis clients, because their commands need transactions' },
   'network faults': {
     attached: [
-      'faults, because others have started its servers',
+      'faults, because others started its servers',
       advice`start a local one: ${dsys`up --engine etcd --name other`}`,
     ],
   },
@@ -127,7 +127,7 @@ const missing = {
   },
   processes: {
     attached: [
-      'starting and stopping its servers, because others have started them',
+      'starting and stopping its servers, because others started them',
       advice`use the tools that started them; ${dsys`rm`} only forgets the address`,
     ],
   },

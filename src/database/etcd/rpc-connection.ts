@@ -174,7 +174,7 @@ export class RpcConnection {
       }
     });
     call.on('error', (error: ServiceError) => end(rpcError(error)));
-    call.on('end', () => end(new RpcError('lost', 'the server has ended the stream')));
+    call.on('end', () => end(new RpcError('lost', 'the server ended the stream')));
     return {
       send: (request) => void call.write(request),
       pause: () => void call.pause(),

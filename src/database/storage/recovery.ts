@@ -151,7 +151,7 @@ class LogScan {
       await file.close();
     }
     this.#options.onWarning(
-      `${path}: removed an incomplete write at offset ${end}, which a crash has left`,
+      `${path}: removed an incomplete write at offset ${end}, which a crash left`,
     );
   }
 

@@ -98,7 +98,7 @@ export class ProgramClient extends BaseClient {
       const hint = `${type} needs "${field?.name}": ${field?.shape}`;
       system.blame({
         node: reply.from,
-        what: `has answered ${body.type} in a wrong form`,
+        what: `answered ${body.type} in the wrong form`,
         line,
         hint,
       });

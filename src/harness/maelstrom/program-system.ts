@@ -346,7 +346,7 @@ function silent(
 
 function garbage(node: string, line: string, why: string): ProtocolViolation {
   const hint = 'print one {"src":…,"dest":…,"body":{…}} on each line, and log to stderr';
-  return { node, what: `has printed a line that is not a message: ${why}`, line, hint };
+  return { node, what: `printed a line that is not a message: ${why}`, line, hint };
 }
 
 function unknownReceiver(
@@ -356,7 +356,7 @@ function unknownReceiver(
 ): ProtocolViolation {
   const known = `use a name from node_ids, the src of a request, or one of ${stores.join(', ')}`;
   const hint = dest === 'n0' ? namesHint : known;
-  return { node, what: `has sent a message to ${show(dest)}, which does not exist`, line, hint };
+  return { node, what: `sent a message to ${show(dest)}, which does not exist`, line, hint };
 }
 
 function wrongRequest({ from: node, message: { dest, line } }: Envelope): ProtocolViolation {

@@ -470,7 +470,7 @@ export class TestRun {
       const reads = await Promise.all(clients.map(finish));
       const silent = clients.filter((_, at) => reads[at] === null).map(({ node }) => node);
       const isLate = system.nowMs() >= endMs;
-      if (silent.length > 0 && isLate) return `the final read has failed on ${silent.join(', ')}`;
+      if (silent.length > 0 && isLate) return `the final read failed on ${silent.join(', ')}`;
       if (silent.length > 0) continue;
       if (isLate || this.#check(formatHistory(format, operations, [])).verdict === 'valid') break;
     }

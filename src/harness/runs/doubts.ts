@@ -54,11 +54,11 @@ const reasons: readonly ((run: RunFacts) => Doubt | Promise<Doubt>)[] = [
   ({ faults }) => missedFaults(faults),
   ({ failovers }) =>
     failovers.isMissing &&
-    'no other node has become the leader, so no failover was tested; use a longer --duration',
+    'no other node became the leader, so no failover was tested; use a longer --duration',
   ({ application }) => application?.tryWithoutServers(),
   ({ application }) =>
     application?.isDisturbed === false &&
-    `the faults${application.phases.length > 1 ? ' at its servers' : ''} have not disturbed the application`,
+    `the faults${application.phases.length > 1 ? ' at its servers' : ''} did not disturb the application`,
 ];
 
 export async function findDoubt(run: RunFacts): Promise<string | null> {
@@ -84,7 +84,7 @@ function tooFewOperations(workload: WorkloadFacts): Doubt {
       'no write succeeded before a power cut',
     !done.some(reads) && 'no read succeeded',
     unknown.length > done.length &&
-      'more operations have an unknown outcome than have succeeded ' +
+      'more operations have an unknown outcome than succeeded ' +
         "(the adapter's hadNoEffect can name errors that certainly had no effect)",
   ].find(Boolean);
   return lack && error !== undefined ? `${lack}; the most frequent error: ${error}` : lack;
@@ -94,7 +94,7 @@ function missedPhase({ phases }: ApplicationFacts, faults: FaultEvidence): Doubt
   if (!phases.some((counts) => missedAllFaults({ ...faults, ...counts }))) return null;
   return (
     missedFaults(faults) ||
-    'the faults have not hit both the servers and the application; use a longer --duration'
+    'the faults did not hit both the servers and the application; use a longer --duration'
   );
 }
 

@@ -299,7 +299,7 @@ function readCount(found: YamlValue, settings: Texts): number {
   }
 }
 
-/** Servers that others have started. dsys only puts its proxy in front of them. */
+/** Servers that others started. dsys only puts its proxy in front of them. */
 function readUpstreamService(found: YamlValue, name: string): Service {
   const other = found
     .keys('a service')

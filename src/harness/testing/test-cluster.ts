@@ -438,7 +438,7 @@ export class LiveTestCluster implements TestCluster {
     aString(name, 'name', 'saveArtifacts');
     if (this.#artifacts === null) return null;
     const cluster = this.#cluster;
-    const why = 'the test has failed; its test runner says why';
+    const why = 'the test failed; its test runner says why';
     const report = { title: `cluster ${name}`.trim(), verdict: 'unknown', lines: [why] } as const;
     const { path, warnings } = await writeArtifacts(this.#artifacts, {
       ...report,

@@ -131,7 +131,7 @@ async function expectNoClients(target: Target): Promise<void> {
     if (Number(await query(target, sql)) === 0) return;
     await new Promise((resolve) => setTimeout(resolve, closingPauseMs));
   }
-  throw setupFailed('it has left a connection open', 'close it, as with await pool.end()');
+  throw setupFailed('it left a connection open', 'close it, as with await pool.end()');
 }
 
 async function query(target: Target, sql: string): Promise<string> {

@@ -51,7 +51,7 @@ export class Supervisor {
   async explainCrash(): Promise<string> {
     const find = () => /\(PID \d+\) ((?:was terminated|exited) .*)\n/.exec(this.#log)?.[1];
     await this.#until(() => find() !== undefined, crashLogSeconds).catch(() => undefined);
-    return find() ?? 'has ended unexpectedly';
+    return find() ?? 'ended unexpectedly';
   }
 
   close(): void {

@@ -124,5 +124,5 @@ export function zoneOfLabel(text: string): string {
 
 /** The --verbose flag of commands that give a verdict. */
 export const verboseFlag = {
-  verbose: Flags.boolean({ char: 'v', description: 'also count what the check has left out' }),
+  verbose: Flags.boolean({ char: 'v', description: 'also count what the check left out' }),
 };

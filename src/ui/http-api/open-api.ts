@@ -7,7 +7,7 @@ import { type Endpoint, streams } from './endpoints.ts';
 /** The HTTP status for each exit code, and its meaning. */
 export const statuses: Readonly<Record<number, readonly [status: number, meaning: string]>> = {
   [exitCodes.done]: [200, 'Done. The body is what the command prints with --json.'],
-  [exitCodes.failed]: [422, 'It has certainly failed, or a check has found a violation.'],
+  [exitCodes.failed]: [422, 'It certainly failed, or a check found a violation.'],
   [exitCodes.unknown]: [504, 'The outcome is unknown: it may still take effect.'],
   [exitCodes.unavailable]: [503, 'The cluster is not available.'],
   [exitCodes.notFound]: [404, 'There is no such cluster, node or key.'],

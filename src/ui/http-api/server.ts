@@ -63,7 +63,7 @@ class Remote {
     if (!isLocal(request))
       return refuse(
         response,
-        denied('Host or Origin is foreign', 'use the address that dsys has printed'),
+        denied('Host or Origin is foreign', 'use the address that dsys printed'),
         403,
       );
     if (method === 'GET' && path === '/openapi.json')
@@ -139,7 +139,7 @@ class Remote {
       throw new DsysError({
         code: 'outcome-unknown',
         outcome: 'unknown',
-        message: 'the command has ended without a response',
+        message: 'the command ended without a response',
       });
     send(response.setHeader('dsys-exit-code', code ?? exitCodes.bug), statusOf(code), json);
   }

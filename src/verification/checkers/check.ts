@@ -213,7 +213,7 @@ function checkAndBlame(whole: CheckCase): CheckerResult {
   // For a counter or a bank, also mention that the server may be at fault. A sum does not show which writes
   // it includes, so a wrong claim by the adapter looks the same as a lost or repeated write.
   const isSum = whole.workload === 'counter' || whole.workload === 'bank';
-  const otherwise = isSum ? '; if it is right, the server has lost or repeated writes' : '';
+  const otherwise = isSum ? '; if it is right, the server lost or repeated writes' : '';
   const blame =
     "the adapter's hadNoEffect may be wrong: the history is valid if its failed writes can have had an " +
     `effect, such as that on line ${claim.line} (${claim.error})${otherwise}`;

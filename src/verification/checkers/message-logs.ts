@@ -150,11 +150,7 @@ class MessageLog {
     const most = earlier.reduce((max, { input }) => larger(max, this.#offsetIn(input)), 0n);
     const offset = this.#offsetIn(by.output);
     if (offset > most + 1n)
-      this.#report(
-        'uncommitted-offset',
-        `offset ${offset} is listed, but nobody has committed it`,
-        by,
-      );
+      this.#report('uncommitted-offset', `offset ${offset} is listed, but nobody committed it`, by);
   }
 
   finish(): readonly Anomaly[] {

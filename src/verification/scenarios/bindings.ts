@@ -66,7 +66,7 @@ export class Bindings {
     throw new DsysError({
       code: 'node-not-found',
       message: `the scenario names "${word}", but the nodes are ${nodes.join(', ')}`,
-      hint: 'use a node, leader, follower, or a name that an earlier step has given with `as`',
+      hint: 'use a node, leader, follower, or a name that an earlier step gave with `as`',
     });
   }
 

@@ -63,7 +63,7 @@ describe('append messages', () => {
     expect(batches).toEqual([3, 1, 1, 1]);
   });
 
-  test('stop when the window is full and continue with each acknowledgement', () => {
+  test('stop when the window is full and continue with each acknowledgment', () => {
     const cluster = steadyLeader();
     const names = Array.from({ length: limits.appendsInFlightMax + 10 }, (_, i) => `p${i}`);
     for (const name of names) cluster.propose('a', name);
@@ -73,7 +73,7 @@ describe('append messages', () => {
     expect(lastSent(cluster, 'append', 'b').entries).toHaveLength(10);
   });
 
-  test('continue after a full window whose acknowledgements were lost', () => {
+  test('continue after a full window whose acknowledgments were lost', () => {
     const cluster = new Cluster();
     cluster.elect('a');
     cluster.filter = ({ from, message }) => !(from === 'b' && message.kind === 'appended');
@@ -96,7 +96,7 @@ describe('append messages', () => {
     expect(sentOf(cluster, 'append', 'b').map(({ prevIndex }) => prevIndex)).toEqual([2, 3]);
   });
 
-  test('ignore an outdated acknowledgement', () => {
+  test('ignore an outdated acknowledgment', () => {
     const cluster = steadyLeader();
     cluster.propose('a', 'x', 'y');
     cluster.inject('b', 'a', appended(1, 3));
@@ -120,7 +120,7 @@ describe('append messages', () => {
     expect(holders('a', lastIndex)).toEqual(['a']);
   });
 
-  test('ignore an acknowledgement beyond the end of the leader’s log', () => {
+  test('ignore an acknowledgment beyond the end of the leader’s log', () => {
     const cluster = steadyLeader();
     cluster.inject('b', 'a', appended(1, 99));
     expect(cluster.view('a').commitIndex).toBe(1);

@@ -144,7 +144,7 @@ export class Invariants {
       const last = disk.start.index + disk.entries.length;
       const { term } = disk.hardState;
       const durable = term > message.term || (term === message.term && last >= message.index);
-      check(durable, () => `the acknowledgement of ${from} for ${message.index} is not durable`);
+      check(durable, () => `the acknowledgment of ${from} for ${message.index} is not durable`);
     }
     if (message.kind === 'request-vote' && !message.pre) {
       check(disk.hardState.term >= message.term, () => `the candidacy of ${from} is not durable`);

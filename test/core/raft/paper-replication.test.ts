@@ -56,7 +56,7 @@ describe('log replication', () => {
     expect(cluster.member('b').applied).toEqual(['x']);
   });
 
-  test('If an acknowledgement is lost, the leader asks again (§5.3)', () => {
+  test('If an acknowledgment is lost, the leader asks again (§5.3)', () => {
     const cluster = new Cluster();
     cluster.elect('a');
     cluster.filter = ({ message }) => message.kind !== 'appended';

@@ -120,7 +120,7 @@ describe('persistence', () => {
 });
 
 describe('the outbox', () => {
-  test('combines acknowledgements that wait for the same write', () => {
+  test('combines acknowledgments that wait for the same write', () => {
     const outbox = new RaftOutbox();
     const to = 'b' as never;
     outbox.hold(1, { to, message: appended(1, 1), lane: 'raft' });

@@ -181,7 +181,7 @@ describe('the leader’s progress of a member', () => {
     expect(cluster.raft('a').progressOf().at(3)).toMatchObject({ matchIndex: 0, mode: 'probe' });
   });
 
-  test('is not changed by a late acknowledgement of a removed member', () => {
+  test('is not changed by a late acknowledgment of a removed member', () => {
     const cluster = groupWithJoiners(['a', 'b', 'c', 'd'], []);
     changeAndSettle(cluster, 'a', { removed: ['d'] });
     cluster.crash('b');

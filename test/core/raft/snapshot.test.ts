@@ -73,7 +73,7 @@ describe('the leader', () => {
     expect(cluster.member('c').applied).toEqual(texts);
   });
 
-  test('repeats a chunk whose acknowledgement was lost', () => {
+  test('repeats a chunk whose acknowledgment was lost', () => {
     const cluster = lagging();
     let lost = 0;
     cluster.filter = ({ message }) => {
@@ -87,7 +87,7 @@ describe('the leader', () => {
     expect(cluster.member('c').applied).toEqual(texts);
   });
 
-  test('does not start a second transfer after a duplicate acknowledgement', () => {
+  test('does not start a second transfer after a duplicate acknowledgment', () => {
     const cluster = lagging();
     cluster.repetition = 0.7;
     cluster.heal();

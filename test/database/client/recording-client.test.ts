@@ -68,11 +68,7 @@ it('checks the calls of several clients, and reports values that are older than 
 });
 
 it.each([
-  [
-    undefined,
-    'valid',
-    /"200" in key "a"; either a client was not recorded, or a node has invented/,
-  ],
+  [undefined, 'valid', /"200" in key "a"; either a client was not recorded, or a node invented/],
   [false, 'invalid', /read "200", which was never written/],
 ])('with allowUnwritten %s, an invented value is %s, and named', async (allow, expected, words) => {
   const { store, db } = recordedStore();

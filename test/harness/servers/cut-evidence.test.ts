@@ -28,8 +28,8 @@ const dropped = { droppedBytes: 9, droppedByFile: { log: 1, wal: 8 } };
 test.each([
   ['one node has synced', [cut('db1', { hasSynced: true }), cut('db2')], null],
   ['a replica can have brought the bytes back', [cut('db1', dropped)], null],
-  ['a cut of one replica has dropped nothing', [cut('db1')], /^db has synced no file/],
-  ['all nodes have lost bytes', [cut('db1', dropped), cut('db2', dropped)], /^db has synced no/],
+  ['a cut of one replica has dropped nothing', [cut('db1')], /^db synced no file/],
+  ['all nodes have lost bytes', [cut('db1', dropped), cut('db2', dropped)], /^db synced no/],
   ['nothing was written', [cut('db1', { hasWritten: false })], /^no server wrote/],
 ])('the doubt when %s', (_, events, doubt) => {
   expect(describePowerCuts(services, events, () => ['wal'], 0).doubt).toEqual(
@@ -43,7 +43,7 @@ test('a service that never syncs is named, also if another one has been tested',
     doubt: null,
     warnings: [
       expect.stringContaining('dropped 9 unsynced bytes of wal, log;'),
-      expect.stringMatching(/^queue has synced no file/),
+      expect.stringMatching(/^queue synced no file/),
     ],
   });
 });

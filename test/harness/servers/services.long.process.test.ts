@@ -1,4 +1,4 @@
-// Several services from a configuration file, and servers that others have started.
+// Several services from a configuration file, and servers that others started.
 
 import { once } from 'node:events';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';

@@ -59,7 +59,7 @@ test.each(['only-a-log', 'renames'])(
   async (flaw) => {
     expect(await run(flaw, 'power-cut')).toMatchObject({
       verdict: 'unknown',
-      why: expect.stringContaining('node has synced no file in its {dir}'),
+      why: expect.stringContaining('node synced no file in its {dir}'),
     });
   },
 );

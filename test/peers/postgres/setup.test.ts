@@ -162,7 +162,7 @@ test.each([
   ['a dump that changes its user', dump(`SET SESSION AUTHORIZATION 'ann';`), /--use-set-session/],
   ['TLS', (url: string) => connect({ connectionString: url, ssl: true }), /turn TLS off/],
   ['no connection', nothing, /it has not connected to the database/],
-  ['an open connection', leaveOpen, /it has left a connection open/],
+  ['an open connection', leaveOpen, /it left a connection open/],
 ])('a setup with %s is an error', async (_, setup, message) => {
   const error = await failure({ postgres: { setup } }, nothing);
   expect(error).toMatchObject({ code: 'program-failed', message: expect.stringMatching(message) });

@@ -27,7 +27,7 @@ test.each([
 
 test('a test that never uses the database does not pass', async () => {
   const { message } = await failure({ postgres: true, seeds: 2 }, ({ sleep }) => sleep(10));
-  expect(message).toMatch(/^nothing has sent a statement to PostgreSQL/);
+  expect(message).toMatch(/^nothing sent a statement to PostgreSQL/);
 });
 
 /** A service that reads the table `items`, and then the table in the path. */

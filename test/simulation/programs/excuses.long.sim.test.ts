@@ -534,7 +534,7 @@ describe('a pass', () => {
       sometimes('a request fails', (await request.catch(ignore)) === undefined);
       await request;
     });
-    expect(message).toMatch(/has reached: "a request fails" \(\d+ undecided runs do not count\)/);
+    expect(message).toMatch(/seeds reached: "a request fails" \(\d+ undecided runs do not count\)/);
   });
 });
 

@@ -88,7 +88,7 @@ test('sometimes counts the seeds that reach a situation, and names one that none
   expect(count).toBeGreaterThan(0);
   expect(count).toBeLessThan(20);
   expect(await failure({ ...options, faults: ['slice'] }, program)).toMatchObject({
-    message: expect.stringMatching(/^none of 20 seeds has reached: "a request fails"/),
+    message: expect.stringMatching(/^none of 20 seeds reached: "a request fails"/),
     details: { verdict: 'unknown', unreached: ['a request fails'] },
   });
   expect(sometimes('outside of a simulation', false)).toBeUndefined();

@@ -1,4 +1,4 @@
-// An acknowledgement of socket.io belongs to its own event, also after the client has reconnected.
+// An acknowledgment of socket.io belongs to its own event, also after the client has reconnected.
 
 import { Server } from 'socket.io';
 import { io } from 'socket.io-client';

@@ -300,7 +300,7 @@ function ignoreExpected(error: unknown): void {
 function lost(): DsysError {
   return new DsysError({
     code: 'lock-lost',
-    message: 'the lock was lost, because no node has confirmed it in time',
+    message: 'the lock was lost, because no node confirmed it in time',
     hint: 'check what was written without its fence, then take the lock again',
   });
 }

@@ -63,7 +63,7 @@ function groupMetrics(groups: readonly GroupStatus[], leaderChanges: number): Me
     gauge('dsys_leaderless_replicas', 'Replicas on this node that know no leader.', leaderless),
     counter(
       'dsys_leader_changes_total',
-      'How often a replica on this node has got another leader.',
+      'How often a replica on this node has had a change of leader.',
       leaderChanges,
     ),
     gauge(

@@ -82,7 +82,7 @@ export async function readHeader(path: string): Promise<Header> {
     throw new DsysError({
       code: 'storage-format',
       message: `${path} has format ${fields.format}; this version of dsys reads format ${format}`,
-      hint: 'restore it with the version that has saved it',
+      hint: 'restore it with the version that saved it',
     });
   }
   throw damaged(path, 'it is empty');

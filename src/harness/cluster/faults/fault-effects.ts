@@ -121,7 +121,7 @@ export function warningFor({ consensus, nodes, corrupt }: Corrupted): string | n
 const harm: Readonly<Partial<Record<Corruption, string>>> = {
   'wrong-value': 'clients can get wrong values',
   equivocate: 'replicas can become different, and stay different until the keys are written again',
-  // A replayed old acknowledgement can make the leader believe that a new, empty replica has the data.
+  // A replayed old acknowledgment can make the leader believe that a new, empty replica has the data.
   replay: 'acknowledged writes can be lost when nodes join or leave',
 };
 

@@ -309,7 +309,7 @@ function unmatchedWarnings(
   const [reason, hint] =
     effect.kind === 'lose'
       ? [
-          'no request has contained the text',
+          'no request contained the text',
           'check its spelling and case; it is not found in encrypted traffic',
         ]
       : [

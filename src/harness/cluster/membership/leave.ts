@@ -167,7 +167,7 @@ async function readControl(cluster: Cluster, db: Db): Promise<ControlState> {
   if (current !== null) return current;
   throw new DsysError({
     code: 'unavailable',
-    message: 'the nodes that respond have missed the last change of the members',
+    message: 'the nodes that respond missed the last change of the members',
     hint: advice`start the nodes that are down: ${dsys`start all`}`,
   });
 }

@@ -199,7 +199,7 @@ function assertActable(options: {
 /** The error for applying an action or fault, named by `what`, to a server that dsys did not start. */
 export function notOurProcess(what: string): DsysError {
   const instead = advice`break its connections instead: ${dsys`clients refuse all`}`;
-  return unsupported('servers', `${what} for an upstream, because others have started it`, instead);
+  return unsupported('servers', `${what} for an upstream, because others started it`, instead);
 }
 
 function noTarget(action: NodeAction): DsysError {

@@ -277,7 +277,7 @@ class FaultRun {
     const missing = await this.#waitForServers();
     if (missing !== '')
       return unknown(withLogLine(this.#cluster, `the servers have not recovered: ${missing}`));
-    const late = `still fails requests ${this.#plan.settleMs / 1000} s after its servers have recovered`;
+    const late = `still fails requests ${this.#plan.settleMs / 1000} s after its servers recovered`;
     this.#finalSuccesses = [];
     const judge = async (checks: ApplicationChecks): Promise<Finding | null> => {
       const { failure, successes, isStalled } = await checks.waitForRecovery(
@@ -325,7 +325,7 @@ class FaultRun {
     const { name = '', crash } =
       crashed.find((each) => applications.includes(each.name)) ?? crashed[0] ?? {};
     if (!crash) return null;
-    const why = `${name} has crashed: ${describeCrash(crash)}`;
+    const why = `${name} crashed: ${describeCrash(crash)}`;
     this.#crash = applications.includes(name) ? { verdict: 'invalid', why } : unknown(why);
     return this.#crash;
   }

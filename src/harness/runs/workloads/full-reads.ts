@@ -301,7 +301,7 @@ function describeRefusals(
 }
 
 function noFinalRead(node: string, error: string | null): string {
-  return `${node} serves no reads after the workload and its faults have ended: ${error}`;
+  return `${node} serves no reads after the workload and its faults ended: ${error}`;
 }
 
 function asOperation(recorded: Recorded, id: number): Operation {

@@ -258,7 +258,7 @@ class ServerWorkload {
     if (await waitUntil({ ask, everyMs: retryMs, timeoutMs: plan.settleMs, signal })) return null;
     const [[node, error] = []] = errors;
     const who = errors.size === clients.length ? 'no node accepts' : `${node} accepts no`;
-    const problem = `${who} writes after the workload and its faults have ended: ${error}`;
+    const problem = `${who} writes after the workload and its faults ended: ${error}`;
     return withLogLine(this.#work.cluster, problem, node);
   }
 
@@ -271,7 +271,7 @@ class ServerWorkload {
       adapter.thread.bug && `${adapter.thread.name} has a bug: ${adapter.thread.bug}`,
       signal.aborted && 'the workload was interrupted',
       this.#system.failure,
-      crashed?.crash && `${crashed.name} has crashed: ${describeCrash(crashed.crash)}`,
+      crashed?.crash && `${crashed.name} crashed: ${describeCrash(crashed.crash)}`,
       ...this.#problems,
     ];
     const doubt = await findDoubt({

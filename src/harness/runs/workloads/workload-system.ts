@@ -90,7 +90,7 @@ export class WorkloadSystem extends ServerSystem {
       : withLogLine(this.cluster, message.split('\n')[0] ?? '');
     if (action === 'start') return `${node} did not start again after ${this.#lastKill}: ${reason}`;
     if (action === 'restart') return `${node} did not start again after restart: ${reason}`;
-    if (crash) return `${node} has crashed: ${reason}`;
+    if (crash) return `${node} crashed: ${reason}`;
     return `cannot ${action === 'power-cut' ? 'cut the power of' : action} ${node}: ${reason}`;
   }
 }

@@ -382,7 +382,7 @@ function findCrash({ paths, nodes }: Cluster, since: number): string | null {
   for (const node of nodes) {
     const exit = readExitRecord(nodePaths(paths, node));
     if (exit?.code === 'internal' && exit.at >= since)
-      return `${node} has crashed: ${exit.message.split('\n')[0]}`;
+      return `${node} crashed: ${exit.message.split('\n')[0]}`;
   }
   return null;
 }

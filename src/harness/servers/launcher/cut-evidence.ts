@@ -40,7 +40,7 @@ export function describePowerCuts(
   const writers = services.filter((each) => lossesAt(each).some(({ hasWritten }) => hasWritten));
   const untested = writers.filter((each) => !isTested(each, lossesAt(each)));
   const unsynced = untested.map(
-    ({ name }) => `${name} has synced no file in its {dir}, and ${outOfReach}`,
+    ({ name }) => `${name} synced no file in its {dir}, and ${outOfReach}`,
   );
   const warnings = [describeLosses(losses), ...describeRenames(losses)];
   const spared = findSparedData(losses, filesWithKeys);
@@ -116,7 +116,7 @@ function describeLosses(losses: readonly Loss[]): string {
 function describeRenames(losses: readonly Loss[]): readonly string[] {
   const files = losses.flatMap(({ renamedFiles }) => renamedFiles);
   if (files.length === 0) return [];
-  const risk = 'dsys has kept them, but a real power cut can bring the old files back';
+  const risk = 'dsys kept them, but a real power cut can bring the old files back';
   return [
     `these files were renamed, copied or truncated without a sync: ${listFiles(files)}; ${risk}`,
   ];

@@ -53,7 +53,7 @@ function explainFailure(output: string): DsysError {
     return refusal(`need Linux 5.19 or newer, and this is ${release()}`, 'use a newer kernel');
   if (call === 'seccomp' && Number(errno) === constants.errno.EBUSY)
     return refusal(
-      'need a seccomp listener, but the program that has started dsys already has one',
+      'need a seccomp listener, but the program that started dsys already has one',
       'run dsys outside of that container or sandbox; ' +
         'on WSL 2, remove networkingMode=mirrored from .wslconfig, and restart WSL',
     );

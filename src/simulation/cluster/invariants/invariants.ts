@@ -42,7 +42,7 @@ import {
 import { checkMerges, MergedOnce } from './merge-rules.ts';
 import { type Invariant, Observations } from './observations.ts';
 import { References } from './reference.ts';
-import { Acknowledgements, LeaderMessages } from './replication-messages.ts';
+import { Acknowledgments, LeaderMessages } from './replication-messages.ts';
 import { ChangesAreWritten, LogTakesEffect, TermsAreAdopted } from './required-steps.ts';
 import {
   AcknowledgedChanges,
@@ -161,6 +161,6 @@ function protocolRules(commits: Commits, configurations: ConfigurationRules): re
     new VoteRequests(configurations),
     new GrantedVotes(configurations),
     new LeaderMessages(commits, configurations),
-    new Acknowledgements(),
+    new Acknowledgments(),
   ];
 }

@@ -215,7 +215,7 @@ interface Received {
  * 5.3), so it must have checked, truncated and appended, or installed the snapshot. It confirms only
  * reads that the leader of its term has asked about, and reports as applied only what it has applied.
  */
-export class Acknowledgements implements Invariant {
+export class Acknowledgments implements Invariant {
   readonly #received = new DefaultMap<MachineView, Map<GroupId, Received>>(() => new Map());
 
   onStart(machine: MachineView): void {

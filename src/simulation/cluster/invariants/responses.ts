@@ -265,7 +265,7 @@ export class AppliedEverywhere implements Invariant {
 }
 
 /**
- * Every replica that an acknowledgement names has the write on its disk, and at `all` it names all
+ * Every replica that an acknowledgment names has the write on its disk, and at `all` it names all
  * replicas. At `quorum` it may name fewer than a majority, because a leader that loses its
  * leadership before it answers knows only of its own copy.
  */

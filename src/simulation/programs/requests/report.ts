@@ -61,7 +61,7 @@ export async function reportRequests(
   const [unreached] = [...situations].find(([, times]) => times === 0) ?? [];
   if (unreached !== undefined)
     throw provesNothing(
-      `none of ${runs} runs has reached "${unreached}"`,
+      `none of ${runs} runs reached "${unreached}"`,
       'change the path so that this can happen',
     );
   process.stderr.write(

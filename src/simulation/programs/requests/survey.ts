@@ -106,7 +106,7 @@ function expectHappyPath(
 ): void {
   if (requests.length === 0)
     throw provesNothing(
-      'the test has sent no HTTP/1 request to one of its programs',
+      'the test sent no HTTP/1 request to one of its programs',
       "list the service in programs, and await requests to its name, such as 'http://api:8080/orders'",
     );
   const names = [...new Set(requests.map(({ name }) => name))];

@@ -18,7 +18,7 @@ interface Goal {
   readonly seeds: number;
 }
 
-/** A search counts as still growing if this last share of its seeds has reached a new point. */
+/** A search counts as still growing if this last share of its seeds reached a new point. */
 const lastShare = 0.1;
 /** With fewer seeds, such as a single one that is being debugged, that would say nothing. */
 const seedsMin = 20;

@@ -64,7 +64,7 @@ export class ExcuseCounts {
       this.kinds.map(({ first, varies }) => formatPattern(first.text, varies)),
     );
     const suggestion = [
-      '  dsys has guessed that faults caused these errors. To accept only these, pass',
+      '  dsys guessed that faults caused these errors. To accept only these, pass',
       `  expectedErrors: [${[...patterns].join(', ')}]`,
     ];
     return [

@@ -107,7 +107,7 @@ function adviseOnError(ending: Ending, { expectedErrors }: Settings): string | n
  */
 function describeRefusal({ loggedRefusal }: RunRecord): string {
   if (loggedRefusal === null) return '';
-  return `The reason may be this error, which ${loggedRefusal.program} has logged: ${loggedRefusal.text}.`;
+  return `The reason may be this error, which ${loggedRefusal.program} logged: ${loggedRefusal.text}.`;
 }
 
 function collectWarnings({ steps, warnings }: RunRecord, { hosts }: Settings): readonly string[] {

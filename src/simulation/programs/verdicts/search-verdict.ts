@@ -104,7 +104,7 @@ function expectEvidence({ evidence, seeds, baseline }: Finding): void {
   if (problem !== undefined) throw unknown(problem.message, problem.hint);
   if (evidence.checked === 0)
     throw unknown(
-      'nothing was tested: the code has used no cluster, connection or file, and no timer has fired',
+      'nothing was tested: the code used no cluster, connection or file, and no timer fired',
       'await the work in the function that you pass to simulate',
     );
   const requested = evidence.faults?.requested.join(', ');
@@ -124,7 +124,7 @@ function expectSituations({ seeds, undecided, evidence, totals }: Finding): void
   const labels = unreached.map((label) => `"${label}"`).join(', ');
   throw new DsysError({
     code: 'not-as-expected',
-    message: `none of ${seeds} seeds has reached: ${labels}${uncounted}`,
+    message: `none of ${seeds} seeds reached: ${labels}${uncounted}`,
     hint: 'run more seeds, allow more faults, or change the test so that this can happen',
     details: { seeds, verdict: 'unknown', evidence, unreached },
   });

@@ -95,7 +95,7 @@ export async function presentWrite<Result extends Written>(
 }
 
 /**
- * Returns the version and acknowledgements of a failed write. They are known only if it was committed without
+ * Returns the version and acknowledgments of a failed write. They are known only if it was committed without
  * reaching the requested consistency level.
  */
 function knownOf({ details }: DsysError): { readonly version: unknown; readonly acks: unknown } {

@@ -110,7 +110,7 @@ function describeEvent(event: Exclude<FaultRunEvent, { kind: 'begin' }>): string
     case 'fault-end':
       return `heal ${describeEffect(event.effect)}`;
     case 'leader':
-      return `  ${event.node} has become the leader`;
+      return `  ${event.node} became the leader`;
     case 'down':
       return `  ${event.node} is down: ${event.reason}`;
     case 'up':

@@ -41,7 +41,7 @@ export async function presentSearch(
   const { found, run } = await interruptible(async (signal) => {
     const found = await searchTestRuns(wanted, seeds, signal, {
       onSeed({ verdict }) {
-        if (verdict === 'invalid') phases.begin('a run has failed; looking for a simpler one');
+        if (verdict === 'invalid') phases.begin('a run failed; looking for a simpler one');
         else progress.advance(null);
       },
       onSlowRun: (seed, messages) =>

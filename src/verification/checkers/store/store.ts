@@ -232,7 +232,7 @@ function warningsOf(keys: readonly KeyAssumptions[]): readonly string[] {
       : [`no recorded operation wrote ${examples.join(', ')}${more}; ${assumption}`];
   };
   return [
-    ...warning(later, 'either a client was not recorded, or a node has invented the value'),
+    ...warning(later, 'either a client was not recorded, or a node invented the value'),
     ...warning(inherited, 'assumed to be older than the recording'),
   ];
 }

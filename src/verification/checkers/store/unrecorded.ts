@@ -1,6 +1,6 @@
 // Makes assumptions about what a key held before the history began, and what unrecorded clients wrote. This
 // applies only to histories that do not claim to be complete. Every assumption is reported, because a value
-// that a node has invented looks the same.
+// that a node invented looks the same.
 
 import { canonical, type Json } from '../history/json.ts';
 import { type Access, endOf, isWrite, valuesFound, valueWritten } from './accesses.ts';

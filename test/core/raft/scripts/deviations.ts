@@ -25,7 +25,7 @@ export const reasons = {
   known:
     'the lease of a leader can end, but the leader is not forgotten, because clients are sent there',
   melted:
-    'acknowledgements that wait for the same write are combined, and a commit alone writes nothing',
+    'acknowledgments that wait for the same write are combined, and a commit alone writes nothing',
   durable: 'a message with a new term or vote is sent when these are durable, not during the write',
   learns: 'a new node is a learner first, and changes wait until an entry of the term is committed',
   inForce:

@@ -5,7 +5,7 @@
 //   input ──► staged outputs ──process-ready──► disk, network, state machine
 //                                  └─ async ──► append thread · apply thread
 //
-// Messages that depend on durability (votes, acknowledgements) are sent when the write is confirmed:
+// Messages that depend on durability (votes, acknowledgments) are sent when the write is confirmed:
 // within the same Ready, or when the append thread has finished.
 
 import type { Configuration, Entry } from '../../../../src/core/model/configuration.ts';

@@ -133,7 +133,7 @@ function readBody({ kind, term, logTerm, index, rest }: Printed): string {
     case 'MsgAppResp': {
       const hint = /Rejected \(Hint: (\d+)\)/.exec(rest)?.[1];
       if (hint !== undefined) return refusal(term, index, position(logTerm, hint));
-      if (logTerm !== '0') throw new Error(`unexpected log term in an acknowledgement: ${last}`);
+      if (logTerm !== '0') throw new Error(`unexpected log term in an acknowledgment: ${last}`);
       return index === '0' ? `heartbeat-ack ${term}` : `appended ${term} to ${index}`;
     }
     case 'MsgVote':

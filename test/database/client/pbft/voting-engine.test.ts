@@ -106,7 +106,7 @@ test('of seven nodes, two may lie', () => {
   expect(answer('node4', 'a')).toMatchObject({ via: 'node1' });
 });
 
-test('the acknowledgements of a write are the nodes that gave the result', async () => {
+test('the acknowledgments of a write are the nodes that gave the result', async () => {
   play(
     () => null,
     writes,

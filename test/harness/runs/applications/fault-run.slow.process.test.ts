@@ -22,7 +22,7 @@ test.each(['none', 'slow', 'caches'])(
     const { code, stdout, stderr } = await run(`${failover} --ready / --time 8s`, flaw);
     expect(stdout).toMatch(/FAILOVERS [1-9].* VALID .* longest outage was (?!0\.0)/);
     expect(stderr).toMatch(
-      /kill db1\n.*app1 is down: .*db[23] has become the leader.*app1 works again/s,
+      /kill db1\n.*app1 is down: .*db[23] became the leader.*app1 works again/s,
     );
     expect(stderr).not.toContain('kill app1');
     expect(code).toBe(0);
@@ -31,7 +31,7 @@ test.each(['none', 'slow', 'caches'])(
 
 test('the target leader is the node that leads', async () => {
   const { code, stderr } = await run(`${failover} --ready / --time 8s --target leader`);
-  expect(stderr).toMatch(/kill db1.*has become the leader/s);
+  expect(stderr).toMatch(/kill db1.*became the leader/s);
   expect(code).toBe(0);
 });
 
@@ -49,8 +49,8 @@ test('a correct application is hit after its servers', async () => {
 });
 
 test.each([
-  ['crashes-when-idle', `${failover} --time 8s`, 1, /INVALID app1 has crashed/],
-  ['crashes', `${failover} --time 8s`, 1, /INVALID app1 has crashed: .*fetch failed/],
+  ['crashes-when-idle', `${failover} --time 8s`, 1, /INVALID app1 crashed/],
+  ['crashes', `${failover} --time 8s`, 1, /INVALID app1 crashed: .*fetch failed/],
   [
     'gives-up',
     `${failover} --time 5s --settle 8s`,
@@ -75,7 +75,7 @@ test.each([
     'none',
     '--set url=leader --faults kill --time 3s',
     2,
-    /UNKNOWN no other node has become the leader/,
+    /UNKNOWN no other node became the leader/,
   ],
   ['none', `${failover} --time 100ms`, 2, /UNKNOWN none of the requested faults took effect/],
 ])('the flaw %s with %s is not valid', async (flaw, flags, exitCode, verdict) => {

@@ -10,7 +10,7 @@ import { ConfigurationRules } from '../../../../src/simulation/cluster/invariant
 import { GrantedVotes } from '../../../../src/simulation/cluster/invariants/election-messages.ts';
 import type { ReplicaView } from '../../../../src/simulation/cluster/invariants/observations.ts';
 import {
-  Acknowledgements,
+  Acknowledgments,
   LeaderMessages,
 } from '../../../../src/simulation/cluster/invariants/replication-messages.ts';
 import { LogTakesEffect } from '../../../../src/simulation/cluster/invariants/required-steps.ts';
@@ -118,7 +118,7 @@ describe('messages of a leader (figure 2)', () => {
   });
 });
 
-describe('acknowledgements (§5.3 and §7)', () => {
+describe('acknowledgments (§5.3 and §7)', () => {
   const chunk: RaftMessage = {
     kind: 'install-snapshot',
     term: term(2),
@@ -134,7 +134,7 @@ describe('acknowledgements (§5.3 and §7)', () => {
 
   test('the last chunk of a snapshot may be acknowledged only when the log matches it', () => {
     const { self } = running(replica([1, 1], { view: view({ term: 2 }) }));
-    const invariant = new Acknowledgements();
+    const invariant = new Acknowledgments();
     invariant.onInput(self, from(node2, chunk));
     invariant.onReady(self, ack(1));
     expect(() => invariant.onReady(self, ack(2))).toThrow('an entry of term 1 at index 2');
@@ -142,16 +142,16 @@ describe('acknowledgements (§5.3 and §7)', () => {
 
   test('a node may ignore a leader while it has no replica, and then follow an earlier one', () => {
     const { self, held } = running(undefined);
-    const invariant = new Acknowledgements();
+    const invariant = new Acknowledgments();
     invariant.onInput(self, from(node2, heartbeat(3)));
     invariant.onInput(self, from(node2, chunk));
     held.replica = replica([1, 2], { view: view({ term: 2 }) });
     expect(() => invariant.onReady(self, ack(2))).not.toThrow();
   });
 
-  test('an acknowledgement of an earlier term is not compared with the log', () => {
+  test('an acknowledgment of an earlier term is not compared with the log', () => {
     const { self } = running(replica([1], { view: view({ term: 3 }) }));
-    const invariant = new Acknowledgements();
+    const invariant = new Acknowledgments();
     invariant.onReady(self, toNode2(appended(2, 5)));
     expect(() => invariant.onReady(self, toNode2(appended(3, 5)))).toThrow('ends at index 5');
   });

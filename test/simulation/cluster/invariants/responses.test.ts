@@ -147,7 +147,7 @@ describe('a dot is merged once (Bayou, §4)', () => {
     expect(() => applied(commits, invariant, { log, items: [] })).toThrow('the dot node1#1:1');
   });
 
-  test('an acknowledgement is allowed only after the journal is durable', () => {
+  test('an acknowledgment is allowed only after the journal is durable', () => {
     const disks = new Disks();
     const invariant = new MergedOnce(disks, new Commits());
     const { hlc } = tentative(1);
@@ -207,7 +207,7 @@ describe('a response at `all` needs every replica', () => {
   });
 });
 
-describe('an acknowledgement names replicas that have the write', () => {
+describe('an acknowledgment names replicas that have the write', () => {
   const holdsUpTo = (disks: Disks, name: typeof node1, count: number) => {
     const entries = Array.from({ length: count }, (_, at) => entry({ index: at + 1 }));
     disks.onReady(machine(name), ready({ records: [{ kind: 'entries', group, entries }] }));

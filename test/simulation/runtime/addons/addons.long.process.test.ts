@@ -79,7 +79,7 @@ describe.runIf(canCompile && process.platform === 'linux')('an addon', () => {
     const file = join(dirname(main), 'framework.js');
     writeFileSync(file, `try { require('./main.js') } catch (error) { ${code} }`);
     const { message } = await failure({ programs: { app: { file } } });
-    expect(/which app has logged: the native addon .*addons: \['echo'\]/.test(message)).toBe(is);
+    expect(/which app logged: the native addon .*addons: \['echo'\]/.test(message)).toBe(is);
   });
 
   test('keeps a file alive until its results arrive, and is fresh at each start', async () => {

@@ -62,7 +62,7 @@ export class PostgresUsage implements UsageObserver {
     const problem = unserved ?? (hasFaults ? (this.#failedRequest ?? this.#failedCalls()) : null);
     if (problem !== null || this.#hasStatements) return problem;
     return {
-      message: 'nothing has sent a statement to PostgreSQL in the run without faults',
+      message: 'nothing sent a statement to PostgreSQL in the run without faults',
       hint: 'wait for the service with finished(), make it read DATABASE_URL, or leave out the option',
     };
   }

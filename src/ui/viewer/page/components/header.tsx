@@ -77,5 +77,5 @@ const connectionWords: Readonly<Record<State['connection'], string>> = {
   open: '',
   complete: '',
   lost: 'The server of this page has ended. Trying again…',
-  refused: 'This address is no longer valid. Open the one that dsys has printed last.',
+  refused: 'This address is no longer valid. Open the one that dsys printed last.',
 };
