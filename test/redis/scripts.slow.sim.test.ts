@@ -47,12 +47,19 @@ test.each([
   );
 });
 
-test('a script whose commands are slow is stopped by the clock', async () => {
+test.each([
+  ['is stopped if its commands are slow', 1000, /ran for more than 1000 ms/],
+  ['continues if it has only waited for the processor', 1, /^done$/],
+])('after a second, a script %s', async (_, cpuMicrosPerMs, reply) => {
   let nowMs = 0;
   vi.spyOn(performance, 'now').mockImplementation(() => nowMs++);
+  vi.spyOn(process, 'cpuUsage').mockImplementation(() => ({
+    user: nowMs * cpuMicrosPerMs,
+    system: 0,
+  }));
   const send = clientOf(new Gateway(new MemoryStore()));
-  const source = "for i = 1, 1e5 do redis.call('incr', KEYS[1]) end";
-  expect(await send(['eval', source, '1', 'n'])).toMatch(/ran for more than 1000 ms/);
+  const source = "for i = 1, 1e5 do redis.call('incr', KEYS[1]) end return 'done'";
+  expect(await send(['eval', source, '1', 'n'])).toMatch(reply);
 });
 
 test('each script gets the whole budget', async () => {

@@ -17,17 +17,24 @@ export const costs = { command: 500, error: 500, call: 50, value: 50, byte: 1 / 
 
 /**
  * A command can take far longer than its estimate, such as a union of large sets, and other clients wait
- * meanwhile. So the clock is read now and then too. In a simulation, it stands still while a script runs.
+ * meanwhile. So the clock is read now and then too. In a simulation, no time passes while a script runs.
+ * The process must also have computed for this long, or a busy machine would stop harmless scripts.
  */
 const runMsMax = 1000;
 const instructionsPerClockRead = 8000;
 
 /** The budget of the running script. Scripts are synchronous, so a process runs only one at a time. */
-const budget = { counter: { value: 0 } as Counter, endsAtMs: 0, unsettled: 0 };
+const budget = { counter: { value: 0 } as Counter, endsAtMs: 0, endsAtCpuMs: 0, unsettled: 0 };
+
+function cpuMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
+}
 
 export function startBudget(counter: Counter): void {
   counter.value = instructionsMax;
   Object.assign(budget, { counter, endsAtMs: performance.now() + runMsMax, unsettled: 0 });
+  budget.endsAtCpuMs = cpuMs() + runMsMax;
 }
 
 /** Charges work to the running script, and throws if it has done too much. */
@@ -36,7 +43,8 @@ export function spend(instructions: number): void {
   if (budget.unsettled < instructionsPerClockRead) return;
   const left = budget.counter.value - budget.unsettled;
   if (left < 0) throw tooManyInstructions();
-  if (performance.now() > budget.endsAtMs) throw stopped(`ran for more than ${runMsMax} ms`);
+  if (performance.now() > budget.endsAtMs && cpuMs() > budget.endsAtCpuMs)
+    throw stopped(`ran for more than ${runMsMax} ms`);
   budget.counter.value = left;
   budget.unsettled = 0;
 }
