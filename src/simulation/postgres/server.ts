@@ -201,10 +201,16 @@ async function createDataDirectory(
   throw new DsysError({
     code: 'start-failed',
     message: `initdb failed: ${errors.trim().split('\n').slice(0, 3).join('\n  ')}`,
-    hint: /EACCES|Permission denied/.test(errors)
-      ? 'as root, dsys runs PostgreSQL as the user nobody; install it where every user can read it'
-      : 'check that TMPDIR has free space',
+    hint: initdbHint(errors),
   });
+}
+
+function initdbHint(errors: string): string {
+  if (errors.includes('effective user ID'))
+    return 'PostgreSQL needs a user with a name; run as one that is in /etc/passwd, or as root';
+  return /EACCES|Permission denied/.test(errors)
+    ? 'as root, dsys runs PostgreSQL as the user nobody; install it where every user can read it'
+    : 'check that TMPDIR has free space';
 }
 
 function refusalOfCrash(reason: string): Refusal {
