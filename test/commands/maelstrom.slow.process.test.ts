@@ -64,11 +64,18 @@ test('a pasted line with a dash and no-break spaces splits the network, and need
   expect(await run('--timeout 1m')).toMatchObject({ code: 0, faults: { partition: 1 } });
 });
 
-test('polls that are sometimes empty lose nothing, and dropped commits are named', async () => {
-  const line = `-w kafka --node-count 1 --time-limit 20 --rate 200 --bin ${bin}`;
-  expect(await simulated(`${line} empty-polls`)).toMatchObject({ verdict: 'valid' });
-  expect((await simulated(`${line} loses-last`)).why).toMatch(/is missing at the end/);
-  const { run } = await simulated(`${line} drops-commits`);
+const kafka = `-w kafka --node-count 1 --time-limit 20 --rate 200 --bin ${bin}`;
+
+test('polls that are sometimes empty lose nothing', async () => {
+  expect(await simulated(`${kafka} empty-polls`)).toMatchObject({ verdict: 'valid' });
+});
+
+test('a lost last message is found', async () => {
+  expect((await simulated(`${kafka} loses-last`)).why).toMatch(/is missing at the end/);
+});
+
+test('dropped commits are named', async () => {
+  const { run } = await simulated(`${kafka} drops-commits`);
   expect((await lab.run(['check', run])).stdout).toContain('no committed offset was ever listed');
 });
 
