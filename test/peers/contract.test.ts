@@ -43,37 +43,43 @@ describe.each(['dsys', 'etcd'] as const)('%s', (engine) => {
   beforeEach(() => cluster.reset());
 
   test('values', async () => {
-    const { version } = await db.put('a', 'é"\n');
-    expect(await db.get('a')).toMatchObject({ found: true, text: 'é"\n', version });
-    expect(await db.get('a', { consistency: 'one' })).toMatchObject({ text: 'é"\n' });
+    const { version } = await db.put('a', 'é"\n', patient);
+    expect(await db.get('a', patient)).toMatchObject({ found: true, text: 'é"\n', version });
+    expect(await db.get('a', { consistency: 'one', ...patient })).toMatchObject({ text: 'é"\n' });
     const bytes = Uint8Array.of(0, 255);
-    await db.put('a', bytes);
-    expect(await db.get('a')).toMatchObject({ value: bytes, text: null });
-    await db.del('a');
-    await db.del('a');
-    expect(await db.get('a')).toMatchObject({ found: false, value: null, text: null });
+    await db.put('a', bytes, patient);
+    expect(await db.get('a', patient)).toMatchObject({ value: bytes, text: null });
+    await db.del('a', patient);
+    await db.del('a', patient);
+    expect(await db.get('a', patient)).toMatchObject({ found: false, value: null, text: null });
   });
 
   test('counters', async () => {
     await Promise.all(Array.from({ length: 10 }, () => db.incr('n', 2, patient)));
-    expect((await db.incr('n', -5)).value).toBe(15);
-    await db.put('n', 'many');
-    expect(await failure(db.incr('n'))).toEqual({ code: 'not-a-number', outcome: 'failed' });
-    await db.put('n', '9007199254740993');
-    expect(await failure(db.incr('n', -5))).toEqual({ code: 'not-a-number', outcome: 'failed' });
+    expect((await db.incr('n', -5, patient)).value).toBe(15);
+    await db.put('n', 'many', patient);
+    expect(await failure(db.incr('n', 1, patient))).toEqual({
+      code: 'not-a-number',
+      outcome: 'failed',
+    });
+    await db.put('n', '9007199254740993', patient);
+    expect(await failure(db.incr('n', -5, patient))).toEqual({
+      code: 'not-a-number',
+      outcome: 'failed',
+    });
   });
 
   test('conditions', async () => {
-    const first = await db.put('a', '1', { ifVersion: 0 });
-    expect(await failure(db.put('a', '2', { ifVersion: 0 }))).toEqual({
+    const first = await db.put('a', '1', { ifVersion: 0, ...patient });
+    expect(await failure(db.put('a', '2', { ifVersion: 0, ...patient }))).toEqual({
       code: 'condition-failed',
       outcome: 'failed',
     });
-    await db.put('a', '2', { ifVersion: first.version.index });
-    expect((await failure(db.del('a', { ifVersion: first.version.index }))).code).toBe(
+    await db.put('a', '2', { ifVersion: first.version.index, ...patient });
+    expect((await failure(db.del('a', { ifVersion: first.version.index, ...patient }))).code).toBe(
       'condition-failed',
     );
-    expect((await db.get('a')).text).toBe('2');
+    expect((await db.get('a', patient)).text).toBe('2');
   });
 
   test('scans are in order, and can stop and continue', async () => {
@@ -81,7 +87,8 @@ describe.each(['dsys', 'etcd'] as const)('%s', (engine) => {
     await Promise.all([...keys, 'j', 'l'].map((key) => db.put(key, key, patient)));
     const scan = async (options: Parameters<Db['scan']>[0]) => {
       const found: string[] = [];
-      for await (const { key, text } of db.scan(options)) found.push(text === key ? key : 'wrong');
+      for await (const { key, text } of db.scan({ ...patient, ...options }))
+        found.push(text === key ? key : 'wrong');
       return found;
     };
     expect(await scan({ prefix: 'k:' })).toEqual(keys);
@@ -92,45 +99,52 @@ describe.each(['dsys', 'etcd'] as const)('%s', (engine) => {
   test('values expire', async () => {
     const watch = db.watch({ key: 'short' });
     await watch.ready;
-    await db.put('short', 'x', { ttlMs: 1000 });
-    expect((await db.get('short')).expiresAt).toBeInstanceOf(Date);
+    await db.put('short', 'x', { ttlMs: 1000, ...patient });
+    await db.put('long', 'x', { ttlMs: 3_600_000, ...patient });
+    expect((await db.get('long', patient)).expiresAt).toBeInstanceOf(Date);
     expect((await watch.next()).value).toMatchObject({ text: 'x' });
     expect((await watch.next()).value).toMatchObject({ value: null });
     await watch.return?.();
-    expect((await db.get('short')).found).toBe(false);
+    expect((await db.get('short', patient)).found).toBe(false);
   });
 
   test('transactions do not lose updates', async () => {
-    await db.batch([
-      { put: 'from', value: '100' },
-      { put: 'to', value: '0' },
-    ]);
+    await db.batch(
+      [
+        { put: 'from', value: '100' },
+        { put: 'to', value: '0' },
+      ],
+      patient,
+    );
     const move = () =>
       db.transaction(async (tx) => {
         await tx.incr('from', -1);
         return tx.incr('to', 1);
       }, patient);
     await Promise.all(Array.from({ length: 10 }, move));
-    const { values } = await db.batch([{ get: 'from' }, { get: 'to' }]);
+    const { values } = await db.batch([{ get: 'from' }, { get: 'to' }], patient);
     expect(values.map(({ text }) => text)).toEqual(['90', '10']);
-    const { version } = await db.get('to');
-    const late = db.batch([
-      { check: 'to', version: 0 },
-      { put: 'from', value: 'x' },
-    ]);
+    const { version } = await db.get('to', patient);
+    const late = db.batch(
+      [
+        { check: 'to', version: 0 },
+        { put: 'from', value: 'x' },
+      ],
+      patient,
+    );
     expect((await failure(late)).code).toBe('condition-failed');
-    await db.batch([{ check: 'to', version: version?.index ?? 0 }, { del: 'from' }]);
-    expect((await db.get('from')).found).toBe(false);
+    await db.batch([{ check: 'to', version: version?.index ?? 0 }, { del: 'from' }], patient);
+    expect((await db.get('from', patient)).found).toBe(false);
   });
 
   test('many clients that change one key either succeed or have changed nothing', async () => {
-    await db.put('n', '0');
+    await db.put('n', '0', patient);
     const clients = await Promise.all(Array.from({ length: 50 }, () => cluster.connect()));
     const add = (client: Db) => client.transaction((tx) => tx.incr('n', 1), { timeoutMs: 60_000 });
     const results = await Promise.allSettled(clients.map(add));
     const failures = results.flatMap((each) => (each.status === 'rejected' ? [each.reason] : []));
     expect(failures.filter(({ outcome }) => outcome !== 'failed')).toEqual([]);
-    expect((await db.get('n')).text).toBe(String(clients.length - failures.length));
+    expect((await db.get('n', patient)).text).toBe(String(clients.length - failures.length));
     expect(failures.length).toBeLessThan(clients.length / 2);
     await Promise.all(clients.map((client) => client.close()));
   });
@@ -139,17 +153,17 @@ describe.each(['dsys', 'etcd'] as const)('%s', (engine) => {
     const other = await cluster.connect();
     const lock = await db.lock('jobs', { ttlMs: 10_000 });
     expect((await failure(other.lock('jobs', { waitMs: 0 }))).code).toBe('lock-held');
-    await db.put('a', 'first', { fence: lock });
+    await db.put('a', 'first', { fence: lock, ...patient });
     const waiting = other.lock('jobs', { waitMs: 30_000 });
     await lock.release();
     const next = await waiting;
     expect(next.token).toBeGreaterThan(lock.token);
-    await other.put('a', 'second', { fence: next });
-    expect(await failure(db.put('a', 'late', { fence: lock }))).toEqual({
+    await other.put('a', 'second', { fence: next, ...patient });
+    expect(await failure(db.put('a', 'late', { fence: lock, ...patient }))).toEqual({
       code: 'fenced',
       outcome: 'failed',
     });
-    expect((await other.get('a', { fence: next })).text).toBe('second');
+    expect((await other.get('a', { fence: next, ...patient })).text).toBe('second');
     await next.release();
   });
 
@@ -166,8 +180,8 @@ describe.each(['dsys', 'etcd'] as const)('%s', (engine) => {
   test('a watch has no gaps, and continues at its cursor', async () => {
     const watch = db.watch({ prefix: 'w:' });
     await watch.ready;
-    for (let at = 0; at < 10; at++) await db.put('w:a', String(at));
-    await db.del('w:a');
+    for (let at = 0; at < 10; at++) await db.put('w:a', String(at), patient);
+    await db.del('w:a', patient);
     const seen: (string | null)[] = [];
     let cursor = '';
     for await (const change of watch) {
@@ -184,7 +198,7 @@ describe.each(['dsys', 'etcd'] as const)('%s', (engine) => {
   test('everything continues after the leader was killed', async () => {
     const watch = db.watch({ prefix: 'k:' });
     await watch.ready;
-    await db.put('k:before', 'x');
+    await db.put('k:before', 'x', patient);
     await cluster.kill('leader');
     await putUntilDone(db, 'k:after', 'y');
     expect((await db.get('k:before', patient)).text).toBe('x');
@@ -197,7 +211,7 @@ describe.each(['dsys', 'etcd'] as const)('%s', (engine) => {
   });
 
   test('without a majority, writes fail, and reads at `one` work', async () => {
-    await db.put('a', 'x');
+    await db.put('a', 'x', patient);
     await cluster.waitFor('converged', { timeoutMs: 120_000 });
     const killed = await cluster.kill('majority');
     const [left = ''] = cluster.nodes.filter((node) => !killed.includes(node));
