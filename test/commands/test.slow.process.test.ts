@@ -89,9 +89,9 @@ it.each([
 it.each([
   [`console.log('hello'), {}`, /^n\d printed a line that is not a message.*\n {2}hello/],
   [`console.error('boom'), process.exit(3)`, /^n\d has ended \(exit code 3\)\n.*log:\n {2}boom/],
-  ['{ in_reply_to: 1 }', /has answered a request that c\d has never sent\n.*"in_reply_to":1/],
-  ['{ in_reply_to: undefined }', /has answered a request that c\d has never sent/],
-  [`{ type: 'read_ok' }`, /has answered echo with "read_ok"/],
+  ['{ in_reply_to: 1 }', /answered a request that c\d never sent\n.*"in_reply_to":1/],
+  ['{ in_reply_to: undefined }', /answered a request that c\d never sent/],
+  [`{ type: 'read_ok' }`, /answered echo with "read_ok"/],
   ['{}', /answered echo in the wrong form/],
   [`{ to: 'n7' }`, /sent a message to "n7", which does not exist/],
 ])('a program that answers with %s is told so', async (fields, message) => {

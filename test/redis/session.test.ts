@@ -186,7 +186,7 @@ describe('errors', () => {
       new DsysError({ code: 'overloaded', message: '' }),
       /^CLUSTERDOWN the nodes have too much to do/,
     ],
-    [new TypeError('a bug'), /^ERR the gateway has failed/],
+    [new TypeError('a bug'), /^ERR the gateway failed/],
   ])('%s speaks to users of Redis', async (cause, text) => {
     vi.spyOn(console, 'error').mockImplementation(() => undefined);
     const { store, send } = open();

@@ -362,11 +362,11 @@ function unknownReceiver(
 function wrongRequest({ from: node, message: { dest, line } }: Envelope): ProtocolViolation {
   const hint =
     'send an answer to the src of its request, with the msg_id of the request as in_reply_to';
-  return { node, what: `has answered a request that ${dest} has never sent`, line, hint };
+  return { node, what: `answered a request that ${dest} never sent`, line, hint };
 }
 
 export function wrongType({ from: node, message }: Envelope, { type }: JsonMap): ProtocolViolation {
-  const what = `has answered ${type} with ${show(message.body.type ?? null)}`;
+  const what = `answered ${type} with ${show(message.body.type ?? null)}`;
   return { node, what, line: message.line, hint: `answer with the type ${type}_ok` };
 }
 

@@ -63,7 +63,7 @@ class Remote {
     if (!isLocal(request))
       return refuse(
         response,
-        denied('Host or Origin is foreign', 'use the address that dsys printed'),
+        denied('Host or Origin is foreign', 'use the address that was printed at the start'),
         403,
       );
     if (method === 'GET' && path === '/openapi.json')

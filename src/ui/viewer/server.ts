@@ -109,7 +109,8 @@ async function answer(
 ): Promise<void> {
   const { token, source, history, signal } = context;
   const url = new URL(request.url ?? '/', 'http://localhost');
-  if (!isLocal(request)) return refuse(response, 403, 'open the address that dsys printed');
+  if (!isLocal(request))
+    return refuse(response, 403, 'open the address that was printed at the start');
   if (request.method === 'GET' && url.pathname === '/') {
     // The rest of the policy is in the page itself.
     response.setHeader('content-security-policy', "frame-ancestors 'none'");

@@ -46,7 +46,7 @@ describe('expectedErrors', () => {
     async (pattern) => {
       const { excusedCrashes } = await simulate({ ...options, expectedErrors: [pattern] });
       expect(excusedCrashes).toBeGreaterThan(1);
-      expect(said).not.toContain('guessed');
+      expect(said).not.toContain('assumed');
     },
   );
 

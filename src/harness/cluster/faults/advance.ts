@@ -75,7 +75,7 @@ function isSettled(cluster: Cluster, aheadMs: number, timeoutMs: number): Promis
 function tooOld(node: string): DsysError {
   return new DsysError({
     code: 'unsupported',
-    message: `the time has jumped, but not on ${node}, which an earlier version of dsys started`,
+    message: `the time has jumped, but not on ${node}, which runs an earlier version of dsys`,
     hint: advice`do not jump again; restart the nodes: ${dsys`restart all`}`,
   });
 }

@@ -116,7 +116,7 @@ function describeLosses(losses: readonly Loss[]): string {
 function describeRenames(losses: readonly Loss[]): readonly string[] {
   const files = losses.flatMap(({ renamedFiles }) => renamedFiles);
   if (files.length === 0) return [];
-  const risk = 'dsys kept them, but a real power cut can bring the old files back';
+  const risk = 'they were kept, but a real power cut can bring the old files back';
   return [
     `these files were renamed, copied or truncated without a sync: ${listFiles(files)}; ${risk}`,
   ];

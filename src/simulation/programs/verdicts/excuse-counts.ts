@@ -64,7 +64,7 @@ export class ExcuseCounts {
       this.kinds.map(({ first, varies }) => formatPattern(first.text, varies)),
     );
     const suggestion = [
-      '  dsys guessed that faults caused these errors. To accept only these, pass',
+      '  Faults are assumed to have caused these errors. To accept only these, pass',
       `  expectedErrors: [${[...patterns].join(', ')}]`,
     ];
     return [
