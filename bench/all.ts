@@ -30,6 +30,7 @@ const benchmarks = new Map<string, readonly [program: string, ...flags: string[]
   ['services', ['simulation/services']],
   ['search-speed', ['simulation/search-speed']],
   ['postgres', ['simulation/postgres']],
+  ['requests', ['simulation/requests']],
   ['classic-bugs', ['correctness/classic-bugs']],
   ['packages', ['correctness/packages']],
   ['samples', ['correctness/live-samples']],

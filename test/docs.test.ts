@@ -74,6 +74,15 @@ describe('README.md', () => {
 });
 
 describe('the documentation', () => {
+  it('names only benchmarks that exist', () => {
+    const names = pages.flatMap(
+      (page) => read(page).match(/(?<=npm run bench -- )\w[\w-]*/g) ?? [],
+    );
+    const list = read('bench/all.ts');
+    expect(names).toContain('put');
+    expect(names.filter((name) => !list.includes(`'${name}'`))).toEqual([]);
+  });
+
   it('links only to files, images and headings that exist', () => {
     const anchors = new Map(pages.map((page) => [page, anchorsOf(read(page))]));
     const broken = pages.flatMap((page) =>
