@@ -311,7 +311,11 @@ function assertSameShape(cluster: Cluster, asked: UpOptions, config: ClusterConf
     ['partitions', asked.partitions ?? config.partitions, settings.partitions],
     ['leaders', asked.leaders ?? config.leaders, settings.leaders ?? defaults.leaders],
     ['engine', asked.engine ?? config.engine, cluster.file.etcd ? 'etcd' : 'dsys'],
-    ['conflicts', rulesText(asked.conflicts ?? config.conflicts), rulesText(birth.conflicts) ?? ''],
+    [
+      'conflicts',
+      rulesText(asked.conflicts ?? config.conflicts),
+      rulesText(birth.conflicts) ?? 'lww',
+    ],
   ] as const;
   for (const [flag, value, has] of pairs) {
     if (value === undefined || value === has) continue;
@@ -319,16 +323,14 @@ function assertSameShape(cluster: Cluster, asked: UpOptions, config: ClusterConf
   }
 }
 
-/** Formats conflict rules for comparison. The default policy gives an empty string. */
+/** Formats conflict rules as --conflicts and dsys.yaml accept them. Equal rules give equal texts. */
 function rulesText(rules: ConflictRules | undefined): string | undefined {
   if (rules === undefined) return undefined;
   const entries = Object.entries(rules).filter(
     ([prefix, policy]) => prefix !== '' || policy !== 'lww',
   );
-  return entries
-    .map(([prefix, policy]) => `${prefix}${prefix === '' ? '' : ' '}${policy}`)
-    .sort()
-    .join(', ');
+  if (entries.every(([prefix]) => prefix === '')) return rules[''] ?? 'lww';
+  return JSON.stringify(Object.fromEntries(entries.sort()));
 }
 
 function unlessInitial(

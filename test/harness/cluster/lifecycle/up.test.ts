@@ -107,6 +107,16 @@ describe('up --consensus pbft', () => {
 });
 
 describe('up', () => {
+  it.each([
+    [{ '': 'siblings' }, 'siblings'],
+    [{ 'n:': 'counter', 'cart:': 'siblings' }, '{"cart:":"siblings","n:":"counter"}'],
+  ] as const)('names other conflict rules %j as the flag takes them', async (conflicts, text) => {
+    await createCluster((await planUp(options)).create as NewCluster);
+    await expect(planUp({ ...options, conflicts })).rejects.toMatchObject({
+      message: `cluster lab already exists with conflicts lww, not ${text}`,
+    });
+  });
+
   it('does not remove its new cluster if another command has started the nodes first', async () => {
     const paths = clusterPaths('lab');
     const { pid } = process;
