@@ -11,6 +11,7 @@ import {
 } from '../../verification/workloads/acknowledgments.ts';
 import type { Recorded } from '../../verification/workloads/recorder.ts';
 import type { Failovers } from './failovers.ts';
+import type { ClientError } from './workloads/server-clients.ts';
 
 interface RunFacts {
   /** What has kept the run from going as planned, the likeliest cause first. */
@@ -29,7 +30,8 @@ interface WorkloadFacts {
   readonly period: Period;
   /** The time of the last power cut, or null. */
   readonly lastCutAt: number | null;
-  readonly mostFrequentError: string | undefined;
+  /** The errors of the clients, the most frequent first. */
+  readonly errors: readonly ClientError[];
   /** Why the power cuts could not have lost anything. */
   readonly powerCutDoubt: string | null;
 }
@@ -52,6 +54,11 @@ const reasons: readonly ((run: RunFacts) => Doubt | Promise<Doubt>)[] = [
   ({ bypass }) => bypass,
   ({ workload }) => workload?.powerCutDoubt,
   ({ faults }) => missedFaults(faults),
+  // Power cuts are not part of `all`, and no other fault tests what they test.
+  ({ workload, faults }) =>
+    workload?.lastCutAt === null &&
+    faults.requested.includes('power-cut') &&
+    'the run ended before its first power cut; use a longer --duration',
   ({ failovers }) =>
     failovers.isMissing &&
     'no other node became the leader, so no failover was tested; use a longer --duration',
@@ -70,7 +77,7 @@ export async function findDoubt(run: RunFacts): Promise<string | null> {
 }
 
 function tooFewOperations(workload: WorkloadFacts): Doubt {
-  const { operations, period, lastCutAt, mostFrequentError: error } = workload;
+  const { operations, period, lastCutAt, errors } = workload;
   const writes = operations
     .filter(isAcknowledgedWrite)
     .filter(({ call }) => call >= period.from && call <= period.until);
@@ -83,11 +90,18 @@ function tooFewOperations(workload: WorkloadFacts): Doubt {
       !writes.some(({ call }) => call < lastCutAt) &&
       'no write succeeded before a power cut',
     !done.some(reads) && 'no read succeeded',
-    unknown.length > done.length &&
-      'more operations have an unknown outcome than succeeded ' +
-        "(the adapter's hadNoEffect can name errors that certainly had no effect)",
   ].find(Boolean);
-  return lack && error !== undefined ? `${lack}; the most frequent error: ${error}` : lack;
+  if (lack) return withError(lack, errors[0]);
+  if (unknown.length <= done.length) return null;
+  return withError(
+    'more operations have an unknown outcome than succeeded ' +
+      "(the adapter's hadNoEffect can name errors that certainly had no effect)",
+    errors.find(({ outcome }) => outcome === 'unknown'),
+  );
+}
+
+function withError(doubt: string, error: ClientError | undefined): string {
+  return error === undefined ? doubt : `${doubt}; the most frequent error: ${error.message}`;
 }
 
 function missedPhase({ phases }: ApplicationFacts, faults: FaultEvidence): Doubt {

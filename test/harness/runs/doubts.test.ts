@@ -18,7 +18,7 @@ test.each([
       operations: calls.map((each) => ({ ...each, outcome: 'ok' }) as Recorded),
       period: { from: 10, until: 20 },
       lastCutAt,
-      mostFrequentError: undefined,
+      errors: [],
       powerCutDoubt: null,
     };
     const faults = { requested: [], effective: {} };
@@ -39,4 +39,24 @@ test('if faults also hit the application, the doubt says that those at its serve
   expect(
     await findDoubt({ application, faults, bypass: null, failovers: {} as Failovers }),
   ).toMatch(/^the faults at its servers/);
+});
+
+test.each([
+  ['a requested power cut did not happen', 0, /^the run ended before its first power cut/],
+  ['most outcomes are unknown', 3, /^more operations have .* the most frequent error: reset$/],
+])('the doubt when %s', async (_, unknown, doubt) => {
+  const done = ['add', 'read'].map((f) => ({ f, call: 15, outcome: 'ok' }));
+  const workload = {
+    operations: [...done, ...Array(unknown).fill({ f: 'add', outcome: 'unknown' })] as Recorded[],
+    period: { from: 10, until: 20 },
+    lastCutAt: null,
+    errors: [
+      { message: 'refused', outcome: 'failed', count: 9 },
+      { message: 'reset', outcome: 'unknown', count: 3 },
+    ] as const,
+    powerCutDoubt: null,
+  };
+  const faults = { requested: ['kill', 'power-cut'], effective: { kill: 1 } };
+  const run = { workload, faults, bypass: null, failovers: {} as Failovers };
+  expect(await findDoubt(run)).toMatch(doubt);
 });

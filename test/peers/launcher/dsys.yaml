@@ -1,5 +1,5 @@
 settings:
-  flaw: [none, no-sync, hides-errors, elsewhere, only-a-log, renames, renames-and-logs, fragile, lucky]
+  flaw: [none, no-sync, hides-errors, elsewhere, only-a-log, renames, renames-and-logs, fragile, lucky, late]
   nodes: 2
 services:
   node:

@@ -4,21 +4,24 @@ import { once } from 'node:events';
 import { existsSync, rmSync, writeFileSync } from 'node:fs';
 import { connect } from 'node:net';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { DsysError } from '../../../src/foundation/errors.ts';
 import { clusterPaths } from '../../../src/foundation/home/home.ts';
 import { readCluster } from '../../../src/harness/cluster/cluster.ts';
 import { readProxyState } from '../../../src/harness/cluster/processes/proxy-process.ts';
 import { ServerSystem } from '../../../src/harness/runs/server-system.ts';
+import type { ServerWork } from '../../../src/harness/runs/workloads/server-work.ts';
+import { WorkloadSystem } from '../../../src/harness/runs/workloads/workload-system.ts';
 import { startCluster } from '../../../src/harness/testing/testing.ts';
 import { eventually, Lab } from '../../commands/lab.ts';
 
 const config = new URL('dsys.yaml', import.meta.url).pathname;
 
-async function run(flaw: string, faults: string) {
+async function run(flaw: string, faults: string, flags = '--time 5s') {
   const lab = await Lab.open();
   onTestFinished(() => lab.close());
   const settle = flaw === 'none' ? '200s' : '2s';
-  const line = `--workload set --set flaw=${flaw} --faults ${faults} --time 5s --settle ${settle}`;
+  const line = `--workload set --set flaw=${flaw} --faults ${faults} ${flags} --settle ${settle}`;
   const { json } = await lab.json([
     'run',
     '--config',
@@ -76,6 +79,11 @@ test('a sync of another file does not hide that the cuts spared the data', async
 test('a server that happens to sync just before the cut is not valid', async () => {
   // On a busy machine, the cut can come before that sync, or even before the first write.
   expect((await run('lucky', 'power-cut')).verdict).toMatch(/^(unknown|invalid)$/);
+});
+
+test('a server that syncs right after its response is invalid', async () => {
+  const result = await run('late', 'power-cut', '--time 10s --set nodes=1');
+  expect(result.verdict, result.why).toBe('invalid');
 });
 
 test('a server that does not start after a power cut is named', async () => {
@@ -189,3 +197,25 @@ test('after a power cut, a service starts when those that it depends on are read
   await restorePower();
   expect(await system.ready()).toEqual(cluster.nodes);
 });
+
+test.each(['kill', 'power-cut'] as const)(
+  'in a workload, a node is stopped before a %s is prepared, and resumed if that is refused',
+  async (action) => {
+    await using cluster = await startCluster({ config, powerCuts: true, timeoutMs: 200_000 });
+    const states = async () => (await cluster.status()).nodes.map(({ state }) => state).join();
+    const act = vi.spyOn(ServerSystem.prototype, 'act').mockImplementation(async () => {
+      await eventually(async () => (await states()) === 'paused,up');
+      throw new DsysError({ code: 'unsupported', message: 'refused', hint: '' });
+    });
+    onTestFinished(() => act.mockRestore());
+    const system = new WorkloadSystem({
+      cluster: readCluster(clusterPaths('test', cluster.home)),
+      adapter: null,
+      plan: { settleMs: 0 },
+      recorder: { operations: [] },
+    } as unknown as ServerWork);
+    await system.act(action, 'node1');
+    expect(system.failure).toContain('refused');
+    await eventually(async () => (await states()) === 'up,up');
+  },
+);

@@ -42,7 +42,8 @@ function store({ key, element, asks }) {
   }
   appendFileSync(file, line);
   if (writesUntilSync !== null && --writesUntilSync > 0) return null;
-  if (flaw !== 'no-sync' && !isElsewhere) fdatasyncSync(file);
+  if (flaw === 'late') setImmediate(fdatasyncSync, file);
+  else if (flaw !== 'no-sync' && !isElsewhere) fdatasyncSync(file);
   return null;
 }
 

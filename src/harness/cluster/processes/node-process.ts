@@ -23,6 +23,7 @@ import {
   processFacts,
   readPidRecord,
   recordedProcess,
+  send,
   signalIfAlive,
   writeLastAction,
   writePidRecord,
@@ -259,6 +260,27 @@ export async function pauseNode(cluster: Located, node: string): Promise<number>
   else signalProcess(record, 'SIGSTOP');
   await waitForCondition(record, 'paused', effectLimitMs);
   return record.pid;
+}
+
+/**
+ * Stops all processes of these nodes as soon as `moment` resolves. They are listed beforehand, because that
+ * takes milliseconds. Returns a function that resumes them.
+ */
+export async function freezeNodesAt(
+  cluster: Located,
+  nodes: readonly string[],
+  moment: () => Promise<unknown>,
+): Promise<() => void> {
+  const table = new ProcessTable();
+  const running = nodes
+    .flatMap((node) => liveProcess(cluster.paths, node) ?? [])
+    .flatMap((record) => new ProcessTree(record).members(table))
+    .filter(({ isPaused }) => !isPaused);
+  await moment();
+  for (const { pid } of running) send(pid, 'SIGSTOP');
+  return () => {
+    for (const { pid } of running.toReversed()) send(pid, 'SIGCONT');
+  };
 }
 
 export async function resumeNode(cluster: Located, node: string): Promise<number> {

@@ -548,7 +548,7 @@ function orderOf(startTime: string): number {
  * Sends a signal. Returns false if the process has ended or runs as another user, such as a child of
  * `sudo`.
  */
-function send(pid: number, signal: NodeJS.Signals | 0): boolean {
+export function send(pid: number, signal: NodeJS.Signals | 0): boolean {
   try {
     return process.kill(pid, signal);
   } catch (cause) {

@@ -283,7 +283,7 @@ class ServerWorkload {
         operations: recorder.operations,
         period: this.#period,
         lastCutAt: this.#system.lastCutAt,
-        mostFrequentError: errors[0]?.message,
+        errors,
         powerCutDoubt: cuts.doubt,
       },
     });

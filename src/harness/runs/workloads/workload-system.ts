@@ -3,15 +3,24 @@
 
 import { DsysError } from '../../../foundation/errors.ts';
 import type { ProcessAction } from '../../../verification/system-under-test.ts';
-import type { Downtime, Period } from '../../../verification/workloads/acknowledgments.ts';
+import {
+  type Downtime,
+  isAcknowledgedWrite,
+  type Period,
+} from '../../../verification/workloads/acknowledgments.ts';
+import { freezeNodesAt } from '../../cluster/processes/node-process.ts';
 import { namesError } from '../../cluster/processes/server-exit.ts';
 import { crashedNodes } from '../../cluster/status/probe.ts';
 import type { CrashReport } from '../../cluster/status/report.ts';
+import { waitUntil } from '../../cluster/wait-until.ts';
+import { delayNextSyncs } from '../../servers/launcher/power-cuts.ts';
 import { withLogLine } from '../../servers/start-failure.ts';
 import { ServerSystem } from '../server-system.ts';
 import type { ServerWork } from './server-work.ts';
 
 const startMsMin = 30_000;
+/** How long a kill waits for a write to be acknowledged. */
+const writeMsMax = 250;
 
 /** Describes a crash in one line, with the error from the log, or else its last line. */
 export function describeCrash({ message, lastLines }: CrashReport): string {
@@ -64,9 +73,15 @@ export class WorkloadSystem extends ServerSystem {
       this.#killedAt.delete(node);
     }
     try {
-      await super.act(action, target);
+      const isKill = action === 'kill' || action === 'power-cut';
+      if (action === 'power-cut') delayNextSyncs(this.cluster, nodes);
+      const resume = isKill ? await this.#freezeAfterWrite(nodes) : null;
+      await super.act(action, target).catch((cause) => {
+        resume?.();
+        throw cause;
+      });
       if (action === 'start' || action === 'restart') this.#lastStartAt = recorder.now();
-      if (action !== 'kill' && action !== 'power-cut') return;
+      if (!isKill) return;
       this.#lastKill = action;
       if (action === 'power-cut') {
         this.powerCuts += 1;
@@ -81,6 +96,18 @@ export class WorkloadSystem extends ServerSystem {
       this.failure ??= this.#describe(action, culprit, cause);
       this.#stop.abort();
     }
+  }
+
+  /**
+   * The clients send nothing while this process prepares a kill. A server that stores a write just after its
+   * response would catch up in that time, so it is stopped first, right after a response.
+   */
+  #freezeAfterWrite(nodes: readonly string[]): Promise<() => void> {
+    const { operations } = this.#work.recorder;
+    const { length } = operations;
+    const ask = () => operations.slice(length).some(isAcknowledgedWrite) || null;
+    const nextWrite = () => waitUntil({ ask, everyMs: 1, timeoutMs: writeMsMax });
+    return freezeNodesAt(this.cluster, nodes, nextWrite);
   }
 
   #describe(action: ProcessAction, node: string, { message }: DsysError): string {

@@ -60,7 +60,7 @@ function findTooFewSyncs(losses: readonly NodeLoss[], sequentialWrites: number):
   if (syncs >= sequentialWrites) return null;
   return (
     `the servers acknowledged more writes in a row (${sequentialWrites}) than they made syncs (${syncs}), ` +
-    'so a power cut at another moment may lose some; use a longer --duration'
+    'so a power cut can lose some; if none is lost, use a longer --duration'
   );
 }
 

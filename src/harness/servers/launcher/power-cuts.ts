@@ -15,6 +15,7 @@ import { removeHandedOver } from '../../cluster/processes/open-directory.ts';
 import { serviceOf } from '../../cluster/services/layout.ts';
 import { dataDirectory } from '../endpoints.ts';
 import {
+  createDelayMark,
   deleteSyncMark,
   deleteUndoLogs,
   fileTasks,
@@ -80,6 +81,10 @@ export function keepAllWrites(cluster: Cluster): void {
 /** Call it when the nodes have started. What a server syncs while it starts says nothing about its writes. */
 export function forgetSyncs(cluster: Cluster, nodes: readonly string[]): void {
   for (const node of nodes) deleteSyncMark(undoPlaceOf(cluster, node));
+}
+
+export function delayNextSyncs(cluster: Cluster, nodes: readonly string[]): void {
+  for (const node of nodes) createDelayMark(undoPlaceOf(cluster, node));
 }
 
 /** Cuts the power of these running nodes at once. */

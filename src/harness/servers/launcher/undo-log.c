@@ -56,6 +56,7 @@ typedef struct {
 } View;
 
 static const char sync_mark[] = "synced";
+static const char delay_mark[] = "delay";
 static const char outside_mark_end[] = ".outside";
 
 static const char *data_directory;
@@ -191,7 +192,7 @@ static bool find_descriptor(const Call *call, int argument, Descriptor *descript
   return false;
 }
 
-// Marks are files or links among the logs. They change nothing at a cut, but show what it has tested.
+// Marks are files or links among the logs. Most of them only show what a cut has tested.
 
 static void mark(const char *name) {
   if (mknodat(logs, name, S_IFREG | 0600, 0) != 0 && errno != EEXIST) give_up("create a mark");
@@ -202,6 +203,12 @@ static void mark_sync(void) {
   int file = openat(logs, sync_mark, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
   if (file < 0 || ftruncate(file, lseek(file, 0, SEEK_END) + 1) != 0) give_up("count a sync");
   if (file >= 0) close(file);
+}
+
+// dsys leaves this mark shortly before a cut. The next sync then waits, as on a slow disk, so that the cut
+// comes first, however soon after its response the server syncs.
+static void delay_sync_if_asked(void) {
+  if (unlinkat(logs, delay_mark, 0) == 0) sleep(1);
 }
 
 // This mark says that the file has unsynced bytes, which a rename, a copy or a truncation has kept.
@@ -305,7 +312,10 @@ static void on_write(const Call *call, int argument) {
   int64_t length = length_of_write(call);
   // O_SYNC includes the bit of O_DSYNC. The flags of pwritev2 can sync too, or move the write.
   bool is_plain = !(flags & (O_DSYNC | O_DIRECT)) && (number != SYS_pwritev2 || (int)call->data.args[5] == 0);
-  if (!is_plain) mark_sync();
+  if (!is_plain) {
+    delay_sync_if_asked();
+    mark_sync();
+  }
   if (!is_plain || length < 0) keep_during(call, file.key);
   else if (is_changing(file.key) || !record_write(&file, offset, length)) keep(file.key);
 }
@@ -313,6 +323,7 @@ static void on_write(const Call *call, int argument) {
 static void on_sync(const Call *call, int argument) {
   File file;
   if (!find_open_file(call, argument, &file)) return;
+  if (faccessat(logs, file.key, F_OK, 0) == 0) delay_sync_if_asked();
   keep(file.key);
   unlinkat(logs, unsynced_mark(&file), 0);
   if (is_node_data(&file)) mark_sync();
@@ -321,6 +332,7 @@ static void on_sync(const Call *call, int argument) {
 static void on_sync_all(const Call *call, int argument) {
   (void)call;
   (void)argument;
+  delay_sync_if_asked();
   keep_all();
   mark_sync();
 }
@@ -410,6 +422,7 @@ static void for_each_view(const Call *call, int argument, void (*handle)(const c
 static void on_writable_memory(const Call *call, int argument) { for_each_view(call, argument, keep_mapped); }
 
 static void sync_view(const char *key) {
+  delay_sync_if_asked();
   keep(key);
   mark_sync();
 }

@@ -43,8 +43,9 @@ interface UndoRecord {
   readonly position: number;
 }
 
-/** The marks that undo-log.c leaves among the logs. */
+/** The marks of undo-log.c, which lie among the logs. */
 const syncMark = 'synced';
+const delayMark = 'delay';
 const renameMarkEnd = '.renamed';
 const recordBytes = 24;
 const problemBytesMax = 200;
@@ -74,6 +75,16 @@ export function deleteUndoLogs({ logs }: UndoPlace): void {
 /** Resets `syncCount` to zero. */
 export function deleteSyncMark({ logs }: UndoPlace): void {
   rmSync(join(logs, syncMark), { force: true });
+}
+
+/** Makes the next sync wait for a second. Returns false if that fails, which only makes a cut lose less. */
+export function createDelayMark({ logs }: UndoPlace): boolean {
+  try {
+    writeFileSync(join(logs, delayMark), '', { flag: 'wx' });
+    return true;
+  } catch {
+    return false;
+  }
 }
 
 /** Returns why the logs cannot be trusted, or null if they can. */
