@@ -46,8 +46,8 @@ describe.concurrent('with each flaw', () => {
     // Only a correct server must get all the time that it needs.
     const settle = verdict === 'valid' ? '200s' : '6s';
     const line = `--workload ${workload} --set flaw=${flaw} --faults ${order} --settle ${settle}`;
-    // On a busy machine, the two faults before it can take most of the usual time.
-    const time = order?.endsWith('split') ? ' --time 20s' : '';
+    // On a busy machine, the faults before the split can take most of the usual time.
+    const time = order?.startsWith('split') ? '' : ' --time 20s';
     const { lab, result } = await run(`${line}${time}`, context.onTestFinished);
     expect(result.verdict, result.why).toBe(verdict);
     expect(result.evidence.faults.effective.partition).toBeGreaterThan(0);
