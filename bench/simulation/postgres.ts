@@ -6,7 +6,7 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, statSync } from 'node:fs';
 import http from 'node:http';
 import { createRequire } from 'node:module';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { outside } from '../../src/simulation/guest/guest.ts';
 import { type Program, simulate } from '../../src/simulation/programs/simulate.ts';
@@ -26,8 +26,9 @@ async function migrate(url: string): Promise<void> {
   const pool = new Pool({ connectionString: url });
   await pool.query('CREATE TABLE orders (id text PRIMARY KEY)');
   await pool.query('CREATE TABLE stock AS SELECT 100 AS n');
+  const { rows } = await pool.query('SHOW data_directory');
+  serverDirectory = dirname(rows[0].data_directory);
   await pool.end();
-  serverDirectory = process.env.PGHOST ?? '';
 }
 
 const shop: Program = ({ postgresUrl }) => {
@@ -90,6 +91,7 @@ await runProgram({
       { seed: first, seeds, setup, postgres, programs: { shop } },
       client,
     );
+    assert(early.disk > 1, `the files of the server are not in ${serverDirectory}`);
     const runsPerSecond = (1000 * runs) / (performance.now() - startMs);
     const slowdown = reference / runsPerSecond;
     const sizes = ['heap', 'disk'] as const;
