@@ -49,6 +49,17 @@ it('npm and npx use the existing build, unless there is none or the source has c
   expect(await run('npm', 'pack')).toMatchObject({ built: true });
 });
 
+it.each([
+  'bin/frequent.json',
+  'test/mutants/bugs/double-vote.json',
+  'node_modules/yaml/package.json',
+  'node_modules/@oclif/core/package.json',
+])('a change to %s makes the build stale', async (file) => {
+  await run('npm', 'run', 'build');
+  write(file, '{}');
+  expect(await run('npm', 'run', 'build:if-stale')).toMatchObject({ built: true });
+});
+
 it('the package has no script that npm would run, or ask to run, when it is installed', () => {
   const { scripts } = JSON.parse(readFileSync(source, 'utf8'));
   for (const name of ['preinstall', 'install', 'postinstall', 'prepare'])
