@@ -4,11 +4,11 @@
 
 source .ci/install.sh
 
-# `commit` stages run without arguments, and `nightly` ones only by name or with `all`.
+# `commit` stages run without arguments, and `nightly` ones only by name or with `all`. Stages that leave a core
+# idle come before `long`, which does not, so that the simulator can use that core.
 list_stages() {
   cat <<'STAGES'
 tests        commit   npm test: build, types, linter, quick tests; unused code
-long         commit   the long tests, most of them with real processes
 package      commit   the README's first commands, from a clone and a package
 redis        commit   the gateway's Lua, compared with a real Redis
 page         commit   the page in Chromium: failures, replicas, live clusters
@@ -18,6 +18,7 @@ launcher     commit   power cuts and redirection, through real system calls
 seeds        commit   the simulator, with seeds that are new for each commit
 mutants      commit   the simulator or a test finds every mutant
 recipe       commit   one anomaly of a real server, and its control
+long         commit   the long tests, most of them with real processes
 torture      commit   real clusters under load, faults and random commands
 slow         nightly  the slowest of our own tests, and the large benchmarks
 more-seeds   nightly  more new seeds, and known ones that cover every event
