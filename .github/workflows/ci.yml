@@ -53,7 +53,7 @@ jobs:
       # Tests wait until processes are gone, so something must reap those that have lost their parent.
       # The launcher redirects connections with pidfd_getfd, which Docker allows only with SYS_PTRACE.
       options: --init --cap-add SYS_PTRACE
-    timeout-minutes: 45
+    timeout-minutes: 90
     strategy:
       fail-fast: false
       matrix:
