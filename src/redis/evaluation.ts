@@ -25,12 +25,14 @@ interface Source extends Pick<StoreTransaction, 'getAtOnce'> {
   readonly get: (key: string) => Promise<Stored>;
   readonly scan: Store['scan'];
   readonly cache: LogCache;
-  /** Called before reads that may take long. */
+  /** Called before reads that may take long, and after work that took long. */
   readonly onBulk?: () => void;
 }
 
 /** With this many keys or more, reading and committing is expected to take long. */
 export const bulkKeysMin = 256;
+/** Work that takes this long leaves the cluster too little of the usual timeout. */
+const bulkWorkMsMin = 500;
 /**
  * The maximum number of concurrent reads of one transaction. It is far below the limit of the client
  * library, because several transactions run at once.
@@ -52,11 +54,20 @@ export async function evaluate<Outcome, Result>(
   await loadKeys(source, inputs, [...keys]);
   // Read the clock again, because the reads may have waited for an election.
   inputs.now = timeOfDay();
+  let workMs = 0;
+  const countWork = (startedAt: number): void => {
+    workMs += performance.now() - startedAt;
+    if (workMs >= bulkWorkMsMin) source.onBulk?.();
+  };
   for (let run = 0; run < runsMax; run++) {
     const space = new Keyspace(inputs);
+    const startedAt = performance.now();
     try {
       const outcome = work(space);
-      if (space.isComplete) return finish(space, outcome);
+      if (space.isComplete) {
+        countWork(startedAt);
+        return finish(space, outcome);
+      }
     } catch (cause) {
       if (cause instanceof BatchAborted) space.discard();
       // Ignore the error if keys were missed: with their real values, the work may succeed.
@@ -65,6 +76,7 @@ export async function evaluate<Outcome, Result>(
     } finally {
       space.undo();
     }
+    countWork(startedAt);
     for (const [name, range] of space.missedPages)
       inputs.pages.set(name, await readPage(source, range));
     await loadKeys(source, inputs, [...space.missedKeys]);
