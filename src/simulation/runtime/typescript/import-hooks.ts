@@ -1,4 +1,5 @@
-// The hooks that `dsys/register` adds to `import`. Node.js runs them in a thread of their own.
+// The hooks that `dsys/register` adds to `import`. They serve both interfaces of Node.js: `register` runs
+// them in a thread of their own, where `next` returns a promise, and `registerHooks` calls them synchronously.
 
 import type { LoadHook, ResolveHook } from 'node:module';
 import { fileURLToPath, pathToFileURL } from 'node:url';
@@ -9,19 +10,23 @@ import { isTypeScript, locateAlias, locateTyped } from './projects.ts';
 
 export const initialize = shareOutputIn;
 
-export const resolve: ResolveHook = async (name, context, next) => {
+export const resolve: ResolveHook = (name, context, next) => {
   if (nodeModule.isBuiltin(name) || !context.parentURL?.startsWith('file:'))
     return next(name, context);
   const parent = fileURLToPath(context.parentURL);
   const found = (path: string) => ({ url: pathToFileURL(path).href, shortCircuit: true });
   const typed = locateTyped(name, parent);
   if (typed !== undefined) return found(typed);
-  try {
-    return await next(name, context);
-  } catch (error) {
+  const tryAlias = (error: unknown) => {
     const alias = locateAlias(name, parent);
     if (alias === undefined) throw error;
     return found(alias);
+  };
+  try {
+    const result = next(name, context);
+    return result instanceof Promise ? result.catch(tryAlias) : result;
+  } catch (error) {
+    return tryAlias(error);
   }
 };
 

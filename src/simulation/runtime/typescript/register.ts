@@ -10,13 +10,17 @@ import { TemporaryDirectory } from '../../../foundation/temporary-directory.ts';
 import { nodeModule } from '../modules/node-module.ts';
 import { shareOutputIn } from './compiler.ts';
 import { hostModule, toCommonJs } from './host-modules.ts';
+import { load, resolve } from './import-hooks.ts';
 import { locateAlias, locateTyped } from './projects.ts';
 
-const folder = new TemporaryDirectory(join(tmpdir(), 'dsys-register-')).path;
-shareOutputIn(folder);
-
-const hooks = join(packageRoot(), 'dist/src/simulation/runtime/typescript/import-hooks.js');
-nodeModule.register(pathToFileURL(hooks), { data: folder });
+// Node.js 26 deprecates `register`. Some earlier versions have `registerHooks`, but with bugs around CommonJS.
+if (Number.parseInt(process.versions.node, 10) >= 26) nodeModule.registerHooks({ resolve, load });
+else {
+  const folder = new TemporaryDirectory(join(tmpdir(), 'dsys-register-')).path;
+  shareOutputIn(folder);
+  const hooks = join(packageRoot(), 'dist/src/simulation/runtime/typescript/import-hooks.js');
+  nodeModule.register(pathToFileURL(hooks), { data: folder });
+}
 
 for (const extension of ['.ts', '.cts', '.mts', '.tsx'])
   nodeModule._extensions[extension] = (module, path) => {
