@@ -20,7 +20,9 @@ export default ({ settings: { mistake, read } }) => {
   return {
     open: (node) => node,
     isLeader: ({ name }) => name === 'node1',
-    failoverMs: 0,
+    // No other node ever leads, so the first split lasts this much longer. A register shows a lost write only
+    // to a read that follows before the next write, and a busy machine needs time for such a pair.
+    failoverMs: 4000,
     hadNoEffect: ({ message }) =>
       mistake === 'no-effect' || ['no leader', 'out of order'].includes(message),
     workloads: {
