@@ -38,7 +38,7 @@ STAGES
 start_stage() {
   stage=$1 work=$2 root=$PWD
   # Node.js reads these certificates at every start, and only npm needs them.
-  [[ ! $stage =~ ^(page|more-pages|postgres|launcher|mutants|torture)$ ]] || unset NODE_EXTRA_CA_CERTS
+  [[ ! $stage =~ ^(page|more-pages|postgres|launcher|mutants|recipe|torture)$ ]] || unset NODE_EXTRA_CA_CERTS
   "stage_${stage//-/_}"
 }
 

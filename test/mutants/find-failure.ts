@@ -24,12 +24,33 @@ export interface FoundFailure {
   readonly failure: Failure | 'stuck';
 }
 
-/** Returns the first failure, trying `seeds` in order, or null. */
-export async function findFailure(
-  simulator: string,
+/** One build. It reuses its workers, because a new one spends much of its first run warming up. */
+export class Simulator {
+  readonly #path: string;
+  readonly #idle: Worker[] = [];
+
+  constructor(path: string) {
+    this.#path = path;
+  }
+
+  /** Returns the first failure, trying `seeds` in order, or null. */
+  async findFailure(request: SeedsRequest): Promise<FoundFailure | null> {
+    const worker = this.#idle.pop() ?? new Worker(this.#path);
+    const found = await runSeeds(worker, request);
+    if (found === null) this.#idle.push(worker);
+    else await worker.terminate();
+    return found;
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#idle.splice(0).map((worker) => worker.terminate()));
+  }
+}
+
+async function runSeeds(
+  worker: Worker,
   { seeds, options }: SeedsRequest,
 ): Promise<FoundFailure | null> {
-  const worker = new Worker(simulator);
   const watch: { timer?: NodeJS.Timeout } = {};
   try {
     return await new Promise<FoundFailure | null>((resolve, reject) => {
@@ -49,6 +70,6 @@ export async function findFailure(
     });
   } finally {
     clearInterval(watch.timer);
-    await worker.terminate();
+    worker.removeAllListeners('message').removeAllListeners('error');
   }
 }

@@ -15,7 +15,7 @@ import { limitInlining } from '../../src/simulation/search/process-worker.ts';
 import { type Bug, pinSeed, readBugs } from './bug.ts';
 import { type BuildPaths, buildSimulator } from './build.ts';
 import { runCatchingTests } from './catching-tests.ts';
-import { type FoundFailure, findFailure } from './find-failure.ts';
+import { type FoundFailure, Simulator } from './find-failure.ts';
 import { type BugResult, detectionLines, lineOf, problemOf } from './result.ts';
 import type { PlanOptions } from './simulator-worker.ts';
 
@@ -52,10 +52,10 @@ function optionsFor({ consensus, plan }: Bug): PlanOptions {
 
 /** The build without a bug. Each seed runs only once, however many bugs need it. */
 class RunsWithoutBug {
-  readonly #simulator: string;
+  readonly #simulator: Simulator;
   readonly #runs = new Map<string, Promise<FoundFailure | null>>();
 
-  constructor(simulator: string) {
+  constructor(simulator: Simulator) {
     this.#simulator = simulator;
   }
 
@@ -64,18 +64,18 @@ class RunsWithoutBug {
     const name = `${options.consensus} ${options.planFile} ${seed}`;
     const known = this.#runs.get(name);
     if (known !== undefined) return known;
-    const run = findFailure(this.#simulator, { seeds: [seed], options });
+    const run = this.#simulator.findFailure({ seeds: [seed], options });
     this.#runs.set(name, run);
     return run;
   }
 }
 
 /** Returns the first failure that is not only a symptom, or null. */
-async function findBug(simulator: string, bug: Bug): Promise<FoundFailure | null> {
+async function findBug(simulator: Simulator, bug: Bug): Promise<FoundFailure | null> {
   const { symptoms = [], firstSeed = 1 } = bug;
   let left = Array.from({ length: seedCount }, (_, at) => (start ?? firstSeed) + at);
   while (left.length > 0) {
-    const found = await findFailure(simulator, { seeds: left, options: optionsFor(bug) });
+    const found = await simulator.findFailure({ seeds: left, options: optionsFor(bug) });
     if (found === null || found.failure === 'stuck') return found;
     if (!symptoms.includes(found.failure.invariant)) return found;
     left = left.filter((seed) => seed > found.seed);
@@ -89,13 +89,15 @@ async function testBug(
   runsWithoutBug: RunsWithoutBug,
 ): Promise<BugResult> {
   const begun = performance.now();
-  const found = await findBug(await buildSimulator(paths, bug), bug);
+  const simulator = new Simulator(await buildSimulator(paths, bug));
+  const found = await findBug(simulator, bug).finally(() => simulator.close());
   const withoutBug = found && (await runsWithoutBug.run(found.seed, optionsFor(bug)));
   return { bug, found, withoutBug, seconds: (performance.now() - begun) / 1000 };
 }
 
 async function findAll(paths: BuildPaths, bugs: readonly Bug[]): Promise<readonly BugResult[]> {
-  const runsWithoutBug = new RunsWithoutBug(await buildSimulator(paths, null));
+  const original = new Simulator(await buildSimulator(paths, null));
+  const runsWithoutBug = new RunsWithoutBug(original);
   const queue = bugs.filter(({ test }) => test === undefined);
   const results: BugResult[] = [];
   const lane = async () => {
@@ -109,6 +111,7 @@ async function findAll(paths: BuildPaths, bugs: readonly Bug[]): Promise<readonl
     }
   };
   await Promise.all(Array.from({ length: availableParallelism() }, lane));
+  await original.close();
   return results;
 }
 

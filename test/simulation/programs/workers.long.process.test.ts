@@ -130,6 +130,8 @@ test.each([
     test('own', async () => report(await outcome({ workers: 2 }, order(isBroken))), 300000);`;
   const found = await reportOf({ 'a.test.mjs': file }, [vitest, 'run', ...flags], {
     SHOP_MODE: 'old',
+    // Load dsys as an installed package. Vitest would transform a linked one in each process.
+    VITEST_MODULE_DIRECTORIES: 'dist',
   });
   expect(found.cause).toBe('still reserved');
 });
