@@ -1,5 +1,5 @@
 // The hooks that `dsys/register` adds to `import`. They serve both interfaces of Node.js: `register` runs
-// them in a thread of their own, where `next` returns a promise, and `registerHooks` calls them synchronously.
+// them in a thread of their own, where `next` returns a promise, and `registerHooks` is synchronous.
 
 import type { LoadHook, ResolveHook } from 'node:module';
 import { fileURLToPath, pathToFileURL } from 'node:url';

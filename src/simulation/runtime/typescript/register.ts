@@ -13,7 +13,7 @@ import { hostModule, toCommonJs } from './host-modules.ts';
 import { load, resolve } from './import-hooks.ts';
 import { locateAlias, locateTyped } from './projects.ts';
 
-// Node.js 26 deprecates `register`. Some earlier versions have `registerHooks`, but with bugs around CommonJS.
+// Node.js 26 deprecates `register`. Some earlier versions have `registerHooks`, but with CommonJS bugs.
 if (Number.parseInt(process.versions.node, 10) >= 26) nodeModule.registerHooks({ resolve, load });
 else {
   const folder = new TemporaryDirectory(join(tmpdir(), 'dsys-register-')).path;
