@@ -52,8 +52,8 @@ const shared = files.filter((path) => !isolated.includes(path));
 export default defineConfig({
   test: {
     root,
-    // The long tests often wait for their processes, so two of them would not keep two cores busy.
-    maxWorkers: selected === 'long' ? 3 : 2,
+    // Tests often wait, so two workers would not keep two cores busy. The slow tests do keep them busy.
+    maxWorkers: selected === 'quick' || selected === 'long' ? 3 : 2,
     projects: [
       { test: { ...common, name: 'isolated', include: isolated } },
       { test: { ...common, name: 'shared', include: shared, isolate: false } },
