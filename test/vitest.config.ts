@@ -52,7 +52,7 @@ const shared = files.filter((path) => !isolated.includes(path));
 export default defineConfig({
   test: {
     root,
-    // Tests often wait, so two workers would not keep two cores busy. The slow tests do keep them busy.
+    // Quick and long tests often wait, so it takes a third worker to keep two cores busy.
     maxWorkers: selected === 'quick' || selected === 'long' ? 3 : 2,
     projects: [
       { test: { ...common, name: 'isolated', include: isolated } },
