@@ -23,6 +23,18 @@ const files = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8
   .filter((path) => selected === 'all' || selected === durationOf(path))
   .map((path) => `test/${path}`);
 
+const replacesModules = (path: string): boolean =>
+  /\bvi\.(mock|doMock|resetModules)\(/.test(readFileSync(join(root, path), 'utf8'));
+
+/**
+ * Files that import dist/ instead of src/. Node.js loads and runs it faster than the module runner of vitest,
+ * but cannot replace its modules. The code of the page is in dist/ only as a bundle.
+ */
+const built = files.filter(
+  (path) =>
+    durationOf(path) === 'long' && !path.includes('/viewer/page/') && !replacesModules(path),
+);
+
 /**
  * Files that need a process of their own: they replace modules, use the deterministic runtime, which replaces
  * functions of Node, or configure ZeroMQ before its first use. For long tests, sharing would save too little.
@@ -33,7 +45,7 @@ const isolated = files.filter(
     /^test\/(simulation\/(guest|time|runtime|programs|files|network)|database\/transport)\//.test(
       path,
     ) ||
-    /\bvi\.(mock|doMock|resetModules)\(/.test(readFileSync(join(root, path), 'utf8')),
+    replacesModules(path),
 );
 
 /** Ends tests that hang. It is long enough for any machine. */
@@ -55,7 +67,17 @@ export default defineConfig({
     // Quick and long tests often wait, so it takes a third worker to keep two cores busy.
     maxWorkers: selected === 'quick' || selected === 'long' ? 3 : 2,
     projects: [
-      { test: { ...common, name: 'isolated', include: isolated } },
+      {
+        test: {
+          ...common,
+          name: 'built',
+          include: built,
+          globalSetup: 'test/build.ts',
+          alias: [{ find: /^(?:\.\.\/)+(src\/.*)\.ts$/, replacement: join(root, 'dist/$1.js') }],
+          server: { deps: { external: [/\/dist\/src\//] } },
+        },
+      },
+      { test: { ...common, name: 'isolated', include: isolated, exclude: built } },
       { test: { ...common, name: 'shared', include: shared, isolate: false } },
     ],
   },
