@@ -4,12 +4,11 @@
 //   first run:   initdb ─► start ─► setup ─► shut down ─► snapshot
 //   every run:   kill ─► restore the snapshot ─► start ─► backends take turns (backend.ts, lockstep.c)
 
-import { once } from 'node:events';
 import { join } from 'node:path';
-import { DsysError } from '../../foundation/errors.ts';
 import { buildNativeCode, type NativeCode } from '../../foundation/native-code.ts';
 import { clearInterval, setInterval } from '../../foundation/real-time.ts';
 import { Backend, type Turn, type TurnResult } from './backend.ts';
+import { createDataDirectory } from './data-directory.ts';
 import { findInstallation } from './installation.ts';
 import { PrivateDirectory } from './private-directory.ts';
 import { processorSecondsMax, type Refusal } from './refusals.ts';
@@ -146,14 +145,14 @@ export class PostgresServer {
   }
 
   async #prepare(): Promise<Prepared> {
-    const { version, postgres, initdb, psql } = await findInstallation();
+    const installation = await findInstallation();
+    const { version, postgres, psql } = installation;
     const directory = new PrivateDirectory();
     this.#directory = directory;
     const library = join(directory.path, 'lockstep.so');
-    const data = join(directory.path, 'data');
     await buildNativeCode(lockstep, library);
     directory.handOver();
-    await createDataDirectory(directory, initdb, data);
+    const data = await createDataDirectory(directory, installation);
     const all = {
       ...settings,
       ...(this.#logsRows && { wal_level: 'logical', max_replication_slots: 64 }),
@@ -178,39 +177,6 @@ export class PostgresServer {
     await supervisor.stop('shutDown');
     return { supervisor, mainDatabase, socketPath: join(socketDirectory, socketName) };
   }
-}
-
-async function createDataDirectory(
-  directory: PrivateDirectory,
-  initdb: string,
-  data: string,
-): Promise<void> {
-  // A run restores the segment of the log that it has written to, so small segments are faster.
-  const flags = ['--auth=trust', '--no-sync', '--wal-segsize=1', '--encoding=UTF8'];
-  const args = ['-D', data, '-U', account, '--locale=C.UTF-8', ...flags];
-  // initdb makes this the server's default time zone.
-  const child = directory.spawn(initdb, args, { TZ: 'UTC' });
-  let errors = '';
-  child.stdout?.resume();
-  child.stderr?.on('data', (text) => (errors += text));
-  const [code] = await once(child, 'close').catch((error) => {
-    errors = error.message;
-    return [];
-  });
-  if (code === 0) return;
-  throw new DsysError({
-    code: 'start-failed',
-    message: `initdb failed: ${errors.trim().split('\n').slice(0, 3).join('\n  ')}`,
-    hint: initdbHint(errors),
-  });
-}
-
-function initdbHint(errors: string): string {
-  if (errors.includes('effective user ID'))
-    return 'PostgreSQL needs a user with a name; run as one that is in /etc/passwd, or as root';
-  return /EACCES|Permission denied/.test(errors)
-    ? 'as root, dsys runs PostgreSQL as the user nobody; install it where every user can read it'
-    : 'check that TMPDIR has free space';
 }
 
 function refusalOfCrash(reason: string): Refusal {

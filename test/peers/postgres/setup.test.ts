@@ -1,7 +1,15 @@
 // The `setup` of the option `postgres`, and statements that cannot be simulated.
 
 import { execFileSync, spawnSync } from 'node:child_process';
-import { chmodSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join, relative, resolve } from 'node:path';
 import pg from 'pg';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -209,6 +217,32 @@ test.each([
   onTestFinished(() => void vi.unstubAllEnvs());
   vi.stubEnv(name, value);
   expect((await failure({ postgres: true }, nothing)).message).toMatch(message);
+});
+
+/** Runs a search, and returns the id that initdb gave its server. The setup fails if its table exists. */
+async function systemIdentifier(): Promise<string> {
+  let id = '';
+  await once(withSchema(sql), async () => {
+    id = await ask(await connect(), 'SELECT system_identifier FROM pg_control_system()');
+  });
+  expect(id).toMatch(/^\d{19}$/);
+  return id;
+}
+
+test('searches share one initdb, but not their setups', async () => {
+  expect(await systemIdentifier()).toBe(await systemIdentifier());
+});
+
+test('each search runs initdb if tar does not work', async () => {
+  const folder = mkdtempSync('/tmp/dsys-');
+  onTestFinished(() => {
+    vi.unstubAllEnvs();
+    rmSync(folder, { recursive: true });
+  });
+  chmodSync(folder, 0o755);
+  writeFileSync(join(folder, 'tar'), '#!/bin/sh\nexit 1\n', { mode: 0o755 });
+  vi.stubEnv('PATH', `${folder}:${process.env.PATH}`);
+  expect(await systemIdentifier()).not.toBe(await systemIdentifier());
 });
 
 function stubServer(version: string): string {
