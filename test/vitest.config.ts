@@ -7,6 +7,7 @@
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
+import { compiledImports } from './build.ts';
 
 // These tests download nothing, and reading the certificates would delay each of their many processes.
 delete process.env.NODE_EXTRA_CA_CERTS;
@@ -26,10 +27,7 @@ const files = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8
 const replacesModules = (path: string): boolean =>
   /\bvi\.(mock|doMock|resetModules)\(/.test(readFileSync(join(root, path), 'utf8'));
 
-/**
- * Files that import dist/ instead of src/. Node.js loads and runs it faster than the module runner of vitest,
- * but cannot replace its modules. The code of the page is in dist/ only as a bundle.
- */
+/** Files that import dist/. Its modules cannot be replaced, and it has the page only as a bundle. */
 const built = files.filter(
   (path) =>
     durationOf(path) === 'long' && !path.includes('/viewer/page/') && !replacesModules(path),
@@ -67,16 +65,7 @@ export default defineConfig({
     // Quick and long tests often wait, so it takes a third worker to keep two cores busy.
     maxWorkers: selected === 'quick' || selected === 'long' ? 3 : 2,
     projects: [
-      {
-        test: {
-          ...common,
-          name: 'built',
-          include: built,
-          globalSetup: 'test/build.ts',
-          alias: [{ find: /^(?:\.\.\/)+(src\/.*)\.ts$/, replacement: join(root, 'dist/$1.js') }],
-          server: { deps: { external: [/\/dist\/src\//] } },
-        },
-      },
+      { test: { ...common, ...compiledImports, name: 'built', include: built } },
       { test: { ...common, name: 'isolated', include: isolated, exclude: built } },
       { test: { ...common, name: 'shared', include: shared, isolate: false } },
     ],

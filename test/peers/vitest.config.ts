@@ -2,9 +2,11 @@
 // PostgreSQL, MongoDB, NATS, lsof, promtool of Prometheus, and Python, Go, Rust and Java.
 
 import { defineConfig } from 'vitest/config';
+import { compiledImports } from '../build.ts';
 
 export default defineConfig({
   test: {
+    ...compiledImports,
     root: new URL('../..', import.meta.url).pathname,
     include: ['test/peers/**/*.test.ts'],
     maxWorkers: 1,
