@@ -97,12 +97,14 @@ export class AdapterConnection {
     timeoutMs = this.#adapter.timeoutMs,
   ): Promise<Result> {
     const client = this.#client ?? (await this.#open(Math.max(timeoutMs, openMsMin)));
+    if (client !== this.#client)
+      throw new DsysError({ code: 'unavailable', message: 'the connection was closed' });
     const outcome = await this.#adapter.thread.request(
       { kind: 'call', client, name, args },
       timeoutMs,
     );
     if ('value' in outcome) return outcome.value as Result;
-    if (!outcome.error.hadNoEffect) void this.close(false);
+    if (!outcome.error.hadNoEffect) this.#discard(client);
     throw failure(outcome.error, name.endsWith('.read') || outcome.error.isRefused === true);
   }
 
@@ -112,6 +114,11 @@ export class AdapterConnection {
     const { thread, timeoutMs } = this.#adapter;
     this.#client = null;
     if (client !== null) await thread.request({ kind: 'close', client }, timeoutMs, isAwaited);
+  }
+
+  /** Calls can overlap, so another client may already have replaced the one that failed. */
+  #discard(client: number): void {
+    if (client === this.#client) void this.close(false);
   }
 
   async #open(timeoutMs: number): Promise<number> {
@@ -126,7 +133,7 @@ export class AdapterConnection {
       timeoutMs,
     );
     if ('value' in outcome) return client;
-    void this.close(false);
+    this.#discard(client);
     throw failure({ ...outcome.error, message: `cannot connect: ${outcome.error.message}` }, true);
   }
 }
