@@ -10,7 +10,7 @@ import { account } from './variables.ts';
 
 const name = 'data';
 
-/** The result of the last initdb, before any setup. It has about 25 MB. */
+/** The result of the last initdb, before any setup. It has about 30 MB. */
 let template: { readonly origin: string; readonly archive: Buffer } | null = null;
 
 /** Returns the path of the new data directory. */
