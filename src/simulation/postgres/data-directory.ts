@@ -10,7 +10,7 @@ import { account } from './variables.ts';
 
 const name = 'data';
 
-/** The result of the last initdb, before any setup. It has about 30 MB. */
+/** The result of the last initdb, before any setup. Its size is about 30 MB. */
 let template: { readonly origin: string; readonly archive: Buffer } | null = null;
 
 /** Returns the path of the new data directory. */
@@ -18,7 +18,7 @@ export async function createDataDirectory(
   directory: PrivateDirectory,
   { initdb, version }: Installation,
 ): Promise<string> {
-  // With another PATH, tar may be missing.
+  // PATH is part of the key, because it decides whether tar is found to unpack the archive.
   const origin = `${initdb} ${version} ${process.env.PATH}`;
   if (template?.origin === origin) {
     await run(directory, 'tar', ['-xf', '-'], template.archive);
