@@ -1,7 +1,7 @@
 // Client-side transactions with optimistic concurrency control (Kung and Robinson 1981). Reads are
 // remembered with their versions, writes are buffered, and both are sent at the end. The nodes commit if
 // nothing that was read has changed. Otherwise the transaction queues for the contended key, and the
-// callback runs again, with a consistent snapshot of all keys that it read before.
+// callback runs again, with new values of all keys that it read before.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { type GroupId, type LogIndex, logIndex } from '../../../core/model/ids.ts';
@@ -48,6 +48,9 @@ interface Content {
   readonly writes: readonly TransactionWrite[];
 }
 
+/** Values that were read at one moment. */
+type Snapshot = readonly ReadValue[];
+
 type Callback<Result> = (tx: Attempt) => Promise<Result> | Result;
 type Ended<Result> = { readonly value: Result } | { readonly error: unknown };
 
@@ -64,7 +67,7 @@ export class OptimisticTransactions {
   async run<Result>(callback: Callback<Result>, options: TransactionOptions): Promise<Result> {
     this.#assertPossible();
     const retries = new Retries(this.#requests, options);
-    let seen: readonly ReadValue[] = [];
+    let seen: readonly Snapshot[] = [];
     let turn: ReadValue | null = null;
     for (;;) {
       const requests = this.#requests;
@@ -73,13 +76,17 @@ export class OptimisticTransactions {
         .race(running.run(true, () => settle(callback, attempt)))
         .finally(() => attempt.end());
       if (attempt.failure !== null) throw attempt.failure;
-      const why = await this.#commit(attempt, ended, retries);
+      const writes = 'error' in ended ? [] : attempt.writes;
+      const why = await this.#commit(attempt, writes, retries);
       if (why === null) {
         if (turn !== null && attempt.id === null) this.#endTurn(turn, retries);
         return resultOf(ended);
       }
       turn = await retries.next(why, attempt.writes.length > 0);
-      seen = await this.#valuesOf(attempt.keys, turn, retries);
+      // A snapshot of several partitions locks its keys, which aborts their writers. If writers took such
+      // snapshots, each could abort the one before it, forever. A snapshot of one partition locks nothing.
+      const groups = writes.length > 0 ? await this.#byPartition(attempt, retries) : [attempt.keys];
+      seen = await Promise.all(groups.map((keys) => this.#valuesOf(keys, turn, retries)));
     }
   }
 
@@ -117,10 +124,9 @@ export class OptimisticTransactions {
    */
   async #commit(
     attempt: Attempt,
-    ended: Ended<unknown>,
+    writes: readonly TransactionWrite[],
     retries: Retries,
   ): Promise<AbortCause | null> {
-    const writes = 'error' in ended ? [] : attempt.writes;
     if (writes.length === 0 && attempt.hasSeenOneMoment) return null;
     retries.assertTime();
     const { txn, why } = await this.#send({ reads: attempt.reads, writes }, retries);
@@ -137,12 +143,19 @@ export class OptimisticTransactions {
     this.#send({ reads, writes: [] }, retries).catch(() => undefined);
   }
 
+  /** The keys that the attempt has read, grouped by partition. */
+  async #byPartition({ reads }: Attempt, retries: Retries): Promise<readonly string[][]> {
+    const partitions = await this.#requests.partitions(retries.leftMs);
+    const parts = partsOf({ reads, writes: [] }, {}, (key) => groupOfKey(key, partitions));
+    return parts.map(({ part }) => part.reads.map(({ key }) => key));
+  }
+
   /** Reads a consistent snapshot of the keys. Returns an empty list if it cannot get one soon. */
   async #valuesOf(
     keys: readonly string[],
     turn: ReadValue | null,
     retries: Retries,
-  ): Promise<readonly ReadValue[]> {
+  ): Promise<Snapshot> {
     if (turn !== null && keys.every((key) => key === turn.key)) return [turn];
     if (keys.length === 0) return [];
     const reads = keys.map((key) => ({ key, version: null }));
@@ -267,8 +280,8 @@ function conditionFailed({ name }: AbortCause): DsysError {
 
 interface AttemptOptions {
   readonly requests: Requests;
-  /** A consistent snapshot of the keys that a previous attempt has read. */
-  readonly seen: readonly ReadValue[];
+  /** New values of the keys that the previous attempt has read. */
+  readonly seen: readonly Snapshot[];
   readonly options: TransactionOptions;
   readonly leftMs: () => number;
 }
@@ -307,7 +320,7 @@ class Attempt implements Transaction {
 
   constructor(options: AttemptOptions) {
     this.#options = options;
-    this.#seen = new Map(options.seen.map(({ key, ...read }) => [key, read]));
+    this.#seen = new Map(options.seen.flat().map(({ key, ...read }) => [key, read]));
   }
 
   get keys(): readonly string[] {
@@ -324,7 +337,8 @@ class Attempt implements Transaction {
 
   /** True if all values that were read belong to one consistent snapshot. */
   get hasSeenOneMoment(): boolean {
-    return this.#versions.size <= 1 || this.keys.every((key) => this.#seen.has(key));
+    if (this.#versions.size <= 1) return true;
+    return this.#options.seen.length === 1 && this.keys.every((key) => this.#seen.has(key));
   }
 
   async get(key: string): Promise<TransactionValue> {

@@ -1,7 +1,8 @@
-// Many clients change one key with transactions: they take turns.
+// Many clients change the same keys with transactions: they take turns.
 
 import { describe, expect, it } from 'vitest';
 import type { Db } from '../../../../src/database/client/api.ts';
+import { groupOfKey } from '../../../../src/foundation/wire/key-hash.ts';
 import { inCluster } from '../simulated.ts';
 
 const append = (db: Db, key: string) =>
@@ -71,3 +72,21 @@ describe('fifty clients that change one key', () => {
       expect(now() - startedAt).toBeLessThan(1000);
     }));
 });
+
+it('writers of two partitions do not abort each other forever when an attempt outlasts its turn', () =>
+  inCluster(
+    async (db, { open }) => {
+      const [from, to] = ['account:1', 'account:3'] as const;
+      expect(groupOfKey(from, 2)).not.toBe(groupOfKey(to, 2));
+      const transfer = () =>
+        open().transaction((tx) => Promise.all([tx.incr(from, -1), tx.incr(to, 1)]), {
+          timeoutMs: 25_000,
+        });
+      await Promise.all(Array.from({ length: 20 }, transfer));
+      expect([(await db.get(from)).text, (await db.get(to)).text]).toEqual(['-20', '20']);
+    },
+    {
+      network: { delayMin: 2, delayMax: 7, loss: 0, dup: 0, reorder: 0 },
+      disk: { delayMin: 3, delayMax: 7 },
+    },
+  ));

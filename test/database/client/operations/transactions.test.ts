@@ -72,6 +72,33 @@ describe('a transaction', () => {
       expect(seen).toEqual(['2', '2']);
     }));
 
+  it('checks the reads of a retry that writes nothing after all', () =>
+    inCluster(async (db) => {
+      let runs = 0;
+      const seen = await db.transaction(async (tx) => {
+        runs += 1;
+        const texts = [(await tx.get(a)).text, (await tx.get(b)).text];
+        if (runs === 1) tx.put(a, 'x');
+        if (runs <= 2) await db.put(b, String(runs));
+        return texts;
+      });
+      // The second attempt has read each partition at another moment, so its result needs the check.
+      expect(seen).toEqual([null, '2']);
+    }));
+
+  it('that throws after a write gets a snapshot, so that other writers cannot delay its error', () =>
+    inCluster(async (db) => {
+      let runs = 0;
+      const refused = db.transaction(async (tx) => {
+        runs += 1;
+        await Promise.all([tx.incr(a), tx.incr(b)]);
+        await db.put(b, String(runs));
+        throw new RangeError('too much');
+      });
+      await expect(refused).rejects.toThrow('too much');
+      expect(runs).toBe(2);
+    }));
+
   it('counts every concurrent increment, also of one callback', () =>
     inCluster(async (db) => {
       const increment = () =>
