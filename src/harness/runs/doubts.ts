@@ -61,7 +61,7 @@ const reasons: readonly ((run: RunFacts) => Doubt | Promise<Doubt>)[] = [
     'the run ended before its first power cut; use a longer --duration',
   ({ failovers }) =>
     failovers.isMissing &&
-    'no other node became the leader, so no failover was tested; use a longer --duration',
+    "no other node became the leader, so no failover was tested; raise the adapter's failoverMs",
   ({ application }) => application?.tryWithoutServers(),
   ({ application }) =>
     application?.isDisturbed === false &&

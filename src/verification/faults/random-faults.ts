@@ -83,7 +83,12 @@ interface RandomFaultOptions {
   readonly intervalMs?: number | undefined;
   /** Injects only one fault of each kind. */
   readonly isOnce?: boolean;
+  /** True when the time is over, or the run is cut off. */
   readonly isOver: () => boolean;
+  /** True when the run was interrupted or has failed. */
+  readonly isCutOff: () => boolean;
+  /** Called when the faults no longer keep the run from ending. */
+  readonly onFirstRoundOver?: () => void;
 }
 
 /** Resolves when `isOver` is true and the last fault has ended. */
@@ -93,26 +98,8 @@ export async function injectRandomFaults(options: RandomFaultOptions): Promise<F
     intervalMs === undefined
       ? random.between(min, max)
       : random.between(0, Math.ceil(2 * intervalMs));
-  const injected: InjectedEffect[] = [];
-  const tooShort = new Set<InjectedEffect>();
-  for (const kind of system.adapter === undefined && !isOnce ? [] : kinds) {
-    await sleepUntil(system, random.between(...beforeFailoverMs), isOver);
-    const aimed = await resolveLeader(options);
-    if (aimed === null || isOver()) break;
-    if (kind === 'power-cut') {
-      // The first cut hits all targets, because then no replica can bring a lost write back.
-      const { effect, end } = await cutPowerOfServers(aimed, aimed.targets ?? system.nodes);
-      injected.push(effect);
-      await end();
-      continue;
-    }
-    const { effect, lastedMs } = await failLeader(aimed, kind);
-    injected.push(effect);
-    // If the end of the run cut the fault short, do not count it as effective, because the servers may not
-    // have noticed it. A kill or restart always has an effect.
-    if (lastedMs < afterFailoverMs[0] && kind !== 'kill' && kind !== 'restart')
-      tooShort.add(effect);
-  }
+  const injected = system.adapter === undefined && !isOnce ? [] : await injectFirstRound(options);
+  options.onFirstRoundOver?.();
   if (injected.length > 0) await sleepUntil(system, lengthMs(restMs), isOver);
   while (!isOnce && !isOver() && kinds.length > 0) {
     const aimed = await resolveLeader(options);
@@ -130,8 +117,33 @@ export async function injectRandomFaults(options: RandomFaultOptions): Promise<F
     for (const { end } of started) await end();
     await sleepUntil(system, lengthMs(restMs), isOver);
   }
-  const tried = injected.filter((effect) => !tooShort.has(effect));
-  return { ...countFaults(system, injected), effective: countFaults(system, tried).effective };
+  return countFaults(system, injected);
+}
+
+/**
+ * Injects one fault of each kind. Once it has begun, this round goes on even if the time is over. Otherwise
+ * a slow machine or a slow failover would let servers pass without a fault that was requested.
+ */
+async function injectFirstRound(options: RandomFaultOptions): Promise<InjectedEffect[]> {
+  const { system, random, kinds, isOver, isCutOff } = options;
+  const injected: InjectedEffect[] = [];
+  for (const kind of kinds) {
+    const isTooLate = injected.length === 0 ? isOver : isCutOff;
+    await sleepUntil(system, random.between(...beforeFailoverMs), isTooLate);
+    if (isTooLate()) break;
+    // The servers may never elect a leader or recover, so waiting for that needs a limit.
+    const limitMs = system.nowMs() + (system.adapter?.failoverMs ?? 0) + lastsMsMax;
+    const givesUp = () => isCutOff() || (isOver() && system.nowMs() >= limitMs);
+    const aimed = await resolveLeader({ ...options, isOver: givesUp });
+    if (aimed === null) break;
+    if (kind === 'power-cut') {
+      // The first cut hits all targets, because then no replica can bring a lost write back.
+      const { effect, end } = await cutPowerOfServers(aimed, aimed.targets ?? system.nodes);
+      injected.push(effect);
+      await end();
+    } else injected.push(await failLeader(aimed, kind));
+  }
+  return injected;
 }
 
 /** Replaces `leaderTarget` by its node. Returns null if there is no target before the run is over. */
@@ -158,9 +170,9 @@ const pollMs = 100;
  * only random faults might never test a failover.
  */
 async function failLeader(
-  { system, random, targets = system.nodes, isOver }: RandomFaultOptions,
+  { system, random, targets = system.nodes, isCutOff }: RandomFaultOptions,
   kind: RandomFaultKind,
-): Promise<{ readonly effect: InjectedEffect; readonly lastedMs: number }> {
+): Promise<InjectedEffect> {
   const { adapter, nodes } = system;
   const leaders = (await adapter?.leaders()) ?? [];
   const exposed = leaders.filter((node) => targets.includes(node));
@@ -179,12 +191,11 @@ async function failLeader(
   const beganMs = system.nowMs();
   const hasFailedOver = async () =>
     (await adapter?.leaders())?.some((node) => !leaders.includes(node));
-  while (!isOver() && system.nowMs() < beganMs + waitMs && !(await hasFailedOver()))
+  while (!isCutOff() && system.nowMs() < beganMs + waitMs && !(await hasFailedOver()))
     await system.sleep(pollMs);
-  await sleepUntil(system, random.between(...afterFailoverMs), isOver);
-  const lastedMs = system.nowMs() - beganMs;
+  await sleepUntil(system, random.between(...afterFailoverMs), isCutOff);
   await end();
-  return { effect, lastedMs };
+  return effect;
 }
 
 interface StartedFault {

@@ -365,6 +365,8 @@ export interface PlayedWorkload {
   readonly faults: FaultCounts;
   /** How often `step` was called. */
   readonly steps: number;
+  /** The planned time, or that of the first round of faults if it took longer. */
+  readonly timeMs: number;
 }
 
 /** Runs the workload, ending early if `signal` aborts. All faults are healed afterwards. */
@@ -378,9 +380,14 @@ export async function runLoad<Client extends BaseClient>(options: {
   readonly firstStep?: number;
 }): Promise<PlayedWorkload> {
   const { system, workload, clients, plan, signal } = options;
-  const endMs = system.nowMs() + plan.timeMs;
+  const startMs = system.nowMs();
   let hasFailed = false;
-  const isOver = () => hasFailed || signal.aborted || system.nowMs() >= endMs;
+  const isCutOff = () => hasFailed || signal.aborted;
+  const isOver = () => isCutOff() || system.nowMs() >= startMs + plan.timeMs;
+  let timeMs = Number.POSITIVE_INFINITY;
+  const onFirstRoundOver = (): void => {
+    timeMs = Math.max(plan.timeMs, system.nowMs() - startMs);
+  };
   const random = seededRandom(`${plan.seed}/faults`);
   const { watchMs = 100 } = plan;
   const everyMs = (1000 * plan.clients) / plan.rate;
@@ -388,7 +395,7 @@ export async function runLoad<Client extends BaseClient>(options: {
   const serve = async (client: Client): Promise<void> => {
     // The clients start at different times, so that their operations are spread evenly.
     let dueMs = system.nowMs() + (everyMs * client.number) / plan.clients;
-    while (!isOver()) {
+    while (!isCutOff() && system.nowMs() < startMs + timeMs) {
       const waitMs = dueMs - system.nowMs();
       if (waitMs > 0) await system.sleep(Math.min(waitMs, watchMs));
       if (waitMs > watchMs) continue;
@@ -400,12 +407,21 @@ export async function runLoad<Client extends BaseClient>(options: {
   };
   const { faults: kinds, targets, faultIntervalMs: intervalMs } = plan;
   const work = [
-    injectRandomFaults({ system, random, kinds, targets, intervalMs, isOver }),
+    injectRandomFaults({
+      system,
+      random,
+      kinds,
+      targets,
+      intervalMs,
+      isOver,
+      isCutOff,
+      onFirstRoundOver,
+    }),
     ...clients.map(serve),
   ];
   // Wait for all tasks to end before throwing the error of any.
   for (const each of work) each.catch(() => (hasFailed = true));
   await Promise.allSettled(work);
   const [faults] = await Promise.all(work);
-  return { faults: faults as FaultCounts, steps: number };
+  return { faults: faults as FaultCounts, steps: number, timeMs };
 }

@@ -1,36 +1,66 @@
-// Which of the random faults of a workload count as tested, on servers that only keep the time.
+// When and where the random faults of a workload hit, on servers that only keep the time.
 
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
+import { EventLoop } from '../../../src/simulation/cluster/clients/clients.ts';
 import { injectRandomFaults } from '../../../src/verification/faults/random-faults.ts';
 import type { SystemUnderTest } from '../../../src/verification/system-under-test.ts';
+import { type BaseClient, runLoad } from '../../../src/verification/workloads/workloads.ts';
 
-/** The run ends this long after its first fault has begun. */
-function faultsOfRun(kind: 'pause' | 'kill', afterMs: number) {
-  let nowMs = 0;
-  let endMs = Number.POSITIVE_INFINITY;
-  const system = {
-    nodes: ['a', 'b', 'c'],
-    consensus: 'raft',
-    adapter: { leaders: async () => ['a'], failoverMs: 5000 },
-    nowMs: () => nowMs,
-    async sleep(ms: number) {
-      nowMs += ms;
+/** Runs one client beside a kill and a pause. No other node ever leads. */
+async function run({ timeMs = 2000, abortMs = 100_000, losesLeader = false }) {
+  const loop = new EventLoop();
+  const at: Record<string, number> = {};
+  const note = async (event: string) => {
+    at[event] = loop.nowMs;
+  };
+  const abort = new AbortController();
+  loop.startTimer(abortMs, () => abort.abort());
+  const played = runLoad({
+    system: {
+      nodes: ['a', 'b', 'c'],
+      consensus: 'raft',
+      adapter: { leaders: async () => (losesLeader && at.kill ? [] : ['a']), failoverMs: 5000 },
+      nowMs: () => loop.nowMs,
+      sleep: (ms: number) => loop.sleep(ms),
+      act: note,
+    } as unknown as SystemUnderTest,
+    workload: { format: 'events', model: 'set', step: () => note('step') },
+    clients: [{ number: 0, random: seededRandom(1) } as BaseClient],
+    plan: {
+      rate: 10,
+      clients: 1,
+      timeMs,
+      faults: ['kill', 'pause'],
+      targets: ['leader'],
+      seed: '1',
     },
-    async act() {
-      endMs = Math.min(endMs, nowMs + afterMs);
-    },
-  } as unknown as SystemUnderTest;
-  const isOver = () => nowMs >= endMs;
-  return injectRandomFaults({ system, random: seededRandom(1), kinds: [kind], isOver });
+    signal: abort.signal,
+  });
+  while (loop.nowMs < abortMs + 1000) {
+    loop.advanceTo(loop.nowMs + 10);
+    await loop.settle();
+  }
+  return { ...(await played), at };
 }
 
+test('the clients go on after their time until each kind has had a whole fault', async () => {
+  const { faults, timeMs, at } = await run({});
+  const { pause = 0, resume = 0, step = 0 } = at;
+  expect(faults.effective).toEqual({ kill: 1, pause: 1 });
+  expect(resume - pause).toBeGreaterThanOrEqual(6000);
+  expect(Math.abs(resume - step)).toBeLessThanOrEqual(200);
+  expect(timeMs).toBe(resume);
+});
+
 test.each([
-  ['pause', 500, {}],
-  ['pause', 1500, { pause: 1 }],
-  ['kill', 500, { kill: 1 }],
-] as const)('a %s %d ms before the end has the effects %j', async (kind, afterMs, effective) => {
-  expect(await faultsOfRun(kind, afterMs)).toEqual({ injected: { [kind]: 1 }, effective });
+  ['is over before its first fault', { timeMs: 500 }, {}, 600],
+  ['is interrupted', { abortMs: 3000 }, { kill: 1 }, 3200],
+  ['has no leader left to hit', { losesLeader: true }, { kill: 1 }, 25_000],
+])('a run that %s does not wait for the other faults', async (_, options, injected, endMs) => {
+  const { faults, at } = await run(options);
+  expect(faults.injected).toEqual(injected);
+  expect(at.step).toBeLessThan(endMs);
 });
 
 test.each([[['a', 'b']], [['b', 'c']]])(
@@ -54,7 +84,14 @@ test.each([[['a', 'b']], [['b', 'c']]])(
     } as unknown as SystemUnderTest;
     const kinds = ['kill', 'partition', 'slow'] as const;
     const isOver = () => nowMs >= 100_000;
-    await injectRandomFaults({ system, random: seededRandom(1), kinds, targets, isOver });
+    await injectRandomFaults({
+      system,
+      random: seededRandom(1),
+      kinds,
+      targets,
+      isOver,
+      isCutOff: isOver,
+    });
     expect([...hit].sort()).toEqual(targets);
   },
 );

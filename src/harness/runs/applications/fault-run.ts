@@ -230,7 +230,7 @@ class FaultRun {
     const endMs = monotonicMs() + timeMs;
     const system = this.#system;
     const isCutOff = () => signal.aborted || system.failure !== null || isOver();
-    const options = { system, random: this.#random, kinds: this.#plan.faults, targets };
+    const options = { system, random: this.#random, kinds: this.#plan.faults, targets, isCutOff };
     const timed = await injectRandomFaults({
       ...options,
       isOver: () => isCutOff() || monotonicMs() >= endMs,

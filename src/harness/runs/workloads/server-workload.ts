@@ -164,14 +164,15 @@ class ServerWorkload {
       signal: AbortSignal.any([this.#work.signal, this.#system.signal]),
       firstStep: this.#reads.steps,
     }).finally(() => {
-      this.#period = { from, until: Math.min(recorder.now(), from + 1000 * plan.timeMs) };
+      this.#period = { from, until: recorder.now() };
       over.abort();
     });
     const losing = plan.lose === undefined ? 0 : loseResponses(cluster, plan.lose, over.signal);
     const all = [load, losing, this.#reads.repeat(over.signal)] as const;
     // Wait until all three tasks have ended, even if one fails, so that none is running when we throw.
     await Promise.allSettled(all);
-    const [{ faults, steps }, lose] = await Promise.all(all);
+    const [{ faults, steps, timeMs }, lose] = await Promise.all(all);
+    this.#period = { from, until: Math.min(this.#period.until, from + 1000 * Math.round(timeMs)) };
     const lost = lose === 0 ? {} : { lose };
     const { powerCuts } = this.#system;
     const { 'power-cut': _, ...effective } = faults.effective;

@@ -29,6 +29,11 @@ test.each(['none', 'slow', 'caches'])(
   },
 );
 
+test('each kind of fault is injected, even after the time is over', async () => {
+  const { stderr } = await run(`${failover},restart,pause --ready / --time 4s --settle 8s`);
+  expect(stderr).toMatch(/kill db1.*pause db/s);
+});
+
 test('the target leader is the node that leads', async () => {
   const { code, stderr } = await run(`${failover} --ready / --time 8s --target leader`);
   expect(stderr).toMatch(/kill db1.*became the leader/s);

@@ -46,9 +46,7 @@ describe.concurrent('with each flaw', () => {
     // Only a correct server must get all the time that it needs.
     const settle = verdict === 'valid' ? '200s' : '6s';
     const line = `--workload ${workload} --set flaw=${flaw} --faults ${order} --settle ${settle}`;
-    // On a busy machine, the faults before the split can take most of the usual time.
-    const time = order?.startsWith('split') ? '' : ' --time 20s';
-    const { lab, result } = await run(`${line}${time}`, context.onTestFinished);
+    const { lab, result } = await run(line, context.onTestFinished);
     expect(result.verdict, result.why).toBe(verdict);
     expect(result.evidence.faults.effective.partition).toBeGreaterThan(0);
     if (verdict === 'valid') expect(result.evidence.recovery.convergedMs).toBeGreaterThan(0);
@@ -72,10 +70,16 @@ test.each([
   }
 });
 
-test('a fault for which the run was too short is named as not tested', async () => {
-  const { result } = await run('--workload set --faults kill,pause --time 2s');
+test('a run that is too short for its last fault still finds the flaw', async () => {
+  const faults = '--faults clients,clients,split --time 4s --settle 6s';
+  const { result } = await run(`--workload set --set flaw=lost-in-split ${faults}`);
+  expect(result.verdict, result.why).toBe('invalid');
+});
+
+test('a fault that hits nothing is named as not tested', async () => {
+  const { result } = await run('--workload set --set nodes=1 --faults pause,slow --time 4s');
   expect(result.evidence.warnings).toContain(
-    'these faults never took effect, so they were not tested: pause',
+    'these faults never took effect, so they were not tested: slow',
   );
 });
 

@@ -8,7 +8,7 @@ async function post(url, body) {
   return response.json();
 }
 
-export default ({ settings: { bug }, require }) => {
+export default ({ settings: { bug, elections }, require }) => {
   let writes = 0;
   console.log('this must not end up in the JSON');
   if (bug === 'driver') require('no-such-driver');
@@ -33,7 +33,7 @@ export default ({ settings: { bug }, require }) => {
     isLeader: async (url) => (await post(url, {})).leads,
     hadNoEffect: ({ message }) => message === 'not the leader',
     timeoutMs: bug === 'none' ? 20_000 : 1000,
-    failoverMs: 60_000,
+    failoverMs: elections === 'on' ? 60_000 : 2000,
     workloads: {
       register: { read, write },
       set: {
