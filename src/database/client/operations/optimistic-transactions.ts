@@ -75,7 +75,7 @@ export class OptimisticTransactions {
       const ended = await retries
         .race(running.run(true, () => settle(callback, attempt)))
         .finally(() => attempt.end());
-      if (attempt.failure !== null) throw attempt.failure;
+      if (attempt.failure !== null) throw retries.explain(attempt.failure);
       const writes = 'error' in ended ? [] : attempt.writes;
       const why = await this.#commit(attempt, writes, retries);
       if (why === null) {

@@ -19,6 +19,7 @@ export class Retries {
   readonly #timeoutMs: number;
   readonly #deadline: number;
   #attempts = 0;
+  #lastCause: AbortCause | null = null;
 
   constructor(requests: Requests, options: TransactionOptions) {
     this.options = options;
@@ -57,12 +58,27 @@ export class Retries {
     if (why.reason === 'fenced') throw fenced(why);
     if (why.reason === 'too-large') throw tooLarge();
     this.#attempts += 1;
+    this.#lastCause = why;
     const { attempts = Number.POSITIVE_INFINITY } = this.options;
     if (this.#attempts >= attempts) throw tooManyRivals(why);
     const isContended = why.reason === 'changed' || why.reason === 'locked';
-    const turn = isContended && writes && why.name !== '' ? await this.#turnWith(why.name) : null;
-    if (turn === null) await this.#pause(why);
-    return turn;
+    try {
+      const turn = isContended && writes && why.name !== '' ? await this.#turnWith(why.name) : null;
+      if (turn === null) await this.#pause(why);
+      return turn;
+    } catch (error) {
+      throw error instanceof DsysError ? this.explain(error) : error;
+    }
+  }
+
+  /** A read in a later attempt gets only the time that is left, so its own timeout would mislead. */
+  explain(error: DsysError): DsysError {
+    if (error.code !== 'timeout' || this.#lastCause === null) return error;
+    const late = `it did not commit within ${Math.round(this.#timeoutMs)} ms`;
+    return error.with({
+      message: `transaction: ${late}; ${describeCause(this.#lastCause)}`,
+      hint: 'nothing was changed: try again, or allow more time',
+    });
   }
 
   /**
@@ -99,12 +115,16 @@ const causes: Readonly<Record<AbortCause['reason'], string>> = {
   'too-large': 'the values are too large',
 };
 
-function tooManyRivals({ reason, name }: AbortCause): DsysError {
+function describeCause({ reason, name }: AbortCause): string {
+  return name === '' ? causes[reason] : `${name} ${causes[reason]}`;
+}
+
+function tooManyRivals(why: AbortCause): DsysError {
   return new DsysError({
     code: 'transaction-aborted',
-    message: `transaction: ${name === '' ? '' : `${name} `}${causes[reason]}, also at the last attempt`,
+    message: `transaction: ${describeCause(why)}, also at the last attempt`,
     hint: 'nothing was changed: try again, or change fewer keys at once',
-    details: { key: name, reason },
+    details: { key: why.name, reason: why.reason },
   });
 }
 

@@ -90,3 +90,12 @@ it('writers of two partitions do not abort each other forever when an attempt ou
       disk: { delayMin: 3, delayMax: 7 },
     },
   ));
+
+it('a transaction that times out in the queue names its own timeout and the conflict', () =>
+  inCluster(async (db) => {
+    const increment = () => db.transaction((tx) => tx.incr('key'), { timeoutMs: 600 });
+    const results = await Promise.allSettled(Array.from({ length: 100 }, increment));
+    expect(results.map((each) => Object(each).reason?.message)).toContain(
+      'transaction: it did not commit within 600 ms; key was changed by another client',
+    );
+  }));
