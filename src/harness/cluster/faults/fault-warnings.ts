@@ -23,6 +23,7 @@ import {
 import { serviceOf, upstreamOf } from '../services/layout.ts';
 import { hasLeaderAddress } from '../services/leader-address.ts';
 import { faultsIfReadable, lostBy } from './faults.ts';
+import { isProbeConnection } from './probe-connections.ts';
 
 /**
  * Returns warnings about active faults that miss their target. Call this before ending a fault, because most
@@ -153,7 +154,8 @@ function socketWarnings(facts: Facts, earlier?: readonly PortPair[]): readonly F
   const bypasses = bypassesIn(cluster, sockets);
   const ofNodes = bypasses.filter(({ from }) => from !== null);
   const suspected = bypasses.filter(
-    (link) => link.from === null && faultsOn(facts, [link]).length > 0,
+    (link) =>
+      link.from === null && !isProbeConnection(link.ends) && faultsOn(facts, [link]).length > 0,
   );
   // Report a direct client connection only if it appears in two listings. The readiness checks of dsys also
   // connect directly, but only for a moment.

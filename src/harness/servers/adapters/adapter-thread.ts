@@ -7,9 +7,11 @@ import { DsysError } from '../../../foundation/errors.ts';
 import { packageRoot } from '../../../foundation/package.ts';
 import { clearTimeout, setTimeout } from '../../../foundation/real-time.ts';
 import type { ServerFacts } from '../../../foundation/wire/server-facts.ts';
+import { probeConnections } from '../../cluster/faults/probe-connections.ts';
 import type {
   AdapterDescription,
   AdapterError,
+  AdapterMessage,
   AdapterRequest,
   AdapterResponse,
   AdapterSource,
@@ -37,9 +39,15 @@ class AdapterThread {
     this.path = workerData.path;
     this.name = basename(workerData.path);
     this.#worker = new Worker(join(packageRoot(), program), { workerData, execArgv: [] });
-    this.#worker.on('message', (response: AdapterResponse) => this.#onResponse(response));
+    this.#worker.on('message', ({ response, probes }: AdapterMessage) => {
+      probeConnections.set(this, probes);
+      this.#onResponse(response);
+    });
     this.#worker.on('error', ({ message }) => this.#onEnd(message));
-    this.#worker.on('exit', (code) => this.#onEnd(`it ended with exit code ${code}`));
+    this.#worker.on('exit', (code) => {
+      probeConnections.delete(this);
+      this.#onEnd(`it ended with exit code ${code}`);
+    });
     // Do not let an idle thread keep the process alive. While a request is pending, its timer does that.
     this.#worker.unref();
   }

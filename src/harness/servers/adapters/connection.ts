@@ -73,6 +73,7 @@ export class AdapterConnection {
   readonly #adapter: LoadedAdapter;
   readonly #endpoint: AdapterNode;
   readonly #destinations: readonly string[];
+  readonly #isDirect: boolean;
   #client: number | null = null;
 
   /**
@@ -88,6 +89,7 @@ export class AdapterConnection {
     this.#adapter = adapter;
     this.#endpoint = endpoint;
     this.#destinations = destinations;
+    this.#isDirect = isDirect;
   }
 
   /** Calls a function of the adapter. Rejects with a DsysError that carries the outcome. */
@@ -100,7 +102,7 @@ export class AdapterConnection {
     if (client !== this.#client)
       throw new DsysError({ code: 'unavailable', message: 'the connection was closed' });
     const outcome = await this.#adapter.thread.request(
-      { kind: 'call', client, name, args },
+      { kind: 'call', client, name, args, isProbe: this.#isDirect },
       timeoutMs,
     );
     if ('value' in outcome) return outcome.value as Result;
@@ -129,7 +131,7 @@ export class AdapterConnection {
     this.#client = client;
     const destinations = this.#destinations;
     const outcome = await thread.request(
-      { kind: 'open', client, node, nodes, destinations },
+      { kind: 'open', client, node, nodes, destinations, isProbe: this.#isDirect },
       timeoutMs,
     );
     if ('value' in outcome) return client;

@@ -1,6 +1,7 @@
 // Messages between a command and the thread that runs an adapter.
 
 import type { AdapterFile, Texts } from '../../../foundation/wire/server-facts.ts';
+import type { PortPair } from '../../cluster/ports/port-occupant.ts';
 import type { AdapterNode } from './adapter.ts';
 
 /** Given to the thread when it starts. */
@@ -8,7 +9,10 @@ export interface AdapterSource extends AdapterFile {
   readonly settings: Texts;
 }
 
-/** Sent to the thread. `client` is a number that the command has chosen. */
+/**
+ * Sent to the thread. `client` is a number that the command has chosen. `isProbe` marks the requests that
+ * bypass the proxy on purpose.
+ */
 export type AdapterRequest =
   | { readonly kind: 'describe' }
   | {
@@ -18,6 +22,7 @@ export type AdapterRequest =
       readonly nodes: readonly AdapterNode[];
       /** The addresses and URLs to which it may connect. */
       readonly destinations: readonly string[];
+      readonly isProbe?: boolean;
     }
   /** `name`: such as `isLeader` or `set.add`. */
   | {
@@ -25,6 +30,7 @@ export type AdapterRequest =
       readonly client: number;
       readonly name: string;
       readonly args: readonly unknown[];
+      readonly isProbe?: boolean;
     }
   | { readonly kind: 'close'; readonly client: number };
 
@@ -49,7 +55,14 @@ export interface AdapterError {
   readonly hint?: string;
 }
 
-/** Sent by the thread. An error without `id` was not caught by the adapter. */
+/** Sent by the thread. */
+export interface AdapterMessage {
+  readonly response: AdapterResponse;
+  /** See probe-connections.ts. */
+  readonly probes: readonly PortPair[];
+}
+
+/** An error without `id` was not caught by the adapter. */
 export type AdapterResponse =
   | { readonly id: number; readonly value: unknown }
   | { readonly id: number | null; readonly error: AdapterError };

@@ -1,16 +1,32 @@
 // Decides whether an operation that failed with a refused connection has certainly had no effect. The error
 // alone does not show that, because the operation may have sent an earlier request, or its driver may retry.
+// Following the writes also shows which connections belong to the probes of dsys.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import net from 'node:net';
+import type { PortPair } from '../../cluster/ports/port-occupant.ts';
 
 export class Attempt {
   static readonly #current = new AsyncLocalStorage<Attempt>();
   /** For each remote port, the number of the latest write to it. */
   static readonly #latestWrites = new Map<unknown, number>();
+  /** The sockets to which a probe was the last to write. */
+  static readonly #probed = new Set<net.Socket>();
   static #writes = 0;
+  readonly isProbe: boolean;
   readonly #writesBefore = Attempt.#writes;
   #hasSent = false;
+
+  constructor(isProbe = false) {
+    this.isProbe = isProbe;
+  }
+
+  static probeConnections(): readonly PortPair[] {
+    for (const socket of Attempt.#probed) if (socket.destroyed) Attempt.#probed.delete(socket);
+    return [...Attempt.#probed].map(
+      ({ localPort = 0, remotePort = 0 }): PortPair => `${localPort}>${remotePort}`,
+    );
+  }
 
   /** Follows the writes to all sockets of this thread. */
   static followWrites(): void {
@@ -20,6 +36,8 @@ export class Attempt {
         const attempt = Attempt.#current.getStore();
         const note = (): void => {
           if (attempt !== undefined) attempt.#hasSent = true;
+          if (attempt?.isProbe) Attempt.#probed.add(this);
+          else Attempt.#probed.delete(this);
           Attempt.#latestWrites.set(this.remotePort, ++Attempt.#writes);
         };
         if (this.connecting) this.once('connect', note);

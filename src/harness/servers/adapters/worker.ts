@@ -11,7 +11,13 @@ import { shortened } from '../../../timeline/program-events.ts';
 import type { AdapterModule, ClientAdapter } from './adapter.ts';
 import { ContractError, checkedResult, describeAdapter } from './contract.ts';
 import { Destinations } from './destinations.ts';
-import type { AdapterError, AdapterRequest, AdapterResponse, AdapterSource } from './messages.ts';
+import type {
+  AdapterError,
+  AdapterMessage,
+  AdapterRequest,
+  AdapterResponse,
+  AdapterSource,
+} from './messages.ts';
 import { Attempt } from './refusals.ts';
 
 type Functions = Readonly<Record<string, (...args: unknown[]) => unknown>>;
@@ -39,7 +45,7 @@ Attempt.followWrites();
 process.stdout.write = process.stderr.write.bind(process.stderr);
 
 parentPort?.on('message', ({ id, ...request }: AdapterRequest & { readonly id: number }) => {
-  const attempt = new Attempt();
+  const attempt = new Attempt('isProbe' in request && request.isProbe);
   attempt
     .run(() => serve(request))
     .then(
@@ -54,7 +60,10 @@ process.on('uncaughtException', (cause) => {
 });
 
 function respond(response: AdapterResponse): void {
-  parentPort?.postMessage(response);
+  parentPort?.postMessage({
+    response,
+    probes: Attempt.probeConnections(),
+  } satisfies AdapterMessage);
 }
 
 async function serve(request: AdapterRequest): Promise<unknown> {
