@@ -5,29 +5,36 @@ import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
 import { leaderTarget } from '../../verification/faults/random-faults.ts';
 import { expectNode } from '../cluster/faults/target.ts';
 import { nodesByService } from '../cluster/services/layout.ts';
+import { withRoleAdapter } from '../servers/adapters/adapter-thread.ts';
 import { applicationNodes, backendNodes } from '../servers/application.ts';
 
 /**
  * Resolves a list of services, nodes and `leader`, such as `db,cache1`. Without one, the faults spare the
  * application. Returns undefined if they may hit every node.
  */
-export function resolveFaultTargets(
+export async function resolveFaultTargets(
   text: string | undefined,
   {
     nodes,
     servers,
   }: { readonly nodes: readonly string[]; readonly servers?: ServerFacts | undefined },
-): readonly string[] | undefined {
+): Promise<readonly string[] | undefined> {
   if (text === undefined)
     return servers && applicationNodes(servers).length > 0 ? backendNodes(servers) : undefined;
   const services = nodesByService(servers);
   const words = text.split(',').map((word) => word.trim());
-  if (words.includes(leaderTarget) && servers && !servers.adapter)
-    expectCapability('servers', 'roles');
+  if (words.includes(leaderTarget) && servers) {
+    const isUsable = servers.adapter && (words.length > 1 || (await knowsRoles(servers)));
+    if (!isUsable) expectCapability('servers', 'roles');
+  }
   const hint =
     servers && `name a node, or a service: ${servers.services.map(({ name }) => name).join(', ')}`;
   const named = words.flatMap((word) =>
     word === leaderTarget ? word : (services.get(word) ?? expectNode(word, nodes, hint)),
   );
   return [...nodes, leaderTarget].filter((node) => named.includes(node));
+}
+
+function knowsRoles(servers: ServerFacts): Promise<boolean> {
+  return withRoleAdapter(servers, ({ functions }) => functions.includes('isLeader'));
 }

@@ -47,6 +47,14 @@ export function parseFaultKinds(text: string | undefined): readonly RandomFaultK
     const kind = randomFaultKinds.find((each) => each === findKind(word.trim()));
     if (kind !== undefined) return kind;
     const names = randomFaultKinds.map(faultName);
+    if (word.trim() === 'all') {
+      const message = 'all cannot be combined with other faults here';
+      throw new DsysError({
+        code: 'usage',
+        message,
+        hint: 'name each fault, such as kill,power-cut',
+      });
+    }
     const similar = didYouMean(word, names);
     throw new DsysError({
       code: 'usage',

@@ -103,7 +103,9 @@ test.each([
 
 test('the hint for a recipe as a target lists the services', async () => {
   const servers = await read('[postgres, redis]');
-  expect(() => resolveFaultTargets('postgres', { nodes: serverNodes(servers), servers })).toThrow(
+  await expect(
+    resolveFaultTargets('postgres', { nodes: serverNodes(servers), servers }),
+  ).rejects.toThrow(
     expect.objectContaining({ hint: expect.stringContaining('primary, replica, redis') }),
   );
 });

@@ -111,7 +111,7 @@ export async function fitted(
   cluster: { readonly nodes: readonly string[]; readonly servers?: ServerFacts | undefined },
   flags: WorkloadFlags,
 ): Promise<NamedPlan> {
-  const targets = resolveFaultTargets(flags.target, cluster);
+  const targets = await resolveFaultTargets(flags.target, cluster);
   if (cluster.servers === undefined) return { ...plan, targets };
   const { possibleFaults } = await import('../../../harness/runs/workloads/workload.ts');
   return {

@@ -126,6 +126,8 @@ describe('dsys run --workload', () => {
     ['--set bug=driver', 'config-invalid', 'install it: npm install no-such-driver'],
     ['--workload append', 'unsupported', 'use register, set'],
     ['--workload set --faults skew', 'unsupported', 'use only these'],
+    ['--workload set --faults all,power-cut', 'usage', 'name each fault'],
+    ['--set bug=no-roles --workload set --faults kill --target leader', 'unsupported', 'isLeader'],
     ['--set election=on', 'usage', 'did you mean elections?'],
     ['--rate 5', 'usage', 'for example'],
     ['--workload set --lose=', 'usage', 'for example'],

@@ -30,7 +30,7 @@ export default ({ settings: { bug, elections }, require }) => {
   return {
     services: ['db'],
     open: ({ url }) => url,
-    isLeader: async (url) => (await post(url, {})).leads,
+    isLeader: bug === 'no-roles' ? undefined : async (url) => (await post(url, {})).leads,
     hadNoEffect: ({ message }) => message === 'not the leader',
     timeoutMs: bug === 'none' ? 20_000 : 1000,
     failoverMs: elections === 'on' ? 60_000 : 2000,
