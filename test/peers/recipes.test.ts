@@ -220,6 +220,13 @@ async function copy(recipe: string, parent: string): Promise<string> {
   expect(await dsys({ cwd: directory }, 'init', '--recipe', recipe)).toMatchObject({
     exitCode: 0,
   });
+  // On a busy machine, a healthy server can take longer than the recipe's timeout.
+  renameSync(join(directory, 'adapter.mjs'), join(directory, 'original.mjs'));
+  writeFileSync(
+    join(directory, 'adapter.mjs'),
+    `import original from './original.mjs';
+     export default (context) => ({ ...original(context), timeoutMs: 200_000 });`,
+  );
   return directory;
 }
 
@@ -249,13 +256,6 @@ describe.each(['nats', 'rabbitmq'])('%s', (recipe) => {
 
   test('is valid without faults', async () => {
     const cwd = await copy(recipe, project);
-    // On a busy machine, a healthy server can take longer than the recipe's timeout.
-    renameSync(join(cwd, 'adapter.mjs'), join(cwd, 'original.mjs'));
-    writeFileSync(
-      join(cwd, 'adapter.mjs'),
-      `import original from './original.mjs';
-       export default (context) => ({ ...original(context), timeoutMs: 200_000 });`,
-    );
     expect(await run(cwd, '--duration 2s')).toMatchObject({ verdict: 'valid', errors: [] });
   });
 
