@@ -52,14 +52,14 @@ export class Lab {
   }
 
   /** Runs `dsys …` and waits for its end. */
-  async run(args: readonly string[], input = ''): Promise<Ran> {
+  async run(args: readonly string[], input = '', timeout = hangsMs): Promise<Ran> {
     const startedAt = performance.now();
     const run = await execa(process.execPath, [this.#entry, ...args], {
       reject: false,
       input,
       stripFinalNewline: false,
       env: this.#env(),
-      timeout: hangsMs,
+      timeout,
     });
     const ms = performance.now() - startedAt;
     return { code: run.exitCode ?? -1, stdout: run.stdout, stderr: run.stderr, ms };

@@ -2,7 +2,7 @@
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, expect, test } from 'vitest';
+import { afterAll, expect, test, vi } from 'vitest';
 import { Lab } from './lab.ts';
 
 const lab = await Lab.open();
@@ -11,8 +11,12 @@ afterAll(() => lab.close());
 const bin = new URL('maelstrom-node.cjs', import.meta.url).pathname;
 const raft = new URL('../../templates/samples/raft.mjs', import.meta.url).pathname;
 
+/** The largest lines need over a minute of processor time, and many times as long on a busy machine. */
+const hangsMs = 1_200_000;
+vi.setConfig({ testTimeout: hangsMs });
+
 async function dsys(line: string) {
-  const { code, stdout } = await lab.run(['test', '--json', ...line.split(' ')]);
+  const { code, stdout } = await lab.run(['test', '--json', ...line.split(' ')], '', hangsMs);
   return { code, ...JSON.parse(stdout) };
 }
 
