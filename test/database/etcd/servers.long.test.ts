@@ -11,12 +11,31 @@ afterEach(endAll);
 
 const patient = { timeoutMs: 30_000 };
 
+/**
+ * Lets a call time out after its `request` has reached the first server. A busy machine can use up the time
+ * before that, so the call is then made on new servers, with more time.
+ */
+async function timeOutAfter(
+  request: 'txn' | 'ttl',
+  count: number,
+  call: (fakes: Awaited<ReturnType<typeof startFakes>>, timeoutMs: number) => Promise<unknown>,
+) {
+  for (let timeoutMs = 300; ; timeoutMs *= 2) {
+    const fakes = await startFakes(count);
+    fakes.first.on(request, null);
+    const result = call(fakes, timeoutMs);
+    await Promise.allSettled([result]);
+    if (fakes.first.received.includes(request)) return { ...fakes, result };
+    expect(timeoutMs, `${request} never arrived`).toBeLessThan(patient.timeoutMs);
+  }
+}
+
 describe('a write', () => {
   test('without a response has an unknown outcome, is sent once, and the next one goes elsewhere', async () => {
-    const { db, first, second } = await startFakes(2);
-    first.on('txn', null);
-    const put = db.put('a', 'x', { timeoutMs: 300 });
-    await expect(put).rejects.toMatchObject({ code: 'outcome-unknown', outcome: 'unknown' });
+    const { db, first, second, result } = await timeOutAfter('txn', 2, (fakes, timeoutMs) =>
+      fakes.db.put('a', 'x', { timeoutMs }),
+    );
+    await expect(result).rejects.toMatchObject({ code: 'outcome-unknown', outcome: 'unknown' });
     expect([first.received, second.received]).toEqual([['status', 'txn'], []]);
     expect((await db.put('a', 'x', patient)).via).toBe('node2');
   });
@@ -69,15 +88,15 @@ describe('a write', () => {
   });
 
   test('that was committed does not fail because of what comes after it', async () => {
-    const { db, first } = await startFakes(1);
     const kv = { key: Buffer.from('a'), value: Buffer.from('x'), lease: 5n };
-    first.txn = TxnResponse.fromPartial({
-      succeeded: true,
-      responses: [{ response: { $case: 'responseRange', value: { kvs: [kv] } } }],
+    const { result } = await timeOutAfter('ttl', 1, ({ db, first }, timeoutMs) => {
+      first.txn = TxnResponse.fromPartial({
+        succeeded: true,
+        responses: [{ response: { $case: 'responseRange', value: { kvs: [kv] } } }],
+      });
+      return db.batch([{ get: 'a' }, { put: 'b', value: 'y' }], { timeoutMs });
     });
-    first.on('ttl', null);
-    const batch = db.batch([{ get: 'a' }, { put: 'b', value: 'y' }], { timeoutMs: 300 });
-    await expect(batch).rejects.toMatchObject({ outcome: 'unknown' });
+    await expect(result).rejects.toMatchObject({ outcome: 'unknown' });
   });
 });
 
