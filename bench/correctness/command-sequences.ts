@@ -9,7 +9,7 @@ import { mkdtemp, realpath } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { reapOnExit } from '../../src/harness/cluster/lifecycle/temporary-cluster.ts';
-import { type PortBlock, randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
+import { randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
 import { dsysProgram } from '../lib/processes.ts';
 import { type Cleanup, type Outcome, runProgram } from '../lib/runner.ts';
 import { changesMembers } from './sequences/rescue-model.ts';
@@ -29,9 +29,6 @@ interface Round {
   readonly violation: string | null;
 }
 
-/** The ports of a stopped cluster look free, so the running rounds must not choose them. */
-const usedBlocks = new Set<PortBlock>();
-
 /** The first round has the given seed, so that `--seed SEED --rounds 1` repeats any round. */
 function seedOfRound(seed: string, round: number): string {
   if (round === 0) return seed;
@@ -46,17 +43,14 @@ async function runRound(
   const home = await realpath(await mkdtemp(join(tmpdir(), 'dsys-sequence-')));
   const reaper = reapOnExit({ root: home });
   cleanup(() => reaper.end());
-  const block = { basePort: await randomBlock(undefined, [...usedBlocks]), nodes: 1 };
-  usedBlocks.add(block);
   const terminal = new Terminal(program, home);
-  const sequence = new Sequence(terminal, block.basePort);
+  const sequence = new Sequence(terminal, await randomBlock(undefined, { owner: home }));
   const startedAt = performance.now();
   const violation = await sequence.run(seed).then(
     () => null,
     (cause: Error) => (cause instanceof Violation ? cause.message : (cause.stack ?? `${cause}`)),
   );
   await reaper.end();
-  usedBlocks.delete(block);
   const seconds = Math.round((performance.now() - startedAt) / 1000);
   const commands = terminal.history.length;
   const { hintsFollowed: hints, model, rescue, destroyed } = sequence;

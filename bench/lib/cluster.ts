@@ -10,6 +10,7 @@ import { join } from 'node:path';
 import type { Db } from '../../src/database/client/api.ts';
 import { connect } from '../../src/database/client/connect.ts';
 import { blockSize, randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
+import { releasePorts } from '../../src/harness/cluster/ports/reservations.ts';
 import { dsysProgram } from './processes.ts';
 
 const name = 'lab';
@@ -51,7 +52,8 @@ export class BenchCluster {
   /** Reserves a directory and ports. Does not start any process. */
   static async prepare(nodes = 3, parent = tmpdir()): Promise<BenchCluster> {
     const home = await mkdtemp(join(parent, 'dsys-bench-'));
-    return new BenchCluster({ home, basePort: await randomBlock(blockSize(nodes)), nodes });
+    const basePort = await randomBlock(blockSize(nodes), { owner: home });
+    return new BenchCluster({ home, basePort, nodes });
   }
 
   /** Creates or resumes the cluster and waits until it is ready. */
@@ -105,6 +107,7 @@ export class BenchCluster {
     if (!existsSync(this.home)) return;
     await this.dsys('down');
     await rm(this.home, { recursive: true, force: true });
+    releasePorts(this.home);
   }
 }
 

@@ -6,6 +6,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
+import { releasePorts } from '../../src/harness/cluster/ports/reservations.ts';
 import { waitUntil } from '../../src/harness/cluster/wait-until.ts';
 
 /** Ends a command that hangs. On a busy machine commands can take minutes. */
@@ -39,7 +40,7 @@ export class Lab {
 
   static async open(): Promise<Lab> {
     const home = mkdtempSync(join(tmpdir(), 'dsys-lab-'));
-    return new Lab({ home, basePort: await randomBlock(), entry });
+    return new Lab({ home, basePort: await randomBlock(undefined, { owner: home }), entry });
   }
 
   /** The same environment with the command line of another build. */
@@ -133,6 +134,7 @@ export class Lab {
   async close(): Promise<void> {
     for (const pid of this.pids()) process.kill(pid, 'SIGKILL');
     rmSync(this.home, { recursive: true, force: true, maxRetries: 5, retryDelay: 50 });
+    releasePorts(this.home);
   }
 
   #env(): Record<string, string> {

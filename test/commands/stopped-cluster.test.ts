@@ -12,6 +12,7 @@ import { withoutMember } from '../../src/foundation/wire/cluster-file.ts';
 import { changeCluster, readCluster } from '../../src/harness/cluster/cluster.ts';
 import { createCluster } from '../../src/harness/cluster/lifecycle/create.ts';
 import { randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
+import { releasePorts } from '../../src/harness/cluster/ports/reservations.ts';
 import { runCommand } from './run-command.ts';
 
 let home: string;
@@ -25,7 +26,7 @@ beforeEach(async () => {
   await createCluster({
     paths,
     nodes: 5,
-    basePort: await randomBlock(),
+    basePort: await randomBlock(undefined, { owner: home }),
     replication: 3,
     partitions: 4,
     deadNodeTimeoutMs: 600_000,
@@ -35,7 +36,10 @@ beforeEach(async () => {
   });
 });
 
-afterEach(() => rmSync(home, { recursive: true, force: true }));
+afterEach(() => {
+  rmSync(home, { recursive: true, force: true });
+  releasePorts(home);
+});
 
 async function run(line: string) {
   const [command = '', ...rest] = line.split(' ');

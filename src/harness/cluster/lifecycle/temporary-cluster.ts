@@ -10,6 +10,7 @@ import type { ClusterConfig } from '../../../foundation/home/settings.ts';
 import { packageRoot } from '../../../foundation/package.ts';
 import { type Cluster, readCluster } from '../cluster.ts';
 import { blockSize, randomBlock } from '../ports/port-blocks.ts';
+import { releasePorts } from '../ports/reservations.ts';
 import { type Reaper, spawnReaper } from '../processes/child-process.ts';
 import { assertNodeVersion } from '../processes/node-process.ts';
 import { serverNodes } from '../services/layout.ts';
@@ -61,9 +62,10 @@ export async function startTemporaryCluster(
   assertNodeVersion();
   const wanted = given.servers ? { ...config, nodes: serverNodes(given.servers).length } : config;
   const options = { ...given, wait: 'ready' } as const;
+  const owner = clusterPaths(name, given.home).root;
   const plan = async (tries = 1): Promise<UpPlan> => {
     const size = blockSize(nodesOf(wanted));
-    const basePort = given.basePort ?? (await randomBlock(size + 1));
+    const basePort = given.basePort ?? (await randomBlock(size + 1, { owner }));
     const port = servesRedis ? { redis: basePort + size } : {};
     try {
       return await planCreate(name, { ...wanted, basePort, ...port }, options);
@@ -85,7 +87,7 @@ export async function startTemporaryCluster(
 export function reapOnExit({ root }: Pick<ClusterPaths, 'root'>): Reaper {
   const reaper = newReaper();
   reaper.watchDirectory(root);
-  return reaper;
+  return { ...reaper, end: () => reaper.end().finally(() => releasePorts(root)) };
 }
 
 export function newReaper(): Reaper {

@@ -10,6 +10,7 @@ import { homeDirectory } from '../../../foundation/home/home.ts';
 import { portsPerNode } from '../../../foundation/wire/cluster-file.ts';
 import { nodeOfCommand } from '../processes/processes.ts';
 import { type Occupant, occupantText, portOccupant } from './port-occupant.ts';
+import { highestPort, lowestPort, reserveRandomPorts } from './reservations.ts';
 
 export const defaultBasePort = 7400;
 const nodesPerBlock = 10;
@@ -136,29 +137,32 @@ export async function chooseBlock(
   });
 }
 
-const lowest = 20_000;
-const highest = 30_000;
 const triesMax = 50;
 
 /**
  * The first port of a random free block, below the range that the system uses for outgoing
- * connections. Temporary clusters that start at the same time rarely choose the same one.
+ * connections. The block is reserved until this process ends, or `releasePorts` is called for the
+ * directory `owner`.
  */
 export async function randomBlock(
   size = blockPortsMin,
-  taken: readonly PortBlock[] = [],
+  { owner = '', taken = [] }: { owner?: string; taken?: readonly PortBlock[] } = {},
 ): Promise<number> {
   for (let tries = 0; tries < triesMax; tries++) {
-    const first = lowest + Math.floor(Math.random() * (highest - lowest - size));
+    // Reserve first, because the check binds each port for a moment, which could make another node fail.
+    const reservation = await reserveRandomPorts(size, owner);
+    if (reservation === null) continue;
+    const { first } = reservation;
     // Also avoid the port right after a block, which may belong to a Redis gateway.
     const overlaps = ({ basePort, nodes }: PortBlock): boolean =>
       first <= basePort + blockSize(nodes) && basePort < first + size;
-    if (taken.some(overlaps)) continue;
-    if ((await busyPorts(portsFrom(first, size))).length === 0) return first;
+    if (!taken.some(overlaps) && (await busyPorts(portsFrom(first, size))).length === 0)
+      return first;
+    reservation.release();
   }
   throw new DsysError({
     code: 'port-busy',
-    message: `no block of ${size} free ports between ${lowest} and ${highest}`,
+    message: `no block of ${size} free ports between ${lowestPort} and ${highestPort}`,
     hint: 'end other clusters, then try again',
   });
 }

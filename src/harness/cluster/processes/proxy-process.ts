@@ -320,7 +320,7 @@ async function choosePorts(cluster: Cluster): Promise<void> {
   const former = firstPort(paths);
   if (former !== null && (await busyPorts(portsFrom(former, size))).length === 0) return;
   const own = { basePort: file.basePort, nodes: nodes.length };
-  const first = await randomBlock(size, [own, ...knownBlocks()]);
+  const first = await randomBlock(size, { owner: paths.root, taken: [own, ...knownBlocks()] });
   mkdirSync(nodePaths(paths, proxyName).root, { recursive: true, mode: 0o700 });
   writeFileWhole(portFile(paths), `${first}\n`);
 }
