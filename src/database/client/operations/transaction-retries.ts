@@ -60,7 +60,7 @@ export class Retries {
     this.#attempts += 1;
     this.#lastCause = why;
     const { attempts = Number.POSITIVE_INFINITY } = this.options;
-    if (this.#attempts >= attempts) throw tooManyRivals(why);
+    if (this.#attempts >= attempts) throw gaveUp(why, this.#attempts);
     const isContended = why.reason === 'changed' || why.reason === 'locked';
     try {
       const turn = isContended && writes && why.name !== '' ? await this.#turnWith(why.name) : null;
@@ -100,7 +100,7 @@ export class Retries {
     const { platform } = this.#requests;
     const fullMs = Math.min(backoffMsMax, backoffMsMin * 2 ** (this.#attempts - 1));
     const delayMs = fullMs * (0.5 + platform.random() / 2);
-    if (delayMs >= this.leftMs) throw tooManyRivals(why);
+    if (delayMs >= this.leftMs) throw gaveUp(why, this.#attempts);
     await this.race(this.#requests.sleep(delayMs));
   }
 }
@@ -119,10 +119,11 @@ function describeCause({ reason, name }: AbortCause): string {
   return name === '' ? causes[reason] : `${name} ${causes[reason]}`;
 }
 
-function tooManyRivals(why: AbortCause): DsysError {
+function gaveUp(why: AbortCause, attempts: number): DsysError {
+  const when = attempts === 1 ? 'one attempt, in which' : `${attempts} attempts; in the last one,`;
   return new DsysError({
     code: 'transaction-aborted',
-    message: `transaction: ${describeCause(why)}, also at the last attempt`,
+    message: `transaction: gave up after ${when} ${describeCause(why)}`,
     hint: 'nothing was changed: try again, or change fewer keys at once',
     details: { key: why.name, reason: why.reason },
   });

@@ -194,7 +194,7 @@ describe('a transaction', () => {
         code: 'transaction-aborted',
         outcome: 'failed',
         retryable: true,
-        message: expect.stringContaining(a),
+        message: `transaction: gave up after 3 attempts; in the last one, ${a} was changed by another client`,
       });
       expect(await textOf(db, a)).toBe('3');
     }));
