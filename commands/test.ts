@@ -101,7 +101,7 @@ export default class Test extends DsysCommand<typeof Test> {
     faults: Flags.string({
       description:
         `random faults: all, none, or some of ${possible.map(faultName).join(', ')}; ` +
-        `with --simulate, and only by name, also ${diskFaultKinds.join(', ')}`,
+        `with --simulate, you can also name ${diskFaultKinds.join(', ')}`,
       helpValue: 'KINDS',
     }),
     availability: Flags.custom<number>({

@@ -62,7 +62,7 @@ export interface Storage {
   recover(): Promise<Recovered>;
   /**
    * Resolves when this batch and all earlier ones are durable. Batches come in the order of their
-   * `number`, also while earlier ones are still being written; they may then share a sync. If the
+   * `number`, even while earlier ones are still being written; they may then share a sync. If the
    * promise rejects, the node must stop.
    */
   persist(batch: PersistBatch): Promise<void>;

@@ -293,7 +293,7 @@ export interface GroupChanges {
 export class RowTable<Row extends StateRow & RemovedRow> {
   readonly #nameOf: (row: Row) => string;
   readonly #rows = new Map<string, Row>();
-  /** The last value of each changed row, also when it was removed. */
+  /** The last value of each changed row, even if it was removed. */
   readonly #changed = new Map<string, Row>();
 
   constructor(nameOf: (row: Row) => string) {

@@ -76,7 +76,7 @@ export class Durability {
     this.#waiting.rafts.push({ replica, number: persist.number });
   }
 
-  /** Removes all data of the group, also from this batch. `then` runs when that is durable. */
+  /** Removes all data of the group, including that in this batch. `then` runs when that is durable. */
   addDrop(drop: GroupDrop, then: () => void): void {
     const { group } = drop;
     this.#open.snapshots = this.#open.snapshots.filter((one) => one.group !== group);

@@ -62,7 +62,7 @@ export interface EtcdCall extends Call {
 interface SendOptions {
   /** An attempt without a response may have changed something. */
   readonly isWrite?: boolean;
-  /** The server answers from its own state, also without a leader. */
+  /** The server answers from its own state, even without a leader. */
   readonly isLocal?: boolean;
   /** The method is a stream, of which only the first response matters. */
   readonly isStream?: boolean;
@@ -151,7 +151,7 @@ export class Servers {
     for (const { connection } of this.#servers) connection.close();
   }
 
-  /** Repeats the work, also with other servers, as long as that is safe and may help. */
+  /** Repeats the work, with this or other servers, as long as that is safe and may help. */
   async #anywhere<Result>(
     call: EtcdCall,
     how: SendOptions,

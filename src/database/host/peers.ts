@@ -25,7 +25,7 @@ interface Peer {
   connected: boolean;
   /** The incarnation that was reported as up, or null while the peer is down. */
   upAs: Incarnation | null;
-  /** The highest incarnation so far, also from earlier connections. */
+  /** The highest incarnation so far, including those of earlier connections. */
   latest: Incarnation | null;
 }
 

@@ -13,7 +13,7 @@ export class MalformedFault extends Error {
   }
 }
 
-/** Throws MalformedFault, also for unknown fields, so that misspelled names are not ignored. */
+/** Throws MalformedFault, even for unknown fields, so that misspelled names are not ignored. */
 export function readFault(value: unknown, place: FieldContext): Fault {
   return readWith(value, place, ({ fields }) => fields) as unknown as Fault;
 }

@@ -155,7 +155,7 @@ function suggestRecipes(images: readonly string[]): readonly string[] {
   ];
 }
 
-/** Returns a port as `[[HOST:]PUBLISHED:]TARGET[/PROTOCOL]`, also if it is in Compose's long syntax. */
+/** Returns a port as `[[HOST:]PUBLISHED:]TARGET[/PROTOCOL]`, even if it is in Compose's long syntax. */
 function shortSyntaxOf(port: unknown): string {
   if (typeof port !== 'object') return String(port);
   const { host_ip: host, published, target, protocol = 'tcp' } = Object(port);

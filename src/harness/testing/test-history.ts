@@ -1,5 +1,5 @@
 // What the clients of a test's cluster have done since its start or its last reset, and the verdict on it.
-// The cluster records all its clients, also other processes, so a value that none of them wrote is a
+// The cluster records all its clients, even in other processes, so a value that none of them wrote is a
 // violation.
 
 import { nowMicros, type RecordedCall } from '../../database/client/recording-client.ts';

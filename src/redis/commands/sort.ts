@@ -1,4 +1,4 @@
-// SORT, which orders a list, a set or a sorted set, also by the values of other keys.
+// SORT, which orders a list, a set or a sorted set, optionally by the values of other keys.
 
 import { compare } from '../collections/collection.ts';
 import { List } from '../collections/list.ts';

@@ -1,4 +1,4 @@
-// Finds the line of the user's code that has caused what a package does, also across callbacks and promises.
+// Finds the line of the user's code that has caused what a package does, even across callbacks and promises.
 // That takes a stack trace for each of them, so it is done only for the one run that is shown to the user.
 
 import { createHook, executionAsyncResource } from 'node:async_hooks';

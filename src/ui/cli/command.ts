@@ -18,7 +18,7 @@ export const importConfig = () => import('@oclif/core/config');
 
 const globalFlags = {
   json: Flags.boolean({
-    description: 'print one JSON value, also for errors',
+    description: 'print one JSON value, even for errors',
     helpGroup: 'GLOBAL',
   }),
   quiet: Flags.boolean({ char: 'q', description: 'print names only', helpGroup: 'GLOBAL' }),

@@ -233,7 +233,7 @@ function page(sections: readonly string[]): string {
 
 type Json = Readonly<Record<string, unknown>>;
 
-/** Output of `--help --json`. It has all commands, also without `--all`, because scripts read it. */
+/** Output of `--help --json`. It has all commands, even without `--all`, because scripts read it. */
 export function rootHelpJson({ version, commands }: Manifest): Json {
   const verbs = commands
     .filter(({ hidden }) => !hidden)

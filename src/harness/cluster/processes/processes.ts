@@ -438,7 +438,7 @@ export const launcherName = 'dsys.launcher';
 
 export class ProcessTree {
   readonly #record: PidRecord | null;
-  /** The start times of the members by pid, also of those that have ended or lost their parent since. */
+  /** The start times of the members by pid, including those that have ended or lost their parent since. */
   readonly #known = new Map<number, string | null>();
 
   /**

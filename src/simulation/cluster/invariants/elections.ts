@@ -47,7 +47,7 @@ export class ElectionSafety implements Invariant {
 }
 
 /**
- * A node votes for at most one candidate in a term (Raft paper, section 5.2), also across restarts.
+ * A node votes for at most one candidate in a term (Raft paper, section 5.2), even across restarts.
  * This is checked for the votes that it sends, for the vote that it finds on its disk, and for the
  * vote that it holds while it runs. A candidate votes for itself.
  */

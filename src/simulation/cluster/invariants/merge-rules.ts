@@ -42,7 +42,7 @@ interface Merge {
 /**
  * A write at `one` is identified by its dot, and each dot is merged once (Bayou, Terry et al. 1995, section
  * 4; dotted version vectors, Preguiça et al. 2012). A dot always identifies the same write, and merging it
- * again changes nothing. So a replica that has applied a merge must remember its dot, also after a restart
+ * again changes nothing. So a replica that has applied a merge must remember its dot, even after a restart
  * or a snapshot.
  */
 export class MergedOnce implements Invariant {

@@ -1,4 +1,4 @@
-// Invariants of the nodes of a PBFT cluster: each keeps its promises, also across restarts. They are checked
+// Invariants of the nodes of a PBFT cluster: each keeps its promises, even across restarts. They are checked
 // before a corrupt node changes its messages (database/faults/byzantine.ts), so they hold for all nodes.
 
 import type { Input, Ready } from '../../../core/contract.ts';

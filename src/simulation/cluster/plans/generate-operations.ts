@@ -225,7 +225,7 @@ function generateWeighted<Name extends string>(
 //   list      l1 …  appends (read, then a conditional write), reads  linearizable register
 //   counter   c1 …  increments and reads                             linearizable counter, exact sum
 //   mixed     m1 …  like a register, also written at `one`           register; `one` acts later or never
-//   tally     t1 …  increments, also at `one`; policy `counter`   exact sum at the end
+//   tally     t1 …  increments, some at `one`; policy `counter`   exact sum at the end
 //   shared    s1 …  writes, mostly at `one`; policy `siblings`    no concurrent value is lost (isCart)
 //   guarded   g1 …  counted by the holders of a lock                 like a counter
 //   append    a1 …  only transactions, as are the next three         see operation-run.ts

@@ -1,4 +1,4 @@
-// `fs.watch` and `fs.promises.watch` are Node's own code, also for recursive watching. Only the native
+// `fs.watch` and `fs.promises.watch` are Node's own code, even for recursive watching. Only the native
 // handle on which they are built is redirected to the simulated disk.
 
 import { AsyncResource } from 'node:async_hooks';

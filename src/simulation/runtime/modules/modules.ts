@@ -1,5 +1,5 @@
 // The modules of one simulated process. Node.js evaluates a module only once, but every program and every
-// start needs its own state, also in packages.
+// start needs its own state, including that of packages.
 
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';

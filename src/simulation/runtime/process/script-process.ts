@@ -149,7 +149,7 @@ export class ScriptProcess {
     return Object.assign(new Writable({ decodeStrings: false, write }), { fd });
   }
 
-  /** A listener of `beforeExit` can start more work, also from a promise. */
+  /** A listener of `beforeExit` can start more work, even from a promise. */
   #onIdle(): void {
     this.#process.emit('beforeExit', Number(this.#process.exitCode ?? 0));
     this.guest.after(0, () => {

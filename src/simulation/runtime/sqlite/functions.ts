@@ -1,5 +1,5 @@
 // Replaces SQLite's functions for time and randomness with ones that use the guest's clock and random
-// numbers. SQLite prefers the functions of a connection to its own, also in column defaults and triggers.
+// numbers. SQLite prefers the functions of a connection to its own, even in column defaults and triggers.
 
 import crypto from 'node:crypto';
 import { outside } from '../../guest/guest.ts';

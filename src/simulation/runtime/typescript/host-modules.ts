@@ -49,7 +49,7 @@ const exportPattern =
   /(?:\bexports\s*\.\s*|defineProperty\(\s*exports,\s*['"]|ExportFrom\(\w+, ')([\p{L}$_][\p{L}\d$_]*)/gu;
 const starPattern = /(?:__exportStar\(\s*|var (\w+) = )require\(\s*['"]([^'"]+)['"]\s*\)/g;
 
-/** Finds the exports in the output of TypeScript or sucrase, also those of `export *`. */
+/** Finds the exports in the output of TypeScript or sucrase, including those of `export *`. */
 function exportedNames(path: string, seen: Set<string>): readonly string[] {
   if (seen.has(path) || nodeModule.isBuiltin(path)) return [];
   seen.add(path);

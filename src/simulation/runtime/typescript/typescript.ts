@@ -37,7 +37,7 @@ function prefersCompiler(text: string, path: string): boolean {
   );
 }
 
-/** Returns JavaScript that matches the stack traces of a file, also if a test runner has loaded it. */
+/** Returns JavaScript that matches the stack traces of a file, even if a test runner has loaded it. */
 export function tracedJavaScript(text: string, path: string): string {
   const layout =
     loadedLayouts.get(path) ?? (decoratorLine(text, path) ? compile(text, path) : null);
