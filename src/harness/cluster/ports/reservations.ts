@@ -47,7 +47,7 @@ export function releasePorts(directory: string): void {
     if (`${owner}${sep}`.startsWith(`${directory}${sep}`)) reservation.release();
 }
 
-/** Tries to bind the port. Ignores other errors, so that clusters also start in a sandbox that forbids UDP. */
+/** Binds the port. Other errors are ignored, so that clusters can start in a sandbox that forbids UDP. */
 function isInUse(socket: Socket, port: number): Promise<boolean> {
   return new Promise((resolve) => {
     socket.on('error', (cause) => resolve(hasCode(cause, 'EADDRINUSE')));
