@@ -64,7 +64,7 @@ it.each(studentBugs.filter((bug) => !isRare(bug)))('stage $stage finds: $name', 
   for (let runs = 1; runs < runsMax && result.verdict === 'valid'; runs++)
     result = await course.testStage(stage, program);
   // A patch that only crashes the program would prove nothing.
-  expect(result.why).not.toContain('has ended');
+  expect(result.why).not.toContain('ended (');
   expect(result.verdict).not.toBe('valid');
 });
 

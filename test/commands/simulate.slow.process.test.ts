@@ -275,9 +275,7 @@ test('a failure of simulate is repeated in its test, also for a debugger', async
     verdict: 'fails-as-before',
     traceHash,
   });
-  expect((await dsys('replay', file, '--', 'true')).error.message).toMatch(
-    /has not come to its call 2/,
-  );
+  expect((await dsys('replay', file, '--', 'true')).error.message).toMatch(/did not reach call 2/);
 
   const debugged = lab.start(['replay', file, '--inspect', '--inspect-port', '0', '--json']);
   let said = '';

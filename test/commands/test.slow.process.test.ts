@@ -88,7 +88,7 @@ it.each([
 
 it.each([
   [`console.log('hello'), {}`, /^n\d printed a line that is not a message.*\n {2}hello/],
-  [`console.error('boom'), process.exit(3)`, /^n\d has ended \(exit code 3\)\n.*log:\n {2}boom/],
+  [`console.error('boom'), process.exit(3)`, /^n\d ended \(exit code 3\)\n.*log:\n {2}boom/],
   ['{ in_reply_to: 1 }', /answered a request that c\d never sent\n.*"in_reply_to":1/],
   ['{ in_reply_to: undefined }', /answered a request that c\d never sent/],
   [`{ type: 'read_ok' }`, /answered echo with "read_ok"/],
@@ -103,7 +103,7 @@ it.each([
 it('a program that is missing, silent or endless is told so', async () => {
   expect((await test('echo', ['no-such-program'])).error.hint).toContain('begins with ./');
   const silent = await test('echo --start-timeout 100ms', ['tail', '-f', '/dev/null']);
-  expect(silent.error.message).toBe('n1 has not answered init within 0.1 s');
+  expect(silent.error.message).toBe('n1 did not respond to init within 0.1 s');
   expect((await test('echo', ['cat', '/dev/zero'])).error.message).toContain('128 MiB');
 });
 

@@ -325,7 +325,7 @@ function ended(node: string, how: string, nodes: readonly string[]): ProtocolVio
   // program has no entry for n3.
   const mayExpectN0 = !(how in hints) && nodes[0] !== 'n0' && node === nodes.at(-1);
   const hint = hints[how] ?? 'its log should say why';
-  return { node, what: `has ended (${how})`, hint, ...(mayExpectN0 && { guess: namesHint }) };
+  return { node, what: `ended (${how})`, hint, ...(mayExpectN0 && { guess: namesHint }) };
 }
 
 function silent(
@@ -334,13 +334,13 @@ function silent(
   ms: number,
   { stdoutLines: { unfinished } }: NodeProcess,
 ): ProtocolViolation {
-  const what = `has not answered ${type} within ${ms / 1000} s`;
+  const what = `did not respond to ${type} within ${ms / 1000} s`;
   if (unfinished !== '')
     return { node, what, line: unfinished, hint: 'end each message with a newline' };
   return {
     node,
     what,
-    hint: `answer with ${type}_ok, and flush stdout after each line; --start-timeout waits longer`,
+    hint: `respond with ${type}_ok, and flush stdout after each line; --start-timeout waits longer`,
   };
 }
 
@@ -367,7 +367,7 @@ function wrongRequest({ from: node, message: { dest, line } }: Envelope): Protoc
 
 export function wrongType({ from: node, message }: Envelope, { type }: JsonMap): ProtocolViolation {
   const what = `answered ${type} with ${show(message.body.type ?? null)}`;
-  return { node, what, line: message.line, hint: `answer with the type ${type}_ok` };
+  return { node, what, line: message.line, hint: `respond with the type ${type}_ok` };
 }
 
 function flooded(node: string): ProtocolViolation {

@@ -187,7 +187,7 @@ function notReached(
   const who = test === '' ? 'the test' : `the test ${JSON.stringify(test)}`;
   return {
     code: 'program-failed',
-    message: [`${who} has not come to its call ${call} of simulate`, ...lines].join('\n  '),
+    message: [`${who} did not reach call ${call} of simulate`, ...lines].join('\n  '),
     hint: 'add -- and the command that runs this test',
   };
 }

@@ -435,7 +435,7 @@ describe('after the faults', () => {
       return { seeds: 20, faults: ['refuse'], programs: { web, api: { file } } } as const;
     };
     const { message } = await failure(options('gives-up.cjs', 'console.error'), tolerant);
-    expect(message).toMatch(/^seed \d+: api has exited with code 0 after a failure/);
+    expect(message).toMatch(/^seed \d+: api exited with code 0 after a failure/);
     const restarted = await simulate(options('restarts.cjs', '() => process.exit(1)'), tolerant);
     expect(restarted.excusedCrashes).toBeGreaterThan(0);
   });

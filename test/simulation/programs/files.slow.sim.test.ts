@@ -167,7 +167,7 @@ describe('a program that is a file', () => {
     await simulate(programOf('recovers.cjs', ''));
     const check = `if (fs.existsSync(path)) JSON.parse(fs.readFileSync(path));`;
     const { message } = await failure(programOf('stuck.cjs', check));
-    expect(message).toMatch(/app has exited with code 1.*runs out of space/s);
+    expect(message).toMatch(/app exited with code 1.*runs out of space/s);
   });
 
   test.each([

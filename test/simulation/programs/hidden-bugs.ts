@@ -145,7 +145,7 @@ export function testHiddenBugs({ every, seeds }: { every: number; seeds: number 
     const [options, run] = simulation(bug, place, false);
     const { details, message } = await failure({ ...options, seeds: 500 }, run);
     expect(details.verdict, message).toBe('invalid');
-    expect(message).toMatch(/the bug|reading 'bug'|app has exited with code 1/);
+    expect(message).toMatch(/the bug|reading 'bug'|app exited with code 1/);
     expect(message).toMatch(/ s ! /);
   });
 

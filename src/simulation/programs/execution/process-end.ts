@@ -26,7 +26,7 @@ export function describeEnd(who: string, end: ProcessEnd): Description {
     hasCause: end.cause !== null,
     isCheckAfterFault,
   } as const;
-  const exit = exitCode === null ? null : `${who} has exited with code ${exitCode}`;
+  const exit = exitCode === null ? null : `${who} exited with code ${exitCode}`;
   if (exit !== null && error === undefined)
     return {
       ending: {

@@ -218,7 +218,7 @@ export class Recovery {
     if (server.owesStart) return 'does not start after the faults';
     const standbys = [...this.#servers.values()].filter((other) => !this.#isPermanent(other));
     return hasGivenUp && !standbys.some(({ takenOver }) => takenOver.size > 0)
-      ? 'has exited with code 0 after a failure, and has never listened'
+      ? 'exited with code 0 after a failure, and never listened'
       : null;
   }
 
