@@ -69,25 +69,32 @@ export class OptimisticTransactions {
     const retries = new Retries(this.#requests, options);
     let seen: readonly Snapshot[] = [];
     let turn: ReadValue | null = null;
-    for (;;) {
-      const requests = this.#requests;
-      const attempt = new Attempt({ requests, seen, options, leftMs: () => retries.leftMs });
-      const ended = await retries
-        .race(running.run(true, () => settle(callback, attempt)))
-        .finally(() => attempt.end());
-      if (attempt.failure !== null) throw retries.explain(attempt.failure);
-      const writes = 'error' in ended ? [] : attempt.writes;
-      const why = await this.#commit(attempt, writes, retries);
-      if (why === null) {
-        if (turn !== null && attempt.id === null) this.#endTurn(turn, retries);
-        return resultOf(ended);
+    let ended: Ended<Result>;
+    try {
+      for (;;) {
+        const requests = this.#requests;
+        const attempt = new Attempt({ requests, seen, options, leftMs: () => retries.leftMs });
+        ended = await retries
+          .race(running.run(true, () => settle(callback, attempt)))
+          .finally(() => attempt.end());
+        if (attempt.failure !== null) throw attempt.failure;
+        const writes = 'error' in ended ? [] : attempt.writes;
+        const why = await this.#commit(attempt, writes, retries);
+        if (why === null) {
+          if (turn !== null && attempt.id === null) this.#endTurn(turn, retries);
+          break;
+        }
+        turn = await retries.next(why, attempt.writes.length > 0);
+        // A snapshot of several partitions locks its keys, which aborts their writers. If writers took such
+        // snapshots, each could abort the one before it, forever. A snapshot of one partition locks nothing.
+        const groups =
+          writes.length > 0 ? await this.#byPartition(attempt, retries) : [attempt.keys];
+        seen = await Promise.all(groups.map((keys) => this.#valuesOf(keys, turn, retries)));
       }
-      turn = await retries.next(why, attempt.writes.length > 0);
-      // A snapshot of several partitions locks its keys, which aborts their writers. If writers took such
-      // snapshots, each could abort the one before it, forever. A snapshot of one partition locks nothing.
-      const groups = writes.length > 0 ? await this.#byPartition(attempt, retries) : [attempt.keys];
-      seen = await Promise.all(groups.map((keys) => this.#valuesOf(keys, turn, retries)));
+    } catch (error) {
+      throw retries.explain(error);
     }
+    return resultOf(ended);
   }
 
   async batch(
@@ -97,15 +104,19 @@ export class OptimisticTransactions {
     this.#assertPossible();
     const content = contentOf(operations);
     const retries = new Retries(this.#requests, options);
-    for (;;) {
-      const { txn, why, values } = await this.#send(content, retries);
-      if (why?.reason === 'changed') throw conditionFailed(why);
-      const isComplete = values.length === content.reads.filter(isOpenRead).length;
-      if (why === null && isComplete) return { id: txn, values: valuesOf(operations, values) };
-      // The batch committed but its values are missing: a node that gets a request again remembers only the
-      // outcome. A batch with writes must not run twice, so it fails; one that only reads is retried.
-      if (why === null && content.writes.length > 0) throw valuesLost(txn);
-      await retries.next(why ?? repeated, content.writes.length > 0);
+    try {
+      for (;;) {
+        const { txn, why, values } = await this.#send(content, retries);
+        if (why?.reason === 'changed') throw conditionFailed(why);
+        const isComplete = values.length === content.reads.filter(isOpenRead).length;
+        if (why === null && isComplete) return { id: txn, values: valuesOf(operations, values) };
+        // The batch committed but its values are missing: a node that gets a request again remembers only the
+        // outcome. A batch with writes must not run twice, so it fails; one that only reads is retried.
+        if (why === null && content.writes.length > 0) throw valuesLost(txn);
+        await retries.next(why ?? repeated, content.writes.length > 0);
+      }
+    } catch (error) {
+      throw retries.explain(error);
     }
   }
 
@@ -182,7 +193,9 @@ async function settle<Result>(
   attempt: Attempt,
 ): Promise<Ended<Result>> {
   try {
-    return { value: await callback(attempt) };
+    const value = await callback(attempt);
+    if (attempt.isReading) await attempt.awaitReads();
+    return { value };
   } catch (error) {
     return { error };
   }
@@ -306,7 +319,7 @@ function versionOf({ value, version }: Read): LogIndex {
  */
 class Attempt implements Transaction {
   id: string | null = null;
-  /** The error of the first failed read. It ends the transaction even if the callback catches it. */
+  /** The first failed read or late write. It ends the transaction even if the callback catches it. */
   failure: DsysError | null = null;
   readonly #options: AttemptOptions;
   readonly #seen: ReadonlyMap<string, Read>;
@@ -316,6 +329,8 @@ class Attempt implements Transaction {
   readonly #writes = new Map<string, TransactionWrite>();
   readonly #usedKeys = new Set<string>();
   #writtenBytes = 0;
+  #openReads = 0;
+  #hasReturned = false;
   #hasEnded = false;
 
   constructor(options: AttemptOptions) {
@@ -382,6 +397,23 @@ class Attempt implements Transaction {
     return sum;
   }
 
+  get isReading(): boolean {
+    return this.#openReads > 0;
+  }
+
+  /**
+   * Waits for the reads that the callback has not awaited. One of them may lead to a write, as that of `incr`
+   * does, and the transaction must not commit without it.
+   */
+  async awaitReads(): Promise<void> {
+    this.#hasReturned = true;
+    while (this.isReading) {
+      await Promise.allSettled(this.#reads.values());
+      // A timer fires only after all promise callbacks that follow from these reads.
+      await this.#options.requests.sleep(0);
+    }
+  }
+
   /** Called when the callback has returned or timed out. */
   end(): void {
     this.#hasEnded = true;
@@ -408,6 +440,10 @@ class Attempt implements Transaction {
   #write(write: TransactionWrite): void {
     this.#assertOpen();
     checkKey(write.key);
+    if (this.#hasReturned) {
+      this.failure ??= notAwaited(write.key);
+      return;
+    }
     this.#writtenBytes += bytesOf(write) - bytesOf(this.#writes.get(write.key));
     this.#writes.set(write.key, write);
     this.#count(write.key);
@@ -439,11 +475,14 @@ class Attempt implements Transaction {
     const { fence, signal } = options;
     const timeoutMs = leftMs();
     const request = { timeoutMs, ...(fence && { fence }), ...(signal && { signal }) };
+    this.#openReads += 1;
     try {
       return expectKind(await requests.run({ kind: 'get', key }, request, timeoutMs), 'read');
     } catch (error) {
       if (error instanceof DsysError) this.failure ??= error;
       throw error;
+    } finally {
+      this.#openReads -= 1;
     }
   }
 
@@ -451,6 +490,15 @@ class Attempt implements Transaction {
     if (this.#hasEnded)
       throw invalid('the transaction has ended; await everything in its callback');
   }
+}
+
+function notAwaited(key: string): DsysError {
+  return new DsysError({
+    code: 'invalid-argument',
+    message: `transaction: ${key} was written after the callback had returned`,
+    hint: 'nothing was changed: await every tx.get and tx.incr in the callback',
+    details: { key },
+  });
 }
 
 function notANumber(key: string): DsysError {

@@ -62,18 +62,15 @@ export class Retries {
     const { attempts = Number.POSITIVE_INFINITY } = this.options;
     if (this.#attempts >= attempts) throw gaveUp(why, this.#attempts);
     const isContended = why.reason === 'changed' || why.reason === 'locked';
-    try {
-      const turn = isContended && writes && why.name !== '' ? await this.#turnWith(why.name) : null;
-      if (turn === null) await this.#pause(why);
-      return turn;
-    } catch (error) {
-      throw error instanceof DsysError ? this.explain(error) : error;
-    }
+    const turn = isContended && writes && why.name !== '' ? await this.#turnWith(why.name) : null;
+    if (turn === null) await this.#pause(why);
+    return turn;
   }
 
-  /** A read in a later attempt gets only the time that is left, so its own timeout would mislead. */
-  explain(error: DsysError): DsysError {
-    if (error.code !== 'timeout' || this.#lastCause === null) return error;
+  /** Each step of a later attempt gets only the time that is left, so its own timeout would mislead. */
+  explain(error: unknown): unknown {
+    const isTimeout = error instanceof DsysError && error.code === 'timeout';
+    if (!isTimeout || this.#lastCause === null) return error;
     const late = `it did not commit within ${Math.round(this.#timeoutMs)} ms`;
     return error.with({
       message: `transaction: ${late}; ${describeCause(this.#lastCause)}`,
