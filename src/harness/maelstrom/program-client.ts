@@ -85,7 +85,10 @@ export class ProgramClient extends BaseClient {
     this.counts.successes += 1;
     this.hasRead ||= isRead(body);
     if (type === 'error' && body.type === 'read') return null;
-    if (type === 'error') throw new DsysError({ code: 'condition-failed', message: String(text) });
+    if (type === 'error') {
+      const details = { isMissing: code === errors.missingKey };
+      throw new DsysError({ code: 'condition-failed', message: String(text), details });
+    }
     if (!isRead(body)) this.lastWriteMs = beganMs;
     const extra = Object.keys(answer).filter(
       (name) => !envelope.includes(name) && name !== field?.name,

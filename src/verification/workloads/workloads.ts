@@ -71,15 +71,22 @@ export class BaseClient {
     }
   }
 
-  /** Records a failure, and returns the operation as recorded. A cas may be recorded as a write instead. */
+  /** Records a failure, and returns the operation as recorded. A cas may become a read or a write. */
   #recordFailure(asked: Recorded, { code, outcome, message, details }: DsysError): Recorded {
     const { recorder, clients, keepsErrors } = this.#options;
+    const { client, key, input, call } = asked;
     let recorded = asked;
+    // A cas that found no key has seen the exact value, which only a read can express.
+    if (details.isMissing === true) {
+      recorder.forget(asked);
+      recorded = recorder.begin({ client, f: 'read', key, input: null }, call);
+      recorder.succeed(recorded, null);
+      return recorded;
+    }
     // In a history, a failed cas tells the checker that the key had another value. So a cas that failed for
     // any other reason must not be recorded as one. It is left out or, with `keepsErrors`, recorded as a
     // failed write.
     if (asked.f === 'cas' && outcome === 'failed' && code !== 'condition-failed') {
-      const { client, key, input, call } = asked;
       recorder.forget(asked);
       if (!keepsErrors) return asked;
       const value = isList(input) ? (input[1] ?? null) : null;

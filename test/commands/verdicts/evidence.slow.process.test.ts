@@ -38,6 +38,13 @@ describe('dsys test', () => {
     },
   );
 
+  test('a cas that denies an existing key is a violation', async () => {
+    const flags = '--simulate --seeds 3 --time 3s --faults none';
+    expect(await tested(flags)).toMatchObject({ verdict: 'valid' });
+    const result = await tested(flags, 'denies-key');
+    expect(result).toMatchObject({ verdict: 'invalid', why: expect.stringContaining('null') });
+  });
+
   test('a split that meets no message says so, also later in check', async () => {
     const result = await tested('--time 2s --faults split --timeout 60s --settle 60s');
     const evidence = {
@@ -50,14 +57,15 @@ describe('dsys test', () => {
     expect((await dsys('check')).evidence).toEqual(result.evidence);
   });
 
-  test('each kind of fault counts when it changes a message', async () => {
-    const raft = new URL('../../../templates/samples/raft.mjs', import.meta.url).pathname;
-    for (const kind of ['partition', 'slow', 'flaky', 'dup', 'reorder', 'clients']) {
+  test.each(['partition', 'slow', 'flaky', 'dup', 'reorder', 'clients'])(
+    'the fault %s counts when it changes a message',
+    async (kind) => {
+      const raft = new URL('../../../templates/samples/raft.mjs', import.meta.url).pathname;
       const flags = `--simulate --seed 1 --seeds 2 --nodes 3 --time 3s --faults ${kind}`;
       const { evidence } = await dsys(`test lin-kv ${flags}`, '--', 'node', raft);
       expect(Object.keys(evidence.faults.effective)).toEqual([kind]);
-    }
-  });
+    },
+  );
 });
 
 test('check takes a test of a program only if it is newer than the cluster, and none is named', async () => {

@@ -16,5 +16,6 @@ require('node:readline')
       return send('lin-kv', { ...body, msg_id: asked.push([src, body.msg_id]) });
     const [client, id] = asked[body.in_reply_to - 1];
     const lie = bug === 'invents' && body.type === 'read_ok' ? { value: -1 } : {};
+    if (bug === 'denies-key' && body.code === 22) body.code = 20;
     send(client, { ...body, ...lie, in_reply_to: id });
   });
