@@ -17,6 +17,7 @@ import {
   type RecordedResult,
   saveReplay,
 } from '../../../simulation/search/replay-file.ts';
+import { baselineSeed } from '../../../simulation/search/target.ts';
 import type { FailureReport } from '../../../verification/artifacts/artifacts.ts';
 import { type Detail, evidenceLines } from '../../../verification/checkers/evidence.ts';
 import { terminalWidth, wrapWords } from '../../terminal/columns.ts';
@@ -44,8 +45,13 @@ export async function presentSearch(
         if (verdict === 'invalid') phases.begin('a run failed; looking for a simpler one');
         else progress.advance(null);
       },
-      onSlowRun: (seed, messages) =>
-        progress.remark(`seed ${seed} is still running, with ${messages} messages so far`),
+      onSlowRun(seed, messages) {
+        const run =
+          seed === baselineSeed && !seeds.includes(seed)
+            ? 'the baseline without faults'
+            : `seed ${seed}`;
+        progress.remark(`${run} is still running, with ${messages} messages so far`);
+      },
     });
     return { found, ...(await recordPlan(found.plan, signal, null)) };
   }).finally(() => progress.end());
