@@ -76,9 +76,10 @@ export class ClusterEvents {
     const command = commands[kind];
     if (command === undefined) return reported(event, t, node);
     // An event is recorded when its command has finished. For a user's servers, use the time at which the
-    // command began instead, because the server is unavailable from then on.
+    // command began instead, because the server is unavailable from then on. The same holds for any kill,
+    // to which the other nodes react before the command has finished.
     const began = typeof detail.since === 'number' ? Math.min(t, detail.since - this.epochMs) : t;
-    const from = this.#hasServers && kind !== 'resume' ? began : t;
+    const from = kind === 'kill' || (this.#hasServers && kind !== 'resume') ? began : t;
     const note = { t: from, kind: 'note', node: null, text: `dsys ${command} ${node}` } as const;
     if (!isNode(node)) return [note];
     const condition = this.#hasServers && kind === 'restart' ? 'stopped' : conditions[kind];

@@ -20,6 +20,11 @@ describe('events of a cluster in its timeline', () => {
     ]);
   });
 
+  it('date a kill from the start of its command, before the election that it causes', () => {
+    const kill = { at: at(15), kind: 'kill', node: 'node1', detail: { since: 1_000_010 } };
+    expect(newEvents().translate(kill)).toMatchObject([{ t: 10 }, { t: 10, condition: 'killed' }]);
+  });
+
   it('tell when servers are down, although they report nothing themselves', () => {
     const events = new ClusterEvents({ epochMs: 1_000_000, nodes, hasServers: true });
     const why = 'exit code 1: Error: boom';
