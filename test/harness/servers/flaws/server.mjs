@@ -77,7 +77,19 @@ async function follow(request) {
   if (isCut) throw new Error('no leader');
   const result = await ask(request, 400);
   if (isWrite(request)) forwarded = [...forwarded.slice(-20), request];
+  // Otherwise the copy could lack what this read returns, and an element that vanishes is another flaw.
+  else if (flaw === 'stale') copy(log.length, await ask(['log', log.length], 400));
   return result;
+}
+
+/** Executes the leader's entries that begin at this index, except those that have arrived meanwhile. */
+function copy(first, entries) {
+  for (const entry of entries.slice(log.length - first)) {
+    log.push(entry);
+    // The accounts of a bank arrive, so that a follower does not fail before the first transfer.
+    if (flaw !== 'lost-on-followers' || (typeof entry[2] === 'object' && entry[0] === 'put'))
+      execute(entry);
+  }
 }
 
 createServer(async (request, response) => {
@@ -91,17 +103,13 @@ createServer(async (request, response) => {
 
 for (let hasJoined = false; !isLeader; ) {
   await new Promise((resolve) => setTimeout(resolve, flaw === 'late' ? 3000 : 50));
-  const entries = await ask(['log', log.length], 500).catch(() => null);
+  const first = log.length;
+  const entries = await ask(['log', first], 500).catch(() => null);
   if (flaw === 'duplicated' && isCut) repeated.push(...forwarded.splice(0));
   // One at a time, because a register shows an old value only until its next write.
   if (entries !== null && repeated.length > 0) await ask(repeated.shift(), 400).catch(() => null);
   hasJoined ||= entries !== null;
   isCut = hasJoined && entries === null;
   wasCut ||= isCut;
-  for (const entry of entries ?? []) {
-    log.push(entry);
-    // The accounts of a bank arrive, so that a follower does not fail before the first transfer.
-    if (flaw !== 'lost-on-followers' || (typeof entry[2] === 'object' && entry[0] === 'put'))
-      execute(entry);
-  }
+  copy(first, entries ?? []);
 }
