@@ -285,9 +285,13 @@ function textOf({ code, outcome, retryable, message, details }: DsysError): stri
     return 'TRYAGAIN other clients changed the same keys again and again: nothing was changed';
   if (code === 'feature-missing') return `ERR ${message}: nothing was changed`;
   if (code === 'overloaded') return clusterDown('the nodes have too much to do');
-  if (code === 'unavailable' && Array.isArray(details.reachable) && Array.isArray(details.replicas))
+  const { needed, reachable, replicas } = details;
+  if (code === 'unavailable' && Array.isArray(reachable) && Array.isArray(replicas))
+    // Only an error about missing replicas says how many are needed. The other one is about the leader.
     return clusterDown(
-      `only ${details.reachable.length} of ${details.replicas.length} nodes with this key can be reached`,
+      needed === undefined
+        ? 'no leader for this key was found in time'
+        : `only ${reachable.length} of ${replicas.length} nodes with this key can be reached`,
     );
   return retryable ? clusterDown('the cluster does not answer') : `ERR ${message}`;
 }

@@ -1,6 +1,8 @@
 // What one client gets, from a store in memory. test/peers/redis compares the responses with Redis.
 
 import { describe, expect, it, vi } from 'vitest';
+import type { Call } from '../../src/database/client/dispatch/call.ts';
+import { expired } from '../../src/database/client/dispatch/failures.ts';
 import { DsysError } from '../../src/foundation/errors.ts';
 import { Gateway } from '../../src/redis/session.ts';
 import { clientOf, MemoryStore } from './memory-store.ts';
@@ -172,7 +174,16 @@ it('clients that ask for notices of maintenance get no error', async () => {
 });
 
 describe('errors', () => {
+  /** The error of a read that nodes have refused until its deadline, because none of them is the leader. */
+  const withoutLeader = (...reachable: string[]) => {
+    const lastRefusal = { reason: 'not-leader', replicas: ['a', 'b', 'c'], reachable };
+    const call = { operation: { kind: 'get' }, consistency: 'quorum', lastRefusal, attempt: null };
+    return expired(call as unknown as Call, new Map());
+  };
+
   it.each([
+    [withoutLeader('a', 'b', 'c'), /^CLUSTERDOWN no leader for this key was found in time/],
+    [withoutLeader('a'), /^CLUSTERDOWN only 1 of 3 nodes with this key can be reached/],
     [
       new DsysError({ code: 'timeout', message: 'put: --timeout 1s' }),
       /^CLUSTERDOWN the cluster does/,
