@@ -6,7 +6,7 @@ import { type Advice, advice, DsysError, dsys, exitCodes } from '../src/foundati
 import { decodeText } from '../src/foundation/input/text-file.ts';
 import { openCluster } from '../src/harness/cluster/cluster.ts';
 import { withConnection } from '../src/harness/cluster/connection.ts';
-import type { ScriptRead, TxnStep } from '../src/harness/cluster/data/txn.ts';
+import type { ScriptRead, StepWarning, TxnStep } from '../src/harness/cluster/data/txn.ts';
 import { hasPipedInput, jsonValue, readStandardInput } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, fenceFlag, timeFlag } from '../src/ui/cli/flags.ts';
@@ -24,7 +24,7 @@ export default class Txn extends DsysCommand<typeof Txn> {
     file: Args.string({
       name: 'FILE',
       ignoreStdin: true,
-      description: 'one step on each line: get, put, del, incr or check; - is stdin',
+      description: 'one step on each line (see docs/reference/transaction-files.md); - is stdin',
     }),
   };
   static override flags = {
@@ -59,6 +59,7 @@ interface TransactionFlags {
 
 /** The timeout of an interactive transaction, because a person needs more time than a program. */
 const conversationMs = 60 * 60 * 1000;
+const printedWarningsMax = 10;
 
 /** Reads the steps from the flags, a file or stdin. Returns null if they must be asked for interactively. */
 async function readSteps(
@@ -92,24 +93,29 @@ async function presentTransaction(
   steps: readonly TxnStep[],
 ): Promise<CommandResult> {
   const { runScript } = await import('../src/harness/cluster/data/txn.ts');
+  const warnings = steps.flatMap(({ warning }) => warning ?? []);
+  // They are printed first, because a misread line may be the reason why the transaction fails.
+  printWarnings(warnings);
+  const listed = warnings.map(({ message, hints }) => ({ message, hint: hints.join('; ') }));
+  const noted = listed.length === 0 ? {} : { warnings: listed };
   try {
     const { reads, txnId } = await withConnection(await openCluster(flags.name), (db) =>
       runScript(db, steps, optionsOf(flags)),
     );
-    const json = { outcome: 'ok', committed: true, reads: reads.map(readJson), txnId };
+    const json = { outcome: 'ok', committed: true, reads: reads.map(readJson), txnId, ...noted };
     const done = txnId === null ? 'OK nothing was written' : `OK committed as ${txnId}`;
     return { json, text: () => [...reads.map(readLine), done], names: reads.map(({ key }) => key) };
   } catch (cause) {
     const failure = asDsysError(cause);
     if (failure.code === 'internal' || failure.exitCode === exitCodes.notFound) throw failure;
-    const json = { outcome: failure.outcome, committed: false, reads: [], txnId: null };
+    const json = { outcome: failure.outcome, committed: false, reads: [], txnId: null, ...noted };
     return { json, text: () => [], names: [], failure };
   }
 }
 
 /** Each step is executed when it is typed, and all of them are committed at the end. */
 async function askSteps(flags: TransactionFlags, output: Output): Promise<CommandResult> {
-  const { parseStep, runStep } = await import('../src/harness/cluster/data/txn.ts');
+  const { parseLine, runStep } = await import('../src/harness/cluster/data/txn.ts');
   const { askText } = await import('../src/ui/terminal/prompts.ts');
   output.note(
     'get KEY, put KEY VALUE, del KEY, incr KEY [N], check KEY VALUE; then commit or abort',
@@ -122,7 +128,9 @@ async function askSteps(flags: TransactionFlags, output: Output): Promise<Comman
         if (line === 'commit') return;
         if (line === 'abort') throw aborted();
         try {
-          const read = line === '' ? null : await runStep(tx, parseStep(line));
+          const step = parseLine(line);
+          if (step?.warning) printWarnings([step.warning]);
+          const read = step && (await runStep(tx, step));
           if (read !== null) output.line(readLine(read));
         } catch (cause) {
           const { code, message, hint } = asDsysError(cause);
@@ -134,6 +142,13 @@ async function askSteps(flags: TransactionFlags, output: Output): Promise<Comman
   );
   output.note('OK committed');
   return noOutput;
+}
+
+function printWarnings(warnings: readonly StepWarning[]): void {
+  for (const { message, hints } of warnings.slice(0, printedWarningsMax))
+    process.stderr.write(`warning: ${message}\n${hints.map((hint) => `  ${hint}\n`).join('')}`);
+  const more = warnings.length - printedWarningsMax;
+  if (more > 0) process.stderr.write(`warning: ${more} more; --json lists all of them\n`);
 }
 
 function optionsOf({ fence, timeout }: TransactionFlags): TransactionOptions {

@@ -54,9 +54,14 @@ export function findStrayInWord(word: string): StrayCharacter | null {
 
 /** Checks JSON, or a line that a parser has rejected. Text in double quotes is data, and is skipped. */
 export function findStrayInSyntax(text: string): StrayCharacter | null {
-  const syntax = text.replace(/"[^"\\\n]*(?:\\.[^"\\\n]*)*"/g, ({ length }) => '"'.repeat(length));
+  const syntax = withoutStrings(text);
   const found = [syntax.search(invisible), syntax.search(curlyQuote)].filter((at) => at >= 0);
   return found.length === 0 ? null : strayAt(text, Math.min(...found));
+}
+
+/** Masks the content of JSON strings. All other characters keep their positions. */
+export function withoutStrings(text: string): string {
+  return text.replace(/"[^"\\\n]*(?:\\.[^"\\\n]*)*"/g, ({ length }) => '"'.repeat(length));
 }
 
 function strayAt(text: string, index: number): StrayCharacter {
