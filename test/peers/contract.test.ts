@@ -137,6 +137,27 @@ describe.each(['dsys', 'etcd'] as const)('%s', (engine) => {
     expect((await db.get('from', patient)).found).toBe(false);
   });
 
+  test('the steps of a transaction apply ifVersion, and refuse other options', async () => {
+    const { version } = await db.put('a', '1', patient);
+    const move = (ifVersion: number, other = {}) =>
+      db.transaction((tx) => {
+        tx.put('b', '1', other);
+        tx.del('a', { ifVersion });
+      }, patient);
+    expect((await failure(move(0))).code).toBe('condition-failed');
+    expect((await failure(move(version.index, { via: 'node1' }))).code).toBe('invalid-argument');
+    const create = db.batch([{ put: 'a', value: '2', ifVersion: 0 }], patient);
+    expect((await failure(create)).code).toBe('condition-failed');
+    const unawaited = db.transaction((tx) => {
+      tx.put('b', '1');
+      void tx.incr('a');
+    }, patient);
+    expect((await failure(unawaited)).code).toBe('invalid-argument');
+    expect((await db.get('b', patient)).found).toBe(false);
+    await move(version.index);
+    expect((await db.get('a', patient)).found).toBe(false);
+  });
+
   test('many clients that change one key either succeed or have changed nothing', async () => {
     await db.put('n', '0', patient);
     const clients = await Promise.all(Array.from({ length: 50 }, () => cluster.connect()));

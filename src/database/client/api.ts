@@ -134,12 +134,20 @@ export interface Transaction {
   readonly id: string | null;
   get(key: string): Promise<TransactionValue>;
   put(key: string, value: string | Uint8Array, options?: TransactionPutOptions): void;
-  del(key: string): void;
+  del(key: string, options?: TransactionDeleteOptions): void;
   /** Returns the new number. */
   incr(key: string, delta?: number): Promise<number>;
 }
 
-export interface TransactionPutOptions {
+export interface TransactionDeleteOptions {
+  /**
+   * The transaction fails with `condition-failed` unless the key has this version (0: no value) before the
+   * transaction's own writes.
+   */
+  readonly ifVersion?: number;
+}
+
+export interface TransactionPutOptions extends TransactionDeleteOptions {
   /** The value is deleted after this time. `keep` preserves the expiry time of the previous value. */
   readonly ttlMs?: number | 'keep';
 }
@@ -158,8 +166,14 @@ export type BatchOperation =
   | { readonly get: string }
   /** The batch fails with `condition-failed` if the key has another version (0: no value). */
   | { readonly check: string; readonly version: number }
-  | { readonly put: string; readonly value: string | Uint8Array; readonly ttlMs?: number }
-  | { readonly del: string };
+  | {
+      readonly put: string;
+      readonly value: string | Uint8Array;
+      readonly ttlMs?: number;
+      /** The same as a `check` of this key. */
+      readonly ifVersion?: number;
+    }
+  | { readonly del: string; readonly ifVersion?: number };
 
 export interface BatchResult {
   readonly id: string;

@@ -56,6 +56,7 @@ export type {
   ReplicasOptions,
   ScanOptions,
   Transaction,
+  TransactionDeleteOptions,
   TransactionOptions,
   TransactionPutOptions,
   TransactionValue,

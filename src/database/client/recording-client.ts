@@ -16,6 +16,7 @@ import type {
   ReadResult,
   ScanOptions,
   Transaction,
+  TransactionPutOptions,
 } from './api.ts';
 import { textOf } from './dispatch/requests.ts';
 
@@ -274,8 +275,10 @@ async function* recordedScan(
 function accessOfBatch(operation: BatchOperation): readonly KeyAccess[] {
   if (typeof operation !== 'object' || operation === null || 'get' in operation) return [];
   if ('check' in operation) return [{ key: operation.check, ifVersion: operation.version }];
-  if ('del' in operation) return [{ key: operation.del, write: null }];
-  return [{ key: operation.put, write: recordedValue(operation.value), ttlMs: operation.ttlMs }];
+  const { ifVersion } = operation;
+  if ('del' in operation) return [{ key: operation.del, write: null, ifVersion }];
+  const { put: key, value, ttlMs } = operation;
+  return [{ key, write: recordedValue(value), ttlMs, ifVersion }];
 }
 
 /** The last attempt is the one that counts. An attempt that writes is recorded before its commit is sent. */
@@ -297,10 +300,7 @@ function recordedTransaction<Result>(
       attempt = own;
       const result = await callback(own);
       // After a timeout, the callback keeps running, but nothing is committed, so nothing is recorded.
-      if (own.writesAny && !isOver) {
-        const { accesses } = own;
-        record.send(() => accesses);
-      }
+      if (own.writesAny && !isOver) record.send(() => own.accesses);
       return result;
     }, options);
   return record
@@ -332,36 +332,38 @@ class RecordedAttempt implements Transaction {
     return this.#writes.size > 0;
   }
 
-  readonly get: Transaction['get'] = async (key) => {
+  readonly get: Transaction['get'] = async (key, ...rest) => {
     const isOwnWrite = this.#writes.has(key);
-    const result = await this.#tx.get(key);
+    const result = await this.#tx.get(key, ...rest);
     if (!isOwnWrite && !this.#reads.has(key)) this.#reads.set(key, readOf(key, result));
     return result;
   };
 
   readonly put: Transaction['put'] = (key, value, options) => {
     this.#tx.put(key, value, options);
-    this.#noteWrite(key, recordedValue(value), options?.ttlMs);
+    this.#noteWrite(key, recordedValue(value), options);
   };
 
-  readonly del: Transaction['del'] = (key) => {
-    this.#tx.del(key);
-    this.#noteWrite(key, null, undefined);
+  readonly del: Transaction['del'] = (key, options) => {
+    this.#tx.del(key, options);
+    this.#noteWrite(key, null, options);
   };
 
-  readonly incr: Transaction['incr'] = async (key, delta) => {
+  readonly incr: Transaction['incr'] = async (key, ...rest) => {
     // An increment also reads the key, so record a read. Its error can be ignored here, because `incr` below
     // shares the same request and reports it.
     this.get(key).catch(() => undefined);
-    const sum = await this.#tx.incr(key, delta);
-    this.#noteWrite(key, String(sum), 'keep');
+    const sum = await this.#tx.incr(key, ...rest);
+    this.#noteWrite(key, String(sum), { ttlMs: 'keep' });
     return sum;
   };
 
-  #noteWrite(key: string, write: string | null, ttlMs: KeyAccess['ttlMs']): void {
+  #noteWrite(key: string, write: string | null, options: TransactionPutOptions | undefined): void {
     const before = this.#writes.get(key);
+    const ttlMs = options?.ttlMs;
+    const ifVersion = options?.ifVersion ?? before?.ifVersion;
     const isOwnTtl = ttlMs === 'keep' && before !== undefined;
-    this.#writes.set(key, { key, write, ttlMs: isOwnTtl ? before.ttlMs : ttlMs });
+    this.#writes.set(key, { key, write, ifVersion, ttlMs: isOwnTtl ? before.ttlMs : ttlMs });
   }
 }
 

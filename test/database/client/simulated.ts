@@ -37,7 +37,11 @@ export async function inCluster(
   let clients = 0;
   const open = (name = 'client') => {
     clients += 1;
-    return world.clients.open({ name: `${name}${clients}` });
+    const afterMicrotasks = () => new Promise<void>((resolve) => process.nextTick(resolve));
+    return world.clients.open({
+      name: `${name}${clients}`,
+      adapt: (platform) => ({ ...platform, afterMicrotasks }),
+    });
   };
   let unfinished: readonly string[] = ['the test'];
   let failure: { readonly error: unknown } | null = null;

@@ -4,8 +4,7 @@
 // callback runs again, with new values of all keys that it read before.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
-import { type GroupId, type LogIndex, logIndex } from '../../../core/model/ids.ts';
-import { limits } from '../../../core/model/limits.ts';
+import { type GroupId, logIndex } from '../../../core/model/ids.ts';
 import type {
   AbortCause,
   GroupPart,
@@ -14,20 +13,16 @@ import type {
   TransactionRead,
   TransactionWrite,
 } from '../../../core/model/transaction.ts';
-import { partBytes } from '../../../core/model/transaction.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
 import type {
   BatchOperation,
   BatchResult,
-  Transaction,
+  TransactionDeleteOptions,
   TransactionOptions,
-  TransactionPutOptions,
-  TransactionValue,
 } from '../api.ts';
 import {
   asFence,
-  checkDelta,
   checkKey,
   checkSize,
   checkTtl,
@@ -38,8 +33,8 @@ import {
   ownValue,
   type Requests,
   type ResultOf,
-  textOf,
 } from '../dispatch/requests.ts';
+import { Attempt, expectedVersion, type Snapshot, versionOf } from './transaction-attempt.ts';
 import { budgetMs, fenced, Retries } from './transaction-retries.ts';
 
 /** What is sent to the nodes. */
@@ -47,9 +42,6 @@ interface Content {
   readonly reads: readonly TransactionRead[];
   readonly writes: readonly TransactionWrite[];
 }
-
-/** Values that were read at one moment. */
-type Snapshot = readonly ReadValue[];
 
 type Callback<Result> = (tx: Attempt) => Promise<Result> | Result;
 type Ended<Result> = { readonly value: Result } | { readonly error: unknown };
@@ -194,7 +186,7 @@ async function settle<Result>(
 ): Promise<Ended<Result>> {
   try {
     const value = await callback(attempt);
-    if (attempt.isReading) await attempt.awaitReads();
+    if (attempt.needsFinish) await attempt.finish();
     return { value };
   } catch (error) {
     return { error };
@@ -232,11 +224,15 @@ function contentOf(operations: readonly BatchOperation[]): Content {
   const writes = new Map<string, TransactionWrite>();
   const addRead = (read: TransactionRead) => {
     checkKey(read.key);
-    if (reads.has(read.key)) throw invalid(`the batch reads or checks ${read.key} twice`);
+    const known = reads.get(read.key);
+    if (read.version !== null && known?.version === read.version) return;
+    if (known !== undefined) throw invalid(`the batch reads or checks ${read.key} twice`);
     reads.set(read.key, read);
   };
-  const addWrite = (write: TransactionWrite) => {
+  const addWrite = (write: TransactionWrite, options: TransactionDeleteOptions) => {
     checkKey(write.key);
+    const version = expectedVersion(options);
+    if (version !== null) addRead({ key: write.key, version });
     if (writes.has(write.key)) throw invalid(`the batch writes ${write.key} twice`);
     writes.set(write.key, write);
   };
@@ -244,8 +240,8 @@ function contentOf(operations: readonly BatchOperation[]): Content {
     if ('get' in each) addRead({ key: each.get, version: null });
     else if ('check' in each) addRead({ key: each.check, version: logIndex(each.version) });
     else if ('put' in each)
-      addWrite({ key: each.put, value: checkValue(each.value), ttlMs: checkTtl(each) ?? 0 });
-    else addWrite({ key: each.del, value: null, ttlMs: 0 });
+      addWrite({ key: each.put, value: checkValue(each.value), ttlMs: checkTtl(each) ?? 0 }, each);
+    else addWrite({ key: each.del, value: null, ttlMs: 0 }, each);
   }
   return { reads: [...reads.values()], writes: [...writes.values()] };
 }
@@ -288,224 +284,5 @@ function conditionFailed({ name }: AbortCause): DsysError {
     message: `batch: ${name} does not have the expected version`,
     hint: 'nothing was changed: read the key again and decide with its new version',
     details: { key: name },
-  });
-}
-
-interface AttemptOptions {
-  readonly requests: Requests;
-  /** New values of the keys that the previous attempt has read. */
-  readonly seen: readonly Snapshot[];
-  readonly options: TransactionOptions;
-  readonly leftMs: () => number;
-}
-
-type Read = Omit<ReadValue, 'key'>;
-
-const encoder = new TextEncoder();
-const wholeNumber = /^-?\d+$/;
-
-function bytesOf(write: TransactionWrite | undefined): number {
-  return write === undefined ? 0 : partBytes({ reads: [], writes: [write], fences: [] });
-}
-
-/** 0 when the key does not exist, even if it was deleted. */
-function versionOf({ value, version }: Read): LogIndex {
-  return logIndex(value === null ? 0 : (version?.index ?? 0));
-}
-
-/**
- * The `Transaction` that the callback gets in one attempt. Reads are repeatable, and see the transaction's
- * own writes.
- */
-class Attempt implements Transaction {
-  id: string | null = null;
-  /** The first failed read or late write. It ends the transaction even if the callback catches it. */
-  failure: DsysError | null = null;
-  readonly #options: AttemptOptions;
-  readonly #seen: ReadonlyMap<string, Read>;
-  /** By key. Concurrent reads of a key share one request. */
-  readonly #reads = new Map<string, Promise<Read>>();
-  readonly #versions = new Map<string, TransactionRead>();
-  readonly #writes = new Map<string, TransactionWrite>();
-  readonly #usedKeys = new Set<string>();
-  #writtenBytes = 0;
-  #openReads = 0;
-  #hasReturned = false;
-  #hasEnded = false;
-
-  constructor(options: AttemptOptions) {
-    this.#options = options;
-    this.#seen = new Map(options.seen.flat().map(({ key, ...read }) => [key, read]));
-  }
-
-  get keys(): readonly string[] {
-    return [...this.#versions.keys()];
-  }
-
-  get reads(): readonly TransactionRead[] {
-    return [...this.#versions.values()];
-  }
-
-  get writes(): readonly TransactionWrite[] {
-    return [...this.#writes.values()];
-  }
-
-  /** True if all values that were read belong to one consistent snapshot. */
-  get hasSeenOneMoment(): boolean {
-    if (this.#versions.size <= 1) return true;
-    return this.#options.seen.length === 1 && this.keys.every((key) => this.#seen.has(key));
-  }
-
-  async get(key: string): Promise<TransactionValue> {
-    this.#assertOpen();
-    checkKey(key);
-    const written = this.#writes.get(key);
-    const read = written === undefined ? await this.#read(key) : await this.#pending(written);
-    const { value, version } = read;
-    const found = value !== null;
-    return { found, ...ownValue(value), version: found ? version : null, ...expiryOf(read) };
-  }
-
-  put(
-    key: string,
-    value: string | Uint8Array,
-    { ttlMs }: { ttlMs?: TransactionPutOptions['ttlMs'] } = {},
-  ): void {
-    const bytes = checkValue(value);
-    const isKept = ttlMs === 'keep';
-    const ttl = isKept ? this.#ttlOf(key) : checkTtl(ttlMs === undefined ? {} : { ttlMs });
-    this.#write({ key, value: bytes, ttlMs: ttl === undefined ? 0 : ttl });
-  }
-
-  del(key: string): void {
-    this.#write({ key, value: null, ttlMs: 0 });
-  }
-
-  async incr(key: string, delta = 1): Promise<number> {
-    checkDelta(delta);
-    this.#assertOpen();
-    checkKey(key);
-    const read = this.#writes.has(key) ? null : await this.#read(key);
-    // Check the writes again: another increment of this key may have finished during the read.
-    const { value } = this.#writes.get(key) ?? read ?? { value: null };
-    const text = value === null ? null : textOf(value);
-    const found = value !== null;
-    const before = found && wholeNumber.test(text ?? '') ? Number(text) : found ? Number.NaN : 0;
-    const sum = before + delta;
-    if (!Number.isSafeInteger(before) || !Number.isSafeInteger(sum)) throw notANumber(key);
-    this.#write({ key, value: encoder.encode(String(sum)), ttlMs: this.#ttlOf(key) });
-    return sum;
-  }
-
-  get isReading(): boolean {
-    return this.#openReads > 0;
-  }
-
-  /**
-   * Waits for the reads that the callback has not awaited. One of them may lead to a write, as that of `incr`
-   * does, and the transaction must not commit without it.
-   */
-  async awaitReads(): Promise<void> {
-    this.#hasReturned = true;
-    while (this.isReading) {
-      await Promise.allSettled(this.#reads.values());
-      // A timer fires only after all promise callbacks that follow from these reads.
-      await this.#options.requests.sleep(0);
-    }
-  }
-
-  /** Called when the callback has returned or timed out. */
-  end(): void {
-    this.#hasEnded = true;
-  }
-
-  /**
-   * The TTL for a write with `ttlMs: 'keep'`: that of this transaction's earlier write to the key. Without
-   * one it is null, which tells the node to keep the stored value's TTL.
-   */
-  #ttlOf(key: string): number | null {
-    return this.#writes.get(key)?.ttlMs ?? null;
-  }
-
-  /** The result of reading a key that this transaction has written. */
-  async #pending({ key, value, ttlMs }: TransactionWrite): Promise<Read> {
-    const written = { value, version: null };
-    if (ttlMs === 0) return written;
-    if (ttlMs !== null)
-      return { ...written, expiresAt: this.#options.requests.platform.wallMs() + ttlMs };
-    const { expiresAt } = await this.#read(key);
-    return expiresAt === undefined ? written : { ...written, expiresAt };
-  }
-
-  #write(write: TransactionWrite): void {
-    this.#assertOpen();
-    checkKey(write.key);
-    if (this.#hasReturned) {
-      this.failure ??= notAwaited(write.key);
-      return;
-    }
-    this.#writtenBytes += bytesOf(write) - bytesOf(this.#writes.get(write.key));
-    this.#writes.set(write.key, write);
-    this.#count(write.key);
-  }
-
-  #read(key: string): Promise<Read> {
-    const known = this.#reads.get(key);
-    if (known !== undefined) return known;
-    const read = this.#fetch(key);
-    this.#reads.set(key, read);
-    return read;
-  }
-
-  async #fetch(key: string): Promise<Read> {
-    const read = this.#seen.get(key) ?? (await this.#ask(key));
-    this.#versions.set(key, { key, version: versionOf(read) });
-    this.#count(key);
-    return read;
-  }
-
-  /** Enforces the size limits early. The full check runs only once the cheap counters exceed a limit. */
-  #count(key: string): void {
-    const hasTooManyKeys = this.#usedKeys.add(key).size > limits.transactionKeysMax;
-    if (hasTooManyKeys || this.#writtenBytes > limits.transactionBytesMax) checkSize(this);
-  }
-
-  async #ask(key: string): Promise<Read> {
-    const { requests, options, leftMs } = this.#options;
-    const { fence, signal } = options;
-    const timeoutMs = leftMs();
-    const request = { timeoutMs, ...(fence && { fence }), ...(signal && { signal }) };
-    this.#openReads += 1;
-    try {
-      return expectKind(await requests.run({ kind: 'get', key }, request, timeoutMs), 'read');
-    } catch (error) {
-      if (error instanceof DsysError) this.failure ??= error;
-      throw error;
-    } finally {
-      this.#openReads -= 1;
-    }
-  }
-
-  #assertOpen(): void {
-    if (this.#hasEnded)
-      throw invalid('the transaction has ended; await everything in its callback');
-  }
-}
-
-function notAwaited(key: string): DsysError {
-  return new DsysError({
-    code: 'invalid-argument',
-    message: `transaction: ${key} was written after the callback had returned`,
-    hint: 'nothing was changed: await every tx.get and tx.incr in the callback',
-    details: { key },
-  });
-}
-
-function notANumber(key: string): DsysError {
-  return new DsysError({
-    code: 'not-a-number',
-    message: `incr: the value of ${key} is not a whole number, or it or the sum is beyond ±(2^53 - 1)`,
-    hint: 'put a whole number before you increment it',
-    details: { key },
   });
 }

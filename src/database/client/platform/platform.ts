@@ -59,6 +59,11 @@ export interface ClientPlatform {
   startTimer(delayMs: number, callback: () => void): () => void;
   /** Calls back after everything else in the current turn of the event loop. */
   nextTurn(callback: () => void): void;
+  /**
+   * Resolves when all promise callbacks that are ready have run, and those that they lead to. The clients of
+   * `dsys sim` lack it: they await every call, and the wait would change the run of existing seeds.
+   */
+  afterMicrotasks?(): Promise<void>;
   openSocket(options: SocketOptions): ClientSocket;
 }
 

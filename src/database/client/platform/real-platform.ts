@@ -49,6 +49,7 @@ export async function loadPlatform(): Promise<ClientPlatform> {
     random: Math.random,
     uniqueId: () => randomBytes(uniqueBytes).toString('base64url'),
     startTimer,
+    afterMicrotasks: nextTurn,
     nextTurn: (callback) => {
       setImmediate(callback);
     },

@@ -83,14 +83,15 @@ function transactionOf(db: Db, readFacts: ReadFacts): Db['transaction'] {
   };
 }
 
+/** Passes on all arguments, so that the transaction can refuse options that it does not apply. */
 function attemptOf(tx: Transaction, readFacts: ReadFacts): Transaction {
   return {
     get id() {
       return tx.id;
     },
-    get: (key) => forCaller(tx.get(key), key, readFacts),
-    put: (key, value, options) => tx.put(key, value, options),
-    del: (key) => tx.del(key),
-    incr: (key, delta) => forCaller(tx.incr(key, delta), key, readFacts),
+    get: (...args) => forCaller(tx.get(...args), args[0], readFacts),
+    put: (...args) => tx.put(...args),
+    del: (...args) => tx.del(...args),
+    incr: (...args) => forCaller(tx.incr(...args), args[0], readFacts),
   };
 }

@@ -2,6 +2,8 @@
 // Ranges and limits are checked later, by `requests.ts`. A correct call is passed on synchronously,
 // so a simulated program takes the same steps with and without these checks.
 
+import { didYouMean } from '../../../foundation/did-you-mean.ts';
+import { DsysError } from '../../../foundation/errors.ts';
 import {
   aBoolean,
   aFunction,
@@ -32,6 +34,7 @@ import type {
   ReplicasOptions,
   ScanOptions,
   Transaction,
+  TransactionDeleteOptions,
   TransactionOptions,
   TransactionPutOptions,
   WatchOptions,
@@ -50,6 +53,7 @@ const fence = typeCheck(
 );
 const timeoutMs = milliseconds;
 const ttlMs = milliseconds;
+const ifVersion = aNumber;
 
 const read: OptionChecks<ReadOptions> = {
   consistency: aString,
@@ -58,19 +62,23 @@ const read: OptionChecks<ReadOptions> = {
   fence,
   signal,
 };
-const write: OptionChecks<DeleteOptions> = { ...read, ifVersion: aNumber, context: anObject };
+const write: OptionChecks<DeleteOptions> = { ...read, ifVersion, context: anObject };
 const query = optionsOf<QueryOptions>({ timeoutMs });
 const locking = optionsOf<LockOptions>({ ttlMs, waitMs: milliseconds, signal });
-const attempts = optionsOf<TransactionOptions>({ timeoutMs, attempts: aNumber, fence, signal });
+const wholeTransaction = { timeoutMs, attempts: aNumber, fence, signal };
+const attempts = optionsOf<TransactionOptions>(wholeTransaction);
 
 /** The checks for the required and the optional fields of each kind of `BatchOperation`. */
 const batchForms = Object.entries<readonly [Record<string, Check>, Record<string, Check>?]>({
   get: [{ get: key }],
   check: [{ check: key, version: aNumber }],
-  put: [{ put: key, value }, { ttlMs }],
-  del: [{ del: key }],
+  put: [
+    { put: key, value },
+    { ttlMs, ifVersion },
+  ],
+  del: [{ del: key }, { ifVersion }],
 }).map(([kind, [required, others]]) => {
-  return { kind, required: Object.entries(required), all: optionsOf({ ...required, ...others }) };
+  return { kind, required: Object.entries(required), all: { ...required, ...others } };
 });
 
 const operations: Check = (given, name, owner) => {
@@ -84,7 +92,9 @@ const operations: Check = (given, name, owner) => {
         isObject(each) ? Object.keys(each).join(', ') : each,
       );
     for (const [field, check] of form.required) check(Reflect.get(each, field), field, owner);
-    form.all(each, name, owner);
+    const unused = unusedOption(`${owner}: ${form.kind}`, each, Object.keys(form.all));
+    if (unused !== null) throw unused;
+    for (const [field, found] of givenOptions(each)) form.all[field]?.(found, field, owner);
   }
 };
 
@@ -138,12 +148,59 @@ const ttlOrKeep = typeCheck(
   (given) => typeof given === 'number' || given === 'keep',
 );
 
-const txSignatures: Signatures<Exclude<keyof Transaction, 'id'>> = {
+export type TxMethod = Exclude<keyof Transaction, 'id'>;
+
+const txSignatures: Signatures<TxMethod> = {
   get: { key },
-  put: { key, value, options: optionsOf<TransactionPutOptions>({ ttlMs: ttlOrKeep }) },
+  put: { key, value, options: anObject },
   del: { key },
-  incr: { key, delta: optional(aNumber) },
+  incr: { key, delta: aNumber },
 };
+
+const txDelete: OptionChecks<TransactionDeleteOptions> = { ifVersion };
+const txPut: OptionChecks<TransactionPutOptions> = { ifVersion, ttlMs: ttlOrKeep };
+const txOptions: Signatures<TxMethod> = { get: {}, put: txPut, del: txDelete, incr: {} };
+
+/** The transaction calls this itself, because it must learn of the errors of calls that are not awaited. */
+export function checkTxCall(method: TxMethod, args: readonly unknown[], options: unknown): void {
+  const owner = `tx.${method}`;
+  for (const [at, [name, check]] of Object.entries(txSignatures[method]).entries())
+    check(args[at], name, owner);
+  for (const [name, given] of givenOptions(options)) txOptions[method][name]?.(given, name, owner);
+}
+
+export function unusedTxOption(method: TxMethod, options: unknown): DsysError | null {
+  return unusedOption(`tx.${method}`, options, Object.keys(txOptions[method]));
+}
+
+/**
+ * Returns the error for an option that a step of a transaction would not apply. Other methods only warn of
+ * such options, but here the same name often has a meaning for the method of `Db`, which the caller expects.
+ */
+function unusedOption(owner: string, options: unknown, known: readonly string[]): DsysError | null {
+  for (const [name, given] of givenOptions(options)) {
+    if (known.includes(name) || (name === 'consistency' && given === 'quorum')) continue;
+    return new DsysError({
+      code: 'invalid-argument',
+      message: `${owner} cannot apply the option ${JSON.stringify(name)}`,
+      hint: `nothing was changed: ${remedyFor(name, known)}`,
+    });
+  }
+  return null;
+}
+
+function remedyFor(option: string, known: readonly string[]): string {
+  if (option === 'consistency') return 'leave it out, because transactions always use quorum';
+  if (Object.hasOwn(wholeTransaction, option)) return 'pass it to db.transaction or db.batch';
+  const similar = didYouMean(option, known);
+  return similar === null ? 'leave it out' : `did you mean ${similar}?`;
+}
+
+/** Anything but an object has no options, because `keys.map(tx.get)` passes an index in their place. */
+function givenOptions(options: unknown): readonly (readonly [string, unknown])[] {
+  if (!isObject(options)) return [];
+  return Object.entries(options).filter(([, given]) => given !== undefined && given !== null);
+}
 
 export type Method = (...args: unknown[]) => unknown;
 
@@ -171,27 +228,8 @@ export function checkedDb(db: Db, run = (checks: () => void): void => checks()):
       return method(...args);
     };
   };
-  const checkedTx = (tx: Transaction): Transaction => {
-    const method = (name: keyof typeof txSignatures): Method =>
-      checked((tx[name] as Method).bind(tx), `tx.${name}`, txSignatures[name]);
-    return {
-      get id() {
-        return tx.id;
-      },
-      get: rejecting(method('get')) as Transaction['get'],
-      put: method('put'),
-      del: method('del'),
-      incr: rejecting(method('incr')) as Transaction['incr'],
-    };
-  };
-  const transaction: Db['transaction'] = (callback, options) =>
-    db.transaction((tx) => callback(checkedTx(tx)), options);
   return wrapMethods(db, (method, name) => {
-    const own = checked(
-      name === 'transaction' ? (transaction as Method) : method,
-      name,
-      dbSignatures[name],
-    );
+    const own = checked(method, name, dbSignatures[name]);
     return iteratorMethods.includes(name) ? own : rejecting(own);
   });
 }

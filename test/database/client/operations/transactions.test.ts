@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { limits } from '../../../../src/core/model/limits.ts';
-import type { Db, Transaction } from '../../../../src/database/client/api.ts';
+import type { Db } from '../../../../src/database/client/api.ts';
 import { groupOfKey } from '../../../../src/foundation/wire/key-hash.ts';
 import { inCluster } from '../simulated.ts';
 
@@ -148,40 +148,6 @@ describe('a transaction', () => {
       const tx = await db.transaction((own) => own);
       expect(() => tx.put(a, 'late')).toThrow('the transaction has ended');
       await expect(tx.get(a)).rejects.toThrow('the transaction has ended');
-    }));
-
-  it.each<[string, (tx: Transaction) => unknown]>([
-    ['incr', (tx) => tx.incr(a)],
-    [
-      'chain of reads',
-      async (tx) => {
-        await tx.get(a);
-        await tx.get('other');
-        tx.put(a, 'late');
-      },
-    ],
-  ])('writes nothing if it has not awaited its %s', (_, work) =>
-    inCluster(async (db) => {
-      const halfDone = db.transaction((tx) => {
-        work(tx);
-        tx.put(b, 'early');
-      });
-      await expect(halfDone).rejects.toMatchObject({
-        code: 'invalid-argument',
-        outcome: 'failed',
-        message: `transaction: ${a} was written after the callback had returned`,
-      });
-      expect([await textOf(db, a), await textOf(db, b)]).toEqual([null, null]);
-    }),
-  );
-
-  it('commits although it has not awaited a read that leads to no write', () =>
-    inCluster(async (db) => {
-      await db.transaction((tx) => {
-        void tx.get(a);
-        tx.put(b, 'x');
-      });
-      expect(await textOf(db, b)).toBe('x');
     }));
 
   it('names the conflict if its time ends in the callback of a later attempt', () =>

@@ -37,6 +37,8 @@ export class GuestLink {
     wallMs: () => this.#epochMs + this.#scheduler.nowMs,
     startTimer: (ms, callback) => this.#guest.after(Math.max(1, Math.ceil(ms)), callback),
     nextTurn: (callback) => void this.#guest.after(0, callback),
+    // A tick that a promise callback requests follows the last such callback, and needs no simulated event.
+    afterMicrotasks: () => new Promise((resolve) => process.nextTick(resolve)),
     openSocket: (options) => outside(() => this.#open(platform, options)),
   });
 

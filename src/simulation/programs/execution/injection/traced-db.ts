@@ -146,8 +146,8 @@ function tracedTransaction(tx: Transaction, calls: InnerCall[]): Transaction {
     get id() {
       return tx.id;
     },
-    get: (key) =>
-      tx.get(key).then((found) => {
+    get: (key, ...rest) =>
+      tx.get(key, ...rest).then((found) => {
         calls.push({ call: { method: 'get', key }, result: foundOf(found) });
         return found;
       }),
@@ -155,13 +155,14 @@ function tracedTransaction(tx: Transaction, calls: InnerCall[]): Transaction {
       tx.put(key, value, options);
       calls.push({ call: { method: 'put', key, value: excerpt(value) } });
     },
-    del(key) {
-      tx.del(key);
+    del(key, options) {
+      tx.del(key, options);
       calls.push({ call: { method: 'del', key } });
     },
-    incr(key, delta) {
-      const result = tx.incr(key, delta);
-      calls.push({ call: { method: 'incr', key, delta: delta ?? 1 } });
+    incr(key, delta, ...rest) {
+      const result = tx.incr(key, delta, ...rest);
+      // Arguments of the wrong type reject the promise, but get here first.
+      calls.push({ call: { method: 'incr', key: String(key), delta: Number(delta ?? 1) } });
       return result;
     },
   };
