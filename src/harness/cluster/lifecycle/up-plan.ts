@@ -34,6 +34,7 @@ import { assertNodeVersion, liveProcess } from '../processes/node-process.ts';
 import { recordedProcess } from '../processes/processes.ts';
 import { processOf } from '../processes/proxy-process.ts';
 import { assertGatewayFits, gatewayPort } from '../processes/redis-gateway.ts';
+import { namesAddresses } from '../services/placeholders.ts';
 import type { WaitLimit } from '../wait-until.ts';
 import { memberNames, type NewCluster } from './create.ts';
 import { portsOf } from './start.ts';
@@ -132,8 +133,15 @@ async function planResume(
   const { basePort: has } = cluster.file;
   const basePort = options.basePort ?? unlessInitial(config.basePort, initialPort(cluster)) ?? has;
   const isMove = basePort !== has;
+  // Earlier versions moved every cluster, so the way back to the initial ports stays open.
+  if (isMove && keepsAddresses(cluster) && basePort !== initialPort(cluster))
+    throw cannotMove(cluster, { isFlag: options.basePort !== undefined });
   if (isMove && start.length < nodes) throw runsOnOtherPorts(name, has, basePort);
-  if (isMove) await assertPortsFree(blockPorts(basePort, nodes), useOtherPorts);
+  if (isMove)
+    await assertPortsFree(
+      blockPorts(basePort, nodes),
+      keepsAddresses(cluster) ? '' : useOtherPorts,
+    );
   else await assertOwnPortsFree(cluster, start);
   const redis = options.redis ?? config.redis ?? gatewayPort(cluster.paths);
   if (redis !== null) {
@@ -143,13 +151,21 @@ async function planResume(
   return { name, create: null, start, basePort, isMove, nodes, redis };
 }
 
+/**
+ * etcd stores the addresses of its members with its data, so after a move they would never find each other.
+ * A user's servers may do the same with any address that their settings give them.
+ */
+function keepsAddresses({ file: { etcd, servers } }: Cluster): boolean {
+  return etcd !== undefined || (servers !== undefined && namesAddresses(servers));
+}
+
 /** If another program uses a port, suggests moving a stopped cluster to other ports. */
 async function assertOwnPortsFree(cluster: Cluster, start: readonly string[]): Promise<void> {
   const { name } = cluster.paths;
   const busy = await busyPorts(start.flatMap((node) => portsOf(cluster, node)));
   if (busy.length === 0) return;
-  const isStopped = start.length === cluster.nodes.length;
-  const free = isStopped ? await chooseBlock(cluster.nodes.length, knownBlocks()) : null;
+  const canMove = start.length === cluster.nodes.length && !keepsAddresses(cluster);
+  const free = canMove ? await chooseBlock(cluster.nodes.length, knownBlocks()) : null;
   if (free === null) return assertPortsFree(busy);
   await assertPortsFree(
     busy,
@@ -407,6 +423,15 @@ function otherSetting(
     ],
     details: { cluster: name },
   });
+}
+
+function cannotMove(cluster: Cluster, { isFlag }: { readonly isFlag: boolean }): DsysError {
+  const { name, basePort: has } = cluster.file;
+  return unsupported(
+    kindOf(cluster),
+    'a move to other ports, because its servers may have stored their addresses',
+    keepHint(name, { flag: 'basePort', has, isFlag }),
+  );
 }
 
 function runsOnOtherPorts(name: string, has: number, asked: number): DsysError {

@@ -46,6 +46,12 @@ export function namesLeader(value: unknown): boolean {
   return placeholdersIn(JSON.stringify(value)).some((name) => name in leaderValues(0));
 }
 
+/** Does any text in this value have a placeholder for the address at which others reach a node? */
+export function namesAddresses(value: unknown): boolean {
+  const ofAddresses = /(^|[.-])(address(es)?|peers|members|member-urls|proxy-port)(\.|$)/;
+  return placeholdersIn(JSON.stringify(value)).some((name) => ofAddresses.test(name));
+}
+
 export function leaderValues(port: number): Texts {
   return { 'leader.address': addressOf(port), 'leader.proxy-port': String(port) };
 }
