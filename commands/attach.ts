@@ -1,6 +1,8 @@
 // `dsys attach NAME URL`: adds an etcd cluster that runs elsewhere.
 
+import { advice, dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
+import { allClusters, kindOf } from '../src/harness/cluster/cluster.ts';
 import { selectCluster } from '../src/ui/cli/cluster/selection.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
@@ -15,9 +17,16 @@ export default class Attach extends DsysCommand<typeof Attach> {
   static override group = 'cluster';
   static override args = {
     name: Args.string({ required: true, ignoreStdin: true, description: 'its name for dsys' }),
-    url: Args.string({ required: true, ignoreStdin: true, description: 'etcd://HOST:PORT' }),
+    url: Args.string({
+      required: true,
+      ignoreStdin: true,
+      description: 'HOST:PORT, also with etcd://, http:// or https://, or a list with commas',
+    }),
   };
-  static override examples = ['<%= config.bin %> attach prod etcd://10.0.0.5:2379'];
+  static override examples = [
+    '<%= config.bin %> attach prod etcd://10.0.0.5:2379',
+    "<%= config.bin %> attach prod 'https://a:2379,https://b:2379?ca=ca.pem'",
+  ];
 
   async execute({ args }: Input<typeof Attach>): Promise<CommandResult> {
     const { attach } = await import('../src/harness/cluster/lifecycle/create.ts');
@@ -27,11 +36,20 @@ export default class Attach extends DsysCommand<typeof Attach> {
       json: { cluster: { name: paths.name, nodes: nodes.length }, nodes },
       text: () => [
         `attached ${paths.name}: ${nodes.join(' ')}`,
-        formatAdvice('  try it    dsys status'),
-        formatAdvice(`  copy      dsys copy ${paths.name} lab --dry-run`),
+        formatAdvice(advice`  try it    ${dsys`status --name ${paths.name}`}`),
+        ...copyLines(paths.name),
         ...selection,
       ],
       names: [paths.name],
     };
   }
+}
+
+/** Suggests a copy from a local cluster, if there is one. */
+function copyLines(attached: string): readonly string[] {
+  const local = allClusters().find((cluster) => !['attached', 'servers'].includes(kindOf(cluster)));
+  if (local === undefined) return [];
+  return [
+    formatAdvice(advice`  fill it   ${dsys`copy ${local.paths.name} ${attached} --dry-run`}`),
+  ];
 }

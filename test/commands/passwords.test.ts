@@ -16,7 +16,7 @@ afterAll(() => {
 });
 
 test.each([
-  'http://al:SECRET@127.0.0.1',
+  'ftp://al:SECRET@127.0.0.1',
   'al:SECRET@127.0.0.1',
   'etcd:/al:SECRET@127.0.0.1',
   'dsys://al:SECRET@lab/more',
@@ -24,7 +24,8 @@ test.each([
   'etcd://al:SECRET/SECRET@127.0.0.1',
   'etcd://al:SECRET?SECRET@127.0.0.1',
   'etcd://al:SECRET@SECRET@127.0.0.1',
-  'https://al:SECRET SECRET@127.0.0.1',
+  'https://al:SECRET SECRET@127.0.0.1/path',
+  'al:SECRET',
   'etcd://al:SECRET%@127.0.0.1',
   'etcd://al:SECRET',
 ])('%s is refused without its password', async (url) => {

@@ -1,8 +1,10 @@
 // Commands on etcd: a cluster of `dsys up --engine etcd` is broken and checked, others are attached,
 // copied and exported. Needs `etcd` and `openssl` on PATH.
 
+import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { request } from 'node:https';
+import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
@@ -66,6 +68,26 @@ test('another size is not offered by dsys join', async () => {
   const { json } = await lab.json(['up', '--nodes', '5']);
   expect(json.at('error', 'hint')).toContain('up --engine etcd --nodes 5');
   expect(json.at('error', 'hint')).not.toContain('join');
+});
+
+test('a stopped cluster is not moved to other ports, and no hint suggests it', async () => {
+  const own = await Lab.open();
+  ends.push(() => own.close());
+  await own.up('--engine', 'etcd', '--nodes', '1');
+  const move = () => own.json(['up', '--base-port', String(lab.basePort)]);
+  expect((await move()).json.at('error', 'code')).toBe('unsupported');
+  await own.succeed(['down']);
+  expect((await move()).json.at('error')).toMatchObject({
+    code: 'unsupported',
+    hint: 'start it unchanged: dsys up --name lab',
+  });
+  const intruder = createServer().listen(own.basePort + 1, '127.0.0.1');
+  await once(intruder, 'listening');
+  const { json } = await own.json(['up']).finally(() => intruder.close());
+  expect(json.at('error')).toMatchObject({
+    code: 'port-busy',
+    hint: `stop it (kill ${process.pid})`,
+  });
 });
 
 test.each([
@@ -212,6 +234,18 @@ describe('a server with TLS and passwords', () => {
     expect(await lab.run(['attach', 'app', url])).toMatchObject({ code: 0 });
     expect((await lab.run(['get', 'app/1'])).stdout).toBe('Alice');
     expect((await lab.run(['use', 'lab'])).code).toBe(0);
+  });
+
+  test('names the permission that a lock needs', async () => {
+    const { json } = await lab.json(['lock', 'app/job', '--name', 'app']);
+    expect(json.at('error', 'hint')).toContain('_dsys/locks/');
+  });
+
+  test('names the variable that had the password', async () => {
+    const attach = `dsys attach by-variable 'https://app@${address}?ca=${file('ca.pem')}'`;
+    expect((await lab.shell(`DSYS_ETCD_PASSWORD=secret ${attach}`)).code).toBe(0);
+    expect((await lab.run(['get', 'app/1'])).stderr).toContain('set DSYS_ETCD_PASSWORD');
+    await lab.succeed(['use', 'lab']);
   });
 
   test.each([

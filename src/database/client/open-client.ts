@@ -46,7 +46,7 @@ export async function openClientWithFacts(
 ): Promise<{ readonly db: Db; readonly readFacts?: ClusterAccess['readFacts'] }> {
   const { name, url } = options;
   const platform = await loadPlatform();
-  if (url?.startsWith('etcd://')) {
+  if (url?.includes(':') && !url.startsWith('dsys:')) {
     const { connectToEtcd } = await import('../etcd/engine.ts');
     return { db: await connectToEtcd(url, { platform, name }) };
   }

@@ -1,6 +1,8 @@
 // Addresses of etcd clusters: `etcd://user:password@host:2379,host2:2379?ca=ca.pem&cert=c.pem&key=k.pem`.
+// The endpoints that etcd and etcdctl print work too: `https://a:2379,https://b:2379`, or `a:2379`.
 
 import { readFileSync } from 'node:fs';
+import { isIPv6 } from 'node:net';
 import { resolve } from 'node:path';
 import { DsysError, withoutPassword } from '../../foundation/errors.ts';
 
@@ -12,34 +14,71 @@ export interface EtcdAddress {
   readonly login: { readonly name: string; readonly password: string } | null;
 }
 
-const pattern = /^etcd:\/\/(?:([^@/?]*)@)?([^@/?]+)\/?(?:\?(.*))?$/;
+/** A login needs a scheme before it, because errors can mask a password only in a complete URL. */
+const pattern = /^(?:((?:etcd|https?):\/\/)(?:([^@/?]*)@)?)?([^@?]+)(?:\?(.*))?$/i;
+const endpointPattern = /^(?:(etcd|https?):\/\/)?([^/]+)\/?$/i;
 const defaultPort = 2379;
 const files = ['ca', 'cert', 'key'] as const;
 
 /** Reads the named certificates. Throws `invalid-argument`. */
 export function parseEtcdUrl(url: string): EtcdAddress {
-  const [, login, hosts, query = ''] = pattern.exec(url) ?? [];
-  // If the password contains an unescaped `?`, the rest of it is parsed as the query. Reject such an address,
-  // or the error about an unknown option would print part of the password.
-  const isCutOff = login === undefined && query.includes('@') && !/^(tls|ca|cert|key)=/.test(query);
-  if (hosts === undefined || isCutOff)
-    throw invalid(`${JSON.stringify(withoutPassword(url))} is not an address`);
-  const options = new URLSearchParams(query);
-  const known: readonly string[] = ['tls', ...files];
-  const unknown = [...options.keys()].find((name) => !known.includes(name));
-  if (unknown !== undefined) throw invalid(`the option ${JSON.stringify(unknown)} is not known`);
+  const { login, servers, options } = splitUrl(url);
   const certificates = files.flatMap((name) => {
     const path = options.get(name);
     return path === null ? [] : [[name, readCertificate(path)] as const];
   });
-  if (options.has('cert') !== options.has('key'))
-    throw invalid('a client certificate needs both cert and key');
-  const isEncrypted = certificates.length > 0 || options.get('tls') === 'true';
   return {
-    servers: hosts.split(',').map(serverOf),
-    tls: isEncrypted ? Object.fromEntries(certificates) : null,
+    servers,
+    tls: asksForTls(options) ? Object.fromEntries(certificates) : null,
     login: login === undefined ? null : loginOf(login),
   };
+}
+
+/** The address as cluster.json stores it: with `etcd://`, and with paths that work from any directory. */
+export function storedEtcdUrl(url: string): string {
+  const { login, servers, options } = splitUrl(url);
+  for (const name of files) {
+    const path = options.get(name);
+    if (path !== null) options.set(name, resolve(path));
+  }
+  const query = options.size === 0 ? '' : `?${options}`;
+  return `etcd://${login === undefined ? '' : `${login}@`}${servers.join(',')}${query}`;
+}
+
+/** Validates the address. The scheme `https` becomes the option `tls`. */
+function splitUrl(url: string) {
+  const [, first = '', login, list = '', query = ''] = pattern.exec(url.trim()) ?? [];
+  // If the password contains an unescaped `?`, the rest of it is parsed as the query. Reject such an address,
+  // or the error about an unknown option would print part of the password.
+  if (login === undefined && query.includes('@') && !/^(tls|ca|cert|key)=/.test(query))
+    throw notAnAddress(url);
+  const endpoints = `${first}${list}`.split(',').map((endpoint) => {
+    const [, scheme = '', host] = endpointPattern.exec(endpoint.trim()) ?? [];
+    // A single word is more likely the name of a cluster than that of a host.
+    if (host === undefined || (first === '' && !host.includes(':'))) throw notAnAddress(url);
+    return { scheme: scheme.toLowerCase(), server: serverOf(host) };
+  });
+  const options = parseOptions(query);
+  if (endpoints.some(({ scheme }) => scheme === 'https')) options.set('tls', 'true');
+  if (asksForTls(options) && endpoints.some(({ scheme }) => scheme === 'http'))
+    throw invalid('the address asks for TLS, but also has http://', {
+      hint: 'use https:// for every server',
+    });
+  return { login, servers: endpoints.map(({ server }) => server), options };
+}
+
+function parseOptions(query: string): URLSearchParams {
+  const options = new URLSearchParams(query);
+  const known: readonly string[] = ['tls', ...files];
+  const unknown = [...options.keys()].find((name) => !known.includes(name));
+  if (unknown !== undefined) throw invalid(`the option ${JSON.stringify(unknown)} is not known`);
+  if (options.has('cert') !== options.has('key'))
+    throw invalid('a client certificate needs both cert and key');
+  return options;
+}
+
+function asksForTls(options: URLSearchParams): boolean {
+  return options.get('tls') === 'true' || files.some((name) => options.has(name));
 }
 
 /**
@@ -47,9 +86,12 @@ export function parseEtcdUrl(url: string): EtcdAddress {
  * a password.
  */
 function serverOf(host: string): string {
-  if (!/^(\[[0-9a-f:]+\]|[\w.-]+)(:\d{1,5})?$/i.test(host))
-    throw invalid(`${JSON.stringify(host.replace(/:(?![\d:]*\]|\d*$).*/s, ':***'))} is not a host`);
-  return /:\d+$/.test(host.replace(/^\[.*\]/, '')) ? host : `${host}:${defaultPort}`;
+  const [, name, port = defaultPort] =
+    /^(\[[0-9a-f:.]+\]|[\w.-]+)(?::(\d{1,5}))?$/i.exec(host) ?? [];
+  if (name !== undefined && Number(port) <= 65_535) return `${name}:${port}`;
+  if (isIPv6(host))
+    throw invalid('an IPv6 address needs brackets', { hint: 'write it like [fd00::1]:2379' });
+  throw invalid(`${JSON.stringify(host.replace(/:(?![\d:]*\]|\d*$).*/s, ':***'))} is not a host`);
 }
 
 /**
@@ -67,32 +109,34 @@ function decoded(text: string): string {
   try {
     return decodeURIComponent(text);
   } catch (cause) {
-    throw invalid('a % in the user or password must be written as %25', cause);
+    throw invalid('a % in the user or password must be written as %25', { cause });
   }
-}
-
-/** Makes the certificate paths in the address absolute, so that it works from other directories. */
-export function withAbsolutePaths(url: string): string {
-  const option = new RegExp(`([?&](?:${files.join('|')})=)([^&]+)`, 'g');
-  return url.replace(
-    option,
-    (_, name: string, path: string) => name + encodeURIComponent(resolve(decodeURIComponent(path))),
-  );
 }
 
 function readCertificate(path: string): Buffer {
   try {
     return readFileSync(path);
   } catch (cause) {
-    throw invalid(`cannot read ${path}: ${cause instanceof Error ? cause.message : cause}`, cause);
+    throw invalid(`cannot read ${path}: ${cause instanceof Error ? cause.message : cause}`, {
+      cause,
+    });
   }
 }
 
-function invalid(message: string, cause?: unknown): DsysError {
+function notAnAddress(url: string): DsysError {
+  const message = `${JSON.stringify(withoutPassword(url))} is not an address`;
+  if (!url.includes('@')) return invalid(message);
+  const hint =
+    'use etcd://USER:PASSWORD@HOST:2379; in the password, write / as %2F, ? as %3F and @ as %40, ' +
+    'or leave it out and set DSYS_ETCD_PASSWORD';
+  return invalid(message, { hint });
+}
+
+function invalid(message: string, more: { hint?: string; cause?: unknown } = {}): DsysError {
   return new DsysError({
     code: 'invalid-argument',
     message,
     hint: 'use etcd://HOST:2379, with a login etcd://USER:PASSWORD@HOST, with TLS etcd://HOST?ca=FILE',
-    cause,
+    ...more,
   });
 }

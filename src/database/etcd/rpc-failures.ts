@@ -5,6 +5,7 @@ import { advice, DsysError, dsys, type ErrorCode } from '../../foundation/errors
 import { type Call, mayHaveEffect } from '../client/dispatch/call.ts';
 import { outcomeUnknown, refused, verbOf } from '../client/dispatch/failures.ts';
 import type { RpcError } from './rpc-connection.ts';
+import { lockPrefix } from './values.ts';
 
 const freeSpace = 'compact and defragment it, then clear the alarm: etcdctl alarm disarm';
 
@@ -32,6 +33,11 @@ const refusals: readonly (readonly [RegExp, ErrorCode, string])[] = [
   ],
   [/request is too large/, 'invalid-argument', 'use several smaller transactions'],
   [
+    /authentication failed/,
+    'unauthorized',
+    'check the user and the password; if the address has no password, set DSYS_ETCD_PASSWORD',
+  ],
+  [
     /authentication|permission|user name|auth token|auth store/,
     'unauthorized',
     'connect as a user who may do this: etcd://USER:PASSWORD@HOST',
@@ -52,7 +58,7 @@ export function failureOf({ kind, message }: RpcError, call: Call, at: string): 
       return new DsysError({
         code: 'not-running',
         message: `${verb}: no etcd server can be reached; the last one was ${at}: ${message}`,
-        hint: 'start it, or check the address and whether it needs TLS',
+        hint: 'start it, or check the address and whether it needs TLS: ?ca=FILE&cert=FILE&key=FILE',
         details,
       });
     case 'foreign':
@@ -76,11 +82,18 @@ export function failureOf({ kind, message }: RpcError, call: Call, at: string): 
       return new DsysError({
         code: code ?? 'protocol-mismatch',
         message: `${verb}: etcd at ${at} refused: ${message}`,
-        hint: hint ?? 'see the log of the etcd server',
+        hint: lockPermissionHint(call, message) ?? hint ?? 'see the log of the etcd server',
         details,
       });
     }
   }
+}
+
+/** Users do not choose the keys of locks, so they cannot know which permission is missing. */
+function lockPermissionHint({ operation, fence }: Call, message: string): string | null {
+  const usesLocks = ['lock-ask', 'observe'].includes(operation.kind) || fence !== undefined;
+  if (!usesLocks || !/^permission denied/.test(message)) return null;
+  return `locks are keys too, so the user also needs readwrite permission for the prefix ${lockPrefix}`;
 }
 
 /**

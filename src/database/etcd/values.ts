@@ -13,7 +13,7 @@ import { textOf } from '../client/dispatch/requests.ts';
 import type { KeyValue, ResponseHeader } from './rpc.ts';
 
 /** Keys with this prefix are locks. Scans skip them. */
-const lockPrefix = '_dsys/locks/';
+export const lockPrefix = '_dsys/locks/';
 
 export const bytesOf = (text: string): Buffer => Buffer.from(text);
 export const lockKey = (name: string): string => lockPrefix + name;

@@ -225,7 +225,7 @@ function notACluster(paths: ClusterPaths): DsysError {
 /** Attaches the cluster under this name. Rejects if no server responds at the address. */
 export async function attach(name: string, url: string, limit: WaitLimit): Promise<Cluster> {
   const paths = clusterPaths(name);
-  const { parseEtcdUrl, withAbsolutePaths } = await import('../../../database/etcd/address.ts');
+  const { parseEtcdUrl, storedEtcdUrl } = await import('../../../database/etcd/address.ts');
   const { findMembers } = await import('../../../database/etcd/members.ts');
   const found = await findMembers(parseEtcdUrl(url), { isForLong: true });
   makeHome(paths);
@@ -236,6 +236,6 @@ export async function attach(name: string, url: string, limit: WaitLimit): Promi
         message: `a cluster called ${name} already exists`,
         hint: advice`choose another name, or delete it: ${dsys`rm ${name}`}`,
       });
-    return attachCluster(paths, { url: withAbsolutePaths(url), ...found });
+    return attachCluster(paths, { url: storedEtcdUrl(url), ...found });
   });
 }
