@@ -7,6 +7,7 @@ import { ranges } from '../src/foundation/home/settings.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import { openCluster } from '../src/harness/cluster/cluster.ts';
 import {
+  type Deployment,
   type Exported,
   forCompose,
   forGrafana,
@@ -22,16 +23,16 @@ import type { CommandResult } from '../src/ui/cli/output.ts';
 
 const defaultNodes = 3;
 
-interface ExportFlags {
+interface ExportFlags extends Deployment {
   readonly name?: string | undefined;
   readonly nodes?: number | undefined;
   readonly hosts?: string | undefined;
 }
 
 const formats: Readonly<Record<string, (flags: ExportFlags) => Exported | Promise<Exported>>> = {
-  compose: ({ nodes = defaultNodes }) => forCompose(nodes),
-  systemd: ({ hosts = '' }) => forSystemd(machinesIn(hosts)),
-  kubernetes: ({ nodes = defaultNodes }) => forKubernetes(nodes),
+  compose: (flags) => forCompose(flags.nodes ?? defaultNodes, flags),
+  systemd: (flags) => forSystemd(machinesIn(flags.hosts ?? ''), flags),
+  kubernetes: (flags) => forKubernetes(flags.nodes ?? defaultNodes, flags),
   prometheus: async ({ name }) => forPrometheus(await openCluster(name)),
   grafana: async ({ name }) => forGrafana(await openCluster(name)),
   traces: async ({ name }) => forTraces(await openCluster(name)),
@@ -40,8 +41,8 @@ const formats: Readonly<Record<string, (flags: ExportFlags) => Exported | Promis
 export default class Export extends DsysCommand<typeof Export> {
   static override summary = 'write deployment files, dashboards or traces';
   static override description =
-    'compose, systemd and kubernetes run a new etcd cluster. Its connections are not encrypted, so it ' +
-    'belongs in a private network. prometheus and grafana monitor an existing cluster of dsys, and ' +
+    'compose, systemd and kubernetes run a new etcd cluster. Without --tls, anyone who can reach it ' +
+    'can read and write. prometheus and grafana monitor an existing cluster of dsys, and ' +
     'traces are its latest operations for OpenTelemetry.';
   static override group = 'cluster';
   static override args = {
@@ -58,8 +59,12 @@ export default class Export extends DsysCommand<typeof Export> {
       char: 'n',
     }),
     hosts: Flags.string({
-      description: 'systemd: the machines, one for each server',
+      description: 'systemd: the IP address at which each server listens',
       helpValue: 'a,b,c',
+    }),
+    tls: Flags.boolean({
+      default: false,
+      description: 'encrypt connections, and require certificates from clients and peers',
     }),
     dir: Flags.string({
       description: 'directory for the files (default: this one)',
@@ -68,25 +73,36 @@ export default class Export extends DsysCommand<typeof Export> {
   };
   static override examples = [
     '<%= config.bin %> export compose',
-    '<%= config.bin %> export systemd --hosts 10.0.0.1,10.0.0.2,10.0.0.3',
+    '<%= config.bin %> export systemd --hosts 10.0.0.1,10.0.0.2,10.0.0.3 --tls',
     '<%= config.bin %> export prometheus',
   ];
 
   async execute({ args, flags }: Input<typeof Export>): Promise<CommandResult> {
-    const exported = await formats[args.format]?.(flags);
+    const directory = flags.dir ?? '.';
+    const exported = await formats[args.format]?.({ ...flags, directory });
     assert(exported !== undefined, 'the parser accepts only known formats');
-    const paths = writeExported(flags.dir ?? '.', exported);
-    const { steps, url } = exported;
+    const { steps, url, warnings } = exported;
+    if (flags.tls && url === null) throw noTls(args.format);
+    const paths = writeExported(directory, exported);
     return {
-      json: { format: args.format, files: paths, url },
+      json: { format: args.format, files: paths, url, steps },
+      ...(warnings && { warnings }),
       text: () => [
         `wrote ${paths.join(' ')}`,
         ...steps.map((step) => `  start it  ${step}`),
-        ...(url === null ? [] : [formatAdvice(`  use it    dsys attach prod ${url}`)]),
+        ...(url === null ? [] : [formatAdvice(advice`  use it    ${dsys`attach prod ${url}`}`)]),
       ],
       names: paths,
     };
   }
+}
+
+function noTls(format: string): DsysError {
+  return new DsysError({
+    code: 'usage',
+    message: `--tls is for compose, systemd and kubernetes, not for ${format}`,
+    hint: 'leave it out',
+  });
 }
 
 function machinesIn(hosts: string): readonly string[] {

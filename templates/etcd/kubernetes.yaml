@@ -53,10 +53,13 @@ spec:
             {{flags}}
           ports: [{ name: client, containerPort: 2379 }, { name: peer, containerPort: 2380 }]
           # A server with a full database is ready: its clients can still read and delete.
-          readinessProbe: { httpGet: { path: /readyz, port: client }, periodSeconds: 5 }
+          readinessProbe: { httpGet: { path: /readyz, port: {{probePort}} }, periodSeconds: 5 }
           resources: { requests: { cpu: 250m, memory: 512Mi } }
           securityContext: { allowPrivilegeEscalation: false, capabilities: { drop: [ALL] } }
-          volumeMounts: [{ name: data, mountPath: /var/lib/etcd-production }]
+          volumeMounts:
+            - { name: data, mountPath: /var/lib/etcd-production }
+            {{mounts}}
+      {{volumes}}
   volumeClaimTemplates:
     - metadata: { name: data }
       spec:

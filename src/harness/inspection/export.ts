@@ -2,11 +2,11 @@
 // from templates/etcd. Every server keeps one hour of history and at most 8 GiB.
 
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
-import { isIPv6 } from 'node:net';
+import { isIP, isIPv6 } from 'node:net';
 import { join } from 'node:path';
 import { expectCapability } from '../../database/client/capabilities.ts';
 import { writeFileWhole } from '../../foundation/atomic-files.ts';
-import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { advice, DsysError, dsys, quoted } from '../../foundation/errors.ts';
 import { packageRoot } from '../../foundation/package.ts';
 import { tracesOf } from '../../timeline/open-telemetry.ts';
 import { type Cluster, kindOf } from '../cluster/cluster.ts';
@@ -20,6 +20,15 @@ export interface Exported {
   readonly steps: readonly string[];
   /** The address of the cluster for dsys; null: the files run no cluster. */
   readonly url: string | null;
+  /** Who can reach or use the cluster, if that is more than the user may expect. */
+  readonly warnings?: readonly { readonly message: string; readonly hint: string }[];
+}
+
+export interface Deployment {
+  /** Where the files are written. The steps and the address refer to them there. */
+  readonly directory: string;
+  /** Encrypts all connections, and requires a certificate from clients and peers. */
+  readonly tls: boolean;
 }
 
 const image = 'quay.io/coreos/etcd:v3.7.4';
@@ -30,6 +39,10 @@ const image = 'quay.io/coreos/etcd:v3.7.4';
 const dataDirectory = '/var/lib/etcd-production';
 const clientPort = 2379;
 const quotaBytes = 8 * 2 ** 30;
+/** Where a container finds its certificates. */
+const mountedCertificates = '/etc/etcd-tls';
+/** The common name of the servers' certificate. Peers require it, so that a client cannot act as one. */
+const serverName = 'etcd-server';
 
 /** Writes the files and returns their paths. Never overwrites a file. */
 export function writeExported(directory: string, { files }: Exported): readonly string[] {
@@ -50,58 +63,136 @@ export function writeExported(directory: string, { files }: Exported): readonly 
  * Creates the files for Docker Compose. All servers share one machine, so only container failures are
  * survived.
  */
-export function forCompose(nodes: number): Exported {
+export function forCompose(nodes: number, deployment: Deployment): Exported {
+  const { tls, directory } = deployment;
   const servers = numbered(nodes).map((number) => {
     return { name: `etcd${number}`, host: `etcd${number}`, port: clientPort + 10 * (number - 1) };
   });
+  const certificates = tls ? mountedCertificates : null;
+  const mount = tls ? `, './tls/server:${certificates}:ro'` : '';
+  const check = tls
+    ? [
+        '--endpoints=https://127.0.0.1:2379',
+        `--cacert=${certificates}/ca.pem`,
+        `--cert=${certificates}/cert.pem`,
+        `--key=${certificates}/key.pem`,
+      ]
+    : [];
+  const test = ['CMD', 'etcdctl', ...check.map((flag) => `'${flag}'`), 'endpoint', 'health'];
   const services = servers.flatMap((server) => [
     `${server.name}:`,
     `  image: ${image}`,
     '  restart: unless-stopped',
     '  command:',
     '    - etcd',
-    ...flagsOf(server, servers).map((flag) => `    ${flag}`),
-    `  volumes: ['${server.name}:${dataDirectory}']`,
+    ...flagsOf(server, servers, certificates).map((flag) => `    ${flag}`),
+    `  volumes: ['${server.name}:${dataDirectory}'${mount}]`,
     `  ports: ['127.0.0.1:${server.port}:${clientPort}']`,
-    '  healthcheck: { test: [CMD, etcdctl, endpoint, health], interval: 10s }',
+    `  healthcheck: { test: [${test.join(', ')}], interval: 10s }`,
   ]);
   const volumes = servers.map(({ name }) => `${name}: {}`).join(', ');
-  return {
+  const file = directory === '.' ? '' : ` --file ${pathIn(deployment, 'compose.yaml')}`;
+  return withSecurity(deployment, {
     files: { 'compose.yaml': fill('compose.yaml', { nodes, services, volumes }) },
-    steps: ['docker compose up --detach --wait'],
+    steps: [`docker compose${file} up --detach --wait`],
     // Use the published ports, because the servers' host names do not resolve outside the containers.
-    url: `etcd://${servers.map(({ port }) => `127.0.0.1:${port}`).join(',')}`,
-  };
+    endpoints: servers.map(({ port }) => `127.0.0.1:${port}`),
+    hosts: servers.map(({ host }) => host),
+  });
 }
 
 /**
  * Creates the files for systemd, with one server per machine. `machines` are ssh targets such as
  * `user@host`.
  */
-export function forSystemd(machines: readonly string[]): Exported {
+export function forSystemd(machines: readonly string[], deployment: Deployment): Exported {
+  const { tls } = deployment;
   const hosts = machines.map(hostOf);
+  if (new Set(hosts).size < hosts.length) throw invalidHosts('each server needs another machine');
   const servers = hosts.map((host, at) => ({ name: `etcd${at + 1}`, host: inUrl(host) }));
+  // The service has a dynamic user who cannot read the private key, so systemd passes it as a credential.
+  const certificates = tls ? '/run/credentials/etcd.service' : null;
+  const credentials = tls
+    ? ['ca.pem', 'cert.pem', 'key.pem'].map(
+        (name) => `LoadCredential=${name}:/etc/etcd-tls/${name}`,
+      )
+    : [];
   const environments = servers.map((server, at) => {
-    const lines = Object.entries(settingsOf(server, servers)).map(
+    const lines = Object.entries(settingsOf(server, servers, certificates)).map(
       ([name, value]) => `ETCD_${name.toUpperCase().replaceAll('-', '_')}=${value}`,
     );
     return [`${hosts[at]}.env`, `${lines.join('\n')}\n`] as const;
   });
-  if (new Set(hosts).size < hosts.length) throw invalidHosts('each server needs another machine');
   const each = `for host in ${machines.join(' ')}; do`;
   const own = machines.some((machine) => machine.includes('@')) ? `\${host#*@}` : '$host';
-  return {
-    files: { 'etcd.service': fill('etcd.service', {}), ...Object.fromEntries(environments) },
+  const here = deployment.directory === '.' ? '' : `${pathIn(deployment, '.')}/`;
+  const unpack = `'mkdir -p /etc/etcd-tls && tar -xoC /etc/etcd-tls'`;
+  const named = servers.filter(({ host }) => !canListenAt(host)).map(({ host }) => host);
+  return withSecurity(deployment, {
+    files: {
+      'etcd.service': fill('etcd.service', { credentials }),
+      ...Object.fromEntries(environments),
+    },
     // Copy the files with ssh, because scp does not accept every form of address that ssh does.
     steps: [
-      `${each} ssh $host 'cat > /etc/etcd.env' < ${own}.env; done`,
-      `${each} ssh $host 'cat > /etc/systemd/system/etcd.service' < etcd.service; done`,
+      ...(tls ? [`${each} tar -cC ${here}tls/server . | ssh $host ${unpack}; done`] : []),
+      `${each} ssh $host 'cat > /etc/etcd.env' < ${here}${own}.env; done`,
+      `${each} ssh $host 'cat > /etc/systemd/system/etcd.service' < ${here}etcd.service; done`,
       `${each} ssh $host 'systemctl daemon-reload && systemctl enable etcd'; done`,
       // Restart instead of start, because the etcd package may have started its own server.
       `${each} ssh $host systemctl restart --no-block etcd; done`,
     ],
-    url: `etcd://${servers.map(({ host }) => `${host}:${clientPort}`).join(',')}`,
+    endpoints: servers.map(({ host }) => `${host}:${clientPort}`),
+    hosts,
+    warnings: named.map((host) => ({
+      message: `etcd listens on every interface of ${host}`,
+      hint: 'give its IP address',
+    })),
+  });
+}
+
+interface EtcdFiles extends Omit<Exported, 'url'> {
+  /** `host:port` of the servers, as the user reaches them. */
+  readonly endpoints: readonly string[];
+  /** The names and IP addresses that the servers' certificate must have. */
+  readonly hosts: readonly string[];
+}
+
+/** With TLS, adds the script that creates the certificates. Without it, adds a warning to every file. */
+function withSecurity(deployment: Deployment, exported: EtcdFiles): Exported {
+  const { files, steps, endpoints, hosts, warnings = [] } = exported;
+  const url = `etcd://${endpoints.join(',')}`;
+  if (!deployment.tls) {
+    const message = 'anyone who can reach etcd can read and write';
+    const comment = `# Warning: ${message}, because it has no TLS and no login.\n`;
+    return {
+      files: Object.fromEntries(
+        Object.entries(files).map(([name, text]) => [name, comment + text]),
+      ),
+      steps,
+      url,
+      warnings: [{ message, hint: 'add --tls to prevent that' }, ...warnings],
+    };
+  }
+  // Published ports, port forwarding and ssh tunnels all reach a server at 127.0.0.1.
+  const names = [...new Set([...hosts, '127.0.0.1'])]
+    .map((host) => `${isIP(host) ? 'IP' : 'DNS'}:${host}`)
+    .join(',');
+  const options = ['ca', 'cert', 'key'].map((name) => {
+    const path = join(deployment.directory, 'tls/client', `${name}.pem`);
+    return `${name}=${encodeURIComponent(path).replaceAll('%2F', '/')}`;
+  });
+  return {
+    files: { ...files, 'certificates.sh': fill('certificates.sh', { names, serverName }) },
+    steps: [`sh ${pathIn(deployment, 'certificates.sh')}`, ...steps],
+    url: `${url}?${options.join('&')}`,
+    warnings,
   };
+}
+
+/** The path of an exported file, as a word for a shell. */
+function pathIn({ directory }: Deployment, name: string): string {
+  return quoted(join(directory, name));
 }
 
 /** Returns the host of an ssh target, without the user name. */
@@ -124,17 +215,38 @@ function invalidHosts(message: string): DsysError {
   });
 }
 
-export function forKubernetes(nodes: number): Exported {
+export function forKubernetes(nodes: number, deployment: Deployment): Exported {
+  const { tls } = deployment;
   const servers = numbered(nodes).map((number) => {
     return { name: `etcd-${number - 1}`, host: `etcd-${number - 1}.etcd-peers` };
   });
-  const flags = flagsOf({ name: '$(POD_NAME)', host: '$(POD_NAME).etcd-peers' }, servers);
-  const spare = Math.max(1, Math.floor((nodes - 1) / 2));
-  return {
-    files: { 'etcd.yaml': fill('kubernetes.yaml', { nodes, image, flags, spare }) },
-    steps: ['kubectl apply -f etcd.yaml', `kubectl port-forward service/etcd ${clientPort}`],
-    url: `etcd://127.0.0.1:${clientPort}`,
+  const own = { name: '$(POD_NAME)', host: '$(POD_NAME).etcd-peers' };
+  const values = {
+    nodes,
+    image,
+    spare: Math.max(1, Math.floor((nodes - 1) / 2)),
+    // The readiness probe has no certificate, so it gets a port that serves only health and metrics.
+    flags: tls
+      ? [
+          ...flagsOf(own, servers, mountedCertificates),
+          '- --listen-metrics-urls=http://0.0.0.0:2381',
+        ]
+      : flagsOf(own, servers, null),
+    probePort: tls ? 2381 : 'client',
+    mounts: tls ? [`- { name: tls, mountPath: ${mountedCertificates}, readOnly: true }`] : [],
+    volumes: tls ? ['volumes: [{ name: tls, secret: { secretName: etcd-tls } }]'] : [],
   };
+  const secret = `kubectl create secret generic etcd-tls --from-file ${pathIn(deployment, 'tls/server')}`;
+  return withSecurity(deployment, {
+    files: { 'etcd.yaml': fill('kubernetes.yaml', values) },
+    steps: [
+      ...(tls ? [secret] : []),
+      `kubectl apply -f ${pathIn(deployment, 'etcd.yaml')}`,
+      `kubectl port-forward service/etcd ${clientPort}`,
+    ],
+    endpoints: [`127.0.0.1:${clientPort}`],
+    hosts: ['etcd', ...servers.map(({ host }) => host)],
+  });
 }
 
 interface Server {
@@ -147,44 +259,76 @@ function numbered(count: number): readonly number[] {
   return Array.from({ length: count }, (_, at) => at + 1);
 }
 
-/** Returns etcd's settings by flag name. Its environment variables have the corresponding names. */
+/** etcd refuses to listen at a host name other than localhost. */
+function canListenAt(host: string): boolean {
+  return host === 'localhost' || isIP(host.replace(/^\[(.*)\]$/, '$1')) !== 0;
+}
+
+/**
+ * Returns etcd's settings by flag name. Its environment variables have the corresponding names.
+ * `certificates` is the directory in which the server finds them, or null without TLS.
+ */
 function settingsOf(
   { name, host }: Server,
   servers: readonly Server[],
+  certificates: string | null,
 ): Readonly<Record<string, string>> {
-  const everywhere = host.startsWith('[') ? '[::]' : '0.0.0.0';
+  const scheme = certificates === null ? 'http' : 'https';
+  const listening = canListenAt(host) ? host : '0.0.0.0';
   return {
     name,
     'data-dir': dataDirectory,
-    'listen-client-urls': `http://${everywhere}:${clientPort}`,
-    'advertise-client-urls': `http://${host}:${clientPort}`,
-    'listen-peer-urls': `http://${everywhere}:2380`,
-    'initial-advertise-peer-urls': `http://${host}:2380`,
-    'initial-cluster': servers.map((each) => `${each.name}=http://${each.host}:2380`).join(','),
+    'listen-client-urls': `${scheme}://${listening}:${clientPort}`,
+    'advertise-client-urls': `${scheme}://${host}:${clientPort}`,
+    'listen-peer-urls': `${scheme}://${listening}:2380`,
+    'initial-advertise-peer-urls': `${scheme}://${host}:2380`,
+    'initial-cluster': servers
+      .map((each) => `${each.name}=${scheme}://${each.host}:2380`)
+      .join(','),
     'initial-cluster-token': 'production',
     'auto-compaction-mode': 'periodic',
     'auto-compaction-retention': '1h',
     'quota-backend-bytes': String(quotaBytes),
+    ...(certificates !== null && {
+      ...tlsSettings('', certificates),
+      ...tlsSettings('peer-', certificates),
+      'peer-cert-allowed-cn': serverName,
+    }),
+  };
+}
+
+function tlsSettings(side: '' | 'peer-', certificates: string): Readonly<Record<string, string>> {
+  return {
+    [`${side}cert-file`]: `${certificates}/cert.pem`,
+    [`${side}key-file`]: `${certificates}/key.pem`,
+    [`${side}trusted-ca-file`]: `${certificates}/ca.pem`,
+    [`${side}client-cert-auth`]: 'true',
   };
 }
 
 /** Formats the settings as a YAML list of flags. */
-function flagsOf(server: Server, servers: readonly Server[]): readonly string[] {
-  return Object.entries(settingsOf(server, servers)).map(([name, value]) => `- --${name}=${value}`);
+function flagsOf(
+  server: Server,
+  servers: readonly Server[],
+  certificates: string | null,
+): readonly string[] {
+  const settings = settingsOf(server, servers, certificates);
+  return Object.entries(settings).map(([name, value]) => `- --${name}=${value}`);
 }
 
 /**
- * Fills in the `{{name}}` placeholders of a template. Each line of a list is indented like its placeholder.
+ * Fills in the `{{name}}` placeholders of a template. Each line of a list is indented like its placeholder,
+ * and an empty list leaves no line.
  */
 function fill(
   template: string,
   values: Readonly<Record<string, string | number | readonly string[]>>,
 ): string {
   const text = readFileSync(join(packageRoot(), 'templates/etcd', template), 'utf8');
-  return text.replace(/( *)\{\{(\w+)\}\}/g, (_, indent: string, name: string) => {
+  return text.replace(/( *)\{\{(\w+)\}\}(\n?)/g, (_, indent: string, name: string, end: string) => {
     const value = values[name];
     const lines = typeof value === 'object' ? value : [String(value)];
-    return lines.map((line) => indent + line).join('\n');
+    return lines.map((line) => indent + line + end).join('');
   });
 }
 

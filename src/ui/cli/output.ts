@@ -2,9 +2,8 @@
 // value, or one per line for streams; with -q only names.
 
 import type { DsysError } from '../../foundation/errors.ts';
-import type { FaultWarning } from '../../foundation/faults/warning.ts';
 import type { Detail } from '../../verification/checkers/evidence.ts';
-import { failureJson, failureText, warningText } from '../terminal/error-text.ts';
+import { failureJson, failureText, type Warning, warningText } from '../terminal/error-text.ts';
 import type { Phases } from '../terminal/phases.ts';
 
 /** The result of a command in all output formats. */
@@ -18,7 +17,7 @@ export interface CommandResult {
   /** Output with -q. */
   readonly names: readonly string[] | Uint8Array;
   /** Printed on stderr in every format, and added to the JSON value as `warnings`. */
-  readonly warnings?: readonly FaultWarning[];
+  readonly warnings?: readonly Warning[];
   /** Default 0. */
   readonly exitCode?: number;
   /** Set if the command failed but has a result to print as well. */

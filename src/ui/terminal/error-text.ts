@@ -91,6 +91,8 @@ function stackOf(error: DsysError): string {
   return (cause instanceof Error ? cause.stack : error.stack) ?? '';
 }
 
-export function warningText({ message, hint }: FaultWarning): string {
+export type Warning = Pick<FaultWarning, 'message' | 'hint'>;
+
+export function warningText({ message, hint }: Warning): string {
   return `${message}; ${hint}`;
 }

@@ -1,0 +1,41 @@
+#!/bin/sh
+# Creates the certificates of an etcd cluster with OpenSSL, next to this file:
+#
+#   tls/ca-key.pem   signs certificates; keep it secret, and do not copy it to the servers
+#   tls/server/      what all servers use, for clients and for each other
+#   tls/client/      what a client needs; whoever has it can read and write all keys
+#
+# The certificates expire after two years. To renew them, run this again: it keeps the authority. To use an
+# authority of your own instead, provide ca.pem, cert.pem and key.pem in both directories, as described below.
+set -eu
+umask 077
+cd "$(dirname "$0")"
+mkdir -p tls
+cd tls
+
+new_key() {
+  openssl genpkey -algorithm EC -pkeyopt ec_paramgen_curve:P-256 -out "$1"
+}
+
+# issue DIRECTORY COMMON_NAME EXTENSION...
+issue() {
+  directory=$1 name=$2
+  shift 2
+  mkdir -p "$directory"
+  cp ca.pem "$directory"
+  new_key "$directory/key.pem"
+  printf '%s\n' "$@" >extensions
+  openssl req -new -key "$directory/key.pem" -subj "/CN=$name" |
+    openssl x509 -req -CA ca.pem -CAkey ca-key.pem -CAcreateserial -days 730 -extfile extensions \
+      -out "$directory/cert.pem"
+  rm extensions
+}
+
+if [ ! -f ca.pem ]; then
+  new_key ca-key.pem
+  openssl req -x509 -key ca-key.pem -subj /CN=etcd-ca -days 3650 -out ca.pem
+fi
+# A server is also a client of its peers, which accept only this common name.
+issue server {{serverName}} extendedKeyUsage=serverAuth,clientAuth 'subjectAltName={{names}}'
+# If you enable authentication in etcd, the common name is the user.
+issue client root extendedKeyUsage=clientAuth
