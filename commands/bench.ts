@@ -1,12 +1,20 @@
 // `dsys bench`: measures throughput and latency under load from one process.
 
+import { expectCapability } from '../src/database/client/capabilities.ts';
 import { writeFileWhole } from '../src/foundation/atomic-files.ts';
 import { DsysError, exitCodes } from '../src/foundation/errors.ts';
 import { parseDuration } from '../src/foundation/home/settings.ts';
-import { openStore } from '../src/harness/cluster/cluster.ts';
+import { kindOf, openStore } from '../src/harness/cluster/cluster.ts';
 import { withConnection } from '../src/harness/cluster/connection.ts';
-import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, consistencyFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
+import { confirmLoad, openForWriting, warnOfKeysLeft } from '../src/ui/cli/cluster/attached.ts';
+import { DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
+import {
+  clusterFlag,
+  confirmLoadFlag,
+  consistencyFlag,
+  numberFlag,
+  timeFlag,
+} from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import type { CommandResult, Output } from '../src/ui/cli/output.ts';
 import { benchLines, levelsChart, levelsLines } from '../src/ui/terminal/bench-view.ts';
@@ -41,6 +49,7 @@ export default class Bench extends DsysCommand<typeof Bench> {
       description: 'compare one, quorum and all, on a quiet cluster and with faults',
     }),
     svg: Flags.string({ description: 'with --levels: also draw a chart', helpValue: 'FILE' }),
+    ...confirmLoadFlag,
   };
   static override examples = [
     '<%= config.bin %> bench --duration 5s',
@@ -50,27 +59,39 @@ export default class Bench extends DsysCommand<typeof Bench> {
   async execute({ flags, output }: Input<typeof Bench>): Promise<CommandResult> {
     const seconds = (flags.duration ?? 10_000) / 1000;
     if (flags.levels) return benchLevels({ ...flags, seconds }, output);
-    const { op, clients, consistency, keys, seed } = flags;
-    const plan = {
-      op,
-      clients,
-      seconds,
-      consistency,
-      valueBytes: flags['value-bytes'],
-      keys,
-      seed,
-    };
-    const cluster = await openStore(flags.name);
-    const { runBench } = await import('../src/harness/bench/bench.ts');
-    output.note(`${op} at ${consistency}, ${clients} in flight, ${seconds} s …`);
-    const { result, failure } = await interruptible((signal) =>
-      withConnection(cluster, (db) => runBench(db, plan, signal)),
-    );
-    const text = () => benchLines(plan, result);
-    const exitCode = result.interrupted ? exitCodes.interrupted : exitCodes.done;
-    const shown = { json: { ...plan, ...result }, text, names: [], exitCode };
-    return failure === null ? shown : { ...shown, failure };
+    return benchOperation(flags, seconds, output);
   }
+}
+
+async function benchOperation(
+  flags: FlagsOf<typeof Bench>,
+  seconds: number,
+  output: Output,
+): Promise<CommandResult> {
+  const { op, clients, consistency, keys, seed } = flags;
+  const plan = {
+    op,
+    clients,
+    seconds,
+    consistency,
+    valueBytes: flags['value-bytes'],
+    keys,
+    seed,
+  };
+  const cluster = await openForWriting(flags.name, output);
+  expectCapability(kindOf(cluster), 'store');
+  const { runBench, uniquePrefix } = await import('../src/harness/bench/bench.ts');
+  const prefix = uniquePrefix('bench');
+  await confirmLoad(cluster, { prefix, yes: flags.yes }, output);
+  const onKeysLeft = () => warnOfKeysLeft(cluster, prefix);
+  output.note(`${op} at ${consistency}, ${clients} in flight, ${seconds} s …`);
+  const { result, failure } = await interruptible((signal) =>
+    withConnection(cluster, (db) => runBench(db, plan, { prefix, signal, onKeysLeft })),
+  );
+  const text = () => benchLines(plan, result);
+  const exitCode = result.interrupted ? exitCodes.interrupted : exitCodes.done;
+  const shown = { json: { ...plan, ...result }, text, names: [], exitCode };
+  return failure === null ? shown : { ...shown, failure };
 }
 
 function durationOf(text: string): number {

@@ -1,21 +1,104 @@
-// `dsys del KEY`: deletes a key; succeeds even if the key does not exist.
+// `dsys del KEY`: deletes a key; succeeds even if the key does not exist. With --prefix, it deletes many.
 
-import { presentWrite } from '../src/ui/cli/cluster/data.ts';
-import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import { dataFlags, fenceFlag, ifVersionFlag, keyArgument } from '../src/ui/cli/flags.ts';
-import type { CommandResult } from '../src/ui/cli/output.ts';
+import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { formatAdvice } from '../src/foundation/invocation.ts';
+import { kindOf } from '../src/harness/cluster/cluster.ts';
+import { deleteKeys } from '../src/harness/cluster/data/delete-keys.ts';
+import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
+import { presentWrite, runOperation, tryToRead } from '../src/ui/cli/cluster/data.ts';
+import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { dataFlags, fenceFlag, ifVersionFlag } from '../src/ui/cli/flags.ts';
+import type { CommandResult, Output } from '../src/ui/cli/output.ts';
+import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
+import { count, printable } from '../src/ui/terminal/text.ts';
 
 export default class Del extends DsysCommand<typeof Del> {
-  static override summary = 'delete a key';
+  static override summary = 'delete a key, or all keys with a prefix';
   static override group = 'data';
-  static override args = { key: keyArgument };
-  static override flags = { ...dataFlags, ...ifVersionFlag, ...fenceFlag };
-  static override examples = ['<%= config.bin %> del user:1001'];
+  static override args = {
+    key: Args.string({ name: 'KEY', ignoreStdin: true, description: 'at most 4 KiB of UTF-8' }),
+  };
+  static override flags = {
+    ...dataFlags,
+    ...ifVersionFlag,
+    ...fenceFlag,
+    prefix: Flags.string({
+      char: 'p',
+      description: 'delete all keys with this prefix; not atomic',
+      helpValue: 'P',
+      exclusive: ['if-version'],
+    }),
+    yes: Flags.boolean({
+      char: 'y',
+      description: 'with --prefix: do not ask on an attached cluster',
+    }),
+  };
+  static override examples = [
+    '<%= config.bin %> del user:1001',
+    '<%= config.bin %> del --prefix user:',
+  ];
 
-  async execute({ args, flags }: Input<typeof Del>): Promise<CommandResult> {
-    const condition = flags['if-version'] === undefined ? {} : { ifVersion: flags['if-version'] };
-    return presentWrite({ key: args.key, flags }, (db, options) =>
-      db.del(args.key, { ...options, ...condition }),
-    );
+  async execute(input: Input<typeof Del>): Promise<CommandResult> {
+    const { key } = input.args;
+    const { prefix } = input.flags;
+    if (key !== undefined && prefix === undefined) return deleteOne(key, input);
+    if (key === undefined && prefix) return deleteMany(prefix, input);
+    throw new DsysError({
+      code: 'usage',
+      message:
+        prefix === ''
+          ? 'the prefix is empty, so it matches all keys'
+          : 'del needs either KEY or --prefix',
+      hint: advice`use ${dsys`del KEY`} or ${dsys`del --prefix PREFIX`}`,
+    });
   }
+}
+
+async function deleteOne(
+  key: string,
+  { flags, output }: Input<typeof Del>,
+): Promise<CommandResult> {
+  const condition = flags['if-version'] === undefined ? {} : { ifVersion: flags['if-version'] };
+  // The response to a delete does not say whether the key existed. Scripts do not pay for the extra read.
+  const before = output.json || output.quiet ? null : await tryToRead(key, flags);
+  const shown = await presentWrite({ key, flags, output }, (db, options) =>
+    db.del(key, { ...options, ...condition }),
+  );
+  if (before?.found === false && shown.failure === undefined) {
+    output.note(`key ${JSON.stringify(key)} did not exist`);
+    explainStar(key, output);
+  }
+  return shown;
+}
+
+async function deleteMany(
+  prefix: string,
+  { flags, output }: Input<typeof Del>,
+): Promise<CommandResult> {
+  const cluster = await openForWriting(flags.name, output);
+  const { name } = cluster.paths;
+  const which = `with the prefix ${printable(prefix)}`;
+  if (kindOf(cluster) === 'attached' && !flags.yes)
+    await confirmOrRefuse(
+      `delete all keys ${which} from cluster ${name}?`,
+      dsys`del --name ${name} --prefix ${prefix} --yes`,
+    );
+  const { result: keys, durationMs } = await runOperation(
+    flags,
+    (db, options) => deleteKeys(db, { ...options, prefix }),
+    cluster,
+  );
+  if (keys === 0) explainStar(prefix, output);
+  return {
+    json: { outcome: 'ok', prefix, keys, consistency: flags.consistency, durationMs },
+    text: () => [`deleted ${count(keys, 'key')} ${which}`],
+    names: [],
+  };
+}
+
+/** Users of Redis and of shells expect `user:*` to be a pattern. */
+function explainStar(text: string, output: Output): void {
+  const [, prefix] = /^([^*]+)\*$/.exec(text) ?? [];
+  if (prefix === undefined) return;
+  output.note(formatAdvice(advice`  → * is not a wildcard; use ${dsys`del --prefix ${prefix}`}`));
 }

@@ -1,10 +1,12 @@
 // `dsys incr KEY [N]`: adds to an integer exactly once and prints the result.
 
+import { advice, type DsysError, dsys } from '../src/foundation/errors.ts';
 import { parseWhole } from '../src/foundation/home/settings.ts';
-import { presentWrite } from '../src/ui/cli/cluster/data.ts';
+import { type DataFlags, presentWrite, tryToRead } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { dataFlags, fenceFlag, keyArgument } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
+import { oneLine, printable } from '../src/ui/terminal/text.ts';
 import { brief } from '../src/verification/checkers/evidence.ts';
 
 const bounds = { min: Number.MIN_SAFE_INTEGER, max: Number.MAX_SAFE_INTEGER };
@@ -23,16 +25,37 @@ export default class Incr extends DsysCommand<typeof Incr> {
   static override flags = { ...dataFlags, ...fenceFlag };
   static override examples = ['<%= config.bin %> incr visits', '<%= config.bin %> incr stock -5'];
 
-  async execute({ args, flags }: Input<typeof Incr>): Promise<CommandResult> {
+  async execute({ args, flags, output }: Input<typeof Incr>): Promise<CommandResult> {
     const delta = parseWhole(args.delta, bounds);
-    const shown = await presentWrite({ key: args.key, flags }, (db, options) =>
+    const shown = await presentWrite({ key: args.key, flags, output }, (db, options) =>
       db.incr(args.key, delta, options),
     );
+    if (shown.failure?.code === 'not-a-number')
+      return { ...shown, failure: await withValue(shown.failure, args.key, flags) };
     const { value } = shown.json;
     return value === undefined
       ? shown
       : { ...shown, names: [String(value)], text: sumLines(shown) };
   }
+}
+
+const shownMax = 40;
+
+/** Shows the value in quotes. It may look like a number, because `echo 5 | dsys put` stores a newline too. */
+async function withValue(failure: DsysError, key: string, flags: DataFlags): Promise<DsysError> {
+  const text = (await tryToRead(key, flags))?.text ?? null;
+  if (text === null) return failure;
+  const value = oneLine(
+    JSON.stringify(text.length > shownMax ? `${text.slice(0, shownMax)}…` : text),
+  );
+  const [, number, space] = /^\s*(-?\d+)(\s*)$/.exec(text) ?? [];
+  const message = `incr: cannot add to ${printable(key)}, which has the value ${value}`;
+  if (number === undefined || number === text) return failure.with({ message });
+  const what = space?.includes('\n') ? 'the newline' : 'spaces';
+  return failure.with({
+    message,
+    hint: advice`write the number without ${what}: ${dsys`put ${key} ${number}`}`,
+  });
 }
 
 /** The result on the first line, details on the second. */

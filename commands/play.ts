@@ -4,7 +4,7 @@
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import { templateNames } from '../src/foundation/package.ts';
-import { type Cluster, openCluster } from '../src/harness/cluster/cluster.ts';
+import type { Cluster } from '../src/harness/cluster/cluster.ts';
 import { withTemporaryCluster } from '../src/harness/cluster/lifecycle/temporary-cluster.ts';
 import { assertNotInterrupted } from '../src/harness/cluster/wait-until.ts';
 import { partsOfCluster } from '../src/harness/explain/failure-reports.ts';
@@ -13,6 +13,7 @@ import { expectPlayable, withLiveSystem } from '../src/harness/runs/live-system.
 import type { PassageListener } from '../src/timeline/passage.ts';
 import { type VerdictFacts, withVerdict } from '../src/timeline/verdict.ts';
 import { type ReportingOutput, withArtifacts } from '../src/ui/cli/artifacts.ts';
+import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import { artifactsFlag, clusterFlag, verboseFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
@@ -135,7 +136,7 @@ async function play(
       if (flags.html !== undefined) await writePage(flags.html, scenario.name, events());
       return playing;
     };
-    if (!flags.fresh) return playOn(await openCluster(flags.name));
+    if (!flags.fresh) return playOn(await openForWriting(flags.name, output));
     const wanted = { nodes: scenario.nodes, consensus: scenario.consensus ?? 'raft' };
     return withTemporaryCluster('play', wanted, { limit, progress }, playOn);
   });

@@ -12,7 +12,10 @@ export default class Put extends DsysCommand<typeof Put> {
   static override group = 'data';
   static override args = {
     key: keyArgument,
-    value: Args.string({ ignoreStdin: true, description: 'at most 1 MiB; - or nothing: stdin' }),
+    value: Args.string({
+      ignoreStdin: true,
+      description: 'at most 1 MiB; - or nothing: all bytes of stdin, including a final newline',
+    }),
   };
   static override flags = {
     ...dataFlags,
@@ -27,15 +30,15 @@ export default class Put extends DsysCommand<typeof Put> {
   };
   static override examples = [
     '<%= config.bin %> put user:1001 \'{"name":"Alice"}\' --consistency quorum',
-    'echo Alice | <%= config.bin %> put user:1001',
+    '<%= config.bin %> put logo < logo.png',
   ];
 
-  async execute({ args, flags }: Input<typeof Put>): Promise<CommandResult> {
+  async execute({ args, flags, output }: Input<typeof Put>): Promise<CommandResult> {
     const value = await readValue(args.value, args.key);
     const condition = flags['if-version'] === undefined ? {} : { ifVersion: flags['if-version'] };
     const expiry = flags.ttl === undefined ? {} : { ttlMs: flags.ttl };
     const context = flags.context === undefined ? {} : { context: flags.context };
-    return presentWrite({ key: args.key, flags }, (db, options) =>
+    return presentWrite({ key: args.key, flags, output }, (db, options) =>
       db.put(args.key, value, { ...options, ...condition, ...expiry, ...context }),
     );
   }

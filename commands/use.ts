@@ -1,7 +1,8 @@
 // `dsys use NAME`: selects the default cluster.
 
-import { useCluster } from '../src/foundation/home/home.ts';
+import { selectedCluster, useCluster } from '../src/foundation/home/home.ts';
 import { openCluster } from '../src/harness/cluster/cluster.ts';
+import { overrideLines } from '../src/ui/cli/cluster/selection.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 
@@ -17,6 +18,14 @@ export default class Use extends DsysCommand<typeof Use> {
   async execute({ args }: Input<typeof Use>): Promise<CommandResult> {
     const { name } = (await openCluster(args.name)).paths;
     useCluster(name);
-    return { json: { cluster: { name } }, text: () => [`using cluster ${name}`], names: [name] };
+    const note = await overrideLines(name);
+    return {
+      json: { cluster: { name }, selected: await selectedCluster() },
+      text: () => [
+        note.length === 0 ? `using cluster ${name}` : `the default cluster is now ${name}`,
+        ...note,
+      ],
+      names: [name],
+    };
   }
 }

@@ -3,13 +3,22 @@
 
 import { advice, dsys, exitCodes } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import { openCluster } from '../src/harness/cluster/cluster.ts';
+import { uniquePrefix } from '../src/harness/bench/bench.ts';
+import { type Cluster, kindOf } from '../src/harness/cluster/cluster.ts';
+import { withConnection } from '../src/harness/cluster/connection.ts';
+import { deleteKeys } from '../src/harness/cluster/data/delete-keys.ts';
 import { partsOfCluster, reportOfHistory } from '../src/harness/explain/failure-reports.ts';
 import { historyOf } from '../src/harness/runs/stored/history-file.ts';
 import type { NamedPlan, WorkloadResult } from '../src/harness/runs/workloads/workload.ts';
 import { type ReportingOutput, withArtifacts } from '../src/ui/cli/artifacts.ts';
+import { confirmLoad, openForWriting, warnOfKeysLeft } from '../src/ui/cli/cluster/attached.ts';
 import { Args, DsysCommand, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
-import { artifactsFlag, clusterFlag, consistencyFlag } from '../src/ui/cli/flags.ts';
+import {
+  artifactsFlag,
+  clusterFlag,
+  confirmLoadFlag,
+  consistencyFlag,
+} from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import {
@@ -41,6 +50,7 @@ export default class Workload extends DsysCommand<typeof Workload> {
     ...workloadFlags,
     consistency: consistencyFlag(),
     ...artifactsFlag,
+    ...confirmLoadFlag,
   };
   static override completions = { faults: faultChoices(), target: [] } as const;
   static override examples = [
@@ -60,20 +70,16 @@ async function record(
   flags: FlagsOf<typeof Workload>,
   output: ReportingOutput,
 ): Promise<CommandResult> {
-  const cluster = await openCluster(flags.name);
-  const { runWorkload } = await import('../src/harness/runs/workloads/workload.ts');
+  const cluster = await openForWriting(flags.name, output);
   const plan = {
     ...(await fitted(wanted, { nodes: cluster.nodes, servers: cluster.file.servers }, flags)),
     consistency: flags.consistency,
   };
-  const progress = await output.phases();
-  const result = await interruptible((signal) =>
-    runWorkload(cluster, plan, { signal, progress }).finally(() => progress.stop()),
-  ).catch(async (cause) => {
+  const result = await runAndCleanUp(cluster, plan, flags, output).catch(async (cause) => {
     await output.keepError(cause, () => partsOfCluster(cluster));
     throw cause;
   });
-  if (!output.keepsArtifacts) return shown(plan, result, null);
+  if (!output.keepsArtifacts) return shown(cluster, plan, result, null);
   const history = historyOf(result.run);
   const checked = checkRun(history);
   if (checked.verdict !== 'valid')
@@ -81,10 +87,43 @@ async function record(
       ...reportOfHistory(title, history, checked),
       ...partsOfCluster(cluster),
     }));
-  return shown(plan, result, checked);
+  return shown(cluster, plan, result, checked);
+}
+
+/**
+ * On an attached cluster, the keys are deleted afterwards, however the run ends. Elsewhere they stay, because
+ * `dsys explain` and `dsys get --replicas` need them to examine a violation.
+ */
+async function runAndCleanUp(
+  cluster: Cluster,
+  plan: NamedPlan,
+  { yes }: FlagsOf<typeof Workload>,
+  output: ReportingOutput,
+): Promise<WorkloadResult> {
+  const { assertSupported, runWorkload } = await import(
+    '../src/harness/runs/workloads/workload.ts'
+  );
+  const prefix = kindOf(cluster) === 'attached' ? uniquePrefix('workload') : null;
+  if (prefix !== null) {
+    await assertSupported(cluster, plan);
+    await confirmLoad(cluster, { prefix, yes }, output);
+  }
+  const progress = await output.phases();
+  return interruptible(async (signal) => {
+    try {
+      return await runWorkload(cluster, plan, { signal, progress, ...(prefix && { prefix }) });
+    } finally {
+      progress.stop();
+      if (prefix !== null)
+        await withConnection(cluster, (db) => deleteKeys(db, { prefix })).catch(() =>
+          warnOfKeysLeft(cluster, prefix),
+        );
+    }
+  });
 }
 
 function shown(
+  cluster: Cluster,
   plan: NamedPlan,
   result: WorkloadResult,
   checked: HistoryResult | null,
@@ -104,7 +143,7 @@ function shown(
       ...(checked && { verdict: checked.verdict, why: checked.why }),
     },
     text: () => [
-      ...recordedLines(plan, result),
+      ...recordedLines(cluster, plan, result),
       ...(checked === null ? [] : checkedLines(checked)),
     ],
     names: [run.name],
@@ -112,13 +151,16 @@ function shown(
   };
 }
 
-function recordedLines(plan: NamedPlan, result: WorkloadResult): string[] {
-  const { settled, run, doubt, evidence } = result;
+function recordedLines(cluster: Cluster, plan: NamedPlan, result: WorkloadResult): string[] {
+  const { settled, run, prefix, doubt, evidence } = result;
+  const keepsKeys = !['attached', 'servers'].includes(kindOf(cluster));
+  const keys = advice`KEYS      kept; delete them: ${dsys`del --prefix ${prefix}`}`;
   return [
     ...workloadLines(plan, result),
     ...(settled === null ? [] : [`REPLICAS  ${replicasText(settled)}`]),
     ...evidence.warnings.map((warning) => `WARNING   ${warning}`),
     ...(doubt === null ? [] : [`UNKNOWN   ${doubt}`]),
+    ...(keepsKeys ? [formatAdvice(keys)] : []),
     formatAdvice(advice`RECORDED  ${run.name}; check it: ${dsys`check`}`),
   ];
 }

@@ -69,7 +69,6 @@ it.each([
   ['member list', 'status --view cluster'],
   ['down lab', 'down --name lab'],
   ['get user: --prefix', 'scan --prefix'],
-  ['del --prefix=user:', 'scan --prefix'],
   ['put a hello world', "put KEY 'hello world'"],
   ['statsu', 'status'],
   ...views.map((view) => [`status ${view}`, `status --view ${view}`]),

@@ -46,9 +46,21 @@ const warmUpMs = 500;
 /** Concurrency of the writes before and the deletes after the measurement. */
 const keysInFlight = 256;
 
+/** Returns a prefix that no key of the user has, so that a run neither overwrites nor deletes one. */
+export function uniquePrefix(purpose: string): string {
+  return `${purpose}/${randomBytes(4).toString('hex')}/`;
+}
+
+interface BenchOptions {
+  readonly prefix: string;
+  readonly signal: AbortSignal;
+  /** Called if some keys could not be deleted, whether or not the run has a result. */
+  readonly onKeysLeft: () => void;
+}
+
 /** Runs the load until the time is up or `signal` aborts. For reads, the keys are written first. */
-export async function runBench(db: Db, plan: BenchPlan, signal: AbortSignal): Promise<BenchRun> {
-  const load = new Load({ db, plan, signal, latencies: await latencyRecorder() });
+export async function runBench(db: Db, plan: BenchPlan, options: BenchOptions): Promise<BenchRun> {
+  const load = new Load({ db, plan, ...options, latencies: await latencyRecorder() });
   try {
     if (plan.op === 'get') await load.preload();
     await load.run(warmUpMs);
@@ -60,6 +72,8 @@ export async function runBench(db: Db, plan: BenchPlan, signal: AbortSignal): Pr
   } catch (cause) {
     await load.deleteKeys();
     throw cause;
+  } finally {
+    if (load.hasKeys) options.onKeysLeft();
   }
 }
 
@@ -68,7 +82,7 @@ class Load {
   readonly #plan: BenchPlan;
   readonly #signal: AbortSignal;
   readonly #value: Uint8Array;
-  readonly #prefix = `bench/${randomBytes(4).toString('hex')}/`;
+  readonly #prefix: string;
   /** Keys that exist or may exist. */
   readonly #written = new Set<string>();
   #latencies: LatencyRecorder;
@@ -80,21 +94,31 @@ class Load {
   constructor(options: {
     readonly db: Db;
     readonly plan: BenchPlan;
+    readonly prefix: string;
     readonly signal: AbortSignal;
     readonly latencies: LatencyRecorder;
   }) {
-    const { db, plan, signal, latencies } = options;
+    const { db, plan, prefix, signal, latencies } = options;
     this.#db = db;
     this.#plan = plan;
+    this.#prefix = prefix;
     this.#signal = signal;
     this.#value = new Uint8Array(plan.valueBytes).fill(0x78);
     this.#latencies = latencies;
   }
 
+  get hasKeys(): boolean {
+    return this.#written.size > 0;
+  }
+
   async preload(): Promise<void> {
     let next = 0;
     await together(keysInFlight, async () => {
-      while (next < this.#plan.keys && !this.#signal.aborted) await this.#put(this.#keyOf(next++));
+      while (next < this.#plan.keys && !this.#signal.aborted)
+        await this.#put(this.#keyOf(next++)).catch((cause: unknown) => {
+          next = this.#plan.keys;
+          throw cause;
+        });
     });
   }
 
@@ -199,8 +223,11 @@ class Load {
   }
 }
 
+/** Waits for all workers even if one fails. Otherwise the others would write while the keys are deleted. */
 async function together(count: number, work: (number: number) => Promise<void>): Promise<void> {
-  await Promise.all(Array.from({ length: count }, (_, number) => work(number)));
+  const workers = Array.from({ length: count }, (_, number) => work(number));
+  await Promise.allSettled(workers);
+  await Promise.all(workers);
 }
 
 // Records latencies in a histogram. The only file that imports hdr-histogram-js, which is loaded on

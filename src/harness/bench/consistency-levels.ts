@@ -12,7 +12,7 @@ import { connectTo, withConnection } from '../cluster/connection.ts';
 import { endFaults, startFaults } from '../cluster/faults/faults.ts';
 import { findLeader } from '../cluster/status/probe.ts';
 import { pause, type WaitProgress } from '../cluster/wait-until.ts';
-import { type LatencySummary, latencyRecorder } from './bench.ts';
+import { type LatencySummary, latencyRecorder, uniquePrefix } from './bench.ts';
 
 const levels = ['one', 'quorum', 'all'] as const;
 type Level = (typeof levels)[number];
@@ -56,6 +56,7 @@ export async function compareLevels(
   { signal, progress }: { readonly signal: AbortSignal; readonly progress: WaitProgress },
 ): Promise<readonly LevelResult[]> {
   expectCapability(kindOf(cluster), 'levels');
+  expectCapability(kindOf(cluster), 'network faults');
   const results: LevelResult[] = [];
   for (const isQuiet of [true, false]) {
     for (const level of levels) {
@@ -79,6 +80,7 @@ async function measure(
   signal: AbortSignal,
 ): Promise<LevelResult> {
   const { clients, seconds, level, isQuiet } = measurement;
+  const prefix = uniquePrefix('levels');
   const before = await conflictsOf(cluster);
   const latencies = await latencyRecorder();
   const counts = { failed: 0, unknown: 0, stale: 0 };
@@ -103,16 +105,18 @@ async function measure(
     const options = { consistency: level, via };
     for (let number = 1; !isOver(); number++) {
       await timed(async () => {
-        await db.put(`levels/${own}`, String(number), options);
+        await db.put(`${prefix}${own}`, String(number), options);
         written[own] = number;
       });
       if (number % sharedEvery === 0)
-        await timed(async () => void (await db.put('levels/shared', `${own}/${number}`, options)));
+        await timed(
+          async () => void (await db.put(`${prefix}shared`, `${own}/${number}`, options)),
+        );
       // Read another client's key, because a client always sees its own writes.
       const other = (own + number) % clients;
       const least = written[other] ?? 0;
       await timed(async () => {
-        const { text } = await db.get(`levels/${other}`, options);
+        const { text } = await db.get(`${prefix}${other}`, options);
         if (Number(text ?? 0) < least) counts.stale += 1;
       });
     }
@@ -122,7 +126,7 @@ async function measure(
     await Promise.all([...connections.map(work), faults]);
   } finally {
     const remove = async (db: Db, own: number): Promise<void> => {
-      for (const key of [`levels/${own}`, 'levels/shared']) await db.del(key).catch(() => null);
+      for (const key of [own, 'shared']) await db.del(`${prefix}${key}`).catch(() => null);
     };
     await Promise.all(connections.map((db, own) => remove(db, own).then(() => db.close())));
   }

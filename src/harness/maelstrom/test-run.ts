@@ -15,7 +15,11 @@ import { DsysError } from '../../foundation/errors.ts';
 import { clearTimeout, monotonicMs, setTimeout, wallMs } from '../../foundation/real-time.ts';
 import { readState, shortened, statePrefix } from '../../timeline/program-events.ts';
 import { checkText } from '../../verification/checkers/check.ts';
-import { omissionReasons, sumCounts } from '../../verification/checkers/evidence.ts';
+import {
+  omissionReasons,
+  sumCounts,
+  untestedFaultWarnings,
+} from '../../verification/checkers/evidence.ts';
 import type { JsonMap } from '../../verification/checkers/history/json.ts';
 import { formatHistory } from '../../verification/checkers/history/write-history.ts';
 import {
@@ -342,7 +346,10 @@ export class TestRun {
         (operations === 0 ? 'the workload ended before its first request' : null),
       omitted: [{ reason: omissionReasons.failed, operations: refused }],
       answered: refused,
-      warnings: this.#extraFieldWarnings(),
+      warnings: [
+        ...this.#extraFieldWarnings(),
+        ...untestedFaultWarnings({ requested: plan.faults, effective: faults.effective }),
+      ],
       // If random faults were requested, list only those, and not the faults of `--tolerate` and
       // `--recover-from`. Otherwise the latter would hide that none of the random faults took effect.
       faults: {

@@ -14,6 +14,10 @@ export const clusterFlag = {
   }),
 };
 
+export const confirmLoadFlag = {
+  yes: Flags.boolean({ char: 'y', description: 'do not ask on an attached cluster' }),
+};
+
 export const artifactsFlag = {
   artifacts: Flags.string({
     description: 'keep the files of a failure and a JUnit report here (default: DSYS_ARTIFACTS)',

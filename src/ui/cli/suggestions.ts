@@ -45,9 +45,7 @@ const meanings: readonly (readonly [RegExp, Advice | ((word: string) => Advice)]
   ],
   [/^(?:restore|import|load) /, load],
   [/^keys |^get --prefix\b/, scan],
-  [/^del --prefix\b/, advice`del takes one key; list the keys: ${dsys`scan --prefix PREFIX -q`}`],
   [/^put [^-]/, advice`put quotes around a value with spaces: ${dsys`put KEY 'hello world'`}`],
-  [/^down --all$/, advice`list the clusters: ${dsys`ls`}; stop each: ${dsys`down --name NAME`}`],
   [
     /^status (?:--)?(cluster|consensus|data|nodes|raft|ring|links|beliefs)$/,
     (view) => askIfMeant('status', '--view', view),

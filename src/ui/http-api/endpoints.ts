@@ -37,7 +37,17 @@ export const streams = ['watch', 'logs', 'lock', 'elect'];
  * reach files, programs, other clusters or the terminal.
  */
 const withheldArguments = ['file', 'command'];
-const withheldFlags = ['name', 'json', 'quiet', 'config', 'html', 'svg', 'foreground', 'watch'];
+const withheldFlags = [
+  'name',
+  'all',
+  'json',
+  'quiet',
+  'config',
+  'html',
+  'svg',
+  'foreground',
+  'watch',
+];
 
 export function readEndpoints(): {
   readonly version: string;

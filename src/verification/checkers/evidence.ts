@@ -168,6 +168,13 @@ function faultWarnings(faults: FaultEvidence | null): readonly string[] {
   return [`none of the requested faults took effect (${kinds}), so they were not tested`];
 }
 
+/** Names the requested faults that had no effect while others had. If none had any, `withContext` warns. */
+export function untestedFaultWarnings({ requested, effective }: FaultEvidence): readonly string[] {
+  const missed = new Set(requested.filter((kind) => !(kind in effective)).map(faultName));
+  if (missed.size === 0 || missedAllFaults({ requested, effective })) return [];
+  return [`these faults never took effect, so they were not tested: ${[...missed].join(', ')}`];
+}
+
 /** For example `kill 2, split 1`. */
 export function countsText(counts: Readonly<Record<string, number>>): string {
   return Object.entries(counts)

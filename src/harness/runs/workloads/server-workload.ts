@@ -6,7 +6,6 @@
 // After that, and outside the history, it looks for traffic that has bypassed the faults.
 
 import { DsysError } from '../../../foundation/errors.ts';
-import { faultName } from '../../../foundation/faults/kinds.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
 import type { FaultCounts } from '../../../verification/faults/inject-fault.ts';
 import { leaderTarget } from '../../../verification/faults/random-faults.ts';
@@ -301,7 +300,6 @@ class ServerWorkload {
         ...this.#system.warnings(),
         ...this.#warnings,
         ...cuts.warnings,
-        ...this.#untestedFaults(),
         ...(idle.length > 0 ? [`no client was at ${idle.join(', ')}`] : []),
         ...(warning === undefined ? [] : [warning]),
       ],
@@ -320,18 +318,6 @@ class ServerWorkload {
       (node) => searchFiles(cluster, node, runName),
       hitAll ? countSequentialWrites(recorder.operations, firstCut) : 0,
     );
-  }
-
-  /**
-   * Describes the requested faults that had no effect. If none at all had any, that is reported as a doubt
-   * instead.
-   */
-  #untestedFaults(): readonly string[] {
-    const { effective } = this.#faults;
-    const requested = new Set(requestedFaults(this.#work.plan));
-    const missed = [...requested].filter((kind) => !(kind in effective)).map(faultName);
-    if (missed.length === 0 || missed.length === requested.size) return [];
-    return [`these faults never took effect, so they were not tested: ${missed.join(', ')}`];
   }
 
   #judgeAdapter(): { readonly distrust?: string; readonly warning?: string } {

@@ -21,6 +21,7 @@ import {
   type RunContext,
   secondsText,
   uncheckedEvidence,
+  untestedFaultWarnings,
 } from '../../../verification/checkers/evidence.ts';
 import { formatHistory } from '../../../verification/checkers/history/write-history.ts';
 import {
@@ -74,6 +75,8 @@ export interface NamedPlan extends WorkloadPlan, ServerPlan {
 
 export interface WorkloadResult extends Partial<Pick<ServerRun, 'errors' | 'failovers'>> {
   readonly run: Run;
+  /** The prefix of all keys of the run. */
+  readonly prefix: string;
   readonly model: string;
   /** The number of operations with each outcome. */
   readonly operations: Readonly<Record<Recorded['outcome'], number>>;
@@ -93,6 +96,8 @@ interface WorkloadOptions {
   readonly progress: WaitProgress;
   /** Where the run is stored. Default: with the cluster. */
   readonly keeper?: RunKeeper;
+  /** The prefix of all keys of the run. Default: it is made from the name of the run. */
+  readonly prefix?: string;
 }
 
 type Played = Omit<ServerRun, 'errors'> & Pick<WorkloadResult, 'settled' | 'errors'>;
@@ -100,11 +105,12 @@ type Played = Omit<ServerRun, 'errors'> & Pick<WorkloadResult, 'settled' | 'erro
 export async function runWorkload(
   cluster: Cluster,
   plan: NamedPlan,
-  { keeper = cluster, ...options }: WorkloadOptions,
+  { keeper = cluster, prefix: given, ...options }: WorkloadOptions,
 ): Promise<WorkloadResult> {
   await assertSupported(cluster, plan);
   const run = createRun(keeper, plan.workload);
-  const workload = workloadNamed(plan.workload, keyPrefix(cluster, run));
+  const prefix = given ?? keyPrefix(cluster, run);
+  const workload = workloadNamed(plan.workload, prefix);
   const startedAt = wallMs();
   const began = monotonicMs();
   const recorder = new Recorder(() => Math.round((monotonicMs() - began) * 1000));
@@ -145,7 +151,7 @@ export async function runWorkload(
     };
     const evidence = uncheckedEvidence(counts, { ...context, run: run.name });
     const facts = { faults: faults.injected, failovers, settled, doubt, ...(errors && { errors }) };
-    return { run, model, operations, ...facts, evidence };
+    return { run, prefix, model, operations, ...facts, evidence };
   } finally {
     over.abort();
     await recording;
@@ -170,7 +176,11 @@ function contextOf(
       requested.length > 0
         ? { requested, effective: faults.effective }
         : faultsOf(cluster, { at: startedAt, faults: [] }, readEvents(cluster.paths)),
-    warnings: [...warnings, ...(outageMs > Math.max(timeMs / 2, outageMsMin) ? [outage] : [])],
+    warnings: [
+      ...warnings,
+      ...untestedFaultWarnings({ requested, effective: faults.effective }),
+      ...(outageMs > Math.max(timeMs / 2, outageMsMin) ? [outage] : []),
+    ],
     recovery: { convergedMs, longestOutageMs: outageMs },
   };
 }
@@ -208,7 +218,8 @@ function runOnStore(
   });
 }
 
-async function assertSupported(cluster: Cluster, plan: NamedPlan): Promise<void> {
+/** Throws `unsupported` if the cluster cannot run the plan. */
+export async function assertSupported(cluster: Cluster, plan: NamedPlan): Promise<void> {
   const { workload, consistency, faults } = plan;
   const kind = kindOf(cluster);
   if (consistency === 'one') expectCapability(kind, 'reads at one');

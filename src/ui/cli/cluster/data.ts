@@ -2,16 +2,18 @@
 // result.
 
 import { fstatSync } from 'node:fs';
-import type { Db, Fence } from '../../../database/client/api.ts';
+import type { Db, Fence, ReadResult } from '../../../database/client/api.ts';
 import { can } from '../../../database/client/capabilities.ts';
 import { advice, DsysError, dsys, exitCodes } from '../../../foundation/errors.ts';
-import { kindOf, openCluster } from '../../../harness/cluster/cluster.ts';
+import { formatAdvice } from '../../../foundation/invocation.ts';
+import { type Cluster, kindOf, openCluster } from '../../../harness/cluster/cluster.ts';
 import { withConnection } from '../../../harness/cluster/connection.ts';
 import { expectNode } from '../../../harness/cluster/faults/target.ts';
 import { withExplainHint } from '../../../harness/cluster/status/failed-operations.ts';
 import { asDsysError } from '../../terminal/error-text.ts';
 import { printable } from '../../terminal/text.ts';
-import type { CommandResult } from '../output.ts';
+import type { CommandResult, Output } from '../output.ts';
+import { openForWriting } from './attached.ts';
 
 export interface DataFlags {
   readonly name: string | undefined;
@@ -40,8 +42,9 @@ interface Measured<Result> {
 export async function runOperation<Result>(
   flags: DataFlags,
   operation: (db: Db, options: CallOptions) => Promise<Result>,
+  opened?: Cluster,
 ): Promise<Measured<Result>> {
-  const cluster = await openCluster(flags.name);
+  const cluster = opened ?? (await openCluster(flags.name));
   const via = flags.via === undefined ? {} : { via: expectNode(flags.via, cluster.nodes) };
   const timeoutMs = flags.timeout === undefined ? {} : { timeoutMs: flags.timeout };
   const fence = flags.fence === undefined ? {} : { fence: flags.fence };
@@ -62,6 +65,18 @@ export async function runOperation<Result>(
   }
 }
 
+/**
+ * Reads a key only to explain the result of a write. Returns null if that fails, because the write may
+ * succeed anyway, and reports its own errors.
+ */
+export function tryToRead(key: string, flags: DataFlags): Promise<ReadResult | null> {
+  const read = (db: Db, options: CallOptions) => db.get(key, options).catch(() => null);
+  return runOperation(flags, read).then(
+    ({ result }) => result,
+    () => null,
+  );
+}
+
 interface Written {
   readonly version: { readonly index: number };
   readonly acks: readonly string[];
@@ -70,13 +85,13 @@ interface Written {
 
 /** Formats the result of a write: `ok`, `failed` or `unknown`. */
 export async function presentWrite<Result extends Written>(
-  write: { readonly key: string; readonly flags: DataFlags },
+  write: { readonly key: string; readonly flags: DataFlags; readonly output: Output },
   operation: (db: Db, options: CallOptions) => Promise<Result>,
 ): Promise<CommandResult> {
-  const { key, flags } = write;
+  const { key, flags, output } = write;
   const facts = { key, consistency: flags.consistency };
   try {
-    const measured = await runOperation(flags, operation);
+    const measured = await runOperation(flags, operation, await openForWriting(flags.name, output));
     const { durationMs } = measured;
     const result = Object.fromEntries(Object.entries(measured.result));
     return {
@@ -149,7 +164,9 @@ export async function readValue(argument: string | undefined, key: string): Prom
   if (argument === '-' || hasPipedInput()) return readStandardInput();
   const { askText, canAsk } = await import('../../terminal/prompts.ts');
   if (!canAsk()) throw missingValue(key);
-  return new TextEncoder().encode(await askText(`value of ${key}`));
+  const again = formatAdvice(advice`type a value; for an empty one, use ${dsys`put ${key} ${''}`}`);
+  const problemOf = (text: string) => (text === '' ? again : null);
+  return new TextEncoder().encode(await askText(`value of ${key}`, undefined, problemOf));
 }
 
 /** True if stdin is a pipe, file or socket, not a terminal or /dev/null. */
@@ -184,6 +201,6 @@ function missingValue(key: string): DsysError {
   return new DsysError({
     code: 'usage',
     message: `missing value for ${key}: stdin is empty`,
-    hint: advice`use ${dsys`put ${key} VALUE`}, or echo VALUE | ${dsys`put ${key}`}`,
+    hint: advice`use ${dsys`put ${key} VALUE`}, or ${dsys`put ${key}`} < FILE`,
   });
 }

@@ -2,10 +2,10 @@
 
 import type { Lock, Office } from '../../../database/client/api.ts';
 import { DsysError } from '../../../foundation/errors.ts';
-import { openCluster } from '../../../harness/cluster/cluster.ts';
 import { withConnection } from '../../../harness/cluster/connection.ts';
 import { interruptible, untilAborted } from '../interrupt.ts';
 import { type CommandResult, noOutput, type Output } from '../output.ts';
+import { openForWriting } from './attached.ts';
 
 export interface HoldRequest {
   readonly lock: string;
@@ -22,7 +22,7 @@ export interface HoldRequest {
 
 export async function holdLock(request: HoldRequest): Promise<CommandResult> {
   const { lock: name, candidate, flags } = request;
-  const cluster = await openCluster(flags.name);
+  const cluster = await openForWriting(flags.name, request.output);
   return interruptible((signal) =>
     withConnection(cluster, async (db) => {
       const ttl = flags.ttl === undefined ? {} : { ttlMs: flags.ttl };

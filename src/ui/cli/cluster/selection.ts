@@ -17,15 +17,20 @@ export async function selectCluster(name: string): Promise<readonly string[]> {
     return [];
   }
   const before = useCluster(name);
-  const instead = await selectedInstead(name);
-  if (instead !== null)
-    return [
-      `  NOTE      other commands use cluster ${instead};`,
-      `            for this one: --name ${name}`,
-    ];
-  if (before === null) return [];
+  const overridden = await overrideLines(name);
+  if (overridden.length > 0 || before === null) return overridden;
   return [
     `  NOTE      other commands now use cluster ${name};`,
     formatAdvice(advice`            back to the former: ${dsys`use ${before}`}`),
+  ];
+}
+
+/** Returns a note if DSYS_CLUSTER or ./dsys.yaml makes commands use another cluster than this one. */
+export async function overrideLines(name: string): Promise<readonly string[]> {
+  const instead = await selectedInstead(name);
+  if (instead === null) return [];
+  return [
+    `  NOTE      other commands use cluster ${instead};`,
+    `            for this one: --name ${name}`,
   ];
 }

@@ -1,0 +1,83 @@
+// Tests what put, incr and del say when the user has probably meant something else, and the commands that
+// clean up: del --prefix and down --all.
+
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { eventually, Lab } from './lab.ts';
+
+let lab: Lab;
+const patiently = ['--timeout', '1m'];
+const run = (line: string, input = '') => lab.run([...line.split(' '), ...patiently], input);
+const keys = async (prefix: string) => (await run(`scan -q --prefix ${prefix}`)).stdout;
+
+beforeAll(async () => {
+  lab = await Lab.open();
+  expect((await lab.up('--nodes', '1', '--partitions', '4')).code).toBe(0);
+});
+
+afterAll(() => lab.close());
+
+test('Enter at the prompt of put asks again', async () => {
+  const running = lab.startOnTerminal(['put', 'name', ...patiently]);
+  let screen = '';
+  running.stdout.on('data', (chunk) => (screen += chunk));
+  await eventually(() => screen.includes('value of name'));
+  running.stdin.write('\r');
+  await eventually(() => screen.includes("put name ''") || running.exitCode !== null);
+  running.stdin.write('Alice\r');
+  await running;
+  expect((await run('get name')).stdout).toBe('Alice');
+});
+
+test.each([
+  ['5\n', /has the value "5\\n"\n.*without the newline: .*dsys put n 5\n$/],
+  [' 5', /has the value " 5"\n.*without spaces: .*dsys put n 5\n$/],
+  ['five', /has the value "five"\n.*must be integers/],
+])('incr shows the value %j', async (value, text) => {
+  await run('put n', value);
+  expect(await run('incr n')).toMatchObject({ code: 1, stderr: expect.stringMatching(text) });
+});
+
+test('del says that a key did not exist, and that * is not a wildcard', async () => {
+  for (const key of ['k:1', 'k:2', 'k']) await run(`put ${key} x`);
+  expect(await run('del k:*')).toMatchObject({
+    code: 0,
+    stdout: expect.stringMatching(/^OK k:\* /),
+    stderr: expect.stringMatching(/^key "k:\*" did not exist\n.*dsys del --prefix k:\n$/),
+  });
+  expect(await run('del k:2')).toMatchObject({ code: 0, stderr: '' });
+});
+
+test('del --prefix deletes only the keys with that prefix, which must not be empty', async () => {
+  for (const line of ['del --prefix=', 'del', 'del k --prefix k'])
+    expect((await run(line)).code).toBe(64);
+  expect((await run('del --prefix k:')).stdout).toBe('deleted 1 key with the prefix k:\n');
+  expect(await keys('k')).toBe('k\n');
+});
+
+test('a workload says how to delete its keys, and which faults it never tested', async () => {
+  // A single node has no link that a split could cut.
+  const words = 'workload register --faults pause,split --duration 4s --seed 1'.split(' ');
+  const { stdout } = await lab.succeed(words);
+  const warning = 'these faults never took effect, so they were not tested: split';
+  expect(stdout).toContain(warning);
+  expect((await lab.run(['check'])).stdout).toContain(warning);
+  expect(await keys('1-register/')).not.toBe('');
+  await lab.shell(`${/delete them: (?:npx )?(.*)/.exec(stdout)?.[1]}`);
+  expect(await keys('1-register/')).toBe('');
+});
+
+test('use says what overrides it', async () => {
+  expect((await lab.succeed(['use', 'lab'])).stdout).toBe('using cluster lab\n');
+  const { stdout } = await lab.shell('DSYS_CLUSTER=other dsys use lab');
+  expect(stdout).toContain('other commands use cluster other (DSYS_CLUSTER)');
+});
+
+test('down --all stops every cluster', async () => {
+  const elsewhere = await Lab.open();
+  const ports = ['--base-port', String(elsewhere.basePort)];
+  expect((await run(`up --name other --nodes 1 --partitions 1 ${ports.join(' ')}`)).code).toBe(0);
+  expect((await run('down --all node1')).code).toBe(64);
+  expect((await run('down --all')).stdout).toBe('stopped cluster lab\nstopped cluster other\n');
+  expect(lab.pids()).toEqual([]);
+  await elsewhere.close();
+});
