@@ -42,7 +42,7 @@ const stage = mkdtempSync(join(tmpdir(), 'dsys-archive-'));
 try {
   const folder = join(stage, title);
   for (const path of [...files, 'package.json', 'README.md', 'LICENSE'])
-    cpSync(join(root, path), join(folder, path), { recursive: true });
+    cpSync(join(root, path), join(folder, path), { recursive: true, verbatimSymlinks: true });
   copyDependencies(folder);
   symlinkSync(bin.dsys, join(folder, 'dsys'));
   mkdirSync(destination, { recursive: true });

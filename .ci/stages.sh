@@ -79,23 +79,43 @@ stage_long() {
 
 # The package is made from the clone, so one build serves both.
 stage_package() {
+  expect_test_to_install
   git clone --quiet "$root" "$work/clone"
   cd "$work/clone"
-  npm ci --no-audit --no-fund
-  DSYS_HOME=$work/home-clone main_job npx dsys
+  DSYS_HOME=$work/home-clone first_commands
   local tarball
   tarball=$work/$(npm pack --silent --pack-destination "$work" | tail -n 1)
   npm install --global --no-audit --no-fund --prefix "$work/prefix" "$tarball"
   cd "$work"
+  DSYS_HOME=$work/home-tarball "$work/prefix/bin/dsys" up --nodes 3
   DSYS_HOME=$work/home-tarball main_job "$work/prefix/bin/dsys"
   DSYS_HOME=$work/home-demo "$work/prefix/bin/dsys" demo
 }
 
-# Runs the first commands of the README; test/commands/help.test.ts keeps the two equal. The arguments are the dsys
-# command.
+# The stage `tests` runs the tests themselves. Here npm has no packages to install from, so it must fail at that step.
+expect_test_to_install() {
+  local output
+  git clone --quiet "$root" "$work/untested"
+  output=$(cd "$work/untested" && npm_config_offline=true npm_config_cache=$work/no-cache npm test 2>&1) || true
+  [[ $output == *ENOTCACHED* ]] || { echo "npm test did not try to install: $output" >&2; return 1; }
+}
+
+# Runs the first commands of the README; test/commands/help.test.ts keeps the two equal.
+first_commands() (
+  npm start
+  export PATH="$PWD/bin:$PATH"
+  main_job dsys
+  touch "$work/stopped"
+  npm start
+  [ -z "$(find node_modules/.package-lock.json .oclif.manifest.json -newer "$work/stopped")" ]
+  [ "$(dsys get user:1001 --timeout 1m)" = Alice ]
+  dsys down
+  [ -z "$(git status --porcelain)" ]
+)
+
+# The commands of the README for a new cluster of three nodes. The arguments are the dsys command.
 main_job() {
   local dsys=("$@")
-  step 'up --nodes 3' 'is ready'
   expect_nodes 'node1=up node2=up node3=up'
   step 'put user:1001 Alice --consistency all' 'all acks 3/3'
   step 'kill leader' 'killed node[1-3] .*leader'

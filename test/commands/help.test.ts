@@ -27,17 +27,23 @@ describe('the first 24 lines', () => {
   const tested = job.match(/(?<=^ {2}step ').*?(?=')/gm) ?? [];
 
   it.each([
-    ['README.md', read('README.md')],
-    ['dsys', firstScreen],
-    ['dsys --help', mainCommandsHelp(manifest)],
-  ])('of %s say what the cluster is, and show the commands that CI runs', (_, text) => {
+    ['README.md', read('README.md'), []],
+    ['dsys', firstScreen, ['up --nodes 3']],
+    ['dsys --help', mainCommandsHelp(manifest), ['up --nodes 3']],
+  ])('of %s say what the cluster is, and show the commands that CI runs', (_, text, start) => {
     const screen = text.split('\n').slice(0, 24).join('\n');
     expect(tooWide(screen)).toEqual([]);
     for (const word of ['ZeroMQ', 'Raft', 'PBFT', 'consistent-hash', 'replicated', 'quorum'])
       expect(screen).toContain(word);
-    const shown: string[] = screen.match(/(?<=^ +(?:npx )?dsys ).*?(?= {2}| #)/gm) ?? [];
-    expect(shown.slice(0, shown.indexOf('down') + 1)).toEqual(tested);
+    const shown: string[] = screen.match(/(?<=^ +dsys ).*?(?= {2}| #)/gm) ?? [];
+    expect(shown.slice(0, shown.indexOf('down') + 1)).toEqual([...start, ...tested]);
     expect(tested).toEqual(expect.arrayContaining(['status', 'join', 'leave node1']));
+  });
+
+  it('of README.md start the cluster as CI does', () => {
+    const start = /^first_commands\(\) \($(.*?)^ {2}main_job/ms.exec(read('.ci/stages.sh'))?.[1];
+    const shown = read('README.md').match(/(?<=^ {4})\S.*?(?= +#)/gm) ?? [];
+    expect(shown.slice(0, 2)).toEqual(start?.trim().split(/\n +/));
   });
 });
 

@@ -60,6 +60,30 @@ it.each([
   expect(await run('npm', 'run', 'build:if-stale')).toMatchObject({ built: true });
 });
 
+it('npm start installs what the lock file has, but only once, even in production', async () => {
+  const manifest = JSON.parse(readFileSync(join(folder, 'package.json'), 'utf8'));
+  const pack = async (version: string) => {
+    write('tool/package.json', JSON.stringify({ name: 'tool', version }));
+    await run('npm', 'pack', './tool');
+    const devDependencies = { tool: `file:tool-${version}.tgz` };
+    write('package.json', JSON.stringify({ ...manifest, type: 'module', devDependencies }));
+    await run('npm', 'install', '--package-lock-only', '--ignore-scripts');
+  };
+  const start = async () => (await run('env', 'NODE_ENV=production', 'npm', 'start')).output;
+  const installed = () => readFileSync(join(folder, 'node_modules/tool/package.json'), 'utf8');
+  write('.build/install.js', readFileSync(new URL('.build/install.js', source), 'utf8'));
+  write('dist/.build/start.js', 'console.log("started")');
+  await pack('1.0.0');
+  expect(await start()).toMatch(/added 1 package.*started$/s);
+  expect(await start()).toMatch(/start\.js\s+started$/);
+  await run('npm', 'ci', '--omit=dev');
+  await start();
+  expect(installed()).toContain('1.0.0');
+  await pack('2.0.0');
+  await start();
+  expect(installed()).toContain('2.0.0');
+});
+
 it('the package has no script that npm would run, or ask to run, when it is installed', () => {
   const { scripts } = JSON.parse(readFileSync(source, 'utf8'));
   for (const name of ['preinstall', 'install', 'postinstall', 'prepare'])
