@@ -7,6 +7,7 @@ import { decodeText } from '../src/foundation/input/text-file.ts';
 import { openCluster } from '../src/harness/cluster/cluster.ts';
 import { withConnection } from '../src/harness/cluster/connection.ts';
 import type { ScriptRead, StepWarning, TxnStep } from '../src/harness/cluster/data/txn.ts';
+import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
 import { hasPipedInput, jsonValue, readStandardInput } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, fenceFlag, timeFlag } from '../src/ui/cli/flags.ts';
@@ -43,7 +44,7 @@ export default class Txn extends DsysCommand<typeof Txn> {
 
   async execute({ args, flags, output }: Input<typeof Txn>): Promise<CommandResult> {
     const steps: readonly TxnStep[] | null = await readSteps(args.file, flags);
-    return steps === null ? askSteps(flags, output) : presentTransaction(flags, steps);
+    return steps === null ? askSteps(flags, output) : presentTransaction(flags, steps, output);
   }
 }
 
@@ -91,6 +92,7 @@ async function readSteps(
 async function presentTransaction(
   flags: TransactionFlags,
   steps: readonly TxnStep[],
+  output: Output,
 ): Promise<CommandResult> {
   const { runScript } = await import('../src/harness/cluster/data/txn.ts');
   const warnings = steps.flatMap(({ warning }) => warning ?? []);
@@ -99,7 +101,9 @@ async function presentTransaction(
   const listed = warnings.map(({ message, hints }) => ({ message, hint: hints.join('; ') }));
   const noted = listed.length === 0 ? {} : { warnings: listed };
   try {
-    const { reads, txnId } = await withConnection(await openCluster(flags.name), (db) =>
+    const writes = steps.some(({ kind }) => ['put', 'del', 'incr'].includes(kind));
+    const cluster = await (writes ? openForWriting(flags.name, output) : openCluster(flags.name));
+    const { reads, txnId } = await withConnection(cluster, (db) =>
       runScript(db, steps, optionsOf(flags)),
     );
     const json = { outcome: 'ok', committed: true, reads: reads.map(readJson), txnId, ...noted };
@@ -121,7 +125,7 @@ async function askSteps(flags: TransactionFlags, output: Output): Promise<Comman
     'get KEY, put KEY VALUE, del KEY, incr KEY [N], check KEY VALUE; then commit or abort',
   );
   const options = { ...optionsOf(flags), timeoutMs: flags.timeout ?? conversationMs, attempts: 1 };
-  await withConnection(await openCluster(flags.name), (db) =>
+  await withConnection(await openForWriting(flags.name, output), (db) =>
     db.transaction(async (tx) => {
       for (;;) {
         const line = (await askText('txn')).trim();

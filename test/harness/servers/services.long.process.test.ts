@@ -156,6 +156,21 @@ test('dsys run takes ./dsys.yaml, which selects its cluster; down and up keep th
   expect((await running).code).toBe(0);
 });
 
+test.each([
+  ['{peers}', 64],
+  ['{index}', 0],
+])(
+  'a move to other ports of servers that are given %s exits with %i',
+  async (placeholder, code) => {
+    const [lab, elsewhere] = await Promise.all([openLab(), openLab()]);
+    const service = `{ command: ${command}, env: { GIVEN: "${placeholder}" } }`;
+    await serve(lab, '--config', writeConfig(`services:\n  db: ${service}`));
+    await lab.succeed(['down']);
+    const move = ['up', '--base-port', String(elsewhere.basePort), '--dry-run'];
+    expect((await lab.run(move)).code).toBe(code);
+  },
+);
+
 describe('an upstream', () => {
   async function startEcho() {
     const received: string[] = [];
