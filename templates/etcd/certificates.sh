@@ -10,7 +10,8 @@
 set -eu
 umask 077
 cd "$(dirname "$0")"
-mkdir -p tls
+# Fail rather than overwrite certificates that were made in another way.
+[ -f tls/ca-key.pem ] || mkdir tls
 cd tls
 
 new_key() {
