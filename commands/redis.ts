@@ -2,7 +2,6 @@
 
 import { ranges } from '../src/foundation/home/settings.ts';
 import { openCluster } from '../src/harness/cluster/cluster.ts';
-import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
@@ -24,17 +23,17 @@ export default class Redis extends DsysCommand<typeof Redis> {
   };
   static override examples = ['<%= config.bin %> redis', '<%= config.bin %> redis --port 7000'];
 
-  async execute({ flags, output }: Input<typeof Redis>): Promise<CommandResult> {
+  async execute({ flags }: Input<typeof Redis>): Promise<CommandResult> {
     const { gatewayPort, startGateway, stopGateway } = await import(
       '../src/harness/cluster/processes/redis-gateway.ts'
     );
+    const cluster = await openCluster(flags.name);
+    const { name } = cluster.paths;
     if (flags.stop) {
-      const wasRunning = await stopGateway((await openCluster(flags.name)).paths);
+      const wasRunning = await stopGateway(cluster.paths);
       const text = wasRunning ? 'stopped the Redis gateway' : 'the Redis gateway was not running';
       return { json: { redis: null, wasRunning }, text: () => [text], names: [] };
     }
-    const cluster = await openForWriting(flags.name, output);
-    const { name } = cluster.paths;
     const gateway = await startGateway(
       cluster,
       flags.port ?? gatewayPort(cluster.paths) ?? defaultPort,

@@ -103,6 +103,7 @@ test.each([
 test.each([
   ['put n 1', /^OK n /],
   ['incr n', /^2\nOK n /],
+  ['txn --put n=3', /^OK committed/],
   ['del n', /^OK n /],
   ['lock job -- echo held', /^held\n$/],
 ])('%s names the cluster, but not on stdout', async (line, stdout) => {
@@ -155,6 +156,10 @@ test.each(loads)('%j removes its keys after Ctrl-C', async (words) => {
 test('bench --levels, which needs faults, is refused before it writes', async () => {
   expect((await lab.json(['bench', '--levels', '--duration', '1s'])).code).toBe(64);
   await expectOnlyUsersKeys();
+});
+
+test('the Redis gateway is refused, without the advice to start the servers', async () => {
+  expect((await lab.json(['redis'])).json.at('error', 'code')).toBe('unsupported');
 });
 
 test('down --all leaves the cluster alone', async () => {

@@ -3,7 +3,7 @@
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { expectCapability } from '../../../database/client/capabilities.ts';
+import { expectCapability, unsupported } from '../../../database/client/capabilities.ts';
 import { readTextIfAny, writeFileWhole } from '../../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { type ClusterPaths, nodePaths } from '../../../foundation/home/home.ts';
@@ -100,6 +100,12 @@ export async function assertGatewayFits(paths: ClusterPaths, port: number): Prom
 /** Starts the gateway unless it is already running, and resolves when it accepts clients. */
 export async function startGateway(cluster: Cluster, port: number): Promise<RedisGateway> {
   expectCapability(kindOf(cluster), 'redis');
+  if (kindOf(cluster) === 'attached')
+    throw unsupported(
+      'attached',
+      'Redis clients, because the gateway has no login of its own',
+      advice`start a local one: ${dsys`up --engine etcd --name other --redis ${port}`}`,
+    );
   const { paths, nodes } = cluster;
   if (nodes.every((node) => liveProcess(paths, node) === null)) throw notRunning(paths);
   return withStartLock(paths, async () => {
