@@ -6,18 +6,29 @@ import { isUtf8 } from 'node:buffer';
 import { closeSync, openSync, readSync, statSync } from 'node:fs';
 import { DsysError } from '../errors.ts';
 import { findStrayInSyntax, strayHint } from './characters.ts';
-import { lineAt, plainText, withLineFeeds } from './plain-text.ts';
+import { findFence, lineAt, plainText, withLineFeeds, withoutFences } from './plain-text.ts';
+
+/** A part of a file, for the errors about it. */
+interface Place {
+  readonly file: string;
+  readonly linesBefore: number;
+}
 
 /**
  * Decodes a file and cleans it with `plainText`. `file` is only used in errors. Throws `invalid-argument`.
  */
 export function decodeText(content: Uint8Array, file: string): string {
   const bytes = Buffer.from(content.buffer, content.byteOffset, content.length);
-  const encoding = encodingOf(bytes);
-  if (encoding === 'UTF-32') throw unreadable(file, 1, 'is UTF-32 text or binary data');
-  if (encoding !== 'UTF-8') return plainText(decodeUtf16(bytes, encoding, file));
-  if (!isUtf8(bytes)) throw notUtf8(bytes, file, 0);
-  return plainText(bytes.toString());
+  return plainText(decode(bytes, encodingOf(bytes), { file, linesBefore: 0 }));
+}
+
+function decode(bytes: Buffer, encoding: string, place: Place): string {
+  if (encoding === 'UTF-32') throw unreadable(place, 1, 'is UTF-32 text or binary data');
+  if (encoding === 'UTF-16LE' || encoding === 'UTF-16BE')
+    return decodeUtf16(bytes, encoding, place);
+  if (encoding !== 'UTF-8') return decodeLegacy(bytes, encoding, place);
+  if (!isUtf8(bytes)) throw notUtf8(bytes, place);
+  return bytes.toString();
 }
 
 /**
@@ -31,24 +42,34 @@ function encodingOf(bytes: Buffer): 'UTF-8' | 'UTF-16LE' | 'UTF-16BE' | 'UTF-32'
   return /^(feff|00..)/.test(start) ? 'UTF-16BE' : 'UTF-8';
 }
 
-function decodeUtf16(bytes: Buffer, encoding: 'UTF-16LE' | 'UTF-16BE', file: string): string {
+function decodeUtf16(bytes: Buffer, encoding: 'UTF-16LE' | 'UTF-16BE', place: Place): string {
   const units = bytes.subarray(0, bytes.length - (bytes.length % 2));
   const text = (encoding === 'UTF-16BE' ? Buffer.from(units).swap16() : units).toString('utf16le');
   const unpaired = text.search(/\p{Surrogate}/u);
   if (unpaired < 0 && units.length === bytes.length) return text;
   const line = lineAt(text, unpaired < 0 ? text.length : unpaired);
-  throw unreadable(file, line, `is not ${encoding} text, although the file begins as such`);
+  throw unreadable(place, line, `is not ${encoding} text, although the file begins as such`);
 }
 
-function notUtf8(bytes: Buffer, file: string, linesBefore: number): DsysError {
+function decodeLegacy(bytes: Buffer, encoding: string, place: Place): string {
+  // Without `stream`, some versions of Node.js decode Windows-1252 as Latin-1, which has no euro sign.
+  const decoder = new TextDecoder(encoding);
+  const text = decoder.decode(bytes, { stream: true }) + decoder.decode();
+  const replaced = text.indexOf('\uFFFD');
+  if (replaced < 0) return text;
+  throw unreadable(place, lineAt(text, replaced), `is not ${encoding} text`);
+}
+
+function notUtf8(bytes: Buffer, place: Place): DsysError {
   // Latin-1 has one character for each byte.
   const lines = withLineFeeds(bytes.toString('latin1')).split('\n');
   const line = lines.findIndex((each) => !isUtf8(Buffer.from(each, 'latin1'))) + 1;
   const guess = bytes.includes(0) ? 'binary' : 'in Windows-1252 or another legacy encoding';
-  return unreadable(file, linesBefore + line, `is not UTF-8 text; the file may be ${guess}`);
+  return unreadable(place, line, `is not UTF-8 text; the file may be ${guess}`);
 }
 
-function unreadable(file: string, line: number, why: string): DsysError {
+function unreadable({ file, linesBefore }: Place, lineInPart: number, why: string): DsysError {
+  const line = linesBefore + lineInPart;
   return new DsysError({
     code: 'invalid-argument',
     message: `${file}: line ${line} ${why}`,
@@ -76,63 +97,100 @@ export function refuseStrayInJson(text: string, file: string): void {
 
 /** Small enough for V8 to allocate each piece in the young generation, where it is cheap to collect. */
 const pieceBytes = 64 << 10;
+/** A line must fit into a string, and the longest string has a little less than twice this length. */
+const lineBytesMax = 256 << 20;
 
 /**
  * Reads a long UTF-8 file of JSON lines in pieces of whole lines. The result can be iterated several times.
  * Returns null for all other files, pipes and unreadable paths, which go through `decodeText`.
  */
 export function jsonLinePieces(path: string): Iterable<string> | null {
-  return isLongJson(path) ? { [Symbol.iterator]: () => textPieces(path) } : null;
+  return isLongJson(path) ? { [Symbol.iterator]: () => plainPieces(path) } : null;
 }
 
 function isLongJson(path: string): boolean {
   try {
     const file = statSync(path);
     if (!file.isFile() || file.size <= pieceBytes) return false;
-    const [first] = bytePieces(path);
-    return /^\uFEFF?\{"/.test(first?.toString('utf8', 0, 5) ?? '');
+    return /^\uFEFF?\{"/.test(startOf(path).toString());
   } catch {
     return false;
   }
 }
 
-function* textPieces(path: string): Generator<string> {
-  let count = 0;
-  for (const bytes of bytePieces(path)) {
-    if (!isUtf8(bytes)) throw notUtf8(bytes, path, linesInPieces(path, count));
-    const text = bytes.toString();
-    yield count++ === 0 ? plainText(text) : withLineFeeds(text);
+/** Like `textPieces`, but cleans the text as `plainText` does. */
+export function* plainPieces(path: string, legacyEncoding?: string): Generator<string> {
+  let fence: RegExp | null | undefined;
+  for (const piece of textPieces(path, legacyEncoding)) {
+    const text = withLineFeeds(piece);
+    if (fence === undefined) fence = findFence(text);
+    yield withoutFences(text, fence);
   }
 }
 
 /**
- * Counts the lines in the first `count` pieces of the file, for the line number in an error. It reads the
- * file again, so that reading a valid file need not count lines.
+ * Reads a regular file in pieces of whole lines, and removes only its byte order mark. `legacyEncoding`
+ * applies unless the first bytes show that the file is Unicode.
  */
-function linesInPieces(path: string, count: number): number {
-  let lines = 0;
-  let left = count;
-  for (const bytes of bytePieces(path)) {
-    if (left-- === 0) break;
-    lines += lineAt(bytes.toString('latin1'), bytes.length) - 1;
+export function* textPieces(path: string, legacyEncoding = 'UTF-8'): Generator<string> {
+  const start = startOf(path);
+  const found = encodingOf(start);
+  const hasMark = start.toString().startsWith('\uFEFF');
+  const encoding = found === 'UTF-8' && !hasMark ? legacyEncoding : found;
+  let linesBefore = 0;
+  for (const bytes of bytePieces(path, found)) {
+    const text = decode(bytes, encoding, { file: path, linesBefore });
+    yield linesBefore === 0 ? text.replace(/^\uFEFF/, '') : text;
+    linesBefore += lineAt(text, text.length) - 1;
   }
-  return lines;
 }
 
-/** Yields pieces that end at a line feed or at the end of the file. They all reuse one buffer. */
-function* bytePieces(path: string): Generator<Buffer> {
+/** Enough bytes to recognize the encoding and the first two characters. */
+function startOf(path: string): Buffer {
+  const file = openSync(path, 'r');
+  try {
+    const bytes = Buffer.alloc(5);
+    return bytes.subarray(0, readSync(file, bytes));
+  } finally {
+    closeSync(file);
+  }
+}
+
+/** Yields pieces that end with a line or with the file. They all reuse one buffer. */
+function* bytePieces(path: string, encoding: string): Generator<Buffer> {
   const file = openSync(path, 'r');
   try {
     let buffer = Buffer.allocUnsafe(pieceBytes);
     for (let position = 0; ; ) {
       const read = readSync(file, buffer, { position });
       if (read === 0) return;
-      const end = read < buffer.length ? read : buffer.lastIndexOf('\n') + 1;
-      if (end === 0) buffer = Buffer.allocUnsafe(2 * buffer.length);
-      else yield buffer.subarray(0, end);
+      const end = read < buffer.length ? read : endOfLastLine(buffer, encoding);
+      if (end > 0) yield buffer.subarray(0, end);
+      else if (buffer.length < lineBytesMax) buffer = Buffer.allocUnsafe(2 * buffer.length);
+      else throw lineTooLong(path);
       position += end;
     }
   } finally {
     closeSync(file);
   }
+}
+
+/** Returns 0 if no line ends here. A CR at the very end does not count, because an LF may follow. */
+function endOfLastLine(bytes: Buffer, encoding: string): number {
+  const width = encoding.startsWith('UTF-16') ? 2 : 1;
+  for (let end = bytes.length; end > 0; end -= width) {
+    const at = end - width;
+    const unit = encoding === 'UTF-16BE' ? bytes.readUInt16BE(at) : bytes.readUIntLE(at, width);
+    if (unit === 0x0a || (unit === 0x0d && end < bytes.length)) return end;
+  }
+  return 0;
+}
+
+function lineTooLong(file: string): DsysError {
+  return new DsysError({
+    code: 'invalid-argument',
+    message: `${file} has a line of more than ${lineBytesMax >> 20} MiB`,
+    hint: 'write one record on each line',
+    details: { file },
+  });
 }
