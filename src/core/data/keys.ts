@@ -482,6 +482,7 @@ export function scanPage(
     }
     const entry = { ...source.stored(row), key, value: row.value };
     bytes += utf8Length(entry.key) + entry.value.length;
+    for (const sibling of row.siblings ?? []) bytes += sibling.value.length;
     const isFull = entries.length === entriesMax || bytes > bounds.scanBytesMax;
     if (isFull && entries.length > 0) return { entries, next: entries.at(-1)?.key ?? null };
     entries.push(entry);
