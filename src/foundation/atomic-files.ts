@@ -148,3 +148,11 @@ export function isMissing(cause: unknown): boolean {
 export function hasCode(cause: unknown, code: string): boolean {
   return typeof cause === 'object' && cause !== null && 'code' in cause && cause.code === code;
 }
+
+/** True for the error of a system call. */
+export function isSystemError(cause: unknown): cause is Error & { readonly code: string } {
+  return typeof cause === 'object' && cause !== null && 'syscall' in cause && 'code' in cause;
+}
+
+/** The codes with which a write fails for lack of room: on the disk, in the quota, or below `ulimit -f`. */
+export const noRoomCodes: readonly string[] = ['ENOSPC', 'EDQUOT', 'EFBIG'];

@@ -24,6 +24,18 @@ export function endOfLog({ entries, start }: SurvivingReplica): LogStart {
   return entries.at(-1) ?? start;
 }
 
+/** The time of the newest write on this replica, by the clock of the cluster; 0 if it has none. */
+export function lastWriteMs({ rows, entries, tentative }: SurvivingReplica): number {
+  const commands = entries.flatMap(({ payload }) =>
+    payload.kind === 'command' ? [payload.command] : [],
+  );
+  const writes = commands.map((command) => (command.kind === 'merge' ? command.write : command));
+  let last = 0;
+  for (const each of [...rows, ...writes, ...tentative])
+    if ('hlc' in each) last = Math.max(last, each.hlc.wallMs);
+  return last;
+}
+
 export class RescuedPartition {
   readonly replica: SurvivingReplica;
   readonly state: Partition;

@@ -54,11 +54,14 @@ export function rescue(
   return { partitions, gaps };
 }
 
-/** Compares logs as an election does (Raft paper, section 5.4.1). */
+/**
+ * Compares logs as an election does (Raft paper, section 5.4.1). Of two that end alike, the longer one comes
+ * first, because it shows more transactions.
+ */
 function newestFirst(one: SurvivingReplica, other: SurvivingReplica): number {
   const a = endOfLog(one);
   const b = endOfLog(other);
-  return b.term - a.term || b.index - a.index;
+  return b.term - a.term || b.index - a.index || one.start.index - other.start.index;
 }
 
 /** Every replica may have writes at `one` that no other has, however old its log is. */

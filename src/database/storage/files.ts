@@ -165,10 +165,13 @@ export class DiskFailure {
   }
 }
 
+/** The errors of Node.js have a code, those of LevelDB only the text. */
+const noRoom = /ENOSPC|EDQUOT|EFBIG|No space left|Disk quota|File too large/i;
+
 export function diskError(cause: unknown): DsysError {
   if (cause instanceof DsysError) return cause;
   const why = messageOf(cause);
-  const isFull = /ENOSPC|EDQUOT|No space left|Disk quota/i.test(why);
+  const isFull = noRoom.test(why);
   const what = isFull ? 'the disk is full' : 'the disk reported an error';
   return new DsysError({
     code: isFull ? 'disk-full' : 'disk-failed',
@@ -206,7 +209,7 @@ export function engineError(
     });
   }
   const why = messageOf(cause);
-  if (/\b(ENOSPC|EIO|EROFS|EACCES|EMFILE)\b|No space left|Input\/output|denied/i.test(why)) {
+  if (noRoom.test(why) || /\b(EIO|EROFS|EACCES|EMFILE)\b|Input\/output|denied/i.test(why)) {
     return diskError(cause);
   }
   return corrupt(directory, `${finding ?? `${location} is damaged`}: ${why}`, cause);

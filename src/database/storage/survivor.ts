@@ -3,17 +3,18 @@
 // until they are asked for.
 
 import { constants } from 'node:fs';
-import { copyFile, mkdir } from 'node:fs/promises';
+import { copyFile, mkdir, stat } from 'node:fs/promises';
 import { basename, join } from 'node:path';
 import type { ItemRow } from '../../core/model/applied-state.ts';
 import { assert } from '../../core/model/assert.ts';
 import { type GroupId, nodeId } from '../../core/model/ids.ts';
 import { GroupReplay, LogReplay } from '../../core/model/records.ts';
 import type { SurvivingReplica } from '../../core/rescue/partition.ts';
+import { isSystemError, noRoomCodes } from '../../foundation/atomic-files.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { decodeSegmentHeader } from './block.ts';
 import { type EngineRows, StorageEngine } from './engine.ts';
-import { DiskFailure, type Files, realFiles } from './files.ts';
+import { corrupt, DiskFailure, type Files, realFiles } from './files.ts';
 import { scanLog } from './recovery.ts';
 
 const noRows: EngineRows = { groups: new Map(), mark: { segment: 0, sequence: 0 } };
@@ -65,9 +66,9 @@ export class Survivor {
     const directory = this.#directory;
     const original = join(directory, 'state');
     await mkdir(location);
-    for (const name of await realFiles.list(original))
-      await copyFile(join(original, name), join(location, name), constants.COPYFILE_FICLONE);
     try {
+      for (const name of await realFiles.list(original))
+        await this.#copy(join(original, name), join(location, name));
       const unused = { failure: new DiskFailure(), logMark: () => noRows.mark };
       this.#engine = await StorageEngine.open({ directory, location, isLazy: true, ...unused });
       return await this.#engine.load();
@@ -75,6 +76,16 @@ export class Survivor {
       this.damage.push(damageIn(cause).replaceAll(location, original));
       await this.close();
       return noRows;
+    }
+  }
+
+  /** Skips a file that cannot be read. The engine's checksums then tell whether it was needed. */
+  async #copy(from: string, to: string): Promise<void> {
+    try {
+      if ((await stat(from)).isFile()) await copyFile(from, to, constants.COPYFILE_FICLONE);
+      else this.damage.push(`${from} is not a file`);
+    } catch (cause) {
+      this.damage.push(damageIn(cause).replace(` -> '${to}'`, ''));
     }
   }
 
@@ -99,7 +110,10 @@ export class Survivor {
 
   /** Fills a truncated segment with zeros, so that the blocks before its end can be read. */
   async #readSegment(path: string): Promise<Buffer> {
-    const file = await realFiles.read(path);
+    const file = await realFiles.read(path).catch((cause: unknown) => {
+      // The error of a read does not name the file.
+      throw corrupt(this.#directory, `cannot read ${path}: ${damageIn(cause)}`, cause);
+    });
     const { size = file.length } = decodeSegmentHeader(file) ?? {};
     if (file.length < size) this.damage.push(`${path} is truncated after ${file.length} bytes`);
     return Buffer.concat([file], size);
@@ -126,8 +140,12 @@ export class Survivor {
   }
 }
 
-/** The message of an error that reports damaged files. Any other error is thrown again. */
+/** These errors come from limits of this process, and say nothing about the disk that it reads. */
+const ownLimits = [...noRoomCodes, 'EMFILE', 'ENFILE', 'ENOMEM'];
+
+/** The message of an error that reports damaged or unreadable files. Any other error is thrown again. */
 function damageIn(cause: unknown): string {
   if (cause instanceof DsysError && cause.code === 'storage-corrupt') return cause.message;
+  if (isSystemError(cause) && !ownLimits.includes(cause.code)) return cause.message;
   throw cause;
 }

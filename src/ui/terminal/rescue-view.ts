@@ -1,7 +1,7 @@
 // Says what a rescued snapshot may lack. Long lists are shortened; --json has all of them.
 
 import type { DoubtfulTransaction } from '../../core/rescue/transactions.ts';
-import type { RescueReport } from '../../harness/cluster/data/rescue.ts';
+import type { RescueReport, SurvivorHistory } from '../../harness/cluster/data/rescue.ts';
 import { terminalWidth, wrapWords } from './columns.ts';
 import { count, printable } from './text.ts';
 
@@ -12,16 +12,34 @@ export function rescueLines(report: RescueReport): string[] {
   const item = (text: string) =>
     `  ${wrapWords(['-', ...text.split(' ')], { width, indent: '    ' })}`;
   return [
-    'It may contain writes that were never acknowledged, and it may lack:',
+    ...report.survivors.map((each) =>
+      wrapWords(historyText(each).split(' '), { width, indent: '  ' }),
+    ),
+    'The snapshot may contain writes that were never acknowledged, and it may lack:',
     ...[...missingData(report), ...missingTransactions(report)].map(printable).map(item),
   ];
 }
 
+const downTexts = {
+  kill: 'was killed',
+  stop: 'was stopped',
+  pause: 'was paused',
+  crash: 'was found to have crashed',
+  down: 'was stopped by dsys down',
+} as const;
+
+function historyText({ node, lastWriteAt, down }: SurvivorHistory): string {
+  const time = (at: string) => `${at.slice(0, 19).replace('T', ' ')} UTC`;
+  const writes = lastWriteAt === null ? 'no writes' : `no write since ${time(lastWriteAt)}`;
+  const why = down === null ? '' : `; it ${downTexts[down.kind]} at ${time(down.at)}`;
+  return `${node} has received ${writes}${why}.`;
+}
+
 function* missingData(report: RescueReport): Generator<string> {
-  const { from, unread, lostPartitions, incompletePartitions, lostCollections } = report;
+  const { unread, lostPartitions, incompletePartitions, lostCollections } = report;
   const share = (groups: readonly number[]) =>
     `${groups.length} of ${count(report.partitions, 'partition')} (${list(groups)})`;
-  yield `recent writes that ${from.join(', ')} had not received`;
+  yield `recent writes that ${report.from.join(', ')} had not received`;
   if (unread.length > 0) yield `what is only on ${unread.join(', ')}; --from all reads every disk`;
   if (lostPartitions.length > 0) yield `all keys of ${share(lostPartitions)}: no surviving replica`;
   if (incompletePartitions.length > 0)
@@ -45,7 +63,7 @@ function* missingTransactions(report: RescueReport): Generator<string> {
   if (more > 0)
     yield `writes of ${count(more, 'more transaction')}, listed in the first line of the snapshot's file`;
   if (!report.hasWholeLogs && report.partitions > 1)
-    yield 'parts of older transactions, which cannot be checked because the logs were compacted';
+    yield 'parts of older transactions, which cannot be checked because the logs no longer have them';
 }
 
 function list(items: readonly (string | number)[]): string {

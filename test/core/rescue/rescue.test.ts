@@ -39,6 +39,11 @@ function withLog(command: DataCommand, id = group): SurvivingReplica {
   return { ...replica('a', 0, 0), group: id, entries };
 }
 
+test('of two logs that end alike, the one that reaches further back wins', () => {
+  const whole = withLog({ kind: 'forget', txns: [] });
+  expect(rescue([replica('b', 1, 1), whole], bootstrap, hashText).gaps.hasWholeLogs).toBe(true);
+});
+
 function rescueFrom(...replicas: SurvivingReplica[]) {
   const { partitions, gaps } = rescue(replicas, bootstrap, hashText);
   const entries = [...partitions.values()].flatMap((partition) => [...partition.loadedEntries()]);

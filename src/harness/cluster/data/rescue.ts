@@ -5,21 +5,22 @@ import { join } from 'node:path';
 import { setFlagsFromString } from 'node:v8';
 import type { GroupId } from '../../../core/model/ids.ts';
 import type { ScanEntry } from '../../../core/model/operation.ts';
-import type { SurvivingReplica } from '../../../core/rescue/partition.ts';
+import { lastWriteMs, type SurvivingReplica } from '../../../core/rescue/partition.ts';
 import { type Rescue, type RescueGaps, rescue } from '../../../core/rescue/rescue.ts';
 import { expectCapability } from '../../../database/client/capabilities.ts';
 import { optionalReadFields } from '../../../database/client/database.ts';
 import { textOf } from '../../../database/client/dispatch/requests.ts';
 import { earlierSnapshotAdvice, readableDisks } from '../../../database/faults/lost-disks.ts';
 import { Survivor } from '../../../database/storage/survivor.ts';
-import { isMissing } from '../../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { readJump } from '../../../foundation/home/clock-file.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import { groupOfKey, hashText } from '../../../foundation/wire/key-hash.ts';
 import { decodeSegment, isInternal, segmentKey } from '../../../redis/storage/effect-log.ts';
 import { decodeHead } from '../../../redis/storage/encoding.ts';
 import { type ExportedEntry, exportCollection } from '../../../redis/storage/export.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
+import { readEvents } from '../events.ts';
 import { expectNode } from '../faults/target.ts';
 import { isOutdated } from '../membership/pending-moves.ts';
 import { liveProcess } from '../processes/node-process.ts';
@@ -27,6 +28,7 @@ import { liveProcess } from '../processes/node-process.ts';
 /** Where the keys of a rescue come from, and what is known to be missing. */
 export interface RescueReport extends RescueGaps {
   readonly from: readonly string[];
+  readonly survivors: readonly SurvivorHistory[];
   /** Other nodes that still have data. */
   readonly unread: readonly string[];
   readonly partitions: number;
@@ -36,6 +38,16 @@ export interface RescueReport extends RescueGaps {
   readonly damage: readonly string[];
 }
 
+/** Until when a survivor has received writes. Times are in ISO 8601, UTC. */
+export interface SurvivorHistory {
+  readonly node: string;
+  /** The time of the newest write on its disk; null if it has none. */
+  readonly lastWriteAt: string | null;
+  /** The first recorded event after that write that took the node down. `down` stops the whole cluster. */
+  readonly down: { readonly kind: (typeof downKinds)[number]; readonly at: string } | null;
+}
+
+const downKinds = ['kill', 'stop', 'pause', 'crash', 'down'] as const;
 const attemptsMax = 5;
 
 /** Resolves the value of --from: names or numbers of nodes with commas between them, or `all`. */
@@ -90,10 +102,29 @@ export async function rescueEntries(
     const lostCollections: string[] = [];
     await write(exportAll(storedEntries(rescued, disks), read, (key) => lostCollections.push(key)));
     const gaps = { ...rescued.gaps, incompletePartitions: findMoved(rescued, replicas, cluster) };
-    return { from, unread, partitions, ...gaps, lostCollections, damage };
+    const survivors = [...disks].map(([node, disk]) => historyOf(cluster, node, disk));
+    return { from, survivors, unread, partitions, ...gaps, lostCollections, damage };
   } finally {
     for (const disk of disks.values()) await disk.close();
   }
+}
+
+/**
+ * The disk tells when the writes ended, even if the node was cut off or was killed by another program. The
+ * events only add the reason.
+ */
+function historyOf({ paths }: Cluster, node: string, { replicas }: Survivor): SurvivorHistory {
+  const lastMs = Math.max(0, ...replicas.map(lastWriteMs));
+  const lastWriteAt =
+    lastMs === 0 ? null : new Date(lastMs - readJump(paths.root).aheadMs).toISOString();
+  for (const event of readEvents(paths)) {
+    const { at, detail } = event;
+    const kind = downKinds.find((each) => each === event.kind);
+    const concerns = event.node === node || [detail.nodes].flat().includes(node);
+    if (kind === undefined || !concerns || at < (lastWriteAt ?? '')) continue;
+    return { node, lastWriteAt, down: { kind, at } };
+  }
+  return { node, lastWriteAt, down: null };
 }
 
 /**
@@ -117,18 +148,20 @@ function findMoved(
   });
 }
 
-/** A running node replaces files while they are read, which looks like damage, so this retries. */
+/**
+ * A running node replaces files while they are read, which looks like damage. So this retries until it finds
+ * none, or the same twice.
+ */
 async function openSurvivor({ paths }: Cluster, node: string, scratch: string): Promise<Survivor> {
+  let found = '';
   for (let attempt = 1; attempt <= attemptsMax; attempt++) {
     const isLive = liveProcess(paths, node) !== null;
-    try {
-      const copy = join(scratch, `${node}.${attempt}`);
-      const survivor = await Survivor.open(nodePaths(paths, node).root, copy);
-      if (!isLive || survivor.damage.length === 0) return survivor;
-      await survivor.close();
-    } catch (cause) {
-      if (!isLive || !isMissing(cause)) throw cause;
-    }
+    const copy = join(scratch, `${node}.${attempt}`);
+    const survivor = await Survivor.open(nodePaths(paths, node).root, copy);
+    const damage = survivor.damage.join('\n');
+    if (!isLive || damage === '' || damage === found) return survivor;
+    found = damage;
+    await survivor.close();
   }
   throw new DsysError({
     code: 'still-running',
