@@ -1,17 +1,19 @@
 // `dsys snapshot save|restore|ls|rm NAME|FILE`: saves and restores the keys and settings of a cluster.
 
+import { can } from '../src/database/client/capabilities.ts';
 import { readDiskLoss } from '../src/database/faults/lost-disks.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { clusterNames } from '../src/foundation/home/home.ts';
 import { ranges } from '../src/foundation/home/settings.ts';
 import { formatAdvice, formatAdviceForProgram } from '../src/foundation/invocation.ts';
-import { openStore } from '../src/harness/cluster/cluster.ts';
+import { kindOf, openStore } from '../src/harness/cluster/cluster.ts';
 import type { Snapshot } from '../src/harness/cluster/data/snapshot.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import type { CommandResult, Output } from '../src/ui/cli/output.ts';
 import { columns } from '../src/ui/terminal/columns.ts';
+import { warningLines } from '../src/ui/terminal/error-text.ts';
 import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
 import { count, durationText } from '../src/ui/terminal/text.ts';
 
@@ -46,10 +48,13 @@ export default class SnapshotCommand extends DsysCommand<typeof SnapshotCommand>
       helpValue: 'NODE[,NODE]',
     }),
     'base-port': numberFlag({ description: 'restore: first port', ...ranges.basePort })(),
+    'bump-versions': Flags.boolean({
+      description: 'restore: continue above the old versions and lock tokens',
+    }),
     yes: Flags.boolean({ char: 'y', description: 'restore: replace a cluster without asking' }),
     timeout: timeFlag({ description: 'restore: how long to wait for the start (default 30s)' }),
   };
-  static override completions = { snapshot: 'files', from: 'nodes' } as const;
+  static override completions = { snapshot: 'snapshots', from: 'nodes' } as const;
   static override examples = [
     '<%= config.bin %> snapshot save prepared',
     '<%= config.bin %> snapshot restore prepared --name copy',
@@ -60,6 +65,7 @@ export default class SnapshotCommand extends DsysCommand<typeof SnapshotCommand>
 
   async execute({ args, flags, output }: Input<typeof SnapshotCommand>): Promise<CommandResult> {
     if (flags.from !== undefined && args.action !== 'save') throw misplacedFrom(flags.from);
+    if (flags['bump-versions'] && args.action !== 'restore') throw misplacedBump();
     if (args.action === 'ls') return list();
     const name = expectName(args.action, args.snapshot);
     if (args.action === 'rm') return remove(name);
@@ -82,6 +88,14 @@ function misplacedFrom(from: string): DsysError {
     code: 'usage',
     message: '--from works only with save',
     hint: advice`for example: ${dsys`snapshot save rescued --from ${from}`}`,
+  });
+}
+
+function misplacedBump(): DsysError {
+  return new DsysError({
+    code: 'usage',
+    message: '--bump-versions works only with restore',
+    hint: advice`for example: ${dsys`snapshot restore prepared --bump-versions`}`,
   });
 }
 
@@ -109,14 +123,19 @@ async function save(
   name: string,
   flags: { readonly name?: string | undefined; readonly from?: string | undefined },
 ): Promise<CommandResult> {
-  const { saveSnapshot, unusedName } = await import('../src/harness/cluster/data/snapshot.ts');
+  const { pathOf, saveSnapshot, unusedName } = await import(
+    '../src/harness/cluster/data/snapshot.ts'
+  );
   const { rescueLines } = await import('../src/ui/terminal/rescue-view.ts');
   const cluster = await openStore(flags.name);
-  const { snapshot, rescue } = await saveSnapshot(cluster, name, flags.from);
+  const { snapshot, rescue, warnings } = await saveSnapshot(cluster, name, flags.from);
+  const isRescue = rescue !== undefined || readDiskLoss(cluster.paths, cluster.file) !== null;
   // Under its old name, the new cluster would replace the disks that have survived.
-  const keepsDisks = rescue !== undefined || readDiskLoss(cluster.paths, cluster.file) !== null;
-  const renamed = keepsDisks ? ['--name', unusedName('recovered', clusterNames())] : [];
-  const commands = advice`${dsys`down`} && ${dsys`snapshot restore ${name} ${renamed}`}`;
+  const renamed = isRescue ? ['--name', unusedName('recovered', clusterNames())] : [];
+  const bumped = isRescue && can(kindOf(cluster), 'higher versions') ? ['--bump-versions'] : [];
+  const commands = can(kindOf(cluster), 'processes')
+    ? advice`${dsys`down`} && ${dsys`snapshot restore ${name} ${[...renamed, ...bumped]}`}`
+    : dsys`copy ${clusterNames().includes(name) ? pathOf(name) : name} ${cluster.paths.name}`;
   return {
     json: { snapshot, ...(rescue && { rescue, hints: [formatAdviceForProgram(commands)] }) },
     text: () => [
@@ -126,6 +145,7 @@ async function save(
         : [...rescueLines(rescue), 'Make a new cluster of it:', `  ${formatAdvice(commands)}`]),
     ],
     names: [name],
+    warnings,
   };
 }
 
@@ -134,6 +154,7 @@ async function restore(
   flags: {
     readonly name?: string | undefined;
     readonly 'base-port'?: number | undefined;
+    readonly 'bump-versions': boolean;
     readonly yes: boolean;
     readonly timeout?: number | undefined;
     readonly output: Output;
@@ -141,15 +162,21 @@ async function restore(
 ): Promise<CommandResult> {
   const { planRestore, restoreSnapshot } = await import('../src/harness/cluster/data/snapshot.ts');
   const { selectCluster } = await import('../src/ui/cli/cluster/selection.ts');
-  const plan = await planRestore(snapshot, flags.name);
+  const bumpsVersions = flags['bump-versions'];
+  const plan = await planRestore(snapshot, { name: flags.name, bumpsVersions });
   const { name, exists, redisPort } = plan;
   const question = `replace cluster ${name} and all its data by snapshot ${snapshot}?`;
-  const confirmed = dsys`snapshot restore ${snapshot} --name ${name} --yes`;
-  if (exists && !flags.yes) await confirmOrRefuse(question, confirmed);
+  const port = flags['base-port'] === undefined ? [] : ['--base-port', flags['base-port']];
+  const given = [...port, ...(bumpsVersions ? ['--bump-versions'] : [])];
+  const confirmed = dsys`snapshot restore ${snapshot} --name ${name} ${given} --yes`;
+  if (exists && !flags.yes) {
+    for (const warning of plan.warnings) flags.output.note(warningLines(warning));
+    await confirmOrRefuse(question, confirmed);
+  }
   const progress = await flags.output.phases();
   const startedAt = performance.now();
   try {
-    const keys = await interruptible((signal) => {
+    const { keys, warnings, versionsAbove } = await interruptible((signal) => {
       const limit = { timeoutMs: flags.timeout ?? defaultTimeoutMs, signal };
       return restoreSnapshot(plan, { limit, progress, basePort: flags['base-port'] });
     });
@@ -161,17 +188,34 @@ async function restore(
         : [advice`start its Redis gateway: ${dsys`redis --port ${redisPort} --name ${name}`}`];
     const hints = steps.map(formatAdviceForProgram);
     return {
-      json: { cluster: { name }, snapshot: { name: snapshot }, keys, elapsedMs, hints },
+      json: {
+        cluster: { name },
+        snapshot: { name: snapshot },
+        keys,
+        versionsAbove,
+        elapsedMs,
+        hints,
+      },
       text: () => [
         `Cluster ${name} is ready with ${count(keys, 'key')} in ${durationText(elapsedMs)}`,
+        ...versionLines(versionsAbove, plan.canBumpVersions),
         ...selection,
         ...steps.map((step) => `  → ${formatAdvice(step)}`),
       ],
       names: [name],
+      warnings,
     };
   } finally {
     progress.stop();
   }
+}
+
+function versionLines(versionsAbove: number, canBump: boolean): string[] {
+  if (versionsAbove > 0) return [`Versions and lock tokens continue above ${versionsAbove}.`];
+  return [
+    'Versions and lock tokens start again, so old ones can match new values.',
+    ...(canBump ? ['If clients have kept any, restore with --bump-versions.'] : []),
+  ];
 }
 
 async function snapshotLines(snapshots: readonly Snapshot[]): Promise<string[]> {

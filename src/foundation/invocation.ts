@@ -44,6 +44,7 @@ function isOnPath(): boolean {
 const withoutName = [
   '--help',
   'check',
+  'copy',
   'demo',
   'doctor',
   'init',

@@ -58,6 +58,16 @@ describe('the candidates', () => {
     expect([candidates.map(({ word }) => word).join(' '), files]).toEqual([expected, false]);
   });
 
+  it.each([
+    ['dsys snapshot restore ', 'prepared'],
+    ['dsys copy ', 'broken lab prepared'],
+  ])('for "%s" are files and: %s', async (line, expected) => {
+    mkdirSync(join(lab.home, 'snapshots'), { recursive: true });
+    writeFileSync(join(lab.home, 'snapshots/prepared.jsonl'), '');
+    const { candidates, files } = await complete(line);
+    expect([candidates.map(({ word }) => word).join(' '), files]).toEqual([expected, true]);
+  });
+
   it.each(['dsys check ', 'dsys sim --out ', 'dsys test echo -- no', 'dsys play lost'])(
     'for "%s" include files',
     async (line) => expect((await complete(line)).files).toBe(true),

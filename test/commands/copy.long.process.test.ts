@@ -57,6 +57,21 @@ test('a key that the destination cannot store is refused before any is written',
   expect(await scan('pbft')).toBe(before);
 });
 
+test('a CSV file is loaded whole or not at all', async () => {
+  const path = join(lab.home, 'zips.csv');
+  writeFileSync(path, `zip:1;01067\nzip:2;${'x'.repeat(2 ** 20 + 1)}\n`);
+  expect((await lab.json(['copy', path, 'lab'])).json.at('error')).toMatchObject({
+    message: expect.stringMatching(/line 2: zip:2: the value has .*\nno key was written/),
+  });
+  expect(await dsys('scan --prefix zip --timeout 2m')).toBe('');
+  expect((await lab.json(['copy', path, 'lab', '--prefix', 'zip:1'])).json.value).toMatchObject({
+    source: 'file',
+    keys: 1,
+    warnings: [{ kind: 'no-header' }],
+  });
+  expect(await dsys('scan --prefix zip --timeout 2m')).toBe('zip:1\t01067\n');
+});
+
 test('a large Redis collection returns to its saved state each time', async () => {
   using redis = connectOnce(`127.0.0.1:${lab.basePort + 29}`);
   await redis.rpush('list', ...numbers(3000));

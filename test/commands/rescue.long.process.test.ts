@@ -3,11 +3,13 @@
 import { createHash } from 'node:crypto';
 import {
   cpSync,
+  mkdirSync,
   readdirSync,
   readFileSync,
   renameSync,
   rmSync,
   statSync,
+  symlinkSync,
   writeFileSync,
 } from 'node:fs';
 import { join } from 'node:path';
@@ -108,11 +110,12 @@ test('every hint leads to the rescue, and the last disk gives a new cluster', as
   await expect(db.get('cart')).rejects.toMatchObject({ hint: expect.stringContaining(hint) });
   expect(await outputOf('snapshot save rescued --from node2')).toContain(hint);
 
-  const restore = 'snapshot restore rescued --name recovered';
+  const restore = 'snapshot restore rescued --name recovered --bump-versions';
   expect((await lab.shell(hint)).stdout).toContain(`dsys down && dsys ${restore}`);
   expect(readdirSync(join(lab.home, 'snapshots'))).toEqual(['rescued.jsonl']);
   await dsys('down');
-  await dsys(`${restore} --base-port ${lab.basePort} --timeout 2m`);
+  const { stderr } = await dsys(`${restore} --base-port ${lab.basePort} --timeout 2m`);
+  expect(stderr).toContain('this snapshot was rescued from node1');
   await dsys('wait --for converged --timeout 2m');
   expect((await dsys('scan -q --timeout 2m')).stdout).toBe('cart\nsession\nunmerged\n');
   await using restored = await connect({ home: lab.home });
@@ -143,6 +146,12 @@ test('the newest replica wins, and a survivor that has missed a join is reported
     values: { k: 'old' },
     report: { unread: ['node2', 'node3'], incompletePartitions: [] },
   });
+  const { report, said } = await rescueFrom('1,2');
+  const [killed, running] = report.survivors;
+  expect(said).toMatch(/node1 has received no write since .* it was killed at /);
+  expect([killed.down.kind, running.down]).toEqual(['kill', null]);
+  const times = [killed.lastWriteAt, killed.down.at, running.lastWriteAt];
+  expect(times).toEqual([...new Set(times)].sort());
   await dsys('join --wait none');
   expect((await rescueFrom('1')).report.incompletePartitions).toEqual([1]);
 });
@@ -207,6 +216,26 @@ test('damaged files give what is intact, and stay as they are', async () => {
     'a',
     expect.stringContaining(`${segment} is damaged`),
   ]);
+  for (const [name, create] of [
+    ['state/lost', (path: string) => mkdirSync(path)],
+    ['state/000099.ldb', (path: string) => symlinkSync(path, path)],
+    ['wal/00000002.log', (path: string) => mkdirSync(path)],
+  ] as const) {
+    writeFileSync(segment, log);
+    create(pathOf('node1', name));
+    expect(await rescueFrom('node1')).toMatchObject({
+      values: { a: 'first', c: 'third' },
+      report: { damage: [expect.stringContaining(name)] },
+    });
+    rmSync(pathOf('node1', name), { recursive: true });
+  }
+  const limited = await lab.shell(
+    "trap '' XFSZ; ulimit -f 0; dsys snapshot save x --from 1 --json",
+  );
+  expect(JSON.parse(limited.stdout).error).toMatchObject({
+    code: 'disk-full',
+    message: expect.stringContaining('x.jsonl: EFBIG'),
+  });
   writeFileSync(pathOf('node1/state/CURRENT'), 'nonsense');
   expect(await rescueWith(log)).toEqual(['abc', expect.stringContaining(pathOf('node1/state'))]);
   writeFileSync(segment, 'nonsense');

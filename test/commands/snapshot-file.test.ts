@@ -38,8 +38,7 @@ test.each([
   const found = await validate(content);
   expect(found).toEqual(header);
   const values: string[] = [];
-  for await (const entry of readEntries(path, found))
-    values.push(Buffer.from(entry.value).toString());
+  for await (const entry of readEntries(path)) values.push(Buffer.from(entry.value).toString());
   expect(values).toEqual([value, 'x']);
 });
 
@@ -54,15 +53,15 @@ test.each([
   ['line 1: unknown field "redis"', fileWith(plain, { settings: { redis: 6379 } })],
   ['line 4 is not a JSON object', `\n${fileWith([])}`],
   ['line 3 repeats the key of line 2', fileWith({ ...plain, key: 'a' })],
-  ['line 3: the key is empty', fileWith({ ...plain, key: '' })],
+  ['line 3: "": the key is empty', fileWith({ ...plain, key: '' })],
   ['line 3: a value needs', fileWith({ key: 'b' })],
   ['line 3: "text" must be text', fileWith({ key: 'b', text: 100 })],
-  ['line 3: the value has', fileWith({ key: 'b', text: 'x'.repeat(2 ** 20 + 1) })],
+  ['line 3: b: the value has', fileWith({ key: 'b', text: 'x'.repeat(2 ** 20 + 1) })],
   ['line 3: "bytes" must be Base64', fileWith({ key: 'b', bytes: '?' })],
   ['line 3: unknown field "txet"; did you mean text?', fileWith({ key: 'b', txet: '' })],
   ['line 3: "expiresAt" must be a time', fileWith({ ...plain, expiresAt: '01/02/2026' })],
-  ['line 3: "expiresAt" must be at most', fileWith({ ...plain, expiresAt: '9999-01-01T00:00Z' })],
-  ['line 3: the key has siblings', fileWith({ ...plain, siblings: [] })],
+  ['line 3: b expires in more than a year', fileWith({ ...plain, expiresAt: '9999-01-01T00:00Z' })],
+  ['line 3 has siblings', fileWith({ ...plain, siblings: [plain, plain] })],
   ['line 3: "siblings" must be a list', fileWith({ ...plain, key: 'c', siblings: [null] })],
   ['it has 2 of 3 keys', fileWith(plain, { keys: 3 })],
 ])('%s', async (message, content) => {

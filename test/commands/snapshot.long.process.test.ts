@@ -4,6 +4,7 @@ import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { connect } from '../../src/database/client/connect.ts';
+import { groupOfKey } from '../../src/foundation/wire/key-hash.ts';
 import { Lab } from './lab.ts';
 
 let lab: Lab;
@@ -56,9 +57,64 @@ test('a snapshot brings back settings and all keys, in a cluster of its own', as
   expect((await db.get('large')).text).toBe(large);
   expect((await db.get('short')).expiresAt?.getTime()).toBeGreaterThan(Date.now() + 3_000_000);
   expect((await db.get('many:299')).text).toBe('299');
-  await lab.run(['wait', '--for', 'converged', '--timeout', '3m']);
   const { siblings = [] } = await db.get('cart');
-  expect(siblings.map(({ text }) => text).sort()).toEqual(['pears', 'plums']);
+  expect(siblings.map(({ text }) => text)).toEqual(['plums', 'pears']);
+  expect(restored.stdout).toContain('Versions and lock tokens start again');
+});
+
+test('--bump-versions continues above every version and token, however often it is restored', async () => {
+  const patient = { timeoutMs: 120_000 };
+  let highest = 0;
+  const expectHigherNumbers = async () => {
+    await using db = await connect({ home: lab.home });
+    await using lock = await db.lock('job');
+    const read = await db.get('many:1', patient);
+    const written = await db.put('text', 'newer', { ...patient, fence: lock });
+    const numbers = [lock.token, read.version?.index ?? 0, written.version.index];
+    expect(Math.min(...numbers)).toBeGreaterThan(highest);
+    highest = Math.max(...numbers);
+  };
+  const dsys = (line: string) => lab.succeed(line.split(' '));
+  for (let round = 0; round < 2; round++) {
+    await expectHigherNumbers();
+    await dsys('down');
+    await dsys('snapshot restore prepared --bump-versions --yes --timeout 3m');
+  }
+  // A new member and a restarted one must also cope with a log that has no beginning.
+  await dsys('kill all');
+  await dsys('up --timeout 3m');
+  await dsys('join --timeout 3m');
+  await dsys('wait --for converged --timeout 3m');
+  await expectHigherNumbers();
+});
+
+test('a save names the writes at one that a node could not merge yet', async () => {
+  const dsys = (line: string) => lab.succeed(line.split(' '));
+  const node = (await lab.json(['get', 'late', '--replicas'])).json.at('replicas', 0, 'node');
+  await dsys(`isolate ${node}`);
+  await dsys(`put late 1 --consistency one --via ${node} --timeout 2m`);
+  await dsys('wait --for leader --timeout 2m');
+  const { stderr } = await dsys(`snapshot save ${join(lab.home, 'split.jsonl')}`);
+  expect(stderr).toContain(`not merged yet may be missing (1 on ${node})`);
+  await dsys('heal');
+});
+
+test('large concurrent values never make a page or a key too large to be read', async () => {
+  const path = join(lab.home, 'siblings.jsonl');
+  const large = { text: 'x'.repeat(2 ** 20) };
+  const line = (key: string, older: number) =>
+    JSON.stringify({ key, text: 'new', siblings: [{ text: 'new' }, ...Array(older).fill(large)] });
+  const keys = Array.from({ length: 1000 }, (_, at) => `large:${at}`);
+  const [first = '', second = ''] = keys.filter((key) => groupOfKey(key, 64) === 1);
+  writeFileSync(path, [line(first, 3), line(second, 3), line('large:all', 4)].join('\n'));
+  expect((await lab.json(['copy', path, 'lab'])).json.at('warnings')).toMatchObject([
+    { kind: 'large-siblings', message: expect.stringContaining('large:all') },
+  ]);
+  await using db = await connect({ home: lab.home });
+  const counts: Record<string, number> = {};
+  for await (const { key, siblings } of db.scan({ prefix: 'large:', timeoutMs: 60_000 }))
+    counts[key] = siblings?.length ?? 1;
+  expect(counts).toEqual({ [first]: 4, [second]: 4, 'large:all': 1 });
 });
 
 test('errors are explained', async () => {

@@ -64,7 +64,7 @@ it.each([
   ['dump', 'snapshot save'],
   ['export data.json', 'snapshot save'],
   ['restore', 'snapshot restore'],
-  ['import data.json', 'copy SNAPSHOT CLUSTER'],
+  ['import data.json', 'copy FILE CLUSTER'],
   ['member', 'status --view cluster'],
   ['member list', 'status --view cluster'],
   ['down lab', 'down --name lab'],

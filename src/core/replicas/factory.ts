@@ -2,7 +2,7 @@
 // later when a leader adds this node to a group. Equal bootstrap data on all nodes gives equal state at
 // index 0 of every group.
 
-import type { NodeOptions } from '../contract.ts';
+import type { Bootstrap, NodeOptions } from '../contract.ts';
 import { Control, type ControlBirth, type Planner } from '../control/control.ts';
 import { ChangeMemory } from '../data/changes.ts';
 import { Journal } from '../data/journal.ts';
@@ -16,13 +16,21 @@ import {
   controlGroup,
   type GroupId,
   groupId,
+  type LogIndex,
   logIndex,
+  type NodeId,
   originOf,
   term,
 } from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
 import type { Random } from '../model/random.ts';
-import type { GroupDrop, LogRecord, Recovered, RecoveredGroup } from '../model/records.ts';
+import type {
+  GroupDrop,
+  LogRecord,
+  PersistBatch,
+  Recovered,
+  RecoveredGroup,
+} from '../model/records.ts';
 import { placeAll } from '../placement/partition-table.ts';
 import { planPlacement } from '../placement/planner.ts';
 import type { PlacementTable } from '../placement/ring.ts';
@@ -59,19 +67,8 @@ export class ReplicaFactory {
     this.#random = random;
     this.#lateMembers = lateMembers;
     this.#onTouched = onTouched;
-    const { members, settings, featureLevel } = options.bootstrap;
-    const { partitions, replicationFactor } = settings;
-    const { hash } = options;
-    const placed = members.map(({ node, zone }) => ({ node, zone }));
-    const plan = { partitions, replicationFactor, hash, featureLevel };
-    this.#placement = placeAll({ members: placed, ...plan });
-    this.#initialRow = {
-      members,
-      settings,
-      featureLevel,
-      epoch: 1,
-      placement: this.#placement,
-    };
+    this.#initialRow = initialRow(options.bootstrap, options.hash);
+    this.#placement = this.#initialRow.placement;
     this.#lives = new Map(options.recovered.groups.map(({ group, life }) => [group, life]));
     for (const { group, hardState } of options.recovered.groups) {
       this.#promises.set(group, hardState);
@@ -224,6 +221,44 @@ export function newStarts({ groups }: Recovered): readonly LogRecord[] {
       ? [{ kind: 'log-start', group, start }]
       : [],
   );
+}
+
+function initialRow(
+  { members, settings, featureLevel }: Omit<Bootstrap, 'clusterId'>,
+  hash: NodeOptions['hash'],
+): ControlBirth {
+  const { partitions, replicationFactor } = settings;
+  const placed = members.map(({ node, zone }) => ({ node, zone }));
+  const placement = placeAll({
+    members: placed,
+    partitions,
+    replicationFactor,
+    hash,
+    featureLevel,
+  });
+  return { members, settings, featureLevel, epoch: 1, placement };
+}
+
+/**
+ * The initial state of an initial member's replicas, as snapshots at `index`. If every member stores them
+ * before the first start, all logs continue from there.
+ */
+export function initialSnapshots(
+  bootstrap: Omit<Bootstrap, 'clusterId'>,
+  { node, index, hash }: { node: NodeId; index: LogIndex; hash: NodeOptions['hash'] },
+): PersistBatch['snapshots'] {
+  const birth = initialRow(bootstrap, hash);
+  return birth.placement.flatMap((_, number) => {
+    const group = groupId(number);
+    const configuration = initialConfiguration(birth.placement, bootstrap.members, group);
+    if (!membersOf(configuration).includes(node)) return [];
+    const machine =
+      group === controlGroup
+        ? new Control({ birth, plan: (request) => planPlacement({ ...request, hash }) })
+        : new Partition({ group, resolver: lastWriteWins });
+    const point = { index, term: term(1), configuration };
+    return [{ group, snapshot: { point, chunks: machine.snapshotChunks() } }];
+  });
 }
 
 function resolverOf({ bootstrap }: NodeOptions): Resolver {

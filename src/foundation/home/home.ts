@@ -2,7 +2,7 @@
 // directory per node. Also selects the cluster of a command: --name, DSYS_CLUSTER, ./dsys.yaml, the
 // one selected by `dsys use`, or the only one.
 
-import { readdirSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { hasCode, isMissing, readTextIfAny, writeFileWhole } from '../atomic-files.ts';
@@ -79,6 +79,14 @@ export function clusterPaths(name: string, home = homeDirectory()): ClusterPaths
 
 export function snapshotDirectory(): string {
   return join(homeDirectory(), snapshots);
+}
+
+export const snapshotExtension = '.jsonl';
+
+export function snapshotNames(): string[] {
+  if (!existsSync(snapshotDirectory())) return [];
+  const files = readdirSync(snapshotDirectory()).filter((file) => file.endsWith(snapshotExtension));
+  return files.map((file) => file.slice(0, -snapshotExtension.length)).sort();
 }
 
 export function nodePaths(cluster: ClusterPaths, node: string): NodePaths {

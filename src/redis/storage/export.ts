@@ -29,7 +29,7 @@ export async function* exportEntries(
   db: Pick<Db, 'get' | 'scan'>,
   prefix = '',
 ): AsyncGenerator<ExportedEntry> {
-  for await (const entry of scanVisible(db, { prefix }))
+  for await (const entry of scanVisible(db, { prefix, timeoutMs }))
     if (!isInternal(entry.key)) yield* await withLog(db, entry);
 }
 

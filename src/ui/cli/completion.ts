@@ -2,7 +2,7 @@
 // the files in DSYS_HOME. It asks no node, so it is quick even if the cluster is down.
 
 import { DsysError } from '../../foundation/errors.ts';
-import { clusterNames } from '../../foundation/home/home.ts';
+import { clusterNames, snapshotNames } from '../../foundation/home/home.ts';
 import { recipeNames, templateNames } from '../../foundation/package.ts';
 import { openCluster } from '../../harness/cluster/cluster.ts';
 import { activeFaults } from '../../harness/cluster/faults/faults.ts';
@@ -120,6 +120,7 @@ const usualArguments: Completions = {
   file: 'files',
 };
 const usualFlags: Completions = { name: 'clusters', via: 'nodes', bug: 'bugs' };
+const withFiles: readonly ValueSource[] = ['files', 'scenarios', 'lessons', 'snapshots', 'sources'];
 const pathValues = ['FILE', 'DIR'];
 
 async function valuesOf(field: Field, typed: Typed, current: string): Promise<Completion> {
@@ -137,7 +138,7 @@ async function valuesOf(field: Field, typed: Typed, current: string): Promise<Co
     candidates: values
       .filter((value) => !listed.includes(value))
       .map((value) => ({ word: kept + value })),
-    files: source === 'files' || source === 'scenarios' || source === 'lessons',
+    files: withFiles.some((each) => each === source),
   };
 }
 
@@ -152,6 +153,8 @@ const lookups: Readonly<Record<ValueSource, Lookup>> = {
   nodes: async (cluster) => (await openCluster(cluster)).nodes,
   scenarios: () => templateNames('scenario'),
   recipes: recipeNames,
+  snapshots: snapshotNames,
+  sources: () => [...new Set([...clusterNames(), ...snapshotNames()])],
   targets: async (cluster) => [...(await lookUp('nodes', cluster)), ...targetWords],
 };
 

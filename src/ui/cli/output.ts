@@ -3,7 +3,7 @@
 
 import type { DsysError } from '../../foundation/errors.ts';
 import type { Detail } from '../../verification/checkers/evidence.ts';
-import { failureJson, failureText, type Warning, warningText } from '../terminal/error-text.ts';
+import { failureJson, failureText, type Warning, warningLines } from '../terminal/error-text.ts';
 import type { Phases } from '../terminal/phases.ts';
 
 /** The result of a command in all output formats. */
@@ -90,8 +90,7 @@ class StandardOutput implements Output {
     if (this.json)
       writeLines([JSON.stringify({ schema: 1, ...shown.json, ...(warnings && { warnings }) })]);
     else writeData(this.quiet ? shown.names : await shown.text(this.#detail));
-    for (const warning of warnings ?? [])
-      process.stderr.write(`warning: ${warningText(warning)}\n`);
+    for (const warning of warnings ?? []) process.stderr.write(`${warningLines(warning)}\n`);
   }
 
   #finishFailed(json: Readonly<Record<string, unknown>>, failure: DsysError): void {

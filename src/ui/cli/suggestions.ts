@@ -13,7 +13,7 @@ const scan = advice`list keys and values: ${dsys`scan --prefix PREFIX`}`;
 const save = advice`save the data: ${dsys`snapshot save data.jsonl`}`;
 const load = [
   advice`create a cluster from a snapshot: ${dsys`snapshot restore SNAPSHOT --name NAME`}; `,
-  advice`or load one into a running cluster: ${dsys`copy SNAPSHOT CLUSTER`}`,
+  advice`or load it, CSV or JSON lines into a running cluster: ${dsys`copy FILE CLUSTER`}`,
 ];
 const recover = [
   advice`${dsys`status`} shows how to repair a cluster; `,

@@ -46,6 +46,10 @@ function diskFailure(cause: unknown, message: string): DsysError | null {
       cause,
     });
   }
+  if (errno === 'EFBIG') {
+    const hint = 'raise the limit on file sizes (ulimit -f), then try again';
+    return new DsysError({ code: 'disk-full', message: `cannot write: ${message}`, hint, cause });
+  }
   if (!unusable.includes(errno)) return null;
   const hint = advice`check the permissions of DSYS_HOME; ${dsys`doctor`} checks this machine`;
   const what = 'cannot access a file in DSYS_HOME';
@@ -92,6 +96,11 @@ function stackOf(error: DsysError): string {
 }
 
 export type Warning = Pick<FaultWarning, 'message' | 'hint'>;
+
+/** Formats a warning for stderr. */
+export function warningLines(warning: Warning): string {
+  return wrapped(`warning: ${warningText(warning)}`.split(' '));
+}
 
 export function warningText({ message, hint }: Warning): string {
   return `${message}; ${hint}`;

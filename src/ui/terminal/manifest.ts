@@ -26,7 +26,10 @@ export interface Field {
   readonly helpGroup?: string;
 }
 
-/** Values that are looked up when the user presses Tab. `targets`: nodes, roles and quantities. */
+/**
+ * Values that are looked up when the user presses Tab. `targets`: nodes, roles and quantities. `sources`:
+ * clusters and snapshots.
+ */
 export type ValueSource =
   | 'bugs'
   | 'clusters'
@@ -36,6 +39,8 @@ export type ValueSource =
   | 'nodes'
   | 'scenarios'
   | 'recipes'
+  | 'snapshots'
+  | 'sources'
   | 'targets';
 
 /** What to offer for arguments and flags that have no `options`, by their name. */

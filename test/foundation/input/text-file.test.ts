@@ -37,7 +37,8 @@ async function lastWrite(path: string): Promise<unknown> {
 }
 
 async function firstValue(path: string): Promise<unknown> {
-  const { value } = await readEntries(path, await validateSnapshot(path)).next();
+  await validateSnapshot(path);
+  const { value } = await readEntries(path).next();
   return Buffer.from(value.value).toString();
 }
 

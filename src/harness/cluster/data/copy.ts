@@ -1,61 +1,60 @@
-// `dsys copy`: copies keys from a cluster or a snapshot to a cluster, whatever their engines are.
+// `dsys copy`: copies keys from a cluster or a file to a cluster, whatever their engines are. It reads the
+// source twice: first to check every entry (check-entries.ts), then to write them (write-entries.ts).
 
 import type { Db } from '../../../database/client/api.ts';
-import { can } from '../../../database/client/capabilities.ts';
-import { symptomOf } from '../../../database/faults/blame.ts';
-import { healAdvice, inOrder, nodeSteps } from '../../../database/faults/diagnosis.ts';
-import { type Advice, advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { clusterNames } from '../../../foundation/home/home.ts';
 import { adviceForCluster } from '../../../foundation/invocation.ts';
-import { isInternal } from '../../../redis/storage/effect-log.ts';
-import { exportEntries, exportSaved } from '../../../redis/storage/export.ts';
-import { type Cluster, kindOf, openCluster } from '../cluster.ts';
+import { exportEntries } from '../../../redis/storage/export.ts';
+import { type Cluster, openCluster } from '../cluster.ts';
 import { connectTo } from '../connection.ts';
-import { clusterFacts, diagnosed } from '../faults/cluster-facts.ts';
+import { adviceWithoutFlags, diagnosed } from '../faults/cluster-facts.ts';
+import { type CheckedDestination, type Counts, checkEntries } from './check-entries.ts';
+import { type MovedEntry, onMachineTime, rulesOfCluster } from './entry.ts';
+import { type DataWarning, findUnmergedWrites, Remarks } from './remarks.ts';
 import { expectSnapshot, isPath, isSnapshot } from './snapshot.ts';
-import { readEntries, validateSnapshot } from './snapshot-file.ts';
-import { type CopiedEntry, hasExpired, onMachineTime, writeEntries } from './write-entries.ts';
+import { openSourceFile } from './source-file.ts';
+import type { TableOptions } from './table-file.ts';
+import { timeoutMs, type Writing, writeEntries } from './write-entries.ts';
 
-interface CopyOptions {
+interface CopyOptions extends TableOptions, Pick<Writing, 'progress'> {
   readonly prefix: string;
   readonly dryRun: boolean;
+  /** Runs the writes, so that Ctrl-C waits for their count. Before them, it ends the process at once. */
+  interruptible<Result>(work: (signal: AbortSignal) => Promise<Result>): Promise<Result>;
 }
 
-interface Copied {
-  readonly source: 'cluster' | 'snapshot';
-  readonly keys: number;
-  /** How many of these keys the destination had before the copy. Null if the user may not read them. */
-  readonly overwritten: number | null;
+interface Copied extends Counts {
+  readonly source: 'cluster' | 'snapshot' | 'file';
+  readonly warnings: readonly DataWarning[];
 }
 
 type Side = 'from' | 'to';
 
-const lookupsMax = 256;
-/** A generous timeout, because the nodes may be busy for a while. */
-const timeoutMs = 30_000;
-
-/** `from` names a snapshot only if no cluster has this name. */
-export async function copyKeys(
-  from: string,
-  target: string,
-  options: CopyOptions,
-): Promise<Copied> {
-  const { prefix } = options;
-  if (!clusterNames().includes(from) && isSnapshot(from)) {
-    const path = expectSnapshot(from);
-    const to = await openCluster(target);
-    const header = await validateSnapshot(path);
-    const read = () =>
-      storable(
-        exportSaved(() => readEntries(path, header), prefix),
-        to,
-      );
-    return { source: 'snapshot', ...(await copyEntries(read, to, options)) };
+/** `from` names a snapshot or a file only if no cluster has this name. */
+export async function copyKeys(from: string, to: string, options: CopyOptions): Promise<Copied> {
+  const isFile = !clusterNames().includes(from) && isSnapshot(from);
+  try {
+    return await (isFile ? copyFile(from, to, options) : copyCluster(from, to, options));
+  } catch (cause) {
+    throw cause instanceof DsysError && 'side' in cause.details ? withNextStep(cause, from) : cause;
   }
+}
+
+async function copyFile(from: string, target: string, options: CopyOptions): Promise<Copied> {
+  const path = expectSnapshot(from);
+  const to = await openCluster(target);
+  options.progress.begin(`reading ${from}`);
+  const { kind, warnings, read } = await openSourceFile(path, options);
+  const copied = await copyEntries(() => read(options.prefix), to, options);
+  return { source: kind, ...copied, warnings: [...warnings, ...copied.warnings] };
+}
+
+async function copyCluster(from: string, target: string, options: CopyOptions): Promise<Copied> {
   const cluster = await openCluster(from).catch((cause: unknown) => {
     if (!(cause instanceof DsysError) || cause.code !== 'cluster-not-found') throw cause;
     throw cause.with({
-      hint: advice`name a cluster, a file, or a snapshot from ${dsys`snapshot ls`}`,
+      hint: advice`name a cluster, a file such as ./${from}, or a snapshot from ${dsys`snapshot ls`}`,
     });
   });
   const to = await openCluster(target).catch((cause: unknown) => {
@@ -71,27 +70,48 @@ export async function copyKeys(
       hint: advice`name two clusters; ${dsys`ls`} lists them`,
     });
   return withSide('from', cluster, async (db) => {
-    async function* read(): AsyncGenerator<CopiedEntry> {
+    async function* read(): AsyncGenerator<MovedEntry> {
       try {
-        yield* storable(onMachineTime(cluster, exportEntries(db, prefix)), to);
+        yield* onMachineTime(cluster, exportEntries(db, options.prefix));
       } catch (cause) {
         throw attributed('from', cluster, cause);
       }
     }
-    return { source: 'cluster', ...(await copyEntries(read, to, options)) };
+    const warnings = await findUnmergedWrites(cluster, db);
+    const copied = await copyEntries(read, to, options);
+    return { source: 'cluster', ...copied, warnings: [...warnings, ...copied.warnings] };
   });
 }
 
-/** Reads the source twice, so that a key that the destination cannot store is refused before any write. */
 function copyEntries(
-  read: () => AsyncIterable<CopiedEntry>,
-  to: Cluster,
-  { prefix, dryRun }: CopyOptions,
+  read: () => AsyncIterable<MovedEntry>,
+  cluster: Cluster,
+  options: CopyOptions,
 ): Promise<Omit<Copied, 'source'>> {
-  return withSide('to', to, async (db) => {
-    const counts = await countKeys(read(), db, prefix);
-    if (dryRun) return counts;
-    return { ...counts, keys: await writeEntries(read(), { db, file: to.file }) };
+  return withDestination(cluster, async (to) => {
+    const expected = new Remarks();
+    const counts = await checkEntries(read(), to, { ...options, remarks: expected });
+    if (options.dryRun) return { ...counts, warnings: expected.warnings };
+    const remarks = new Remarks();
+    const keys = await options.interruptible((signal) =>
+      writeEntries(read(), to, { ...options, keys: counts.keys, remarks, signal }),
+    );
+    return { ...counts, keys, warnings: remarks.warnings };
+  });
+}
+
+function withDestination<Result>(
+  cluster: Cluster,
+  work: (to: CheckedDestination) => Promise<Result>,
+): Promise<Result> {
+  const { file } = cluster;
+  return withSide('to', cluster, async (db) => {
+    const to = { db, ...rulesOfCluster(cluster), partitions: file.settings.partitions };
+    if (file.etcd === undefined) return work(to);
+    const { WriteCheck } = await import('../../../database/etcd/write-check.ts');
+    const check = new WriteCheck(file.etcd, file);
+    const askToWrite = (entries: readonly MovedEntry[]) => check.ask(entries, timeoutMs);
+    return work({ ...to, askToWrite }).finally(() => check.close());
   });
 }
 
@@ -114,77 +134,30 @@ function attributed(side: Side, cluster: Cluster, cause: unknown): unknown {
   const error = diagnosed(cluster, cause);
   if (!(error instanceof DsysError)) return error;
   const { name } = cluster.paths;
-  // The client suggests --consistency and --timeout, which `copy` does not have.
-  const suggestsFlags = error.libraryWording.hint !== undefined && symptomOf(error) !== null;
   return error.with({
     message: `cannot copy ${side} ${name}: ${error.message}`,
-    hint: adviceForCluster(suggestsFlags ? repairAdvice(cluster) : error.advice, name),
+    hint: adviceForCluster(adviceWithoutFlags(cluster, error), name),
     details: { ...error.details, side, cluster: name },
   });
 }
 
-function repairAdvice(cluster: Cluster): Advice {
-  const facts = clusterFacts(cluster);
-  const ids = facts.faults.map(({ id }) => id);
-  const steps = [...(ids.length === 0 ? [] : [healAdvice(ids, facts)]), ...nodeSteps(facts)];
-  return steps.length === 0 ? advice`see ${dsys`status`}` : inOrder(steps);
-}
-
-async function countKeys(
-  entries: AsyncIterable<CopiedEntry>,
-  db: Db,
-  prefix: string,
-): Promise<Omit<Copied, 'source'>> {
-  // The usual destination is new, and then no key needs to be looked up.
-  const scan = db.scan({ prefix, limit: 1, timeoutMs })[Symbol.asyncIterator]();
-  const isEmpty = (await ifPermitted(scan.next()))?.done === true;
-  let keys = 0;
-  let overwritten: number | null = 0;
-  const waiting: string[] = [];
-  const lookUp = async (): Promise<void> => {
-    const batch = waiting.splice(0);
-    if (overwritten === null) return;
-    const reads = await ifPermitted(Promise.all(batch.map((key) => db.get(key, { timeoutMs }))));
-    overwritten = reads && overwritten + reads.filter(({ found }) => found).length;
-  };
-  for await (const entry of entries) {
-    if (isInternal(entry.key) || hasExpired(entry)) continue;
-    keys += 1;
-    if (!isEmpty && waiting.push(entry.key) === lookupsMax) await lookUp();
-  }
-  await lookUp();
-  return { keys, overwritten };
-}
-
-/** A user of etcd may be allowed to write keys, but not to read them or to scan. */
-function ifPermitted<Value>(read: Promise<Value>): Promise<Value | null> {
-  return read.catch((cause: unknown) => {
-    if (cause instanceof DsysError && cause.code === 'unauthorized') return null;
-    throw cause;
+/** Says what has happened to the destination, and how to go on. */
+function withNextStep(error: DsysError, from: string): DsysError {
+  const { key, written, siblings } = error.details;
+  const hasBegun = written !== undefined;
+  const isRefusal = typeof key === 'string' && error.outcome === 'failed' && !error.retryable;
+  const decide =
+    siblings !== undefined && clusterNames().includes(from)
+      ? advice`write one value to it: ${dsys`put --name ${from} ${String(key)} VALUE`}`
+      : error.advice;
+  const steps = [
+    ...(error.hint === '' ? [] : [decide]),
+    ...(isRefusal ? ['or select other keys with --prefix'] : []),
+    ...(hasBegun ? ['to finish the copy, repeat the command, which writes every key again'] : []),
+  ];
+  return error.with({
+    message: hasBegun ? error.message : `${error.message}\nno key was written`,
+    hint: steps.map((step, at) => [at === 0 ? '' : '; ', step]),
+    details: { written: 0, uncertain: 0, ...error.details },
   });
-}
-
-async function* storable(
-  entries: AsyncIterable<CopiedEntry>,
-  to: Cluster,
-): AsyncGenerator<CopiedEntry> {
-  for await (const entry of entries) {
-    const { key, siblings, expiresAt } = entry;
-    if (expiresAt !== undefined && !hasExpired(entry) && !can(kindOf(to), 'expiry'))
-      throw new DsysError({
-        code: 'unsupported',
-        message: `${key} has a TTL, but values in ${to.paths.name} cannot expire`,
-        hint: 'select other keys with --prefix, or copy to a cluster with Raft',
-      });
-    if (siblings !== undefined && !can(kindOf(to), 'siblings'))
-      throw new DsysError({
-        code: 'unsupported',
-        message: `${key} has ${siblings.length} values, but ${to.paths.name} can store only one`,
-        hint: [
-          advice`decide for one, then copy again: ${dsys`get ${key}`}; `,
-          advice`${dsys`put ${key} VALUE`}`,
-        ],
-      });
-    yield entry;
-  }
 }

@@ -10,11 +10,14 @@ import { TemporaryDirectory } from '../../../foundation/temporary-directory.ts';
 import { isInternal } from '../../../redis/storage/effect-log.ts';
 import type { ExportedEntry } from '../../../redis/storage/export.ts';
 import { LineFile } from '../processes/line-file.ts';
-import { formatEntry } from './snapshot-file.ts';
+import { checkEntry, type StoreRules } from './entry.ts';
+import { formatEntry } from './entry-lines.ts';
+import { Remarks } from './remarks.ts';
 
 export class SnapshotDraft {
   /** For temporary files. It is next to the snapshot, because a rename cannot cross file systems. */
   readonly directory: TemporaryDirectory;
+  readonly remarks = new Remarks();
   keys = 0;
   readonly #path: string;
   readonly #entries: string;
@@ -25,10 +28,13 @@ export class SnapshotDraft {
     this.#entries = join(this.directory.path, 'entries');
   }
 
-  async writeEntries(entries: AsyncIterable<ExportedEntry>): Promise<void> {
+  /** `rules` are those of the cluster that a restore would create. */
+  async writeEntries(entries: AsyncIterable<ExportedEntry>, rules: StoreRules): Promise<void> {
     const file = new LineFile(this.#entries);
     try {
       for await (const entry of entries) {
+        checkEntry(entry, rules);
+        if (!this.remarks.admit(entry, rules)) continue;
         file.write(formatEntry(entry));
         if (!isInternal(entry.key)) this.keys += 1;
       }

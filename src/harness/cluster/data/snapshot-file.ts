@@ -1,15 +1,9 @@
-// The file of a snapshot: JSON lines, of which the first describes the cluster and each other one is a key.
-// The file may come from somebody else, or from an editor, so every line is validated when it is read.
+// The file of a snapshot: JSON lines, of which the first describes the cluster and each other one is a key
+// (entry-lines.ts). The file may come from somebody else, or from an editor, so every line is validated.
 
-import { readFileSync } from 'node:fs';
-import { policyOf } from '../../../core/model/control-row.ts';
-import { limits } from '../../../core/model/limits.ts';
-import type { Entry } from '../../../database/client/api.ts';
-import { expectCapability } from '../../../database/client/capabilities.ts';
-import { checkKey, checkValue, invalid } from '../../../database/client/dispatch/requests.ts';
+import { invalid } from '../../../database/client/dispatch/requests.ts';
 import { jsonObjectIn } from '../../../foundation/atomic-files.ts';
-import { didYouMean } from '../../../foundation/did-you-mean.ts';
-import { DsysError } from '../../../foundation/errors.ts';
+import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { assertClusterName } from '../../../foundation/home/home.ts';
 import {
   type ClusterConfig,
@@ -18,12 +12,21 @@ import {
   ranges,
   settingNames,
 } from '../../../foundation/home/settings.ts';
-import { findStrayInSyntax } from '../../../foundation/input/characters.ts';
-import { decodeText, jsonLinePieces } from '../../../foundation/input/text-file.ts';
-import { wallMs } from '../../../foundation/real-time.ts';
 import { isInternal } from '../../../redis/storage/effect-log.ts';
-import { yieldToEventLoop } from '../wait-until.ts';
-import type { CopiedEntry } from './write-entries.ts';
+import { checkEntry, findSiblingLoss, type MovedEntry, rulesOfSettings } from './entry.ts';
+import {
+  badLine,
+  expectFields,
+  type Fields,
+  isObject,
+  parseLine,
+  parseSavedEntry,
+  parseText,
+  parseTime,
+  readLines,
+} from './entry-lines.ts';
+import type { DataWarning } from './remarks.ts';
+import { visitUnique } from './repeated-keys.ts';
 
 /** The version of the file format. Increase it when the meaning of the lines changes. */
 const format = 1;
@@ -37,103 +40,91 @@ export interface Header {
   readonly settings: ClusterConfig;
   /** The ports of the cluster. Absent in snapshots of earlier versions. */
   readonly basePort?: number;
+  /** The `RescueReport` of a rescued snapshot. It is not validated, because it is only used for a warning. */
+  readonly rescue?: object | undefined;
 }
 
-type Fields = Readonly<Record<string, unknown>>;
-
-/** `rescue` records what a rescued snapshot may lack. It is only there for people to read. */
-export function formatHeader(header: Header, rescue?: object): string {
-  return JSON.stringify({ format, ...header, rescue });
+export function formatHeader(header: Header): string {
+  return JSON.stringify({ format, ...header });
 }
 
-export function formatEntry({
-  key,
-  expiresAt,
-  siblings,
-  ...value
-}: Omit<Entry, 'version'>): string {
-  return JSON.stringify({ key, ...encoded(value), expiresAt, siblings: siblings?.map(encoded) });
+/** True if the text is meant as the first line of a snapshot, even if it is not valid. */
+export function isHeaderLine(text: string): boolean {
+  const fields = jsonObjectIn(text);
+  return typeof fields?.format === 'number' && !('key' in fields);
 }
 
-/** Encodes a value as text if possible, and otherwise as Base64. */
-function encoded({ text, value }: Pick<Entry, 'text'> & { value: Uint8Array | null }): Fields {
-  return text === null ? { bytes: Buffer.from(value ?? []).toString('base64') } : { text };
-}
-
-/** Reads the whole file. Rejects with the first error and its line. */
-export async function validateSnapshot(path: string): Promise<Header> {
+/**
+ * Reads the whole file. Rejects with the first error and its line. A restore also needs each entry to fit
+ * the saved settings, whereas a copy checks only the entries that it selects, against its destination.
+ */
+export async function validateSnapshot(path: string, { isCopy = false } = {}): Promise<Header> {
   const header = await readHeader(path);
-  const lines = new Map<string, number>();
-  for await (const { key, line } of readEntries(path, header)) {
-    const first = lines.get(key);
-    if (first !== undefined) throw damaged(path, `line ${line} repeats the key of line ${first}`);
-    lines.set(key, line);
-  }
-  const count = [...lines.keys()].filter((key) => !isInternal(key)).length;
+  const rules = rulesOfSettings(header.settings);
+  let count = 0;
+  const visit = (entry: MovedEntry): void => {
+    if (!isInternal(entry.key)) count += 1;
+    if (isCopy) return;
+    checkEntry(entry, rules);
+    if (findSiblingLoss(entry, rules) === 'siblings')
+      throw badLine(entry.line ?? 0, 'has siblings, but the settings give its key another policy');
+  };
+  await visitUnique(() => readEntries(path), visit).catch((cause: unknown) => {
+    throw asDamage(path, cause);
+  });
   if (count === header.keys) return header;
   throw damaged(path, `it has ${count} of ${header.keys} keys that its first line announces`);
 }
 
 export async function readHeader(path: string): Promise<Header> {
-  for await (const { line, fields } of objectsIn(path)) {
-    if (fields.format === format) return inLine(path, line, () => parseHeader(fields));
-    if (typeof fields.format !== 'number')
-      throw damaged(path, `line ${line} is not the header of a snapshot`);
-    throw new DsysError({
-      code: 'storage-format',
-      message: `${path} has format ${fields.format}; this version of dsys reads format ${format}`,
-      hint: 'restore it with the version that saved it',
-    });
+  try {
+    for await (const line of readLines(path)) {
+      if (!isHeaderLine(line.text)) throw notASnapshot(path, line.line);
+      const found = parseLine(line, (fields) => fields.format);
+      if (found === format) return parseLine(line, parseHeader);
+      throw new DsysError({
+        code: 'storage-format',
+        message: `${path} has format ${found}; this version of dsys reads format ${format}`,
+        hint: 'restore it with the version that saved it',
+      });
+    }
+  } catch (cause) {
+    throw asDamage(path, cause);
   }
   throw damaged(path, 'it is empty');
 }
 
-export async function* readEntries(
-  path: string,
-  { settings }: Header,
-): AsyncGenerator<CopiedEntry & { readonly line: number }> {
-  const objects = objectsIn(path);
-  await objects.next();
-  for await (const { line, fields } of objects)
-    yield { line, ...inLine(path, line, () => parseEntry(fields, settings)) };
+export async function* readEntries(path: string): AsyncGenerator<MovedEntry> {
+  const lines = readLines(path);
+  await lines.next();
+  for await (const line of lines) yield parseSavedEntry(line);
 }
 
-async function* objectsIn(path: string): AsyncGenerator<{ line: number; fields: Fields }> {
-  let line = 0;
-  for (const piece of piecesOf(path)) {
-    for (const text of piece.replace(/\n$/, '').split('\n')) {
-      line += 1;
-      if (text.trim() === '') continue;
-      const fields = jsonObjectIn(text.trim());
-      if (!isObject(fields)) throw damaged(path, `line ${line} ${whyNoObject(text)}`);
-      yield { line, fields };
-    }
-    await yieldToEventLoop();
-  }
+/** Repeats the losses of a rescue, because its snapshot may be used much later, or by somebody else. */
+export function rescueWarnings({ rescue }: Header): DataWarning[] {
+  if (!isObject(rescue)) return [];
+  const listed = (name: string): unknown[] => (Array.isArray(rescue[name]) ? rescue[name] : []);
+  const counted = (name: string, what: string) =>
+    listed(name).length === 0 ? [] : [`${what}: ${listed(name).length}`];
+  const times = listed('survivors').flatMap((each) =>
+    isObject(each) && typeof each.lastWriteAt === 'string' ? [each.lastWriteAt] : [],
+  );
+  const newest = times.sort().at(-1);
+  const losses = [
+    newest === undefined ? 'recent writes may be missing' : `it has no write after ${newest}`,
+    ...counted('lostPartitions', 'lost partitions'),
+    ...counted('incompletePartitions', 'incomplete partitions'),
+    ...counted('partialTransactions', 'partial transactions'),
+    ...counted('undecidedTransactions', 'undecided transactions'),
+    ...counted('lostCollections', 'lost Redis collections'),
+    ...counted('damage', 'unreadable files'),
+    ...counted('unread', 'disks that were not read'),
+  ];
+  const message = `this snapshot was rescued from ${listed('from').join(', ')}; ${losses.join('; ')}`;
+  return [{ kind: 'rescued', message, hint: 'the first line of its file has the details' }];
 }
 
-function* piecesOf(path: string): Generator<string> {
-  try {
-    yield* jsonLinePieces(path) ?? [decodeText(readFileSync(path), path)];
-  } catch (cause) {
-    throw cause instanceof DsysError ? cause.with({ code: 'storage-corrupt' }) : cause;
-  }
-}
-
-function whyNoObject(text: string): string {
-  const stray = findStrayInSyntax(text);
-  return `is not a JSON object${stray === null ? '' : `: it contains ${stray.name}`}`;
-}
-
-function inLine<Parsed>(path: string, line: number, parse: () => Parsed): Parsed {
-  try {
-    return parse();
-  } catch (cause) {
-    throw cause instanceof DsysError ? damaged(path, `line ${line}: ${cause.message}`) : cause;
-  }
-}
-
-function parseHeader({ cluster, keys, savedAt, settings, basePort }: Fields): Header {
+function parseHeader({ cluster, keys, savedAt, settings, basePort, rescue }: Fields): Header {
   if (typeof keys !== 'number') throw invalid('"keys" must be the number of keys');
   return {
     cluster: assertClusterName(parseText(cluster, 'cluster')),
@@ -143,6 +134,7 @@ function parseHeader({ cluster, keys, savedAt, settings, basePort }: Fields): He
     ...(basePort !== undefined && {
       basePort: parseWhole(JSON.stringify(basePort), ranges.basePort),
     }),
+    ...(isObject(rescue) && { rescue }),
   };
 }
 
@@ -167,67 +159,18 @@ function parseSettings(settings: unknown): ClusterConfig {
   );
 }
 
-function parseEntry(fields: Fields, settings: ClusterConfig): CopiedEntry {
-  expectFields(fields, ['key', 'text', 'bytes', 'expiresAt', 'siblings']);
-  const key = parseText(fields.key, 'key');
-  checkKey(key);
-  const { expiresAt, siblings } = fields;
-  if (siblings !== undefined && policyOf(settings.conflicts ?? {}, key) !== 'siblings')
-    throw invalid('the key has siblings, but the settings give it another conflict policy');
-  if (expiresAt !== undefined) expectCapability(settings.consensus ?? 'raft', 'expiry');
-  return {
-    key,
-    value: parseValue(fields),
-    ...(expiresAt !== undefined && { expiresAt: parseExpiry(expiresAt) }),
-    ...(siblings !== undefined && { siblings: parseSiblings(siblings) }),
-  };
+function notASnapshot(path: string, line: number): DsysError {
+  return new DsysError({
+    code: 'storage-corrupt',
+    message: `${path} is not a snapshot: line ${line} is not the header of one`,
+    hint: advice`to load CSV or JSON lines into a running cluster: ${dsys`copy ${path} CLUSTER`}`,
+  });
 }
 
-function parseValue({ text, bytes }: Fields): Uint8Array {
-  if ((text === undefined) === (bytes === undefined))
-    throw invalid('a value needs either "text" or "bytes"');
-  if (text !== undefined) return checkValue(parseText(text, 'text'));
-  const value = Buffer.from(parseText(bytes, 'bytes'), 'base64');
-  if (value.toString('base64') !== bytes) throw invalid('"bytes" must be Base64');
-  return checkValue(value);
-}
-
-function parseSiblings(siblings: unknown): NonNullable<Entry['siblings']> {
-  if (!Array.isArray(siblings) || !siblings.every(isObject) || siblings.length > limits.siblingsMax)
-    throw invalid(`"siblings" must be a list of up to ${limits.siblingsMax} values`);
-  return siblings.map((each) => ({ value: parseValue(each), text: null }));
-}
-
-function parseExpiry(value: unknown): Date {
-  const time = parseTime(value, 'expiresAt');
-  if (time.getTime() - wallMs() <= limits.ttlMsMax) return time;
-  throw invalid('"expiresAt" must be at most a year from now');
-}
-
-/** Times must include their zone, or they would mean something different on each machine. */
-const timeWithZone = /^\d{4}-\d\d-\d\d[T ][\d:.]+(Z|[+-]\d\d:?\d\d)$/;
-
-function parseTime(value: unknown, name: string): Date {
-  const text = parseText(value, name);
-  if (timeWithZone.test(text) && !Number.isNaN(Date.parse(text))) return new Date(text);
-  throw invalid(`"${name}" must be a time such as 2030-01-31T12:00:00Z`);
-}
-
-function parseText(value: unknown, name: string): string {
-  if (typeof value === 'string') return value;
-  throw invalid(`"${name}" ${value === undefined ? 'is missing' : 'must be text in quotes'}`);
-}
-
-function expectFields(fields: Fields, known: readonly string[]): void {
-  const unknown = Object.keys(fields).find((name) => !known.includes(name));
-  if (unknown === undefined) return;
-  const similar = didYouMean(unknown, known);
-  const instead = similar === null ? `use ${known.join(', ')}` : `did you mean ${similar}?`;
-  throw invalid(`unknown field ${JSON.stringify(unknown)}; ${instead}`);
-}
-
-function isObject(value: unknown): value is Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
+function asDamage(path: string, cause: unknown): unknown {
+  if (!(cause instanceof DsysError) || cause.code.startsWith('storage-')) return cause;
+  if ('file' in cause.details) return cause.with({ code: 'storage-corrupt' });
+  return damaged(path, cause.message).with({ details: cause.details });
 }
 
 function damaged(path: string, why: string): DsysError {

@@ -1,9 +1,10 @@
 // `dsys snapshot`: the settings and keys of a cluster in one file (snapshot-file.ts), from which a new
 // cluster is made. A snapshot has a name in DSYS_HOME, or is a file anywhere else.
 
-import { existsSync, mkdirSync, readdirSync, rmSync, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { can, expectCapability } from '../../../database/client/capabilities.ts';
+import { isSystemError, noRoomCodes } from '../../../foundation/atomic-files.ts';
 import { didYouMean } from '../../../foundation/did-you-mean.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import {
@@ -11,12 +12,15 @@ import {
   clusterNames,
   clusterPaths,
   snapshotDirectory,
+  snapshotExtension,
+  snapshotNames,
 } from '../../../foundation/home/home.ts';
 import type { ClusterConfig } from '../../../foundation/home/settings.ts';
 import { wallMs } from '../../../foundation/real-time.ts';
 import { type ExportedEntry, exportEntries } from '../../../redis/storage/export.ts';
 import { allClusters, type Cluster, kindOf, knownBlocks, readCluster } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
+import { adviceWithoutFlags } from '../faults/cluster-facts.ts';
 import { makeHome } from '../lifecycle/create.ts';
 import { assertStopped, deleteCluster, stopNodes } from '../lifecycle/down.ts';
 import { executePlan } from '../lifecycle/up.ts';
@@ -25,6 +29,9 @@ import { withUpLock } from '../lock-files.ts';
 import { blockPorts, blocksOverlap, busyPorts } from '../ports/port-blocks.ts';
 import { gatewayPort, runningGateway } from '../processes/redis-gateway.ts';
 import type { WaitLimit, WaitProgress } from '../wait-until.ts';
+import { onMachineTime, rulesOfCluster, rulesOfSettings } from './entry.ts';
+import { startLogsAfter, versionAboveAllEarlier } from './first-version.ts';
+import { type DataWarning, findUnmergedWrites, Remarks } from './remarks.ts';
 import { type RescueReport, rescueEntries, selectSurvivors } from './rescue.ts';
 import { SnapshotDraft } from './snapshot-draft.ts';
 import {
@@ -32,11 +39,11 @@ import {
   type Header,
   readEntries,
   readHeader,
+  rescueWarnings,
   validateSnapshot,
 } from './snapshot-file.ts';
-import { onMachineTime, writeEntries } from './write-entries.ts';
+import { writeEntries } from './write-entries.ts';
 
-const extension = '.jsonl';
 const stopMsMax = 10_000;
 
 export interface Snapshot {
@@ -48,38 +55,71 @@ export interface Snapshot {
   readonly bytes: number;
 }
 
+interface Saved {
+  readonly snapshot: Snapshot;
+  readonly rescue: RescueReport | undefined;
+  readonly warnings: readonly DataWarning[];
+}
+
 /**
  * Saves a snapshot. It is not atomic: keys are read one by one, so programs should not write meanwhile.
  * With `from`, the keys are read from the disks of these nodes (rescue.ts).
  */
-export async function saveSnapshot(
-  cluster: Cluster,
-  name: string,
-  from?: string,
-): Promise<{ readonly snapshot: Snapshot; readonly rescue: RescueReport | undefined }> {
+export async function saveSnapshot(cluster: Cluster, name: string, from?: string): Promise<Saved> {
   const path = pathOf(name);
   const survivors = from === undefined ? null : selectSurvivors(cluster, from, name);
   if (existsSync(path)) throw exists(name, from);
   if (!isPath(name)) mkdirSync(snapshotDirectory(), { recursive: true, mode: 0o700 });
   else if (name.endsWith('/') || !existsSync(`${dirname(path)}/`))
     throw unusable(`cannot write ${path}`, 'name a file in a directory that exists');
+  const written = await writeSnapshot(cluster, path, survivors).catch((cause: unknown) => {
+    throw notSaved(cluster, path, cause);
+  });
+  return { snapshot: await describe(name), ...written };
+}
+
+async function writeSnapshot(
+  cluster: Cluster,
+  path: string,
+  from: readonly string[] | null,
+): Promise<Omit<Saved, 'snapshot'>> {
   const draft = new SnapshotDraft(path);
   try {
     const write = (entries: AsyncIterable<ExportedEntry>) =>
-      draft.writeEntries(onMachineTime(cluster, entries));
+      draft.writeEntries(onMachineTime(cluster, entries), rulesOfSettings(settingsOf(cluster)));
     let rescue: RescueReport | undefined;
-    if (survivors === null) await withConnection(cluster, (db) => write(exportEntries(db)));
+    let warnings: DataWarning[] = [];
+    if (from !== null)
+      rescue = await rescueEntries(cluster, { from, scratch: draft.directory.path }, write);
     else
-      rescue = await rescueEntries(
-        cluster,
-        { from: survivors, scratch: draft.directory.path },
-        write,
-      );
-    await draft.finish(formatHeader(headerOf(cluster, draft.keys), rescue));
-    return { snapshot: await describe(name), rescue };
+      await withConnection(cluster, async (db) => {
+        warnings = await findUnmergedWrites(cluster, db);
+        await write(exportEntries(db));
+      });
+    await draft.finish(formatHeader({ ...headerOf(cluster, draft.keys), rescue }));
+    return { rescue, warnings: [...warnings, ...draft.remarks.warnings] };
   } finally {
     await draft.directory.remove();
   }
+}
+
+function notSaved(cluster: Cluster, path: string, cause: unknown): unknown {
+  if (cause instanceof DsysError && cause.code === 'invalid-argument' && 'key' in cause.details)
+    return cause.with({
+      message: `nothing was saved, because a key could not be restored: ${cause.message}`,
+      hint: advice`${cause.advice}; to back up etcd as it is, use etcdctl snapshot save`,
+    });
+  if (cause instanceof DsysError) return cause.with({ hint: adviceWithoutFlags(cluster, cause) });
+  if (!isSystemError(cause)) return cause;
+  const isFull = noRoomCodes.includes(cause.code);
+  return new DsysError({
+    code: isFull ? 'disk-full' : 'home-unusable',
+    message: `cannot save ${path}: ${cause.message}`,
+    hint: isFull
+      ? 'free some space, raise the limit on file sizes (ulimit -f), or name a file on another disk'
+      : 'check the permissions, or name a file in another directory',
+    cause,
+  });
 }
 
 function headerOf(cluster: Cluster, keys: number): Header {
@@ -120,6 +160,11 @@ interface RestorePlan {
   readonly exists: boolean;
   /** A port to suggest for the Redis gateway, if the replaced or the saved cluster has one. */
   readonly redisPort: number | null;
+  /** What the snapshot is known to lack. */
+  readonly warnings: readonly DataWarning[];
+  /** True if versions and lock tokens continue above those of earlier clusters (first-version.ts). */
+  readonly bumpsVersions: boolean;
+  readonly canBumpVersions: boolean;
 }
 
 /**
@@ -128,7 +173,7 @@ interface RestorePlan {
  */
 export async function planRestore(
   snapshot: string,
-  name: string | undefined,
+  { name, bumpsVersions }: { readonly name: string | undefined; readonly bumpsVersions: boolean },
 ): Promise<RestorePlan> {
   const path = expectSnapshot(snapshot);
   const header = await validateSnapshot(path);
@@ -138,11 +183,14 @@ export async function planRestore(
     expectCapability(kindOf(readCluster(paths)), 'processes');
     assertStopped(paths);
   }
-  const { engine, consensus = 'raft' } = header.settings;
-  const redisPort = can(engine === 'etcd' ? engine : consensus, 'redis')
+  const { kind } = rulesOfSettings(header.settings);
+  if (bumpsVersions) expectCapability(kind, 'higher versions');
+  const redisPort = can(kind, 'redis')
     ? (suggestGatewayPort(paths) ?? suggestGatewayPort(clusterPaths(header.cluster)))
     : null;
-  return { path, header, name: paths.name, exists, redisPort };
+  const warnings = rescueWarnings(header);
+  const versions = { bumpsVersions, canBumpVersions: can(kind, 'higher versions') };
+  return { path, header, name: paths.name, exists, redisPort, warnings, ...versions };
 }
 
 function suggestGatewayPort(paths: ClusterPaths): number | null {
@@ -150,20 +198,26 @@ function suggestGatewayPort(paths: ClusterPaths): number | null {
   return running === null ? gatewayPort(paths) : running.port + 1;
 }
 
-/**
- * Creates the cluster with new ids and keys, and deletes a stopped one with this name first. Returns the
- * number of keys.
- */
+interface Restored {
+  readonly keys: number;
+  readonly warnings: readonly DataWarning[];
+  /** All versions and lock tokens of the new cluster are greater than this. */
+  readonly versionsAbove: number;
+}
+
+/** Creates the cluster with new ids and keys, and deletes a stopped one with this name first. */
 export async function restoreSnapshot(
-  { path, header, name }: RestorePlan,
+  { path, header, name, warnings, bumpsVersions }: RestorePlan,
   { limit, progress, basePort: chosenPort }: Restoration,
-): Promise<number> {
+): Promise<Restored> {
   const { basePort } = header;
   const settings = { ...header.settings, ...(chosenPort && { basePort: chosenPort }) };
   const paths = clusterPaths(name);
   makeHome(paths);
   return withUpLock(paths, limit, async () => {
     const ports = [portOf(paths), basePort];
+    const versionsAbove = bumpsVersions ? versionAboveAllEarlier() : 0;
+    const prepare = (cluster: Cluster) => startLogsAfter(cluster, versionsAbove);
     const options: UpOptions = { wait: 'ready', limit, basePort: chosenPort };
     if (clusterNames().includes(name)) {
       // Check the settings before deleting anything: they may conflict, or need an etcd that is not
@@ -175,19 +229,27 @@ export async function restoreSnapshot(
       const same = chosenPort ?? (await firstFree(ports, nodesOf(settings)));
       return planCreate(name, { ...settings, ...(same && { basePort: same }) }, options);
     };
-    await executePlan(await again(), { options, progress, again });
+    const creating = bumpsVersions ? { ...options, prepare } : options;
+    await executePlan(await again(), { options: creating, progress, again });
     const cluster = readCluster(paths);
     try {
       progress.begin('writing the keys');
+      const to = { ...rulesOfCluster(cluster), partitions: cluster.file.settings.partitions };
+      const remarks = new Remarks();
+      const writing = { keys: header.keys, remarks, progress, signal: limit.signal };
       const keys = await withConnection(cluster, (db) =>
-        writeEntries(readEntries(path, header), { db, file: cluster.file }),
+        writeEntries(readEntries(path), { ...to, db }, writing),
       );
       progress.done(`keys written: ${keys}`);
-      return keys;
+      return { keys, warnings: [...warnings, ...remarks.warnings], versionsAbove };
     } catch (cause) {
       await stopNodes(cluster, [], stopMsMax);
       deleteCluster(paths);
-      throw cause;
+      if (!(cause instanceof DsysError)) throw cause;
+      throw cause.with({
+        message: `${cause.message}\nthe incomplete cluster ${name} was deleted`,
+        hint: 'the snapshot is unchanged; repeat the command to restore it',
+      });
     }
   });
 }
@@ -239,21 +301,15 @@ async function describe(name: string): Promise<Snapshot> {
   return { name, cluster, keys, savedAt, bytes: statSync(pathOf(name)).size };
 }
 
-function snapshotNames(): string[] {
-  if (!existsSync(snapshotDirectory())) return [];
-  const files = readdirSync(snapshotDirectory()).filter((file) => file.endsWith(extension));
-  return files.map((file) => file.slice(0, -extension.length)).sort();
-}
-
 /** Is the argument a file path? The name of a snapshot contains neither dots nor slashes. */
 export function isPath(word: string): boolean {
   return /[./]/.test(word);
 }
 
-function pathOf(name: string): string {
+export function pathOf(name: string): string {
   if (isPath(name)) return name;
   if (/^[a-z0-9][a-z0-9_-]{0,63}$/i.test(name))
-    return join(snapshotDirectory(), `${name}${extension}`);
+    return join(snapshotDirectory(), `${name}${snapshotExtension}`);
   throw new DsysError({
     code: 'invalid-argument',
     message: `${JSON.stringify(name)} is not a valid name: use 1 to 64 letters, digits, "-" or "_"`,
@@ -275,13 +331,13 @@ export function unusedName(name: string, taken: readonly string[]): string {
 
 export function expectSnapshot(name: string): string {
   const path = pathOf(name);
-  // The snapshot is read twice, so it must be a regular file and not a pipe.
-  if (existsSync(path) && statSync(path).isFile()) return path;
+  // The file is read several times, so it must be a regular file and not a pipe.
+  if (existsSync(path) && statSync(path).isFile()) return expectReadable(path);
   if (isPath(name))
     throw new DsysError({
       code: 'snapshot-not-found',
       message: `${path} ${existsSync(path) ? 'is not a regular file' : 'does not exist'}`,
-      hint: 'use the path of a snapshot file',
+      hint: 'name a file that exists; a pipe must be saved to a file first',
     });
   const names = snapshotNames();
   const similar = existsSync(name) ? `./${name}` : didYouMean(name, names);
@@ -294,6 +350,15 @@ export function expectSnapshot(name: string): string {
         ? advice`save one: ${dsys`snapshot save ${name}`}`
         : `did you mean ${similar}?`,
   });
+}
+
+function expectReadable(path: string): string {
+  try {
+    accessSync(path, constants.R_OK);
+    return path;
+  } catch {
+    throw unusable(`cannot read ${path}: permission denied`, 'check the permissions of the file');
+  }
 }
 
 function exists(name: string, from: string | undefined): DsysError {

@@ -2,10 +2,16 @@
 // with a cluster (database/faults/diagnosis.ts).
 
 import { can } from '../../../database/client/capabilities.ts';
-import type { ClusterFacts, ProcessState } from '../../../database/faults/blame.ts';
-import { diagnose, inOrder, processSteps } from '../../../database/faults/diagnosis.ts';
+import { type ClusterFacts, type ProcessState, symptomOf } from '../../../database/faults/blame.ts';
+import {
+  diagnose,
+  healAdvice,
+  inOrder,
+  nodeSteps,
+  processSteps,
+} from '../../../database/faults/diagnosis.ts';
 import { readDiskLoss } from '../../../database/faults/lost-disks.ts';
-import { type Advice, advice, DsysError } from '../../../foundation/errors.ts';
+import { type Advice, advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import { type Cluster, kindOf, readCluster } from '../cluster.ts';
 import { readExitRecord, readPidRecord, recordedProcess } from '../processes/processes.ts';
@@ -48,6 +54,15 @@ export function diagnosed({ paths }: Pick<Cluster, 'paths'>, cause: unknown): un
     if (unreadable instanceof DsysError) return cause;
     throw unreadable;
   }
+}
+
+/** The error's hint for a command without --consistency and --timeout, which the client may suggest. */
+export function adviceWithoutFlags(cluster: Cluster, error: DsysError): Advice {
+  if (error.libraryWording.hint === undefined || symptomOf(error) === null) return error.advice;
+  const facts = clusterFacts(cluster);
+  const ids = facts.faults.map(({ id }) => id);
+  const steps = [...(ids.length === 0 ? [] : [healAdvice(ids, facts)]), ...nodeSteps(facts)];
+  return steps.length === 0 ? advice`see ${dsys`status`}` : inOrder(steps);
 }
 
 /** The hint for an unfinished move of replicas. Waiting alone may not help while other nodes are down. */

@@ -55,6 +55,8 @@ export interface UpOptions extends Settings {
   readonly servers?: ServerFacts | undefined;
   /** Needed if the nodes may be a user's servers. Default: `storeManagerOf`. */
   readonly managerOf?: (cluster: Cluster) => NodeManager;
+  /** Runs when the files of the cluster exist, before any node is started. */
+  readonly prepare?: (cluster: Cluster) => Promise<void>;
   readonly wait: WaitFor;
   readonly limit: WaitLimit;
   /** True if no node may outlive the command. */

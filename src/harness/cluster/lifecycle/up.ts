@@ -106,6 +106,7 @@ async function startAndWait(attempt: Attempt): Promise<UpResult> {
   const { plan, cluster, manager, limit, progress } = attempt;
   const started: StartedNode[] = [];
   try {
+    await attempt.prepare?.(cluster);
     progress.begin(`starting ${nodesText(plan.start.length)}`);
     for await (const group of manager.groupsToStart(plan.start, occasionOf(plan), limit))
       await startNodes(manager, group, started, limit);

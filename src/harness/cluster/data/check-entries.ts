@@ -1,0 +1,86 @@
+// The first pass of a copy, and all of a dry run: checks every entry against the destination, and counts the
+// keys that it would overwrite. Nothing is changed.
+
+import type { Db } from '../../../database/client/api.ts';
+import { DsysError } from '../../../foundation/errors.ts';
+import { isInternal } from '../../../redis/storage/effect-log.ts';
+import { checkEntry, type MovedEntry } from './entry.ts';
+import {
+  batchKeysMax,
+  type Destination,
+  sendOrSplit,
+  timeoutMs,
+  type Writing,
+} from './write-entries.ts';
+
+export interface Counts {
+  readonly keys: number;
+  /** How many of these keys the destination had before the copy. Null if the user may not read them. */
+  readonly overwritten: number | null;
+}
+
+export interface CheckedDestination extends Destination {
+  readonly db: Destination['db'] & Pick<Db, 'scan'>;
+  /** Asks the servers whether they would accept these writes. Only etcd has rules that dsys cannot know. */
+  readonly askToWrite?: ((entries: readonly MovedEntry[]) => Promise<void>) | undefined;
+}
+
+/** A destination with fewer keys is listed once, which saves a read for each entry. */
+const listedMax = 1000;
+const noValue = new Uint8Array();
+
+export async function checkEntries(
+  entries: AsyncIterable<MovedEntry>,
+  to: CheckedDestination,
+  checking: Pick<Writing, 'remarks' | 'progress'> & { readonly prefix: string },
+): Promise<Counts> {
+  const { remarks, progress, prefix } = checking;
+  const { db, askToWrite = async () => {} } = to;
+  const listed = await ifPermitted(listKeys(db, prefix));
+  const exists = async ({ key }: MovedEntry) =>
+    listed?.has(key) ?? (await db.get(key, { timeoutMs })).found;
+  let keys = 0;
+  let overwritten: number | null = 0;
+  let largest: MovedEntry | undefined;
+  const waiting: MovedEntry[] = [];
+  const checkWaiting = async (): Promise<void> => {
+    const batch = waiting.splice(0);
+    if (batch.length > 0) await sendOrSplit(batch, askToWrite);
+    const visible = batch.filter(({ key }) => !isInternal(key));
+    keys += visible.length;
+    progress.begin(`checking the keys: ${keys}`);
+    if (overwritten === null) return;
+    const found = await ifPermitted(Promise.all(visible.map(exists)));
+    overwritten = found && overwritten + found.filter(Boolean).length;
+  };
+  for await (const entry of entries) {
+    checkEntry(entry, to);
+    if (!remarks.admit(entry, to)) continue;
+    if (largest === undefined || sizeOf(entry) > sizeOf(largest)) largest = entry;
+    // Permissions depend only on the key. For the limit on sizes, it is enough to ask for the largest entry.
+    if (waiting.push({ ...entry, value: noValue }) === batchKeysMax) await checkWaiting();
+  }
+  await checkWaiting();
+  if (largest !== undefined) await sendOrSplit([largest], askToWrite);
+  return { keys, overwritten };
+}
+
+function sizeOf({ key, value }: MovedEntry): number {
+  return Buffer.byteLength(key) + value.length;
+}
+
+/** Null if there are too many keys. */
+async function listKeys(db: Pick<Db, 'scan'>, prefix: string): Promise<Set<string> | null> {
+  const keys = new Set<string>();
+  for await (const { key } of db.scan({ prefix, limit: listedMax, timeoutMs })) keys.add(key);
+  return keys.size < listedMax ? keys : null;
+}
+
+/** A user of etcd may be allowed to write keys, but not to read them. A scan also fails at a binary key. */
+function ifPermitted<Value>(read: Promise<Value>): Promise<Value | null> {
+  return read.catch((cause: unknown) => {
+    if (cause instanceof DsysError && ['unauthorized', 'unsupported'].includes(cause.code))
+      return null;
+    throw cause;
+  });
+}

@@ -1,0 +1,107 @@
+// Moves data to and from etcd, whose limits and permissions differ from those of dsys. Needs `etcd` on PATH.
+
+import { existsSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { Json, Lab } from '../commands/lab.ts';
+import { checkMoves } from '../harness/cluster/data/moves.ts';
+
+let lab: Lab;
+beforeEach(async () => {
+  lab = await Lab.open();
+});
+afterEach(() => lab.close());
+
+test('data arrives whole, or not at all, or the error says how much has arrived', async () => {
+  await checkMoves(lab, ['three', 'lww', 'etcd'], 80);
+}, 1_800_000);
+
+/** Starts a server, and returns a function that calls its JSON API. */
+async function startEtcd(...flags: string[]) {
+  const client = `http://127.0.0.1:${lab.basePort}`;
+  const peer = `http://127.0.0.1:${lab.basePort + 1}`;
+  const urls = [`--listen-client-urls=${client}`, `--advertise-client-urls=${client}`];
+  const peers = [`--listen-peer-urls=${peer}`, `--initial-advertise-peer-urls=${peer}`];
+  const own = [`--data-dir=${join(lab.home, 'etcd')}`, `--initial-cluster=default=${peer}`];
+  const server = execa('etcd', [...urls, ...peers, ...own, ...flags], { reject: false });
+  onTestFinished(() => void server.kill('SIGKILL'));
+  const post = async (path: string, body: object = {}) => {
+    const response = await fetch(`${client}/v3/${path}`, {
+      method: 'POST',
+      body: JSON.stringify(body),
+    });
+    expect([path, response.status]).toEqual([path, 200]);
+    return new Json(await response.json());
+  };
+  await vi.waitFor(() => post('kv/range', { key: btoa('a') }), 120_000);
+  return post;
+}
+
+const attach = (name: string, login = '') =>
+  lab.succeed(['attach', name, `etcd://${login}127.0.0.1:${lab.basePort}`]);
+
+function saveRows(last: string): string {
+  const path = join(lab.home, 'rows.csv');
+  const rows = Array.from({ length: 300 }, (_, at) => `app/${at},v`);
+  writeFileSync(path, ['key,value', ...rows, last].join('\n'));
+  return path;
+}
+
+async function expectRefusal(path: string, cluster: string, error: object): Promise<void> {
+  for (const flags of [['--dry-run'], []])
+    expect((await lab.json(['copy', path, cluster, ...flags])).json.at('error')).toMatchObject(
+      error,
+    );
+  expect((await lab.succeed(['scan', '--name', 'root', '--timeout', '1m'])).stdout).toBe('');
+}
+
+test('a key without permission is refused before the first write', async () => {
+  const post = await startEtcd('--bcrypt-cost=4');
+  for (const name of ['root', 'app']) {
+    await post('auth/user/add', { name, password: 'secret' });
+    await post('auth/role/add', { name });
+    await post('auth/user/grant', { user: name, role: name });
+  }
+  const perm = { permType: 'WRITE', key: btoa('app/'), range_end: btoa('app0') };
+  await post('auth/role/grant', { name: 'app', perm });
+  await post('auth/enable');
+  for (const name of ['root', 'app']) await attach(name, `${name}:secret@`);
+  const path = saveRows('zebra,v');
+  const details = { key: 'zebra', line: 302, written: 0 };
+  await expectRefusal(path, 'app', { code: 'unauthorized', details });
+  const { json } = await lab.json(['copy', path, 'app', '--prefix', 'app/']);
+  expect(json.value).toMatchObject({ keys: 300, overwritten: null });
+});
+
+test('the limits of the server count, and a check changes no revision', async () => {
+  const post = await startEtcd('--max-request-bytes=20000', '--max-txn-ops=16');
+  await attach('root');
+  await expectRefusal(saveRows(`large,${'x'.repeat(30_000)}`), 'root', {
+    details: { key: 'large' },
+  });
+  await expectRefusal(saveRows('_dsys/locks/a,v'), 'root', { details: { key: '_dsys/locks/a' } });
+  expect((await post('kv/range', { key: btoa('a') })).at('header', 'revision')).toBe('1');
+  expect((await lab.json(['copy', saveRows('last,v'), 'root'])).json.at('keys')).toBe(301);
+});
+
+test('what could not be restored is not saved, and the error names the key', async () => {
+  const post = await startEtcd();
+  await attach('root');
+  const path = join(lab.home, 'backup.jsonl');
+  const lease = (await post('lease/grant', { TTL: 2 * 365 * 86_400 })).at('ID');
+  for (const [key, rest] of [
+    ['large', { value: btoa('x'.repeat(1_200_000)) }],
+    ['k'.repeat(5000), {}],
+    ['leased', { lease }],
+  ] as const) {
+    await post('kv/put', { key: btoa(key), ...rest });
+    expect((await lab.json(['snapshot', 'save', path])).json.at('error', 'details', 'key')).toBe(
+      key,
+    );
+    expect(existsSync(path)).toBe(false);
+    await post('kv/deleterange', { key: btoa(key) });
+  }
+  const { stdout } = await lab.succeed(['snapshot', 'save', path, '--name', 'root']);
+  expect(await lab.shell(stdout.split('get them back')[1] ?? 'false')).toMatchObject({ code: 0 });
+});
