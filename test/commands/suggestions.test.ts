@@ -79,11 +79,11 @@ it.each([
 });
 
 it.each(['rn', 'rmm', 'reste', 'dell', 'leaves', 'replica', 'fill', 'leave node1 --for'])(
-  'dsys %s suggests nothing destructive',
+  'dsys %s points to the help, and to nothing destructive',
   async (line) => {
-    expect(await hintFor(line)).not.toMatch(
-      /did you mean (dsys (rm|reset|del|leave|replace|kill)|--force)/,
-    );
+    const hint = await hintFor(line);
+    expect(hint).toMatch(/dsys (leave )?--help/);
+    expect(hint).not.toMatch(/did you mean (dsys (rm|reset|del|leave|replace|kill)|--force)/);
   },
 );
 

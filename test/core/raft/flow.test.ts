@@ -123,7 +123,11 @@ describe('append messages', () => {
   test('ignore an acknowledgment beyond the end of the leader’s log', () => {
     const cluster = steadyLeader();
     cluster.inject('b', 'a', appended(1, 99));
-    expect(cluster.view('a').commitIndex).toBe(1);
+    // If the leader believed it, this entry would count as replicated, and commit at once.
+    cluster.propose('a', 'x');
+    expect(cluster.view('a')).toMatchObject({ lastIndex: 2, commitIndex: 1 });
+    const [, b] = cluster.raft('a').progressOf();
+    expect(b).toMatchObject({ node: 'b', matchIndex: 1 });
   });
 
   test('are dropped if their entries are not consecutive', () => {

@@ -245,12 +245,23 @@ describe('withoutFaults', () => {
   test('lets the faults of the cluster resume', async () => {
     const seen = await outcomes(
       { seeds: 4, faults: ['kill'] },
-      async ({ withoutFaults, connect }) => {
+      async ({ withoutFaults, connect, sleep }) => {
         const db = await withoutFaults(connect);
-        return db.incr('n').then(() => 'done', ignore);
+        const watchNodes = async () => {
+          for (let polls = 0; polls < 5; polls++) {
+            const written = db.incr('n').catch(ignore);
+            await sleep(50);
+            const nodes = await db.status();
+            await written;
+            if (nodes.some(({ ok }) => !ok)) return 'down';
+          }
+          return 'up';
+        };
+        return [await withoutFaults(watchNodes), await watchNodes()];
       },
     );
-    expect(seen).toContain('done');
+    expect(seen).toContain('up,down');
+    expect(seen.join(' ')).not.toContain('down,');
   });
 });
 
