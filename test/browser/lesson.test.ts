@@ -58,6 +58,16 @@ it('shows both sides of a split, is solved without a terminal, and leads to the 
   const alone = /The single server is (node\d)/.exec(await page.locator('.story').innerText())?.[1];
   const nodes = ['node1', 'node2', 'node3'];
   await expect.poll(values, patient).toEqual(nodes.map((node) => (node === alone ? '100' : '40')));
+  // A screen of 1366 × 768, with and without the bars of the browser.
+  for (const height of [650, 768]) {
+    await page.setViewportSize({ width: 1366, height });
+    const hidden = () =>
+      page.locator('.replicas').evaluate((list) => list.scrollHeight - list.clientHeight);
+    await expect.poll(hidden, patient).toBe(0);
+  }
+  expect(await page.locator('.cluster').innerText()).toMatch(
+    /terms in the control group.*terms of partition \d/s,
+  );
   await button('Go on').click();
   await button('100, the balance').click();
   await page.getByText('Right. 100').waitFor();

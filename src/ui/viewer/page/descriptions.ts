@@ -152,10 +152,10 @@ export function sideWords(
   return `${size}: ${leader.name} ${leads} in ${clusterState.words.term} ${leader.term}`;
 }
 
-/** For example `Roles in partition 7, which has user:1001`. */
+/** For example `Roles and terms in partition 7, which has user:1001`. */
 export function groupCaption({ id, key }: ShownGroup): string {
-  if (key === null) return 'Roles in the control group:';
-  return `Roles in partition ${id}, which has ${keyName(key)}:`;
+  if (key === null) return 'Roles and terms in the control group:';
+  return `Roles and terms in partition ${id}, which has ${keyName(key)}:`;
 }
 
 function keyName(key: string): string {

@@ -81,7 +81,7 @@ function Table(props: {
           Replicas of <code>{key}</code>
         </h2>
         <span>
-          {hasLog && `partition ${states[0]?.partition}, `}
+          {hasLog && `terms of partition ${states[0]?.partition}, `}
           {`last change at ${timeText(changedAt, clusterState.opening)}`}
         </span>
         {hasLog && (
