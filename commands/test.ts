@@ -112,6 +112,7 @@ export default class Test extends DsysCommand<typeof Test> {
     tolerate: turnsFlag('writes must succeed at the others'),
     'recover-from': turnsFlag('writes must succeed afterwards'),
     'read-anywhere': Flags.boolean({ description: 'first require every node to serve a read' }),
+    elections: Flags.boolean({ description: "first check Raft's rules for votes and terms" }),
     invariant: Flags.string({
       description: `rule for the states that nodes publish: ${invariantForms}`,
       helpValue: 'RULE',
@@ -301,6 +302,8 @@ function planOf(target: Target, flags: FlagsOf<typeof Test>): TestPlan {
     throw usage('a test has at most a million operations', 'lower --rate or --duration');
   if (flags['read-anywhere'] && (target.workload === 'echo' || target.workload === 'unique-ids'))
     throw usage(`the workload ${target.workload} has no reads`, 'leave out --read-anywhere');
+  if (flags.elections && nodes < 3)
+    throw usage('--elections needs at least three nodes', 'use --nodes 5');
   if (flags.tolerate !== undefined && nodes === 1)
     throw usage('--tolerate needs other nodes that serve', 'use more nodes, or --recover-from');
   return {
@@ -324,6 +327,7 @@ function planOf(target: Target, flags: FlagsOf<typeof Test>): TestPlan {
     ...(flags.tolerate && { tolerate: flags.tolerate }),
     ...(flags['recover-from'] && { recoverFrom: flags['recover-from'] }),
     ...(flags['read-anywhere'] && { readAnywhere: true }),
+    ...(flags.elections && { elections: true }),
     ...(flags.invariant && { invariants: flags.invariant }),
     ...(flags['node-count'] !== undefined && { firstNode: 0 }),
     ...(isMaelstrom && {

@@ -168,6 +168,7 @@ it.each([
   ['--tolerate split', 'is not a fault that nodes can get in turn'],
   ['--tolerate kill --nodes 1', 'needs other nodes'],
   ['--read-anywhere', 'has no reads'],
+  ['--elections --nodes 2', 'at least three nodes'],
   ['--invariant leader', 'is not an invariant'],
 ])('%s is refused', async (flags, message) => {
   const { code, stderr } = await lab.shell(`dsys test echo ${flags} -- true`);

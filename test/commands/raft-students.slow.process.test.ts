@@ -5,7 +5,7 @@ import { appendFileSync, cpSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, expect, it } from 'vitest';
 import { Course, stages } from '../docs/raft-course.ts';
-import { type StudentBug, studentBugs } from '../docs/student-bugs.ts';
+import { electionBugs, type StudentBug, studentBugs } from '../docs/student-bugs.ts';
 import { Lab } from './lab.ts';
 
 const lab = await Lab.open();
@@ -41,7 +41,7 @@ it.each(stages)('a Raft of another design passes stage $number', async (stage) =
 });
 
 function patchedProgram(bug: StudentBug): string {
-  const directory = `bug-${studentBugs.indexOf(bug)}`;
+  const directory = `bug-${[...studentBugs, ...electionBugs].indexOf(bug)}`;
   cpSync(inHome('raft-course/js'), inHome(directory), { recursive: true });
   for (const [stage, before, after] of bug.patches) {
     const file = inHome(`${directory}/stage${stage}.mjs`);
@@ -66,6 +66,24 @@ it.each(studentBugs.filter((bug) => !isRare(bug)))('stage $stage finds: $name', 
   // A patch that only crashes the program would prove nothing.
   expect(result.why).not.toContain('ended (');
   expect(result.verdict).not.toBe('valid');
+});
+
+it.each(electionBugs)('every run of stage 2 finds: $name', async (bug) => {
+  const program = patchedProgram(bug);
+  const flags = stages[1]?.checks.find((each) => each.includes('--elections'));
+  for (const mode of ['', ...[1, 2, 3].map((seed) => `--simulate --faults none --seed ${seed}`)])
+    expect(await course.test(`${flags} ${mode}`, program)).toEqual({
+      verdict: 'invalid',
+      why: expect.stringMatching(bug.why),
+    });
+});
+
+it('a program without Raft does not pass the check of elections', async () => {
+  const flags = 'unique-ids --duration 1s --elections --simulate --faults none --seed 1';
+  expect(await course.test(flags, 'node no-raft.mjs')).toEqual({
+    verdict: 'unknown',
+    why: expect.stringContaining('the elections were not checked'),
+  });
 });
 
 it.each(studentBugs.filter(isRare))('the simulator finds: $name', async (bug) => {

@@ -1,5 +1,5 @@
-// Twenty bugs that are typical of a first Raft, as patches to the JavaScript solutions of the course.
-// They were written before the checks that are meant to find them.
+// Bugs that are typical of a first Raft, as patches to the JavaScript solutions of the course. The first
+// twenty were written before the checks that are meant to find them.
 
 export interface StudentBug {
   readonly name: string;
@@ -164,5 +164,40 @@ export const studentBugs: readonly StudentBug[] = [
         'this.log.push(...record.entries)',
       ],
     ],
+  },
+];
+
+/** Bugs of stage 2 that random faults rarely expose, each with the finding of `--elections`. */
+export const electionBugs: readonly (StudentBug & { readonly why: RegExp })[] = [
+  {
+    name: 'a candidate wins with two of five votes',
+    stage: 2,
+    patches: [[2, '2 * agreed > node.peers.length + 1', '2 * agreed >= node.peers.length']],
+    why: /^n\d became the leader of term \d+ with at most 2 of 5 votes/,
+  },
+  {
+    name: 'a candidate keeps the votes of its earlier terms',
+    stage: 2,
+    patches: [
+      [2, 'idsInTerm = 0;\n\n', 'idsInTerm = 0;\n  voters = new Set();\n\n'],
+      [2, 'if (agrees) agreed += 1;', 'if (agrees) agreed = this.voters.add(agrees).size;'],
+      [2, 'count(await ask(peer))', 'count((await ask(peer)) && peer)'],
+    ],
+    why: /^n\d became the leader of term \d+ (with at most [12] of 5 votes|although it had got only)/,
+  },
+  {
+    name: 'a candidate counts votes that arrive in its next term',
+    stage: 2,
+    patches: [
+      [2, 'return this.term === term ? response : null;', 'return response;'],
+      [2, 'hasWon && this.term === term', "hasWon && this.role === 'candidate'"],
+    ],
+    why: /^n\d became the leader of term \d+ although it had got only messages of other terms/,
+  },
+  {
+    name: 'a leader ignores higher terms in responses',
+    stage: 2,
+    patches: [[2, 'if (response !== null) this', "if (response && this.role !== 'leader') this"]],
+    why: /^n\d was still the leader of term \d+, 10 s after it got a response with term/,
   },
 ];

@@ -51,6 +51,9 @@ interface ProgramSystemOptions {
 /** `refused`: the request has not reached the node. `silent`: there was no response in time. */
 export type Reply = Envelope | 'refused' | 'silent';
 
+/** Delivers an intercepted message, or drops it. May be called later. */
+export type Forward = (isDelivered: boolean) => void;
+
 /** The client that sends `init`. */
 export const usher = 'c0';
 const backlogMax = 128 << 20;
@@ -71,6 +74,8 @@ export class ProgramSystem implements SystemUnderTest {
   /** Aborts after Ctrl-C or a protocol violation. */
   readonly signal: AbortSignal;
   protocolViolation: (ProtocolViolation & { readonly atMs: number }) | null = null;
+  /** If set, it decides which messages between nodes arrive, and when. */
+  interceptor: ((envelope: Envelope, forward: Forward) => void) | null = null;
   readonly #options: ProgramSystemOptions;
   readonly #over = new AbortController();
   readonly #network: Network;
@@ -88,7 +93,7 @@ export class ProgramSystem implements SystemUnderTest {
   #delivered = 0;
 
   constructor(options: ProgramSystemOptions) {
-    const { nodes, latency, random, timeline } = options;
+    const { nodes, latency, random } = options;
     this.#options = options;
     this.nodes = nodes;
     this.signal = AbortSignal.any([options.signal, this.#over.signal]);
@@ -101,8 +106,8 @@ export class ProgramSystem implements SystemUnderTest {
       latency,
       random: random.stream('network'),
       timer: options.host,
-      deliver: (envelope) => this.#deliver(envelope),
-      lose: (envelope) => timeline?.addMessage(this.nowMs(), envelope, true),
+      deliver: (envelope) => this.#intercept(envelope),
+      lose: (envelope) => this.#lose(envelope),
     });
     void this.#watchBacklog();
   }
@@ -250,6 +255,26 @@ export class ProgramSystem implements SystemUnderTest {
 
   #exists(name: string): boolean {
     return this.nodes.some((node) => node === name) || isClient(name) || this.#stores.has(name);
+  }
+
+  #intercept(envelope: Envelope): void {
+    const { from, message } = envelope;
+    const isNode = (name: string) => this.nodes.some((node) => node === name);
+    if (
+      this.interceptor === null ||
+      from === message.dest ||
+      !isNode(from) ||
+      !isNode(message.dest)
+    )
+      this.#deliver(envelope);
+    else
+      this.interceptor(envelope, (isDelivered) =>
+        isDelivered ? this.#deliver(envelope) : this.#lose(envelope),
+      );
+  }
+
+  #lose(envelope: Envelope): void {
+    this.#options.timeline?.addMessage(this.nowMs(), envelope, true);
   }
 
   #deliver(envelope: Envelope): void {

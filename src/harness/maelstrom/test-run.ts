@@ -49,6 +49,7 @@ import {
 } from '../runs/stored/runs.ts';
 import { saveVerdict } from '../runs/stored/verdicts.ts';
 import { withWitnessTimes } from '../runs/stored/witness-times.ts';
+import { ElectionCheck } from './elections.ts';
 import type { CheckFindings } from './failed-check.ts';
 import { FaultTurns, type TurnPlan, turnKindsOf } from './fault-turns.ts';
 import { Invariants } from './invariants.ts';
@@ -83,6 +84,8 @@ export interface TestPlan extends Omit<LoadPlan, 'faults'>, TurnPlan {
   readonly invariants?: readonly string[];
   /** Every node must serve a read. */
   readonly readAnywhere?: boolean;
+  /** The nodes must follow Raft's rules for elections. */
+  readonly elections?: boolean;
   readonly shape?: NonNullable<WorkloadContext['shape']>;
   /** If true, services and responses behave as in Maelstrom wherever dsys differs from it. */
   readonly isMaelstrom?: boolean;
@@ -201,6 +204,7 @@ export class TestRun {
   readonly #recorder = new Recorder(() => this.#nextMicros());
   readonly #tally: RequestStats = new Map();
   readonly #invariants: Invariants;
+  readonly #elections: ElectionCheck | null;
   /** The nodes whose latest state has the role `leader`, with the most recent leader last. */
   readonly #leaders = new Set<string>();
   #micros = 0;
@@ -224,11 +228,13 @@ export class TestRun {
     this.#invariants = new Invariants(plan.invariants ?? []);
     const onLog = (t: number, node: string, line: string) => this.#onLog(t, node, line);
     this.system = new ProgramSystem({ ...plan, ...context, nodes, greetings, random, onLog });
+    this.#elections = plan.elections ? new ElectionCheck(this.system, plan.settleMs) : null;
   }
 
   /** True if the test depends on the states that the nodes publish. */
   get readsStates(): boolean {
-    return this.#plan.invariants !== undefined || turnKindsOf(this.#plan).length > 0;
+    const { invariants, elections = false } = this.#plan;
+    return invariants !== undefined || elections || turnKindsOf(this.#plan).length > 0;
   }
 
   async run(progress: WaitProgress): Promise<CheckedRun> {
@@ -252,7 +258,10 @@ export class TestRun {
         ? shortfall
         : `${protocolViolation.node} ${protocolViolation.what}`;
     const doubt =
-      found.doubt ?? this.#invariants.doubt ?? this.#isolationDoubt(found.faults.effective);
+      found.doubt ??
+      this.#elections?.doubt ??
+      this.#invariants.doubt ??
+      this.#isolationDoubt(found.faults.effective);
     const ofChecks: CheckFindings = {
       ...(failedCheck && { failedCheck }),
       ...(!failedCheck && shortfall && { isUnavailable: true }),
@@ -289,6 +298,7 @@ export class TestRun {
     if (fields.role === 'leader') this.#leaders.add(node);
     else this.#leaders.delete(node);
     this.#invariants.observe({ t, node, fields });
+    this.#elections?.observe({ t, node }, fields);
   }
 
   /**
@@ -306,11 +316,12 @@ export class TestRun {
     const workload = this.#definition;
     progress.begin('starting the nodes');
     await system.act('start', 'all');
+    if (this.#elections !== null) await this.#elections.run(progress);
     const all = this.#connect();
     const kinds = turnKindsOf(plan);
     const hasChecks = kinds.length > 0 || plan.readAnywhere;
     const turns = hasChecks ? await this.#runChecks(all, progress) : null;
-    const outage = turns?.outage ?? null;
+    const outage = this.#elections?.failure ?? turns?.outage ?? null;
     const rest = outage === null ? await this.#runLoad(all, turns?.steps ?? 0, progress) : null;
     const phases = [turns, rest].filter((phase) => phase !== null);
     const faults = {

@@ -153,9 +153,11 @@ export function checkLines({
   tolerate,
   recoverFrom,
   readAnywhere,
+  elections,
   invariants = [],
 }: TestPlan): readonly string[] {
   const checks = [
+    ...(elections ? ["Raft's rules for elections"] : []),
     ...(readAnywhere ? ['every node serves reads'] : []),
     ...(tolerate === undefined ? [] : [`tolerates ${tolerate.join(', ')}`]),
     ...(recoverFrom === undefined ? [] : [`recovers from ${recoverFrom.join(', ')}`]),

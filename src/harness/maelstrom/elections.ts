@@ -1,0 +1,190 @@
+// `dsys test --elections`: checks Raft's rules for counting votes and for stepping down. Random faults rarely
+// expose a mistake in them, so this check decides itself which messages between nodes arrive. It knows only
+// the terms in the messages and the roles that nodes publish, and never invents or changes a message.
+//
+//   1. too few votes   a candidate hears from one node less than it needs   it must not win
+//   2. late votes      it gets the messages of its term only in the next    it must not win
+//   3. higher term     an old leader gets responses, but no requests        it must step down
+//
+// A published role may be read late, so a phase may let too much through. That causes no false positive,
+// because a violation rests only on the messages that were really delivered.
+
+import type { JsonMap } from '../../verification/checkers/history/json.ts';
+import type { WaitProgress } from '../cluster/wait-until.ts';
+import type { BrokenInvariant, Publication } from './failed-check.ts';
+import type { Envelope } from './network.ts';
+import type { Forward, ProgramSystem } from './program-system.ts';
+
+interface NodeState extends Publication {
+  readonly role: unknown;
+  readonly term: number;
+  /** The nodes that have sent it a message of its term while it was a candidate. */
+  readonly senders: Set<string>;
+  /** Delivers the messages that wait for its next state. */
+  readonly held: (() => void)[];
+}
+
+/** The length of the first two phases. Only elections in which a majority takes part are counted. */
+const electionsPerPhase = 12;
+const stepDownTriesMax = 3;
+const pollMs = 20;
+
+export class ElectionCheck {
+  failure: BrokenInvariant | null = null;
+  /** Why the check could not be completed. */
+  doubt: string | null = null;
+  readonly #system: ProgramSystem;
+  readonly #settleMs: number;
+  readonly #majority: number;
+  readonly #states = new Map<string, NodeState>();
+  /** Who has got a message from whom, with which term. */
+  readonly #delivered = new Set<string>();
+  #phase: 'too few votes' | 'late votes' | 'higher term' = 'too few votes';
+  #elections = 0;
+
+  /** Must be created before the nodes start, so that no vote escapes it. */
+  constructor(system: ProgramSystem, settleMs: number) {
+    this.#system = system;
+    this.#settleMs = settleMs;
+    this.#majority = Math.floor(system.nodes.length / 2) + 1;
+    system.interceptor = (envelope, forward) => this.#spoilElections(envelope, forward);
+  }
+
+  async run(progress: WaitProgress): Promise<void> {
+    progress.begin('checking the elections');
+    await this.#awaitElections();
+    this.#phase = 'late votes';
+    await this.#awaitElections();
+    this.#phase = 'higher term';
+    this.#system.interceptor = null;
+    // A request that was already under way may depose the leader first, so try again with the next one. A
+    // leader that always steps down by itself when it is cut off is correct too.
+    for (let tries = 0; tries < stepDownTriesMax; tries++) if (await this.#checkStepDown()) break;
+  }
+
+  observe({ t, node }: Publication, { role, term }: JsonMap): void {
+    const before = this.#states.get(node);
+    if (typeof term !== 'number' || (before?.term === term && before.role === role)) return;
+    const state = { t, node, role, term, senders: new Set<string>(), held: [] };
+    this.#states.set(node, state);
+    if (role === 'leader' && this.#phase !== 'higher term') this.#checkVotes(state);
+    for (const deliver of before?.held ?? []) deliver();
+  }
+
+  #checkVotes(leader: NodeState): void {
+    const { node, term } = leader;
+    const { nodes } = this.#system;
+    // A message without a term could be a vote in any term.
+    const mayHaveVoted = (peer: string): boolean =>
+      [term, null].some((each) => this.#delivered.has(`${node} ${peer} ${each}`));
+    const votes = 1 + nodes.filter(mayHaveVoted).length;
+    if (votes >= this.#majority) return;
+    const count = `at most ${votes} of ${nodes.length} votes, including its own`;
+    const cause =
+      votes === 1 && this.#phase === 'late votes'
+        ? 'although it had got only messages of other terms'
+        : `with ${count}`;
+    this.#fail(leader, `${node} became the leader of term ${term} ${cause}`);
+  }
+
+  #spoilElections({ from, message: { dest, body } }: Envelope, forward: Forward): void {
+    const term = typeof body.term === 'number' ? body.term : null;
+    const deliver = (): void => {
+      this.#delivered.add(`${dest} ${from} ${term}`);
+      forward(true);
+    };
+    const receiver = this.#states.get(dest);
+    // If a candidate has won after all, cut it off, so that the elections go on.
+    if (this.#states.get(from)?.role === 'leader') forward(false);
+    else if (receiver?.role !== 'candidate' || term === null || term < receiver.term) deliver();
+    else if (term > receiver.term) {
+      // A rival would make the candidate a follower before it gets its late votes.
+      if (receiver.held.length > 0) forward(false);
+      else deliver();
+    } else {
+      const isNew = !receiver.senders.has(from);
+      if (isNew && receiver.senders.add(from).size === this.#majority - 1) this.#elections += 1;
+      if (this.#phase === 'late votes') receiver.held.push(deliver);
+      else if (this.#votersOf(receiver).includes(from)) deliver();
+      else forward(false);
+    }
+  }
+
+  /** They differ from term to term, which exposes a candidate that keeps the votes of its earlier terms. */
+  #votersOf({ node: candidate, term }: NodeState): readonly string[] {
+    const peers = this.#system.nodes.filter((node) => node !== candidate);
+    return peers.filter((_, at) => (at + term) % peers.length < this.#majority - 2);
+  }
+
+  async #awaitElections(): Promise<void> {
+    const missing = 'no node with the role "candidate" got responses with its term from a majority';
+    for (let done = 0; done < electionsPerPhase; done++) {
+      const before = this.#elections;
+      await this.#expect(missing, () => this.#elections > before);
+    }
+  }
+
+  /**
+   * Cuts off the leader until there is a new one, and then lets it get only responses. Returns false if it
+   * stepped down before it got one.
+   */
+  async #checkStepDown(): Promise<boolean> {
+    await this.#expect('no node published the role "leader"', () => this.#leader !== undefined);
+    const leader = this.#leader;
+    if (leader === undefined || this.#isOver) return true;
+    const { node, term } = leader;
+    let response: string | null = null;
+    let hasReplyIds = false;
+    this.#system.interceptor = ({ from, message: { dest, body } }, forward) => {
+      const isReplaced = this.#leader !== leader;
+      const isHigher = dest === node && typeof body.term === 'number' && body.term > term;
+      const isReply = isHigher && 'in_reply_to' in body;
+      hasReplyIds ||= isReply;
+      // Some programs respond without `in_reply_to`. For them, rely on followers sending no requests.
+      const isOfFollower = isHigher && this.#states.get(from)?.role === 'follower';
+      const isResponse = isReplaced && (hasReplyIds ? isReply : isOfFollower);
+      if (isResponse) response ??= `a response with term ${body.term} from ${from}`;
+      forward(dest === node ? isResponse : from !== node || isReplaced);
+    };
+    const hasSteppedDown = () => this.#states.get(node) !== leader;
+    const missing = `no node responded to the old leader ${node} with a higher term`;
+    await this.#expect(missing, () => response !== null || hasSteppedDown());
+    if (!(await this.#waitFor(hasSteppedDown))) {
+      const when = `${this.#settleMs / 1000} s after it got ${response}`;
+      this.#fail(leader, `${node} was still the leader of term ${term}, ${when}`);
+    }
+    this.#system.interceptor = null;
+    return response !== null;
+  }
+
+  /** The leader with the highest term. */
+  get #leader(): NodeState | undefined {
+    const leaders = [...this.#states.values()].filter(({ role }) => role === 'leader');
+    return leaders.sort((a, b) => b.term - a.term)[0];
+  }
+
+  get #isOver(): boolean {
+    return this.failure !== null || this.doubt !== null || this.#system.signal.aborted;
+  }
+
+  async #expect(missing: string, condition: () => boolean): Promise<void> {
+    if (await this.#waitFor(condition)) return;
+    this.doubt = `the elections were not checked: for ${this.#settleMs / 1000} s, ${missing}`;
+  }
+
+  /** Resolves to false after the timeout, and to true if the condition holds or the check is over. */
+  async #waitFor(condition: () => boolean): Promise<boolean> {
+    const endMs = this.#system.nowMs() + this.#settleMs;
+    while (!this.#isOver && !condition()) {
+      if (this.#system.nowMs() >= endMs) return false;
+      await this.#system.sleep(pollMs);
+    }
+    return true;
+  }
+
+  #fail({ t, node }: Publication, why: string): void {
+    const atMs = this.#system.nowMs();
+    const states = [{ t, node }];
+    this.failure ??= { kind: 'invariant', invariant: 'elections', why, atMs, states };
+  }
+}
