@@ -12,7 +12,7 @@ import { hasPipedInput, jsonValue, readStandardInput } from '../src/ui/cli/clust
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, fenceFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
-import { asDsysError } from '../src/ui/terminal/error-text.ts';
+import { asDsysError, failureText } from '../src/ui/terminal/error-text.ts';
 import { printable } from '../src/ui/terminal/text.ts';
 
 const pairs = (description: string) =>
@@ -122,7 +122,7 @@ async function askSteps(flags: TransactionFlags, output: Output): Promise<Comman
   const { parseLine, runStep } = await import('../src/harness/cluster/data/txn.ts');
   const { askText } = await import('../src/ui/terminal/prompts.ts');
   output.note(
-    'get KEY, put KEY VALUE, del KEY, incr KEY [N], check KEY VALUE; then commit or abort',
+    'get KEY, put KEY VALUE, del KEY, incr KEY [N], check KEY VALUE\nthen commit or abort',
   );
   const options = { ...optionsOf(flags), timeoutMs: flags.timeout ?? conversationMs, attempts: 1 };
   await withConnection(await openForWriting(flags.name, output), (db) =>
@@ -137,9 +137,9 @@ async function askSteps(flags: TransactionFlags, output: Output): Promise<Comman
           const read = step && (await runStep(tx, step));
           if (read !== null) output.line(readLine(read));
         } catch (cause) {
-          const { code, message, hint } = asDsysError(cause);
-          if (code !== 'usage' && code !== 'invalid-argument') throw cause;
-          output.note(`${message}; ${hint}`);
+          const error = asDsysError(cause);
+          if (error.code !== 'usage' && error.code !== 'invalid-argument') throw cause;
+          output.note(failureText(error).trimEnd());
         }
       }
     }, options),
