@@ -59,8 +59,10 @@ async function deleteOne(
   { flags, output }: Input<typeof Del>,
 ): Promise<CommandResult> {
   const condition = flags['if-version'] === undefined ? {} : { ifVersion: flags['if-version'] };
-  // The response to a delete does not say whether the key existed. Scripts do not pay for the extra read.
-  const before = output.json || output.quiet ? null : await tryToRead(key, flags);
+  // The response to a delete does not say whether the key existed. Only a key that looks like a pattern is
+  // read first, because a read also appears in recordings, and uses up a fault that counts requests.
+  const isPattern = /[*?]/.test(key) && !output.json && !output.quiet;
+  const before = isPattern ? await tryToRead(key, flags) : null;
   const shown = await presentWrite({ key, flags, output }, (db, options) =>
     db.del(key, { ...options, ...condition }),
   );

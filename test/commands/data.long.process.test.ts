@@ -37,14 +37,15 @@ test.each([
   expect(await run('incr n')).toMatchObject({ code: 1, stderr: expect.stringMatching(text) });
 });
 
-test('del says that a key did not exist, and that * is not a wildcard', async () => {
+test('del says that * is not a wildcard, and reads no other key first', async () => {
   for (const key of ['k:1', 'k:2', 'k']) await run(`put ${key} x`);
   expect(await run('del k:*')).toMatchObject({
     code: 0,
     stdout: expect.stringMatching(/^OK k:\* /),
     stderr: expect.stringMatching(/^key "k:\*" did not exist\n.*dsys del --prefix k:\n$/),
   });
-  expect(await run('del k:2')).toMatchObject({ code: 0, stderr: '' });
+  for (const key of ['k:2', 'missing'])
+    expect(await run(`del ${key}`)).toMatchObject({ code: 0, stderr: '' });
 });
 
 test('del --prefix deletes only the keys with that prefix, which must not be empty', async () => {
