@@ -39,7 +39,7 @@ export default class Up extends DsysCommand<typeof Up> {
     ),
     config: Flags.string({ description: 'read settings from this file', helpValue: 'dsys.yaml' }),
     'base-port': numberFlag({
-      description: 'first port; a stopped cluster of dsys nodes moves there',
+      description: 'first port; a stopped cluster moves there, unless it has several etcd servers',
       ...ranges.basePort,
     })(),
     replication: numberFlag({ description: 'copies of each partition', ...ranges.replication })(),

@@ -70,10 +70,21 @@ test('another size is not offered by dsys join', async () => {
   expect(json.at('error', 'hint')).not.toContain('join');
 });
 
-test('a stopped cluster is not moved to other ports, and no hint suggests it', async () => {
+test('a single server has no peers to lose, so it can move to other ports', async () => {
   const own = await Lab.open();
   ends.push(() => own.close());
   await own.up('--engine', 'etcd', '--nodes', '1');
+  await own.succeed(['put', 'a', '1', '--timeout', '1m']);
+  await own.succeed(['down']);
+  const port = await randomBlock(undefined, { owner: own.home });
+  await own.succeed(['up', '--base-port', String(port), '--timeout', '3m']);
+  expect((await own.succeed(['get', 'a', '--timeout', '1m'])).stdout).toBe('1');
+});
+
+test('a stopped cluster is not moved to other ports, and no hint suggests it', async () => {
+  const own = await Lab.open();
+  ends.push(() => own.close());
+  await own.up('--engine', 'etcd');
   const move = () => own.json(['up', '--base-port', String(lab.basePort)]);
   expect((await move()).json.at('error', 'code')).toBe('unsupported');
   await own.succeed(['down']);

@@ -157,19 +157,17 @@ test('dsys run takes ./dsys.yaml, which selects its cluster; down and up keep th
 });
 
 test.each([
-  ['{peers}', 64],
-  ['{index}', 0],
-])(
-  'a move to other ports of servers that are given %s exits with %i',
-  async (placeholder, code) => {
-    const [lab, elsewhere] = await Promise.all([openLab(), openLab()]);
-    const service = `{ command: ${command}, env: { GIVEN: "${placeholder}" } }`;
-    await serve(lab, '--config', writeConfig(`services:\n  db: ${service}`));
-    await lab.succeed(['down']);
-    const move = ['up', '--base-port', String(elsewhere.basePort), '--dry-run'];
-    expect((await lab.run(move)).code).toBe(code);
-  },
-);
+  ['{peers}', true],
+  ['{index}', false],
+])('servers that are given %s move to other ports; with a warning: %s', async (given, warns) => {
+  const [lab, elsewhere] = await Promise.all([openLab(), openLab()]);
+  const service = `{ command: ${command}, env: { GIVEN: "${given}" } }`;
+  await serve(lab, '--config', writeConfig(`services:\n  db: ${service}`));
+  await lab.succeed(['down']);
+  const move = ['up', '--base-port', String(elsewhere.basePort), '--timeout', '3m'];
+  expect((await lab.succeed(move)).stderr.includes('their old addresses')).toBe(warns);
+  await lab.succeed(['down']);
+});
 
 describe('an upstream', () => {
   async function startEcho() {

@@ -136,7 +136,7 @@ async function planResume(
   const basePort = options.basePort ?? unlessInitial(config.basePort, initialPort(cluster)) ?? has;
   const isMove = basePort !== has;
   // Earlier versions moved every cluster, so the way back to the initial ports stays open.
-  if (isMove && keepsAddresses(cluster) && basePort !== initialPort(cluster))
+  if (isMove && cluster.file.etcd && keepsAddresses(cluster) && basePort !== initialPort(cluster))
     throw cannotMove(cluster, { isFlag: options.basePort !== undefined });
   if (isMove && start.length < nodes) throw runsOnOtherPorts(name, has, basePort);
   if (isMove)
@@ -155,10 +155,11 @@ async function planResume(
 
 /**
  * etcd stores the addresses of its members with its data, so after a move they would never find each other.
- * A user's servers may do the same with any address that their settings give them.
+ * A user's servers may do the same with any address that their settings give them. dsys cannot know that, so
+ * it moves them on request, but warns and never suggests it.
  */
-function keepsAddresses({ file: { etcd, servers } }: Cluster): boolean {
-  return etcd !== undefined || (servers !== undefined && namesAddresses(servers));
+export function keepsAddresses({ file: { etcd, servers }, nodes }: Cluster): boolean {
+  return servers === undefined ? etcd !== undefined && nodes.length > 1 : namesAddresses(servers);
 }
 
 /** If another program uses a port, suggests moving a stopped cluster to other ports. */
@@ -431,7 +432,7 @@ function cannotMove(cluster: Cluster, { isFlag }: { readonly isFlag: boolean }):
   const { name, basePort: has } = cluster.file;
   return unsupported(
     kindOf(cluster),
-    'a move to other ports, because its servers may have stored their addresses',
+    "a move to other ports, because its servers have stored each other's addresses",
     keepHint(name, { flag: 'basePort', has, isFlag }),
   );
 }

@@ -22,7 +22,7 @@ import { gatewayReport, startGateway } from '../processes/redis-gateway.ts';
 import type { WaitProgress } from '../wait-until.ts';
 import { createCluster, makeHome, removeCluster } from './create.ts';
 import { killStarted, nodesToUndo, startNodes } from './start.ts';
-import { nameAndConfig, planUp, type UpOptions, type UpPlan } from './up-plan.ts';
+import { keepsAddresses, nameAndConfig, planUp, type UpOptions, type UpPlan } from './up-plan.ts';
 
 export interface UpResult extends Reached {
   readonly plan: UpPlan;
@@ -84,6 +84,8 @@ async function tryUp(plan: UpPlan, options: UpOptions, progress: WaitProgress): 
   const startedAt = monotonicMs();
   progress.done(portsLine(plan));
   const cluster = await clusterFor(plan);
+  if (plan.isMove && cluster.file.servers && keepsAddresses(cluster))
+    progress.warn('servers that have stored their old addresses may not find each other');
   const manager = (options.managerOf ?? storeManagerOf)(cluster);
   return startAndWait({ plan, cluster, manager, progress, startedAt, ...options });
 }
