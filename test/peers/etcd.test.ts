@@ -294,8 +294,7 @@ test('exported settings start a cluster', async () => {
       flag
         .replace('0.0.0.0', `127.0.1.${at + 1}`)
         .replaceAll(/\/etcd(\d)/g, '/127.0.1.$1')
-        .replaceAll('2379', String(client))
-        .replaceAll('2380', String(peer))
+        .replace(/:(2379|2380)\b/g, (_, usual) => `:${usual === '2379' ? client : peer}`)
         .replace('/var/lib/etcd-production', join(directory, `exported${at}`));
     startEtcd(command.slice(1).map(own));
   }
