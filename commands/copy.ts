@@ -1,6 +1,8 @@
 // `dsys copy FROM TO`: copies keys from a cluster, a snapshot or a file to a cluster.
 
 import { DsysError } from '../src/foundation/errors.ts';
+import { clusterNames } from '../src/foundation/home/home.ts';
+import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
@@ -46,6 +48,7 @@ export default class Copy extends DsysCommand<typeof Copy> {
     const { from, to } = args;
     const { prefix = '', 'dry-run': dryRun, header, encoding } = flags;
     const options = { prefix, dryRun, header, encoding, interruptible };
+    if (!dryRun && clusterNames().includes(to)) await openForWriting(to, output);
     const progress = await output.phases();
     const startedAt = performance.now();
     const { warnings, ...copied } = await copyKeys(from, to, { ...options, progress }).finally(() =>

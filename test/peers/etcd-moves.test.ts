@@ -70,8 +70,12 @@ test('a key without permission is refused before the first write', async () => {
   const path = saveRows('zebra,v');
   const details = { key: 'zebra', line: 302, written: 0 };
   await expectRefusal(path, 'app', { code: 'unauthorized', details });
-  const { json } = await lab.json(['copy', path, 'app', '--prefix', 'app/']);
-  expect(json.value).toMatchObject({ keys: 300, overwritten: null });
+  expect(await lab.succeed(['copy', path, 'app', '--prefix', 'app/'])).toMatchObject({
+    stdout: expect.stringMatching(/^copied 300 keys .* an unknown number$/m),
+    stderr: expect.stringContaining('the attached cluster app'),
+  });
+  await lab.succeed(['copy', path, 'app', '--prefix', 'app/', '--dry-run']);
+  await lab.succeed(['get', 'app/0', '--name', 'root', '--timeout', '1m']);
 });
 
 test('the limits of the server count, and a check changes no revision', async () => {
@@ -83,6 +87,13 @@ test('the limits of the server count, and a check changes no revision', async ()
   await expectRefusal(saveRows('_dsys/locks/a,v'), 'root', { details: { key: '_dsys/locks/a' } });
   expect((await post('kv/range', { key: btoa('a') })).at('header', 'revision')).toBe('1');
   expect((await lab.json(['copy', saveRows('last,v'), 'root'])).json.at('keys')).toBe(301);
+});
+
+test('a dry run raises no alarm, even if the data exceeds the quota', async () => {
+  const post = await startEtcd('--quota-backend-bytes=1000000');
+  await attach('root');
+  await lab.run(['copy', saveRows(`large,${'x'.repeat(2 ** 20)}`), 'root', '--dry-run']);
+  await post('kv/put', { key: btoa('of another client') });
 });
 
 test('what could not be restored is not saved, and the error names the key', async () => {

@@ -1,6 +1,9 @@
 // Asks etcd whether it would accept some writes, without making them. They are put into the failure branch of
-// a transaction that has no conditions. etcd never executes that branch, but it checks the permissions, the
-// size of the request and the space of the whole transaction.
+// a transaction that has no conditions. etcd never executes that branch, but it checks the permissions and
+// the size of the whole request.
+//
+// The branch has deletes, which need the same permission as puts. Puts would count toward etcd's quota even
+// there, and one that does not fit raises an alarm that stops the writes of all clients.
 
 import { logIndex } from '../../core/model/ids.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
@@ -8,13 +11,12 @@ import type { ClusterFile, EtcdFacts } from '../../foundation/wire/cluster-file.
 import { newCall } from '../client/dispatch/call.ts';
 import { parseEtcdUrl } from './address.ts';
 import { KVService, TxnRequest } from './rpc.ts';
+import { withoutPermission } from './rpc-failures.ts';
 import { Servers } from './servers.ts';
 import { bytesOf } from './values.ts';
 
-interface Write {
-  readonly key: string;
-  readonly value: Uint8Array;
-}
+/** A generous timeout, because the servers may be busy for a while. */
+const timeoutMs = 30_000;
 
 export class WriteCheck {
   readonly #servers: Servers;
@@ -26,12 +28,19 @@ export class WriteCheck {
     this.#servers = new Servers(parseEtcdUrl(url), servers, id);
   }
 
-  /** Rejects with the error that the writes would get. Only the lengths of the values are sent. */
-  async ask(writes: readonly Write[], timeoutMs: number): Promise<void> {
-    const failure = writes.map(({ key, value: { length } }) => {
-      const value = { key: bytesOf(key), value: Buffer.alloc(length) };
-      return { request: { $case: 'requestPut', value } } as const;
-    });
+  async checkPermission(keys: readonly string[]): Promise<void> {
+    await this.#ask(keys.map(bytesOf));
+  }
+
+  /** etcd checks the size first. A lack of permission then only concerns the key that is made up here. */
+  async checkSize(bytes: number): Promise<void> {
+    await this.#ask([Buffer.alloc(bytes)]).catch(withoutPermission(null));
+  }
+
+  async #ask(keys: readonly Buffer[]): Promise<void> {
+    const failure = keys.map(
+      (key) => ({ request: { $case: 'requestDeleteRange', value: { key } } }) as const,
+    );
     // The operation only gives the errors their wording.
     const put = { key: '', value: new Uint8Array(), context: null, ifVersion: null };
     const operation = { kind: 'put', ...put } as const;

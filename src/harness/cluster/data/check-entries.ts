@@ -2,9 +2,10 @@
 // keys that it would overwrite. Nothing is changed.
 
 import type { Db } from '../../../database/client/api.ts';
+import type { WriteCheck } from '../../../database/etcd/write-check.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { isInternal } from '../../../redis/storage/effect-log.ts';
-import { checkEntry, type MovedEntry } from './entry.ts';
+import { checkEntry, type MovedEntry, type NamedKey } from './entry.ts';
 import {
   batchKeysMax,
   type Destination,
@@ -21,13 +22,12 @@ export interface Counts {
 
 export interface CheckedDestination extends Destination {
   readonly db: Destination['db'] & Pick<Db, 'scan'>;
-  /** Asks the servers whether they would accept these writes. Only etcd has rules that dsys cannot know. */
-  readonly askToWrite?: ((entries: readonly MovedEntry[]) => Promise<void>) | undefined;
+  /** Only etcd has rules that dsys cannot know. */
+  readonly check?: WriteCheck;
 }
 
 /** A destination with fewer keys is listed once, which saves a read for each entry. */
 const listedMax = 1000;
-const noValue = new Uint8Array();
 
 export async function checkEntries(
   entries: AsyncIterable<MovedEntry>,
@@ -35,17 +35,18 @@ export async function checkEntries(
   checking: Pick<Writing, 'remarks' | 'progress'> & { readonly prefix: string },
 ): Promise<Counts> {
   const { remarks, progress, prefix } = checking;
-  const { db, askToWrite = async () => {} } = to;
+  const { db, check } = to;
   const listed = await ifPermitted(listKeys(db, prefix));
-  const exists = async ({ key }: MovedEntry) =>
+  const exists = async ({ key }: NamedKey) =>
     listed?.has(key) ?? (await db.get(key, { timeoutMs })).found;
   let keys = 0;
   let overwritten: number | null = 0;
   let largest: MovedEntry | undefined;
-  const waiting: MovedEntry[] = [];
+  const waiting: NamedKey[] = [];
   const checkWaiting = async (): Promise<void> => {
     const batch = waiting.splice(0);
-    if (batch.length > 0) await sendOrSplit(batch, askToWrite);
+    if (check && batch.length > 0)
+      await sendOrSplit(batch, (part) => check.checkPermission(part.map(({ key }) => key)));
     const visible = batch.filter(({ key }) => !isInternal(key));
     keys += visible.length;
     progress.begin(`checking the keys: ${keys}`);
@@ -57,11 +58,10 @@ export async function checkEntries(
     checkEntry(entry, to);
     if (!remarks.admit(entry, to)) continue;
     if (largest === undefined || sizeOf(entry) > sizeOf(largest)) largest = entry;
-    // Permissions depend only on the key. For the limit on sizes, it is enough to ask for the largest entry.
-    if (waiting.push({ ...entry, value: noValue }) === batchKeysMax) await checkWaiting();
+    if (waiting.push({ key: entry.key, line: entry.line }) === batchKeysMax) await checkWaiting();
   }
   await checkWaiting();
-  if (largest !== undefined) await sendOrSplit([largest], askToWrite);
+  if (check && largest) await sendOrSplit([largest], () => check.checkSize(sizeOf(largest)));
   return { keys, overwritten };
 }
 

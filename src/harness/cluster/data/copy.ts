@@ -15,7 +15,7 @@ import { type DataWarning, findUnmergedWrites, Remarks } from './remarks.ts';
 import { expectSnapshot, isPath, isSnapshot } from './snapshot.ts';
 import { openSourceFile } from './source-file.ts';
 import type { TableOptions } from './table-file.ts';
-import { timeoutMs, type Writing, writeEntries } from './write-entries.ts';
+import { type Writing, writeEntries } from './write-entries.ts';
 
 interface CopyOptions extends TableOptions, Pick<Writing, 'progress'> {
   readonly prefix: string;
@@ -110,8 +110,7 @@ function withDestination<Result>(
     if (file.etcd === undefined) return work(to);
     const { WriteCheck } = await import('../../../database/etcd/write-check.ts');
     const check = new WriteCheck(file.etcd, file);
-    const askToWrite = (entries: readonly MovedEntry[]) => check.ask(entries, timeoutMs);
-    return work({ ...to, askToWrite }).finally(() => check.close());
+    return work({ ...to, check }).finally(() => check.close());
   });
 }
 

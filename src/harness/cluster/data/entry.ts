@@ -22,8 +22,10 @@ import { type Cluster, kindOf } from '../cluster.ts';
 
 export interface MovedEntry extends Pick<Entry, 'key' | 'value' | 'expiresAt' | 'siblings'> {
   /** Only if the entry comes from a file. */
-  readonly line?: number;
+  readonly line?: number | undefined;
 }
+
+export type NamedKey = Pick<MovedEntry, 'key' | 'line'>;
 
 /** What decides which entries a cluster can store. */
 export interface StoreRules {
@@ -84,7 +86,7 @@ function refusal(entry: MovedEntry, code: ErrorCode, why: string): DsysError {
 const shownKeyLengthMax = 80;
 
 /** Names the entry in a message. A key is quoted if it is not obvious where it begins and ends. */
-export function nameOf({ key, line }: Pick<MovedEntry, 'key' | 'line'>): string {
+export function nameOf({ key, line }: NamedKey): string {
   const start = key.length > shownKeyLengthMax ? `${key.slice(0, shownKeyLengthMax)}…` : key;
   const shown = /^[^\p{Z}\p{C}"]+$/u.test(start) ? start : JSON.stringify(start);
   return line === undefined ? shown : `line ${line}: ${shown}`;

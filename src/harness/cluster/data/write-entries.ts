@@ -12,7 +12,14 @@ import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
 import { isInternal, registrationPrefix } from '../../../redis/storage/effect-log.ts';
 import { decodeHead } from '../../../redis/storage/encoding.ts';
 import { assertNotInterrupted, type WaitProgress, waitUntil } from '../wait-until.ts';
-import { checkEntry, findSiblingLoss, type MovedEntry, nameOf, type StoreRules } from './entry.ts';
+import {
+  checkEntry,
+  findSiblingLoss,
+  type MovedEntry,
+  type NamedKey,
+  nameOf,
+  type StoreRules,
+} from './entry.ts';
 import type { Remarks } from './remarks.ts';
 
 /** A transaction of etcd can have 128 operations. */
@@ -81,9 +88,9 @@ function withCounts(error: DsysError, { written, uncertain }: Writer, keys: numb
  * Sends the entries in one request. If that is refused, sends each half on its own, because the request may
  * only have been too large. So a refusal that remains is that of one entry, and the error names it.
  */
-export async function sendOrSplit(
-  entries: readonly MovedEntry[],
-  send: (entries: readonly MovedEntry[]) => Promise<void>,
+export async function sendOrSplit<Item extends NamedKey>(
+  entries: readonly Item[],
+  send: (entries: readonly Item[]) => Promise<void>,
 ): Promise<void> {
   try {
     await send(entries);
