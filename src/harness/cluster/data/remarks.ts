@@ -26,6 +26,10 @@ const kinds = {
   ],
   title: ['rows above the header are left out', 'delete them to avoid this warning'],
   fields: ['other fields than key and value are left out', 'delete them to avoid this warning'],
+  rows: [
+    'lines that look like rows are inside quotes, so they are part of one cell',
+    'if they are rows, put the cell with the quote in quotes, and write that quote twice',
+  ],
   'key-spaces': ['spaces around keys are removed', 'to keep them, put the key in quotes'],
   'value-spaces': ['spaces around values are kept', 'put the value in quotes, or delete them'],
   invisible: ['invisible characters in keys are kept', 'put the key in quotes, or delete them'],

@@ -47,10 +47,12 @@ export async function* readTable(
 ): AsyncGenerator<MovedEntry> {
   const { header, ...dialect } = await findLayout(path, options);
   const names = header === undefined ? [] : namesOf(header);
-  const [key, value] = isHeader(names) ? [names.indexOf('key'), names.indexOf('value')] : [0, 1];
-  const isColumn = (at: number) => at === key || at === value;
-  for (const [at, name] of names.entries())
-    if (name !== '' && !isColumn(at)) remarks.add('fields', JSON.stringify(header?.cells[at]));
+  const [key, value] = findColumns(names);
+  // pandas and R leave the name of the first column empty, so only empty names at the end do not count.
+  const width = Math.max(2, widthOf(names));
+  for (const [at, name] of header?.cells.slice(0, width).entries() ?? [])
+    if (at !== key && at !== value)
+      remarks.add('fields', isBlank(name) ? `column ${at + 1}` : JSON.stringify(name));
   let isFirst = true;
   for await (const row of readRows(path, options, dialect)) {
     if (header !== undefined && row.line <= header.line) {
@@ -58,15 +60,24 @@ export async function* readTable(
       continue;
     }
     if (isHeader(namesOf(row))) throw badLine(row.line, 'is a second header', 'delete the line');
-    const extra = row.cells.findLastIndex(
-      (cell, at) => !isBlank(cell) && !isColumn(at) && !names[at],
-    );
-    if (extra >= 0 || row.cells.length <= Math.max(key, value)) throw wrongWidth(row, dialect);
+    if (widthOf(row.cells) > width || row.cells.length <= Math.max(key, value))
+      throw wrongWidth(row, dialect);
+    if (row.cells.some((cell) => looksLikeRows(cell, dialect)))
+      remarks.add('rows', `line ${row.line}`);
     const entry = parseRow(row, [row.cells[key] ?? '', row.cells[value] ?? ''], remarks);
     if (isFirst && header === undefined) remarks.add('no-header', nameOf(entry));
     isFirst = false;
     yield entry;
   }
+}
+
+/** If the header lacks `key` or `value`, the first column that is left takes its place. */
+function findColumns(names: readonly string[]): readonly [key: number, value: number] {
+  const named = [names.indexOf('key'), names.indexOf('value')];
+  const first = names[0] === '' && widthOf(names) > 2 ? 1 : 0;
+  const left = [first, first + 1].filter((at) => !named.includes(at));
+  const [key = 0, value = 1] = named.map((at) => (at >= 0 ? at : left.shift()));
+  return [key, value];
 }
 
 async function findLayout(path: string, options: TableOptions): Promise<Layout> {
@@ -173,6 +184,12 @@ function wrongWidth({ line, cells }: Row, { delimiter }: Pick<Layout, 'delimiter
       : `put a value with ${separator} in quotes, or name two columns "key" and "value"`;
   const columns = cells.length === 1 ? 'only one column' : `${cells.length} columns`;
   return badLine(line, `has ${columns}`, hint);
+}
+
+/** A script that does not escape quotes can open one in a value, and close it by chance some rows later. */
+function looksLikeRows(cell: string, { delimiter }: Pick<Layout, 'delimiter'>): boolean {
+  const [, ...later] = cell.split('\n');
+  return later.length > 0 && later.every((line) => line.includes(delimiter));
 }
 
 function hasQuoted({ raw }: Row, cell: string): boolean {

@@ -51,6 +51,7 @@ describe('a table', () => {
     ['no-header', clean.replace('key,value\n', '')],
     ['title', `Customers,\n\n${clean}`],
     ['fields', clean.replaceAll('\n', ',note\n')],
+    ['fields', `,${clean.trimEnd().replaceAll('\n', '\n7,')}`],
     ['key-spaces', clean.replace('zip', ' zip ')],
   ])('gets the warning %s', async (kind, content) => {
     expect(await load(content)).toEqual({ rows, warnings: [kind] });
@@ -76,6 +77,18 @@ describe('a table', () => {
       rows: [['Jörg', '5 €']],
       warnings: [],
     });
+  });
+
+  test.each(['name,key\nAlice,u1', 'value,id\nAlice,u1', ',id,name\n0,u1,Alice'])(
+    'with the header of %j has the key in the right column',
+    async (content) => {
+      expect((await load(content, 'a.csv', { header: true })).rows).toEqual([['u1', 'Alice']]);
+    },
+  );
+
+  test('gets a warning if two stray quotes join rows', async () => {
+    const content = 'key\tvalue\na\t"To be\nb\tor\nc\t3.5"\n';
+    expect((await load(content, 'a.tsv')).warnings).toEqual(['rows']);
   });
 
   test('named as TSV is split at tabs, even if every value has a comma', async () => {
