@@ -23,6 +23,16 @@ describe.each([
 ])('a transaction of a %s client', (_, wrap) => {
   const withDb = (test: (db: Db) => Promise<void>) => inCluster((db) => test(wrap(db)));
 
+  it('writes a buffer as it was when it was put', () =>
+    withDb(async (db) => {
+      await db.transaction((tx) => {
+        const buffer = Buffer.from('aa');
+        tx.put('k', buffer);
+        buffer.fill('b');
+      });
+      expect(await textOf(db, 'k')).toBe('aa');
+    }));
+
   it.each<[string, string, Work]>([
     ['an incr', 'n was written after the callback had returned', (tx) => tx.incr('n')],
     [
