@@ -148,7 +148,7 @@ test('the newest replica wins, and a survivor that has missed a join is reported
   });
   const { report, said } = await rescueFrom('1,2');
   const [killed, running] = report.survivors;
-  expect(said).toMatch(/node1 has received no write since .* it was killed at /);
+  expect(said).toMatch(/node1 has no write after .* it was killed at /);
   expect([killed.down.kind, running.down]).toEqual(['kill', null]);
   const times = [killed.lastWriteAt, killed.down.at, running.lastWriteAt];
   expect(times).toEqual([...new Set(times)].sort());

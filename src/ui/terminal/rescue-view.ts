@@ -30,9 +30,9 @@ const downTexts = {
 
 function historyText({ node, lastWriteAt, down }: SurvivorHistory): string {
   const time = (at: string) => `${at.slice(0, 19).replace('T', ' ')} UTC`;
-  const writes = lastWriteAt === null ? 'no writes' : `no write since ${time(lastWriteAt)}`;
+  const writes = lastWriteAt === null ? 'no readable write' : `no write after ${time(lastWriteAt)}`;
   const why = down === null ? '' : `; it ${downTexts[down.kind]} at ${time(down.at)}`;
-  return `${node} has received ${writes}${why}.`;
+  return `${node} has ${writes}${why}.`;
 }
 
 function* missingData(report: RescueReport): Generator<string> {

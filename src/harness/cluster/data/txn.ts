@@ -161,7 +161,7 @@ function otherReading(step: TxnStep, rest: string, isKeyQuoted: boolean): OtherR
   if (!isKeyQuoted && /^["']/.test(key))
     return { finding: 'the quote is part of the key', key: key.replace(/["']/g, ''), value };
   // If the value differs from its spelling, it had quotes or a comment, which were read as syntax.
-  if (!hasText(kind) || value !== rest) return null;
+  if (kind === 'get' || kind === 'del' || value !== rest) return null;
   const inQuotes = wholeQuoted(value);
   if (inQuotes !== null) {
     const content = unquote(inQuotes) ?? inQuotes.slice(1, -1);

@@ -39,6 +39,7 @@ it.each([
   ['put "page" # Title', ['page', '# Title'], ['page', '']],
   ['put name = Alice', ['name', '= Alice'], ['name', 'Alice']],
   ['check stock=5', ['stock=5', ''], ['stock', '5']],
+  ['incr stock=-1', ['stock=-1', ''], ['stock', '-1']],
   ['get "users":1', ['"users":1', ''], ['users:1', '']],
 ])('keeps the text of %s, and shows how to write both meanings', (line, kept, other) => {
   const [step] = parseScript(`# first\n\n${line}`);
