@@ -195,6 +195,12 @@ export const electionBugs: readonly (StudentBug & { readonly why: RegExp })[] = 
     why: /^n\d became the leader of term \d+ although it had got only messages of other terms/,
   },
   {
+    name: 'a heartbeat clears the vote',
+    stage: 2,
+    patches: [[2, '(_body, leader) {', '(_body, leader) {\n    this.votedFor = null;']],
+    why: /^n\d and n\d were both the leader of term \d+$/,
+  },
+  {
     name: 'a leader ignores higher terms in responses',
     stage: 2,
     patches: [[2, 'if (response !== null) this', "if (response && this.role !== 'leader') this"]],

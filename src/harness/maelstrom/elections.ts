@@ -4,7 +4,8 @@
 //
 //   1. too few votes   a candidate hears from one node less than it needs   it must not win
 //   2. late votes      it gets the messages of its term only in the next    it must not win
-//   3. higher term     an old leader gets responses, but no requests        it must step down
+//   3. rival           it asks for votes in a term that has a leader        it must not win
+//   4. higher term     an old leader gets responses, but no requests        it must step down
 //
 // A published role may be read late, so a phase may let too much through. That causes no false positive,
 // because a violation rests only on the messages that were really delivered.
@@ -26,6 +27,8 @@ interface NodeState extends Publication {
 
 /** The length of the first two phases. Only elections in which a majority takes part are counted. */
 const electionsPerPhase = 12;
+/** A split vote keeps the rival out of the leader's term, so one round is not enough. */
+const rivalRounds = 4;
 const stepDownTriesMax = 3;
 const pollMs = 20;
 
@@ -39,7 +42,9 @@ export class ElectionCheck {
   readonly #states = new Map<string, NodeState>();
   /** Who has got a message from whom, with which term. */
   readonly #delivered = new Set<string>();
-  #phase: 'too few votes' | 'late votes' | 'higher term' = 'too few votes';
+  /** The winner of each term. */
+  readonly #winners = new Map<number, NodeState>();
+  #phase: 'too few votes' | 'late votes' | 'rival' | 'higher term' = 'too few votes';
   #elections = 0;
 
   /** Must be created before the nodes start, so that no vote escapes it. */
@@ -55,8 +60,10 @@ export class ElectionCheck {
     await this.#awaitElections();
     this.#phase = 'late votes';
     await this.#awaitElections();
-    this.#phase = 'higher term';
+    this.#phase = 'rival';
     this.#system.interceptor = null;
+    for (let round = 0; round < rivalRounds; round++) if (!(await this.#arrangeRival())) break;
+    this.#phase = 'higher term';
     // A request that was already under way may depose the leader first, so try again with the next one. A
     // leader that always steps down by itself when it is cut off is correct too.
     for (let tries = 0; tries < stepDownTriesMax; tries++) if (await this.#checkStepDown()) break;
@@ -67,7 +74,10 @@ export class ElectionCheck {
     if (typeof term !== 'number' || (before?.term === term && before.role === role)) return;
     const state = { t, node, role, term, senders: new Set<string>(), held: [] };
     this.#states.set(node, state);
-    if (role === 'leader' && this.#phase !== 'higher term') this.#checkVotes(state);
+    if (role === 'leader' && this.#phase !== 'higher term') {
+      if (this.#phase !== 'rival') this.#checkVotes(state);
+      else if (before?.role !== 'leader') this.#checkOnlyWinner(state);
+    }
     for (const deliver of before?.held ?? []) deliver();
   }
 
@@ -84,7 +94,15 @@ export class ElectionCheck {
       votes === 1 && this.#phase === 'late votes'
         ? 'although it had got only messages of other terms'
         : `with ${count}`;
-    this.#fail(leader, `${node} became the leader of term ${term} ${cause}`);
+    this.#fail([leader], `${node} became the leader of term ${term} ${cause}`);
+  }
+
+  #checkOnlyWinner(leader: NodeState): void {
+    const { node, term } = leader;
+    const first = this.#winners.get(term) ?? leader;
+    this.#winners.set(term, first);
+    if (first.node !== node)
+      this.#fail([first, leader], `${first.node} and ${node} were both the leader of term ${term}`);
   }
 
   #spoilElections({ from, message: { dest, body } }: Envelope, forward: Forward): void {
@@ -125,6 +143,32 @@ export class ElectionCheck {
   }
 
   /**
+   * Lets the leader's heartbeats reach only one follower, the rival, which misses the next election. It
+   * then becomes a candidate of that term, and asks nodes that have already got the winner's heartbeats.
+   * Returns false after a timeout, which does not cost the verdict: a pre-vote can prevent such a rival.
+   */
+  async #arrangeRival(): Promise<boolean> {
+    const { nodes } = this.#system;
+    const hasLeadersTerm = (node: string) => this.#states.get(node)?.term === this.#leader?.term;
+    if (!(await this.#waitFor(() => nodes.every(hasLeadersTerm)))) return false;
+    const leader = this.#leader;
+    const rival = nodes.find((node) => node !== leader?.node);
+    if (leader === undefined || rival === undefined) return false;
+    let hasAsked = false;
+    this.#system.interceptor = ({ from, message: { dest, body } }, forward) => {
+      hasAsked ||= from === rival && dest !== leader.node;
+      if (from === leader.node && body.term === leader.term) forward(dest === rival);
+      else forward(dest !== rival || (hasAsked && this.#states.get(from)?.role !== 'leader'));
+    };
+    const hasEnded = await this.#waitFor(() => {
+      const { role, term } = this.#states.get(rival) ?? leader;
+      return term > leader.term + (role === 'candidate' ? 1 : 0);
+    });
+    this.#system.interceptor = null;
+    return hasEnded;
+  }
+
+  /**
    * Cuts off the leader until there is a new one, and then lets it get only responses. Returns false if it
    * stepped down before it got one.
    */
@@ -151,7 +195,7 @@ export class ElectionCheck {
     await this.#expect(missing, () => response !== null || hasSteppedDown());
     if (!(await this.#waitFor(hasSteppedDown))) {
       const when = `${this.#settleMs / 1000} s after it got ${response}`;
-      this.#fail(leader, `${node} was still the leader of term ${term}, ${when}`);
+      this.#fail([leader], `${node} was still the leader of term ${term}, ${when}`);
     }
     this.#system.interceptor = null;
     return response !== null;
@@ -182,9 +226,9 @@ export class ElectionCheck {
     return true;
   }
 
-  #fail({ t, node }: Publication, why: string): void {
+  #fail(publications: readonly Publication[], why: string): void {
     const atMs = this.#system.nowMs();
-    const states = [{ t, node }];
+    const states = publications.map(({ t, node }) => ({ t, node }));
     this.failure ??= { kind: 'invariant', invariant: 'elections', why, atMs, states };
   }
 }
