@@ -82,7 +82,7 @@ async function benchOperation(
   expectCapability(kindOf(cluster), 'store');
   const { runBench, uniquePrefix } = await import('../src/harness/bench/bench.ts');
   const prefix = uniquePrefix('bench');
-  await confirmLoad(cluster, { prefix, yes: flags.yes }, output);
+  await confirmLoad(cluster, { prefix, yes: flags.yes, reads: op === 'get' }, output);
   const onKeysLeft = () => warnOfKeysLeft(cluster, prefix);
   output.note(`${op} at ${consistency}, ${clients} in flight, ${seconds} s …`);
   const { result, failure } = await interruptible((signal) =>

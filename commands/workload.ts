@@ -106,7 +106,11 @@ async function runAndCleanUp(
   const prefix = kindOf(cluster) === 'attached' ? uniquePrefix('workload') : null;
   if (prefix !== null) {
     await assertSupported(cluster, plan);
-    await confirmLoad(cluster, { prefix, yes }, output);
+    await confirmLoad(
+      cluster,
+      { prefix, yes, reads: true, locks: plan.workload === 'lock' },
+      output,
+    );
   }
   const progress = await output.phases();
   return interruptible(async (signal) => {

@@ -182,6 +182,7 @@ describe('a server with TLS and passwords', () => {
       `--initial-cluster=default=${peer}`,
       `--cert-file=${file('ca.pem')}`,
       `--key-file=${file('key.pem')}`,
+      '--bcrypt-cost=4',
     ]);
     await post('cluster/member/list');
     await post('auth/user/add', { name: 'root', password: 'secret' });
@@ -196,6 +197,16 @@ describe('a server with TLS and passwords', () => {
     });
     await post('auth/role/grant', { name: 'app', perm: { permType: 'WRITE', key: btoa('inbox') } });
     await post('auth/user/grant', { user: 'app', role: 'app' });
+    await post('auth/user/add', { name: 'load', password: 'secret' });
+    await post('auth/role/add', { name: 'load' });
+    for (const [permType, name] of [
+      ['READWRITE', 'workload'],
+      ['WRITE', 'bench'],
+    ]) {
+      const perm = { permType, key: btoa(`${name}/`), range_end: btoa(`${name}0`) };
+      await post('auth/role/grant', { name: 'load', perm });
+    }
+    await post('auth/user/grant', { user: 'load', role: 'load' });
     await post('auth/enable');
   });
 
@@ -250,6 +261,30 @@ describe('a server with TLS and passwords', () => {
   test('names the permission that a lock needs', async () => {
     const { json } = await lab.json(['lock', 'app/job', '--name', 'app']);
     expect(json.at('error', 'hint')).toContain('_dsys/locks/');
+  });
+
+  test('refuses a load before it begins, and names the permission that it needs', async () => {
+    const url = (user: string) => `etcd://${user}:secret@${address}?ca=${file('ca.pem')}`;
+    await lab.succeed(['attach', 'only-app', url('app')]);
+    await lab.succeed(['attach', 'load', url('load')]);
+    await lab.succeed(['use', 'lab']);
+    const words = (line: string) => `${line} --duration 1s`.split(' ');
+    for (const [line, prefix] of [
+      ['workload register --name only-app', 'workload/'],
+      ['bench --name only-app', 'bench/'],
+      ['bench --op get --name load', 'bench/'],
+      ['workload lock --name load', '_dsys/locks/'],
+    ] as const) {
+      const { code, stdout, stderr } = await lab.run(words(line));
+      expect({ code, stdout }, line).toEqual({ code: 1, stdout: '' });
+      expect(stderr).toMatch(/permission\s+denied/);
+      expect(stderr).toMatch(new RegExp(`prefix\\s+${prefix}\n$`));
+      expect(stderr).not.toContain('may be left');
+    }
+    const workload = await lab.succeed(words('workload register --name load'));
+    expect(workload.stdout).toContain('the replicas were not compared');
+    const bench = await lab.succeed(words('bench --keys 9 --name load'));
+    expect(workload.stderr + bench.stderr).not.toContain('may be left');
   });
 
   test('names the variable that had the password', async () => {

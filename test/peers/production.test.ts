@@ -174,6 +174,10 @@ test.each(loads)('%j says how to delete the keys that it had to leave', async (w
   await Promise.all(servers.splice(0));
   running.kill('SIGINT');
   const [, remove = ''] = /delete them: (?:npx )?(.*)/.exec((await running).stderr) ?? [];
+  // A load that cannot begin has no keys to leave.
+  const { stderr } = await lab.run([...words, '--duration', '1s']);
+  expect(stderr).toContain('no etcd server can be reached');
+  expect(stderr).not.toContain('may be left');
   servers.push(...hosts.map(startServer));
   await eventually(async () => (await lab.run(['wait', '--for', 'leader'])).code === 0);
   expect((await lab.shell(`${remove} --timeout 1m`)).stdout).toMatch(/^deleted [1-9]/);

@@ -233,6 +233,8 @@ function rpcError({ code, details }: ServiceError): RpcError {
   // With these errors, the request was accepted and may still be executed.
   const isOpen = /timed out|stopped|leader changed|request cancell?ed/.test(reason ?? '');
   if (reason !== undefined) return new RpcError(isOpen ? 'lost' : 'refused', reason);
+  // etcd 3.4 refuses a maintenance request with this text, and without a status code.
+  if (details === 'auth: permission denied') return new RpcError('refused', 'permission denied');
   if (/^(No connection established|Name resolution failed)/.test(details)) {
     const cause = /Last error: (?:Error: )?(.*?)\.?\s+Resolution note:/s.exec(details)?.[1];
     return new RpcError('unreachable', reasonIn(cause ?? details));

@@ -212,8 +212,9 @@ function runOnStore(
     const settled = await settle(cluster, system.db, startedAt, plan.settleMs);
     if (first !== undefined) await workload.finish?.(first);
     const warnings = [...(system.warnings?.() ?? []), ...downWarnings(cluster)];
-    const convergedMs = settled.verdict === 'equal' ? settled.afterMs : null;
-    const doubt = doubtIfIdle(recorder.operations) ?? settled.silence;
+    if (settled === null) warnings.push('the replicas were not compared: that needs the role root');
+    const convergedMs = settled?.verdict === 'equal' ? settled.afterMs : null;
+    const doubt = doubtIfIdle(recorder.operations) ?? settled?.silence ?? null;
     return { faults, period, convergedMs, settled, doubt, warnings };
   });
 }
@@ -343,21 +344,26 @@ const stuckMs = 10_000;
 
 /**
  * Waits until all replicas of every group have applied the same entries. A node that has crashed since
- * `since` (milliseconds since the epoch) is an error, too.
+ * `since` (milliseconds since the epoch) is an error, too. Returns null if the user may not read the hashes.
  */
 export async function settle(
   cluster: Cluster,
   db: Db | undefined,
   since: number,
   timeoutMs = settleMsDefault,
-): Promise<Settled> {
+): Promise<Settled | null> {
   const startedAt = monotonicMs();
   let difference: string | null = null;
   let late: string | null = null;
   let silent: readonly string[] = [];
+  let isDenied = false;
   let progress = { indexes: '', at: startedAt };
   const ask = async (): Promise<true | null> => {
     const answers = (await db?.hashes({ timeoutMs: 2000 })) ?? [];
+    isDenied = answers.some(
+      (each) => !each.ok && each.error.details.reason === 'permission denied',
+    );
+    if (isDenied) return true;
     const states = answers.flatMap(statesOf);
     difference = findCrash(cluster, since) ?? findDifference(states);
     const unanswered = answers.filter(({ ok }) => !ok).map(({ node }) => node);
@@ -372,6 +378,7 @@ export async function settle(
     return difference !== null || isStuck || isDown || (isComplete && late === null) || null;
   };
   await waitUntil({ ask, everyMs: pollMs, timeoutMs });
+  if (isDenied) return null;
   const afterMs = Math.round(monotonicMs() - startedAt);
   difference ??= late;
   if (difference !== null) return { verdict: 'different', afterMs, difference, silence: null };
