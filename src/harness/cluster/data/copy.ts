@@ -1,6 +1,7 @@
 // `dsys copy`: copies keys from a cluster or a file to a cluster, whatever their engines are. It reads the
 // source twice: first to check every entry (check-entries.ts), then to write them (write-entries.ts).
 
+import { existsSync } from 'node:fs';
 import type { Db } from '../../../database/client/api.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { clusterNames } from '../../../foundation/home/home.ts';
@@ -53,8 +54,9 @@ async function copyFile(from: string, target: string, options: CopyOptions): Pro
 async function copyCluster(from: string, target: string, options: CopyOptions): Promise<Copied> {
   const cluster = await openCluster(from).catch((cause: unknown) => {
     if (!(cause instanceof DsysError) || cause.code !== 'cluster-not-found') throw cause;
+    if (existsSync(from)) throw cause.with({ hint: `to load the file, write ./${from}` });
     throw cause.with({
-      hint: advice`name a cluster, a file such as ./${from}, or a snapshot from ${dsys`snapshot ls`}`,
+      hint: advice`name a cluster, a file, or a snapshot from ${dsys`snapshot ls`}`,
     });
   });
   const to = await openCluster(target).catch((cause: unknown) => {

@@ -89,11 +89,8 @@ async function findLayout(path: string, options: TableOptions): Promise<Layout> 
       const named = rows.find((row) => isHeader(namesOf(row)));
       const header = named ?? rows.find(({ cells }) => options.header && !isBlank(cells[1] ?? ''));
       const table = rows.filter(({ line }) => line >= (header?.line ?? 0));
-      const ltrim = table.every(isPadded);
-      const pairs = table.filter(({ cells }) => widthOf(cells) === 2).length;
-      // A file that is named as TSV may well have a comma in every value.
-      const isNamed = delimiter === '\t' && pairs > 0 && /\.(tsv|tab)$/i.test(path);
-      const score = named ? 2 * sampleRows + 1 : pairs + (isNamed ? sampleRows : 0);
+      const ltrim = table.every(isPadded) && table.some(({ cells }) => cells[1]?.startsWith(' '));
+      const score = named ? Number.MAX_SAFE_INTEGER : scoreTable(table, header, delimiter, path);
       return { layout: { delimiter, ltrim, header }, score, line: rows[0]?.line ?? 1 };
     }),
   );
@@ -103,6 +100,21 @@ async function findLayout(path: string, options: TableOptions): Promise<Layout> 
   const [one, other] = [best, second].map(({ layout }) => JSON.stringify(layout.delimiter));
   const hint = `add a first line with the right one, such as key${second.layout.delimiter}value`;
   throw badLine(best.line, `can be split at ${one} or at ${other}`, hint);
+}
+
+/** How well a separator fits: mainly, how many rows it gives the expected width. */
+function scoreTable(
+  rows: readonly Row[],
+  header: Row | undefined,
+  delimiter: string,
+  path: string,
+) {
+  const width = header === undefined ? 2 : widthOf(header.cells);
+  const fitting = rows.filter(({ cells }) => widthOf(cells) === width).length;
+  // The file will be refused. With a separator that it has, the error gives the right number of columns.
+  if (fitting === 0) return rows.some(({ cells }) => cells.length > 1) ? 0.5 : 0;
+  // A file that is named as TSV may well have a comma in every value.
+  return delimiter === '\t' && /\.(tsv|tab)$/i.test(path) ? fitting + sampleRows : fitting;
 }
 
 /** The first rows. An error of the parser may only mean that this is the wrong separator. */

@@ -79,7 +79,7 @@ describe('a table', () => {
     });
   });
 
-  test.each(['name,key\nAlice,u1', 'value,id\nAlice,u1', ',id,name\n0,u1,Alice'])(
+  test.each(['name,key\nAlice,u1', 'value,id\nAlice,u1', ';id;name\n0;u1;Alice'])(
     'with the header of %j has the key in the right column',
     async (content) => {
       expect((await load(content, 'a.csv', { header: true })).rows).toEqual([['u1', 'Alice']]);
@@ -97,6 +97,7 @@ describe('a table', () => {
   });
 
   test.each([
+    ['line 1 has 3 columns', 'a;1;x\nb;2;y'],
     ['line 3 has 3 columns', 'key,value\na,1\nb,1,5'],
     ['line 5 has only one column', 'key,value\r\na,"x\r\ny\nz"\r\nb\r\n'],
     ['line 2 has a quote that is never closed', 'key,value\na,"5 inch\nb,6'],
