@@ -25,7 +25,7 @@ const downTexts = {
   stop: 'was stopped',
   pause: 'was paused',
   crash: 'was found to have crashed',
-  down: 'was stopped by dsys down',
+  down: 'was shut down',
 } as const;
 
 function historyText({ node, lastWriteAt, down }: SurvivorHistory): string {

@@ -43,7 +43,7 @@ export interface SurvivorHistory {
   readonly node: string;
   /** The time of the newest write on its disk; null if it has none. */
   readonly lastWriteAt: string | null;
-  /** The first recorded event after that write that took the node down. `down` stops the whole cluster. */
+  /** The first recorded event after that write that took the node down. */
   readonly down: { readonly kind: (typeof downKinds)[number]; readonly at: string } | null;
 }
 
