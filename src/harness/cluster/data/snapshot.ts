@@ -106,7 +106,7 @@ async function writeSnapshot(
 function notSaved(cluster: Cluster, path: string, cause: unknown): unknown {
   if (cause instanceof DsysError && cause.code === 'invalid-argument' && 'key' in cause.details)
     return cause.with({
-      message: `nothing was saved, because a key could not be restored: ${cause.message}`,
+      message: `nothing was saved, because a restore would refuse a key: ${cause.message}`,
       hint: advice`${cause.advice}; to back up etcd as it is, use etcdctl snapshot save`,
     });
   if (cause instanceof DsysError) return cause.with({ hint: adviceWithoutFlags(cluster, cause) });
