@@ -84,7 +84,7 @@ export class Node {
   readonly #applier: Applier;
   readonly #rebalancer: Rebalancer;
   /** Replicas whose raft machine may have output. */
-  readonly #touched = new Set<Replica>();
+  #touched: Replica[] = [];
   /** Replicas whose timers are running. */
   readonly #awake = new Set<Replica>();
   /** The awake replicas that need a tick before the next heartbeat, because an election is due. */
@@ -104,7 +104,7 @@ export class Node {
     const random = seededRandom(`${options.seed}/${self}`);
     const parts = createParts(options);
     const { replicas, durability, calls } = parts;
-    const onTouched = (replica: Replica) => this.#touched.add(replica);
+    const onTouched = (replica: Replica) => this.#touched.push(replica);
     const factory = new ReplicaFactory({ ...parts, random, onTouched });
     for (const replica of factory.createAll()) replicas.add(replica);
     const detector = new Detector({
@@ -211,9 +211,10 @@ export class Node {
 
   /** Everything that the host must do now. */
   takeReady(): Ready {
-    while (this.#touched.size > 0) {
-      const batch = [...this.#touched];
-      this.#touched.clear();
+    while (this.#touched.length > 0) {
+      const batch = this.#touched;
+      this.#touched = [];
+      for (const replica of batch) replica.isTouched = false;
       for (const replica of batch) this.#processOutput(replica);
     }
     const persist = this.#parts.durability.seal();
@@ -233,7 +234,7 @@ export class Node {
   /** False when takeReady would return nothing, for example after a heartbeat of an idle peer. */
   get hasOutput(): boolean {
     const isQuiet = this.#parts.outbox.isEmpty && this.#parts.durability.isEmpty;
-    return this.#touched.size > 0 || !isQuiet || this.#rebalancer.hasNews;
+    return this.#touched.length > 0 || !isQuiet || this.#rebalancer.hasNews;
   }
 
   /** The number of requests that wait for a response. */
@@ -293,7 +294,6 @@ export class Node {
     this.#onFollowing(replica);
     this.#awake.delete(replica);
     this.#dueSoon.delete(replica);
-    this.#touched.delete(replica);
   }
 
   #processOutput(replica: Replica): void {

@@ -240,7 +240,9 @@ class SessionResults {
 
   /** `seq` must be new. Removes the oldest results when there are too many. */
   add(seq: number, result: SessionResult): void {
-    this.#entries.splice(this.#position(seq), 0, { seq, result });
+    const position = this.#position(seq);
+    if (position === this.#entries.length) this.#entries.push({ seq, result });
+    else this.#entries.splice(position, 0, { seq, result });
     this.#bytes += sessionResultBytes(result);
     let over = 0;
     let bytes = this.#bytes;

@@ -99,23 +99,16 @@ export function majorityIndex(
   acked: (voter: NodeId) => LogIndex | undefined,
 ): LogIndex {
   if (voters.length === 0) return logIndex(Number.POSITIVE_INFINITY);
-  const falling: number[] = [];
-  for (const voter of voters) insertFalling(falling, acked(voter) ?? 0);
-  return logIndex(falling[majority(voters.length) - 1] ?? 0);
-}
-
-/**
- * Inserts into a list in descending order. This runs for every acknowledgment, so it avoids the copy that
- * sorting needs.
- */
-function insertFalling(falling: number[], index: number): void {
-  let at = falling.length;
-  for (let before = falling[at - 1]; before !== undefined && before < index; ) {
-    falling[at] = before;
-    at -= 1;
-    before = falling[at - 1];
+  const indexes = voters.map((voter) => acked(voter) ?? 0);
+  let highest = 0;
+  // This runs for every acknowledgment, and for a few voters, counting is much quicker than sorting.
+  for (const index of indexes) {
+    if (index <= highest) continue;
+    let holders = 0;
+    for (const other of indexes) if (other >= index) holders += 1;
+    if (holders >= majority(voters.length)) highest = index;
   }
-  falling[at] = index;
+  return logIndex(highest);
 }
 
 /** The highest index that a majority of every set has. */
@@ -135,8 +128,13 @@ export function majorityVote(
 ): VoteResult {
   if (voters.length === 0) return 'won';
   const needed = majority(voters.length);
-  const yes = voters.filter((voter) => vote(voter) === true).length;
-  const open = voters.filter((voter) => vote(voter) === undefined).length;
+  let yes = 0;
+  let open = 0;
+  for (const voter of voters) {
+    const granted = vote(voter);
+    if (granted === undefined) open += 1;
+    else if (granted) yes += 1;
+  }
   if (yes >= needed) return 'won';
   return yes + open >= needed ? 'pending' : 'lost';
 }
@@ -148,9 +146,13 @@ export function jointVote(
   sets: readonly (readonly NodeId[])[],
   vote: (voter: NodeId) => boolean | undefined,
 ): VoteResult {
-  const results = sets.map((voters) => majorityVote(voters, vote));
-  if (results.includes('lost')) return 'lost';
-  return results.includes('pending') ? 'pending' : 'won';
+  let joint: VoteResult = 'won';
+  for (const voters of sets) {
+    const result = majorityVote(voters, vote);
+    if (result === 'lost') return 'lost';
+    if (result === 'pending') joint = 'pending';
+  }
+  return joint;
 }
 
 /** How the nodes of a cluster can agree. */

@@ -408,11 +408,11 @@ interface ReadAnswer {
  * lost reads. Acknowledgments that wait for the same data are combined.
  */
 export class RaftOutbox {
-  #messages: Envelope[] = [];
-  #held: Held[] = [];
-  #reads: ReadAnswer[] = [];
-  #lostReads: number[] = [];
-  #decisions: ElectionDecision[] = [];
+  readonly #messages: Envelope[] = [];
+  readonly #held: Held[] = [];
+  readonly #reads: ReadAnswer[] = [];
+  readonly #lostReads: number[] = [];
+  readonly #decisions: ElectionDecision[] = [];
 
   get isEmpty(): boolean {
     const reads = this.#reads.length + this.#lostReads.length;
@@ -433,12 +433,10 @@ export class RaftOutbox {
   /** Releases the messages that waited for persists up to `confirmed`. */
   release(confirmed: number): void {
     if (this.#held.length === 0) return;
-    const still: Held[] = [];
-    for (const held of this.#held) {
+    for (const held of takeAll(this.#held)) {
       if (held.number <= confirmed) this.#messages.push(held.envelope);
-      else still.push(held);
+      else this.#held.push(held);
     }
-    this.#held = still;
   }
 
   confirmRead(answer: ReadAnswer): void {
@@ -454,18 +452,26 @@ export class RaftOutbox {
   }
 
   take(): Omit<RaftOutput, 'persist' | 'committed'> {
-    const taken = {
-      messages: this.#messages,
-      reads: this.#reads,
-      lostReads: this.#lostReads,
-      decisions: this.#decisions,
+    return {
+      messages: takeAll(this.#messages),
+      reads: takeAll(this.#reads),
+      lostReads: takeAll(this.#lostReads),
+      decisions: takeAll(this.#decisions),
     };
-    this.#messages = [];
-    this.#reads = [];
-    this.#lostReads = [];
-    this.#decisions = [];
-    return taken;
   }
+}
+
+const none: readonly never[] = [];
+
+/**
+ * Empties a list and returns its items. Every group does this several times for each write, mostly with no
+ * item or one. `pop` keeps the list's memory for the next time, which `splice` or a new list would not.
+ */
+function takeAll<Item>(items: Item[]): readonly Item[] {
+  if (items.length === 0) return none;
+  const taken = items.slice();
+  while (items.length > 0) items.pop();
+  return taken;
 }
 
 /** True when a later acknowledgment to the same leader in the same term covers the earlier one. */

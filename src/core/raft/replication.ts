@@ -4,7 +4,7 @@
 import type { Snapshot } from '../model/applied-state.ts';
 import { assert } from '../model/assert.ts';
 import { jointVote } from '../model/configuration.ts';
-import { type LogIndex, logIndex, type NodeId } from '../model/ids.ts';
+import { compareIds, type LogIndex, logIndex, type NodeId } from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
 import type { SnapshotAck } from './contract.ts';
 import type { Leadership, RaftState } from './group-state.ts';
@@ -21,13 +21,11 @@ import type { Progress, SnapshotTransfer } from './progress.ts';
 export function replicate(state: RaftState, leadership: Leadership): void {
   leadership.appendsDue = false;
   if (state.lateMembers === null) leadership.dueIndex = state.log.lastIndex;
-  let majority: ReadonlySet<NodeId> | null = null;
   for (const progress of leadership.progress.values()) {
     if (progress.cut) continue;
     if (progress.mode === 'replicate' && progress.next > leadership.dueIndex) {
       if (progress.next > state.log.lastIndex) continue;
-      majority ??= quickestMajority(state, leadership);
-      if (!majority.has(progress.node)) continue;
+      if (!isInQuickestMajority(state, leadership, progress)) continue;
     }
     sendAppends(state, leadership, progress);
   }
@@ -59,22 +57,21 @@ export function findLateMembers(state: RaftState, leadership: Leadership, index:
 }
 
 /**
- * Chooses the majority that gets new entries first. It includes this node, and avoids members that were
- * late recently.
+ * True if the member belongs to the majority that gets new entries first. That majority consists of this node
+ * and as few voters as possible. It prefers those that were not late recently, and then goes by name.
  */
-function quickestMajority(state: RaftState, leadership: Leadership): ReadonlySet<NodeId> {
+function isInQuickestMajority(state: RaftState, leadership: Leadership, member: Progress): boolean {
   const { configurations, self, lateMembers } = state;
-  const lateAt = ({ node }: Progress) => lateMembers?.lateAt(node) ?? -1;
-  const members = [...leadership.progress.values()]
-    .filter(({ node, cut, isPaused }) => !cut && !isPaused && configurations.isVoter(node))
-    .sort((a, b) => lateAt(a) - lateAt(b));
-  const majority = new Set([self]);
-  for (const { node } of members) {
-    const vote = jointVote(configurations.votingSets, (voter) => majority.has(voter));
-    if (vote === 'won') break;
-    majority.add(node);
-  }
-  return majority;
+  if (member.isPaused || !configurations.isVoter(member.node)) return false;
+  const lateAt = lateMembers?.lateAt(member.node) ?? -1;
+  const isPreferred = (voter: NodeId): boolean => {
+    if (voter === self) return true;
+    const other = leadership.progress.get(voter);
+    if (other === undefined || other.cut || other.isPaused) return false;
+    const otherLateAt = lateMembers?.lateAt(voter) ?? -1;
+    return otherLateAt === lateAt ? compareIds(voter, member.node) < 0 : otherLateAt < lateAt;
+  };
+  return jointVote(configurations.votingSets, isPreferred) !== 'won';
 }
 
 function sendAppends(state: RaftState, leadership: Leadership, progress: Progress): void {

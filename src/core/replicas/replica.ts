@@ -51,6 +51,8 @@ export class Replica {
   provenAt: LogIndex | null = logIndex(0);
   /** True once the replica was removed from this node. Nothing may use it any more. */
   dropped = false;
+  /** True from `touch` until the node takes the output. */
+  isTouched = false;
 
   constructor(options: {
     group: GroupId;
@@ -84,6 +86,8 @@ export class Replica {
 
   /** Marks the replica, so that the node takes the output of its Raft machine. */
   touch(): void {
+    if (this.isTouched) return;
+    this.isTouched = true;
     this.#onTouched(this);
   }
 
