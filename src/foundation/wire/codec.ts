@@ -41,6 +41,14 @@ function compile<Compiled>(parameters: string, resultOf: (code: Code) => string)
   return new Function('malformed', ...names, text)(malformed, ...code.values);
 }
 
+/** The state of decoding one object. */
+interface Reading {
+  /** The position of the next field in the list. */
+  next: number;
+  /** The statements that set the optional properties. */
+  readonly assignments: string[];
+}
+
 /** Generated functions, and the values that they use as `v0`, `v1` … */
 class Code {
   readonly functions: string[] = [];
@@ -77,18 +85,21 @@ class Code {
     return `switch (value.kind) { ${cases.join('\n')} }`;
   }
 
-  /** Returns an expression for the list of all fields of `value`. */
+  /**
+   * Returns an expression for the list of all fields of `value`. The list ends with the last optional field
+   * that is present. An absent one before it is encoded as null, so that later fields keep their positions.
+   */
   #listOf(fields: AnyFields, number?: number): string {
     const items = number === undefined ? [] : [`${number}`];
-    const properties = [...propertiesOf('value', fields)];
-    for (const [at, [property, field]] of properties.entries()) {
-      if (field.is === 'rest')
-        return `${this.#use(field.schema.write)}(${property}, [${items.join(', ')}])`;
+    let list = `[${items}]`;
+    for (const [property, field] of propertiesOf('value', fields)) {
+      if (field.is === 'rest') return `${this.#use(field.schema.write)}(${property}, ${list})`;
       const item = this.encode(field, property);
-      const later = properties.slice(at + 1).map(([name]) => name);
-      items.push(field.is === 'optional' ? optionalItem(item, property, later) : item);
+      const isOptional = field.is === 'optional';
+      items.push(isOptional ? `${property} === undefined ? null : ${item}` : item);
+      list = isOptional ? `${property} !== undefined ? [${items}] : ${list}` : `[${items}]`;
     }
-    return `[${items.join(', ')}]`;
+    return list;
   }
 
   /** Returns an expression that checks and decodes `field`. `name` is an expression as well. */
@@ -123,12 +134,12 @@ class Code {
     const check = `if (!Array.isArray(list)) return malformed(name, 'a list', list);`;
     switch (schema.is) {
       case 'struct':
-        return `${check} return { ${this.#decodeFields(schema.fields, { next: 0 })} };`;
+        return `${check} ${this.#decodeObject(schema.fields)}`;
       case 'union': {
-        const cases = Object.entries(schema.kinds).map(([kind, [number, fields]]) => {
-          const properties = this.#decodeFields(fields ?? {}, { next: 1 });
-          return `case ${number}: return { kind: '${kind}', ${properties} };`;
-        });
+        const cases = Object.entries(schema.kinds).map(
+          ([kind, [number, fields]]) =>
+            `case ${number}: { ${this.#decodeObject(fields ?? {}, kind)} }`,
+        );
         return `${check} switch (list[0]) { ${cases.join('\n')} }
           return malformed(name, 'a known number', list[0]);`;
       }
@@ -143,17 +154,29 @@ class Code {
     }
   }
 
-  /** Returns the properties of an object literal, which are decoded from `list`. */
-  #decodeFields(fields: AnyFields, position: { next: number }): string {
-    const properties = Object.entries(fields).map(([name, field]) => {
-      if (!isSchema(field)) return `${name}: { ${this.#decodeFields(field, position)} }`;
-      const at = position.next++;
+  /**
+   * Returns statements that decode an object from `list`. Optional properties are assigned afterwards,
+   * because a spread would slow down the whole literal.
+   */
+  #decodeObject(fields: AnyFields, kind?: string): string {
+    const head = kind === undefined ? '' : `kind: '${kind}',`;
+    const reading: Reading = { next: kind === undefined ? 0 : 1, assignments: [] };
+    const properties = this.#decodeFields(fields, 'value', reading);
+    return `const value = { ${head} ${properties} }; ${reading.assignments.join(' ')} return value;`;
+  }
+
+  /** Returns the required properties of the literal for `object`, and adds the others to `reading`. */
+  #decodeFields(fields: AnyFields, object: string, reading: Reading): string {
+    const properties = Object.entries(fields).flatMap(([name, field]) => {
+      const property = `${object}.${name}`;
+      if (!isSchema(field)) return `${name}: { ${this.#decodeFields(field, property, reading)} }`;
+      const at = reading.next++;
       if (field.is === 'rest')
         return `${name}: ${this.#use(field.schema.read)}(list, '${name}', ${at})`;
-      const property = `${name}: ${this.decode(field, `list[${at}]`, `'${name}'`)}`;
-      return field.is === 'optional'
-        ? `...(list[${at}] == null ? null : { ${property} })`
-        : property;
+      const decoded = this.decode(field, `list[${at}]`, `'${name}'`);
+      if (field.is !== 'optional') return `${name}: ${decoded}`;
+      reading.assignments.push(`if (list[${at}] != null) ${property} = ${decoded};`);
+      return [];
     });
     return properties.join(', ');
   }
@@ -182,14 +205,4 @@ function* propertiesOf(object: string, fields: AnyFields): Iterable<[string, Any
     if (isSchema(field)) yield [property, field];
     else yield* propertiesOf(property, field);
   }
-}
-
-/**
- * Returns the code that encodes an optional field. An absent field is left out if all `later` fields are
- * absent too. Otherwise it is encoded as null, so that the later fields keep their positions.
- */
-function optionalItem(item: string, property: string, later: readonly string[]): string {
-  if (later.length === 0) return `...(${property} === undefined ? [] : [${item}])`;
-  const isLast = [property, ...later].map((each) => `${each} === undefined`).join(' && ');
-  return `...(${isLast} ? [] : [${property} === undefined ? null : ${item}])`;
 }

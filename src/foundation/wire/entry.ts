@@ -115,7 +115,8 @@ const entryBytes = bytes(limits.frameBytesMax);
  * full. A WeakMap would be simpler, but with a whole log in it, it would slow down every garbage collection.
  */
 export class EntryBytes {
-  static readonly #entriesMax = 4096;
+  /** Enough for the entries between two heartbeats, and few enough that the bytes are collected young. */
+  static readonly #entriesMax = 1024;
   static readonly #bytesMax = 4 << 20;
   #young = new Map<Entry, Uint8Array>();
   #old = new Map<Entry, Uint8Array>();

@@ -79,11 +79,11 @@ describe('the bytes of an entry', () => {
     expect(decodeLogRecord(encodeLogRecord(record))).toEqual(record);
   });
 
-  test('are forgotten after some thousand other entries', () => {
+  test('are forgotten after many other entries or bytes', () => {
     const remembered = new EntryBytes();
     const first = entryOf(1, Buffer.of(1));
     remembered.set(first, Buffer.of(1));
-    for (let i = 2; i < 4000; i++) remembered.set(entryOf(i, Buffer.of(1)), Buffer.of(1));
+    for (let i = 2; i < 2000; i++) remembered.set(entryOf(i, Buffer.of(1)), Buffer.of(1));
     expect(remembered.get(first)).toEqual(Buffer.of(1));
     for (let i = 0; i < 3; i++) remembered.set(entryOf(i, Buffer.of(1)), Buffer.alloc(4 << 20));
     expect(remembered.get(first)).toBeUndefined();
