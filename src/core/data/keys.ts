@@ -186,8 +186,11 @@ export function timeAfter(ttlMs: number, wallMs: number): number | null {
 
 /** The estimated size of a row that is not loaded. */
 const storedBytes = 256;
-/** Up to this many rows stay unpacked, because that is a little faster. */
-const unpackedMax = 100;
+/**
+ * Up to this many rows of a partition stay unpacked, because overwriting a packed row makes a put about a
+ * tenth slower. With 64 partitions, that is 16,384 rows and a few megabytes.
+ */
+const unpackedMax = 256;
 
 /**
  * The keys of a partition, including tombstones. Rows are immutable and replaced as a whole, so a

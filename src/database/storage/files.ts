@@ -42,7 +42,7 @@ export interface Files {
  * On Linux, writes up to this size block the main thread, which on a fast disk is quicker than using
  * another thread. After a write that took longer than `fastMs`, the next one uses a thread.
  */
-const fewBytes = 4096;
+const fewBytes = 32 << 10;
 const fastMs = 2;
 /** On Linux a write with O_DSYNC includes the sync. Other systems need a separate one. */
 const syncsOnWrite = process.platform === 'linux';
