@@ -215,7 +215,7 @@ export const limits = {
   scanEntriesMax: 1000,
   scanBytesMax: 1 << 20,
 
-  /** Applied state is saved at least this often. */
+  /** Applied state is saved this often, unless the node is busy (replicas/durability.ts). */
   stateSaveTicks: 20,
   /** Applied state is also saved as soon as this many rows have changed. */
   stateRowsMax: 8192,

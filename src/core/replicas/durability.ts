@@ -148,6 +148,8 @@ const syncEveryBytes = 2 << 20;
  * After this long without new entries, the applied state is synced, so that a restart has no log to replay.
  */
 const restTicks = 100;
+/** A busy node skips up to this many saves in a row, which is about 5 seconds. */
+const skipsMax = 24;
 /** The logs may grow to this multiple of their limit, so that a lagging member needs no snapshot. */
 const waitForMembersFactor = 4;
 
@@ -178,6 +180,7 @@ export class StateSaver {
   readonly #bounds: SaverBounds;
   #number = 0;
   #ticksSinceSave = 0;
+  #skips = 0;
   #inFlight: InFlight | null = null;
   #syncRequested = false;
   #isSynced = true;
@@ -224,6 +227,8 @@ export class StateSaver {
     if (this.#inFlight !== null || !this.#isDue()) return null;
     this.#ticksSinceSave = 0;
     const sync = this.#wantsSync();
+    this.#skips = sync || !this.#maySkip() ? 0 : this.#skips + 1;
+    if (this.#skips > 0) return null;
     this.#syncRequested = false;
     this.#unsavedEntries = 0;
     const changes: GroupChanges[] = [];
@@ -276,6 +281,18 @@ export class StateSaver {
   #isDue(): boolean {
     if (this.#unsavedEntries >= this.#bounds.stateRowsMax) return true;
     return this.#ticksSinceSave >= this.#bounds.stateSaveTicks;
+  }
+
+  /**
+   * True while entries keep arriving, on average at least one per tick. Every batch rewrites the applied
+   * point, the clock and the sessions of each changed group, so a few large batches cost less than many small
+   * ones.
+   */
+  #maySkip(): boolean {
+    const { stateSaveTicks, stateRowsMax } = this.#bounds;
+    const ticksUnsaved = (this.#skips + 1) * stateSaveTicks;
+    const isBusy = this.#ticksSinceApplied < stateSaveTicks && this.#unsavedEntries >= ticksUnsaved;
+    return isBusy && this.#unsavedEntries < stateRowsMax && this.#skips < skipsMax;
   }
 
   /**
