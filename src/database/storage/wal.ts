@@ -74,7 +74,6 @@ export class Wal {
       return;
     }
     this.#file = await this.#options.files.open(active.path);
-    this.#prepareNext(active);
   }
 
   /** Resolves when the records, and all appended before them, are durable. */
@@ -167,6 +166,9 @@ export class Wal {
     await this.#file?.write(block, segment.end);
     segment.end += block.length;
     this.#sequence = sequence;
+    // Not sooner, because writing the spare would slow down the start, and many clusters never need it.
+    if (segment.end > segment.size / 4)
+      this.#spare.prepare(segment.number + 1, this.#options.segmentBytes);
   }
 
   /**
@@ -184,13 +186,8 @@ export class Wal {
     this.#file = await files.open(path);
     const segment = new Segment({ number, path, size, end: segmentHeaderBytes });
     segments.add(segment);
-    this.#prepareNext(segment);
     onRotate();
     return segment;
-  }
-
-  #prepareNext(active: Segment): void {
-    this.#spare.prepare(active.number + 1, this.#options.segmentBytes);
   }
 }
 
@@ -313,6 +310,8 @@ export const spareName = 'spare';
  * A trade-off: switching to a new segment takes about a millisecond, and a start reads about two segments.
  */
 export const segmentBytesDefault = 2 << 20;
+/** Small, because a new node must fill it with zeros, sync it and read it before it can start. */
+const firstSegmentBytes = 256 << 10;
 
 /** `directory` is that of the node. */
 export async function hasLog(files: Files, directory: string): Promise<boolean> {
@@ -328,11 +327,7 @@ export async function createLog(files: Files, directory: string): Promise<void> 
   if (await hasLog(files, directory)) return;
   const wal = join(directory, 'wal');
   await files.makeDirectory(wal);
-  await new Spare({ files, directory: wal }).take(
-    join(wal, segmentName(1)),
-    1,
-    segmentBytesDefault,
-  );
+  await new Spare({ files, directory: wal }).take(join(wal, segmentName(1)), 1, firstSegmentBytes);
 }
 
 interface Prepared {
@@ -350,6 +345,7 @@ class Spare {
   readonly #path: string;
   /** Resolves to null if there is no spare, or if it could not be created. */
   #preparing: Promise<Prepared | null> = Promise.resolve(null);
+  #number = 0;
 
   /** `directory` is wal/. */
   constructor({ files, directory }: { readonly files: Files; readonly directory: string }) {
@@ -357,7 +353,10 @@ class Spare {
     this.#path = join(directory, spareName);
   }
 
+  /** Does nothing if it was already called for this segment. */
   prepare(number: number, size: number): void {
+    if (number === this.#number) return;
+    this.#number = number;
     this.#preparing = this.#create(number, size).then(
       () => ({ number, size }),
       () => this.#remove(),

@@ -1,10 +1,12 @@
 // The log creates and deletes segments without losing data, also during a crash or on a full disk.
 
-import { readdirSync } from 'node:fs';
+import { readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterEach, beforeEach, describe, expect, test } from 'vitest';
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
 import { logIndex } from '../../../src/core/model/ids.ts';
 import type { LogRecord, Recovered } from '../../../src/core/model/records.ts';
+import { realFiles } from '../../../src/database/storage/files.ts';
+import { createLog } from '../../../src/database/storage/wal.ts';
 import type { Storage } from '../../../src/foundation/io.ts';
 import {
   entriesBetween,
@@ -62,6 +64,24 @@ describe('the segments of the log', () => {
     expect(found.tentative.map(({ dot }) => dot.counter)).toEqual([2]);
   });
 
+  test('a new node writes a small segment, and the next one only when that begins to fill', async () => {
+    const fresh = await FileHarness.make(1 << 20);
+    onTestFinished(() => fresh.close());
+    await realFiles.makeDirectory(fresh.directory);
+    await createLog(realFiles, fresh.directory);
+    const wal = join(fresh.directory, 'wal');
+    const kibAfterEntry = async (index: number, bytes: number): Promise<number[]> => {
+      const opened = await fresh.open();
+      await opened.recover();
+      const record = entriesRecord(one, [entry(index, 1, 'x'.repeat(bytes))]);
+      await opened.persist(persistBatch(1, [record]));
+      await opened.close();
+      return readdirSync(wal).map((name) => statSync(join(wal, name)).size >> 10);
+    };
+    expect(await kibAfterEntry(1, 10_000)).toEqual([256]);
+    expect(await kibAfterEntry(2, 100_000)).toEqual([256, 1024]);
+  });
+
   test('a large block gets a large segment', async () => {
     await persist(entriesRecord(one, entriesBetween(1, 200)));
     await persist(entriesRecord(one, [entry(201)]));
@@ -104,7 +124,6 @@ describe('the segments of the log', () => {
   });
 
   test('if a new segment cannot be created, writes fail only when it is needed', async () => {
-    // The existing spare is used first.
     harness.breakCreation('ENOSPC');
     let written = 0;
     let failure: unknown = null;
