@@ -136,10 +136,10 @@ async function fillDirectory(plan: NewCluster): Promise<Cluster> {
   if (plan.bug !== undefined) writeBrokenProgram(paths, plan.bug);
   const servers = members.map(({ addresses }) => addresses.client.replace('tcp://', ''));
   const etcd = { url: `etcd://${servers.join(',')}`, isAttached: false };
-  const keys = members.map(({ node }) => [node, signingKeyIn(paths, node)]);
+  const signingKeys = () => members.map(({ node }) => [node, signingKeyIn(paths, node)]);
   const created = newClusterFile(facts, {
     ...(plan.conflicts && { conflicts: plan.conflicts }),
-    ...(plan.consensus === 'pbft' && { pbft: Object.fromEntries(keys) }),
+    ...(plan.consensus === 'pbft' && { pbft: Object.fromEntries(signingKeys()) }),
   });
   const file = plan.engine === 'etcd' ? { ...created, etcd } : created;
   return writeClusterFile(paths, { ...file, ...(plan.servers && { servers: plan.servers }) });

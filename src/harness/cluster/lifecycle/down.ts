@@ -12,7 +12,8 @@ import { expectNode } from '../faults/target.ts';
 import { killLeftovers, liveProcess, signalProcess } from '../processes/node-process.ts';
 import { readPidRecord } from '../processes/processes.ts';
 import { confirmAddresses, proxyName, stopIdleProxy } from '../processes/proxy-process.ts';
-import { gatewayOf } from '../processes/redis-gateway.ts';
+import { gatewayOf, runningGateway } from '../processes/redis-gateway.ts';
+import { gatewayName } from '../processes/sidecar.ts';
 import { type StoppedCluster, stopInOrder } from '../processes/stop-order.ts';
 import { upstreamOf } from '../services/layout.ts';
 import { removeCluster } from './create.ts';
@@ -57,7 +58,9 @@ export async function stopNodes(
   words: readonly string[],
   timeoutMs: number,
 ): Promise<DownResult> {
-  const all = [...new Set([...cluster.nodes, ...gatewayOf(cluster.paths)])];
+  // The gateway may run although its directory was deleted.
+  const gateway = runningGateway(cluster.paths) === null ? gatewayOf(cluster.paths) : [gatewayName];
+  const all = [...new Set([...cluster.nodes, ...gateway])];
   const names = words.length === 0 ? all : words.map((word) => expectNode(word, all));
   const stopped = names.filter((node) => liveProcess(cluster.paths, node) !== null);
   const [end] = await Promise.allSettled([stopInOrder(cluster, stopped, timeoutMs)]);

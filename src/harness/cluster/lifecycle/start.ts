@@ -10,9 +10,10 @@ import { withStartLock } from '../lock-files.ts';
 import type { NodeManager, StartedNode } from '../nodes/node-manager.ts';
 import { isGone } from '../nodes/store-readiness.ts';
 import { assertPortsFree, portsOfAddresses } from '../ports/port-blocks.ts';
-import { killLeftovers, killProcess, liveProcess } from '../processes/node-process.ts';
+import { killLeftovers, killProcess, liveNodes, liveProcess } from '../processes/node-process.ts';
 import { writeLastAction } from '../processes/processes.ts';
 import {
+  hasProxy,
   namedPorts,
   proxyName,
   readProxyState,
@@ -38,7 +39,7 @@ export function startNodes(
 ): Promise<void> {
   const { cluster } = manager;
   return withStartLock(cluster.paths, async () => {
-    const running = names.filter((name) => liveProcess(cluster.paths, name) !== null);
+    const running = liveNodes(cluster.paths, names);
     if (running.length > 0) throw alreadyStarted(running);
     await killLeftovers(cluster.paths, names);
     await startProxy(cluster);
@@ -122,7 +123,7 @@ export async function bringUp(
 /** The ports that must be free before the node starts. */
 export function portsOf(cluster: Cluster, name: string): number[] {
   if (upstreamOf(cluster, name) !== null) return [];
-  if (liveProcess(cluster.paths, proxyName) !== null) {
+  if (hasProxy(cluster) && liveProcess(cluster.paths, proxyName) !== null) {
     const own = namedPorts(cluster, name).map((port) => port.own);
     const isClosed = readProxyState(cluster.paths)?.down.some((node) => node === name);
     const routes = isClosed ? routesOf(cluster).filter(({ to }) => to === name) : [];

@@ -21,8 +21,11 @@ import {
   ProcessTable,
   ProcessTree,
   processFacts,
+  type RunningProgram,
+  readPidFile,
   readPidRecord,
   recordedProcess,
+  runningPrograms,
   send,
   signalIfAlive,
   writeLastAction,
@@ -133,15 +136,29 @@ export async function killLeftovers(
   cluster: ClusterPaths,
   nodes: readonly string[],
 ): Promise<void> {
-  const records = nodes.flatMap((node) => readPidRecord(nodePaths(cluster, node)) ?? []);
+  const records = nodes.flatMap((node) => readPidFile(nodePaths(cluster, node)) ?? []);
   const ended = records.filter((record) => recordedProcess(record).condition === 'gone');
   await Promise.all(ended.map(killProcess));
 }
 
 /** The node's process, if it is running or paused. */
-export function liveProcess(cluster: ClusterPaths, node: string): PidRecord | null {
-  const record = readPidRecord(nodePaths(cluster, node));
+export function liveProcess(
+  cluster: ClusterPaths,
+  node: string,
+  listPrograms = runningPrograms,
+): PidRecord | null {
+  const record = readPidRecord(nodePaths(cluster, node), listPrograms);
   return record !== null && recordedProcess(record).condition !== 'gone' ? record : null;
+}
+
+/**
+ * The nodes that are running or paused. Lists the machine's processes at most once. Even a new cluster needs
+ * that list: if the directory of an earlier one was deleted, its nodes would write into the new directory.
+ */
+export function liveNodes(cluster: ClusterPaths, nodes: readonly string[]): readonly string[] {
+  let programs: RunningProgram[] | undefined;
+  const listOnce = () => (programs ??= runningPrograms());
+  return nodes.filter((node) => liveProcess(cluster, node, listOnce) !== null);
 }
 
 /** The node of every process that belongs to one, by pid. */

@@ -68,11 +68,16 @@ export function writePidRecord(paths: NodePaths, record: PidRecord): void {
  * Reads the node's pid file, or else finds its process by the command line. The file may be damaged or
  * deleted with the node's directory, or the command that started the node was killed before it wrote it.
  */
-export function readPidRecord(paths: NodePaths): PidRecord | null {
+export function readPidRecord(paths: NodePaths, listPrograms = runningPrograms): PidRecord | null {
+  return readPidFile(paths) ?? findProcess(paths, listPrograms());
+}
+
+/** Null if the file is missing or damaged. */
+export function readPidFile(paths: NodePaths): PidRecord | null {
   try {
     return parsePidRecord(readFileSync(paths.pid, 'utf8'));
   } catch {
-    return findProcess(paths);
+    return null;
   }
 }
 
@@ -82,12 +87,12 @@ function parsePidRecord(text: string): PidRecord {
   return { pid, startTime, startedAt: startedAt ?? 0, ...others };
 }
 
-function findProcess({ root }: NodePaths): PidRecord | null {
+function findProcess({ root }: NodePaths, programs: readonly RunningProgram[]): PidRecord | null {
   const endings = [
     nodeArguments(dirname(root), basename(root)).join(' '),
     `--data-dir ${join(root, 'etcd')}`,
   ];
-  const program = runningPrograms().find(({ command }) =>
+  const program = programs.find(({ command }) =>
     endings.some((ending) => command.endsWith(` ${ending}`)),
   );
   const startTime = program === undefined ? null : processFacts(program.pid).startTime;

@@ -241,8 +241,8 @@ export async function confirmAddresses(
   paths: ClusterPaths,
   nodes: readonly string[],
 ): Promise<void> {
-  const proxy = liveProcess(paths, proxyName);
-  if (proxy === null || readProxyState(paths) === null) return;
+  const proxy = readProxyState(paths) && liveProcess(paths, proxyName);
+  if (proxy === null) return;
   signalProcess(proxy, 'SIGUSR2');
   const ask = (): readonly Route[] | null => {
     const state = readProxyState(paths);
@@ -274,7 +274,7 @@ function stateFile(paths: ClusterPaths): string {
 /** Stops the proxy if no node is running, so that a stopped cluster has no processes or open ports. */
 export async function stopIdleProxy(cluster: Proxied): Promise<void> {
   const { paths } = cluster;
-  if (liveProcess(paths, proxyName) === null || !isIdle(cluster)) return;
+  if (!isIdle(cluster) || liveProcess(paths, proxyName) === null) return;
   const stop = () => killProcess(isIdle(cluster) ? liveProcess(paths, proxyName) : null);
   // On a full disk the lock cannot be created, so stop the proxy without it.
   await withStartLock(paths, stop).catch(stop);

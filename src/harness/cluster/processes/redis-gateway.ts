@@ -1,7 +1,7 @@
 // The process that serves a cluster to Redis clients (src/redis). Its files are in a directory beside those
 // of the nodes, with a name that no node can have, so it is found and stopped like a node.
 
-import { rmSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expectCapability, unsupported } from '../../../database/client/capabilities.ts';
 import { readTextIfAny, writeFileWhole } from '../../../foundation/atomic-files.ts';
@@ -43,6 +43,8 @@ export function gatewayOf(paths: ClusterPaths): readonly string[] {
  * --stop`.
  */
 export function gatewayPort(paths: ClusterPaths): number | null {
+  // Most clusters never had a gateway. Without a pid file, `runningGateway` would search all processes.
+  if (!existsSync(nodePaths(paths, gatewayName).root)) return null;
   const saved = Number(readTextIfAny(portFile(paths)));
   return runningGateway(paths)?.port ?? (saved > 0 ? saved : null);
 }
