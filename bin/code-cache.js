@@ -1,52 +1,75 @@
 // Loads a bundle together with the code that V8 has compiled for it in earlier runs, because compiling
-// takes longer than most commands. Node 20 has no such cache. The file is next to the bundle, so only
-// those who can change the program can change its cache, and both are uninstalled together.
+// takes longer than most commands, and a third of a node's start. Node 20 has no such cache.
+//
+// A cache is executed, so it is only read from a directory that no other user can write. That directory is
+// next to the bundle, where both are uninstalled together, or else in DSYS_HOME.
 //
 //   CRC-32 of the bundle and of the rest of the file | uses, separated by spaces | line break | code
 
 const fs = require('node:fs');
 const { createRequire, enableCompileCache, wrap } = require('node:module');
-const { dirname } = require('node:path');
+const { basename, dirname, join, resolve } = require('node:path');
 const { Script } = require('node:vm');
 const { crc32 } = require('node:zlib');
 
 const checksumBytes = 4;
 
 /**
- * Returns the exports of the bundle. V8 compiles a function when it is first called, so the first
- * successful run of each `use`, which is one word, adds its functions to the cache.
+ * Returns the exports of the bundle. V8 compiles a function when it is first called, so the first run of each
+ * `use`, which is one word, adds its functions to the cache. `save` does that, and is null if the cache has
+ * them already or cannot be written. `home` is DSYS_HOME.
  */
-exports.requireCached = function requireCached(bundle, use) {
-  const file = `${bundle}.${process.version}-${process.arch}.cache`;
+exports.requireCached = function requireCached(bundle, use, home) {
+  const directory = openDirectory([dirname(bundle), home]);
+  if (directory === null) return { exports: require(bundle), save: null };
+  // Node 22 and later cache what the bundle loads later. Their default place is shared by all users.
+  enableCompileCache?.(directory);
+
+  const file = join(directory, `${basename(bundle)}.${process.version}-${process.arch}`);
   const source = fs.readFileSync(bundle);
   const cache = readCache(file, source);
-  const canSave = isWritable(dirname(bundle));
-  // Node 22 and later cache all that `require` loads, in the temporary directory.
-  enableCompileCache?.();
-  if (cache === null && !canSave) return require(bundle);
-
   const script = new Script(wrap(source.toString()), { filename: bundle, cachedData: cache?.code });
   const uses = cache === null || script.cachedDataRejected ? [] : cache.uses;
-  if (canSave && !uses.includes(use))
-    afterSuccess(() => writeCache(file, source, [...uses, use], script.createCachedData()));
+  const isDue = !uses.includes(use) && isWritable(directory);
+  const save = isDue ? createSave(script, { file, source, uses: [...uses, use] }) : null;
   const loaded = { exports: {} };
   script.runInThisContext()(loaded.exports, createRequire(bundle), loaded, bundle, dirname(bundle));
-  return loaded.exports;
+  return { exports: loaded.exports, save };
 };
 
-/** Not if the program has changed flags of V8, because other runs could not use its code. */
-function afterSuccess(save) {
-  const { cachedDataVersionTag } = require('node:v8');
-  const tag = cachedDataVersionTag();
-  process.once('exit', (exitCode) => {
-    if (exitCode === 0 && cachedDataVersionTag() === tag) save();
-  });
+/** Returns the cache directory in one of the parents, if possible a writable one, or null. */
+function openDirectory(parents) {
+  let readOnly = null;
+  for (const parent of parents) {
+    const directory = resolve(parent, 'code.cache');
+    if (!makePrivate(directory)) continue;
+    if (isWritable(directory)) return directory;
+    readOnly ??= directory;
+  }
+  return readOnly;
+}
+
+/** True if the directory exists now, and is private. */
+function makePrivate(directory) {
+  try {
+    // A command under sudo must not leave a directory that the owner of the parent cannot delete.
+    if (!fs.existsSync(directory) && fs.statSync(dirname(directory)).uid === process.geteuid())
+      fs.mkdirSync(directory, { mode: 0o700, recursive: true });
+    return isPrivate(fs.lstatSync(directory));
+  } catch {
+    return false;
+  }
+}
+
+/** True if only this user can write it. A symbolic link does not count, because its target may be shared. */
+function isPrivate(stats) {
+  return stats.uid === process.geteuid() && (stats.mode & 0o022) === 0 && !stats.isSymbolicLink();
 }
 
 /** V8 itself compares only the length of the source, and would execute damaged code. */
 function readCache(file, source) {
   try {
-    const bytes = fs.readFileSync(file);
+    const bytes = readPrivate(file);
     const body = bytes.subarray(checksumBytes);
     if (bytes.readUInt32LE() !== crc32(body, crc32(source))) return null;
     const lineEnd = body.indexOf('\n');
@@ -56,8 +79,27 @@ function readCache(file, source) {
   }
 }
 
-/** Need not be atomic: a file that is incomplete has the wrong checksum. */
-function writeCache(file, source, uses, code) {
+/** Checks the open file, because whoever can write the parent may have replaced the directory since. */
+function readPrivate(file) {
+  const descriptor = fs.openSync(file, 'r');
+  try {
+    return isPrivate(fs.fstatSync(descriptor)) ? fs.readFileSync(descriptor) : Buffer.alloc(0);
+  } finally {
+    fs.closeSync(descriptor);
+  }
+}
+
+/** Nothing is saved once the program has changed flags of V8, because other runs could not use that code. */
+function createSave(script, cache) {
+  const { cachedDataVersionTag } = require('node:v8');
+  const tag = cachedDataVersionTag();
+  return () => {
+    if (cachedDataVersionTag() === tag) writeCache(cache, script.createCachedData());
+  };
+}
+
+/** Need not be atomic, even if processes write at once: a file that is incomplete has the wrong checksum. */
+function writeCache({ file, source, uses }, code) {
   try {
     const bytes = Buffer.concat([
       Buffer.alloc(checksumBytes),
@@ -65,11 +107,11 @@ function writeCache(file, source, uses, code) {
       code,
     ]);
     bytes.writeUInt32LE(crc32(bytes.subarray(checksumBytes), crc32(source)));
-    // It may belong to another user.
+    // A file that is not private would keep its owner and its mode.
     fs.rmSync(file, { force: true });
-    fs.writeFileSync(file, bytes, { flag: 'wx', mode: 0o644 });
+    fs.writeFileSync(file, bytes, { flag: 'wx', mode: 0o600 });
   } catch {
-    // The command has succeeded, also if the disk is full. The next one tries again.
+    // The program works without a cache, also if the disk is full. The next run tries again.
     return;
   }
 }

@@ -5,4 +5,8 @@ const frequent = require('./frequent.json');
 
 const [, , command = '--help'] = process.argv;
 const bundle = frequent.includes(command) ? '../dist/frequent.cjs' : '../dist/dsys.cjs';
-requireCached(require.resolve(bundle), command).main(process);
+const home = process.env.DSYS_HOME || `${process.env.HOME}/.dsys`;
+const { exports: program, save } = requireCached(require.resolve(bundle), command, home);
+// A command that fails has compiled little.
+if (save) process.once('exit', (exitCode) => exitCode === 0 && save());
+program.main(process);

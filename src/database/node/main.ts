@@ -5,6 +5,7 @@
 // may not have reached the cluster, so that a command can save them before the disk is removed.
 
 import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
 import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { encodeLogRecord } from '../../foundation/wire/entry.ts';
@@ -54,9 +55,6 @@ process.on('uncaughtException', fail);
 process.on('unhandledRejection', fail);
 
 async function run(): Promise<void> {
-  // V8 doubles the space for young objects several times under load. One large step, from 1 to 8 MiB,
-  // uses less memory in the end (decision 006).
-  setFlagsFromString('--semi-space-growth-factor=8');
   let stopping = false;
   const stop = async (report: ExitReport): Promise<void> => {
     await loop.stop();
@@ -72,9 +70,6 @@ async function run(): Promise<void> {
     }
   };
   const { loop, log, monitoring } = await openNode({ home, name, onFatal });
-  // Limit the heap's growth only after the recovery. Everything that the recovery loads stays in use, so more
-  // frequent garbage collections during it would only cost time.
-  limitGarbage();
   const onSignal = async (signal: string): Promise<void> => {
     if (stopping) return;
     stopping = true;
@@ -93,6 +88,19 @@ async function run(): Promise<void> {
   // Load the monitoring last, so that it does not delay the start.
   const { startMonitoring } = await import('./monitoring/http-listener.ts');
   await startMonitoring(monitoring);
+  // The flags of V8 come last. Once one has changed, Node.js can use no precompiled code, not even that of
+  // its own modules. And the recovery keeps all that it loads, so more collections would only cost time.
+  if (saveCode !== null) await sleep(warmUpMs).then(saveCode);
+  limitGarbage();
+}
+
+/** Long enough for the elections and the first requests, so that their code is compiled too. */
+const warmUpMs = 1000;
+let saveCode: (() => void) | null = null;
+
+/** Called by bin/node.cjs if the code cache is missing. `save` writes it. */
+export function whenWarm(save: () => void): void {
+  saveCode = save;
 }
 
 const largeHeapBytes = 150 << 20;
@@ -104,6 +112,11 @@ const heapCheckMs = 5000;
  * slow down writes, and a large heap may grow by 30% (decision 006).
  */
 function limitGarbage(): void {
+  // V8 doubles the space for young objects several times under load. One large step uses less memory in the
+  // end.
+  setFlagsFromString('--semi-space-growth-factor=8');
+  // Collecting young objects with several threads takes more processor time, which the other nodes need.
+  setFlagsFromString('--no-parallel-scavenge');
   setFlagsFromString('--heap-growing-percent=100');
   const timer = setInterval(() => {
     if (getHeapStatistics().used_heap_size < largeHeapBytes) return;
