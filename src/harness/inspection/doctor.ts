@@ -89,10 +89,14 @@ async function guarded(name: string, check: Check): Promise<CheckResult> {
   }
 }
 
-function nodeVersion(): CheckResult {
-  const { node } = process.versions;
+export function nodeVersion(node = process.versions.node): CheckResult {
   const fits = isNodeVersionSupported(node);
-  return result({ name: 'node version', fits, found: `v${node}`, fix: nodeVersionFix });
+  const check = result({ name: 'node version', fits, found: `v${node}`, fix: nodeVersionFix });
+  // The official builds of earlier versions lack Maglev, the compiler that makes new code fast sooner.
+  const isSlower = fits && Number.parseInt(node, 10) < 24;
+  return isSlower
+    ? { ...check, fix: 'a new cluster is about a quarter faster on Node.js 24' }
+    : check;
 }
 
 /** Only the option `postgres` of `simulate` needs these programs, so their absence is a warning. */
