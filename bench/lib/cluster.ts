@@ -6,7 +6,8 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
+import { pathToFileURL } from 'node:url';
 import type { Db } from '../../src/database/client/api.ts';
 import { connect } from '../../src/database/client/connect.ts';
 import { blockSize, randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
@@ -38,32 +39,52 @@ interface Attempt {
   readonly errors: string;
 }
 
+/** The command line and the client library of one version of dsys. */
+export interface Build {
+  readonly program: string;
+  readonly connect: typeof connect;
+}
+
+export const thisBuild: Build = { program: dsysProgram, connect };
+
+/** `program` is the build's bin/dsys.js. */
+export async function loadBuild(program: string): Promise<Build> {
+  const library = resolve(program, '../../dist/lib/database/client/connect.js');
+  const { connect } = await import(pathToFileURL(library).href);
+  return { program, connect };
+}
+
 export class BenchCluster {
   readonly home: string;
   readonly #basePort: number;
   readonly #nodes: number;
+  readonly #build: Build;
 
-  private constructor(options: { home: string; basePort: number; nodes: number }) {
+  private constructor(options: { home: string; basePort: number; nodes: number; build: Build }) {
+    this.#build = options.build;
     this.home = options.home;
     this.#basePort = options.basePort;
     this.#nodes = options.nodes;
   }
 
   /** Reserves a directory and ports. Does not start any process. */
-  static async prepare(nodes = 3, parent = tmpdir()): Promise<BenchCluster> {
+  static async prepare(nodes = 3, parent = tmpdir(), build = thisBuild): Promise<BenchCluster> {
     const home = await mkdtemp(join(parent, 'dsys-bench-'));
     const basePort = await randomBlock(blockSize(nodes), { owner: home });
-    return new BenchCluster({ home, basePort, nodes });
+    return new BenchCluster({ home, basePort, nodes, build });
   }
 
-  /** Creates or resumes the cluster and waits until it is ready. */
-  async up(...options: readonly string[]): Promise<void> {
+  /** Creates or resumes the cluster and waits until it is ready. Returns the pids that it has started. */
+  async up(...options: readonly string[]): Promise<readonly number[]> {
     const size = ['--nodes', `${this.#nodes}`, '--base-port', `${this.#basePort}`];
-    await this.dsys('up', ...size, ...options);
+    const { started } = (await this.dsys('up', ...size, ...options)) as {
+      started: { pid: number }[];
+    };
+    return started.map(({ pid }) => pid);
   }
 
   connect(): Promise<Db> {
-    return connect({ cluster: name, home: this.home });
+    return this.#build.connect({ cluster: name, home: this.home });
   }
 
   status(): Promise<ClusterStatus> {
@@ -92,7 +113,7 @@ export class BenchCluster {
 
   /** Runs a command with --json, and returns its output and exit code. */
   attempt(command: string, ...rest: readonly string[]): Promise<Attempt> {
-    const argv = [dsysProgram, command, ...rest, '--name', name, '--json'];
+    const argv = [this.#build.program, command, ...rest, '--name', name, '--json'];
     const env = { ...process.env, DSYS_HOME: this.home };
     return new Promise((resolve) => {
       execFile(process.execPath, argv, { env, maxBuffer: 64 << 20 }, (error, stdout, errors) => {

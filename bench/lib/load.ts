@@ -25,18 +25,22 @@ interface MeasuredStore {
 
 /**
  * Returns the operations per second of each store, in the given order. Each one is warmed up for a
- * second first.
+ * second first. `onTurn` is called with the position of the store that is measured next.
  */
 export async function compareInTurn(
   operations: readonly Operation[],
-  { inFlight, seconds }: LoadOptions,
+  { inFlight, seconds, onTurn }: LoadOptions & { readonly onTurn?: (store: number) => void },
 ): Promise<number[]> {
   const stores = operations.map(
     (operation): MeasuredStore => ({ operation, number: 0, operations: 0, elapsedMs: 0 }),
   );
-  for (const store of stores) await runForASecond(store, inFlight);
+  for (const [index, store] of stores.entries()) {
+    onTurn?.(index);
+    await runForASecond(store, inFlight);
+  }
   for (const turn of turns(stores, Math.max(1, Math.floor(seconds)))) {
     for (const store of turn) {
+      onTurn?.(stores.indexOf(store));
       const begin = performance.now();
       store.operations += await runForASecond(store, inFlight);
       store.elapsedMs += performance.now() - begin;

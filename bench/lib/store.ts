@@ -5,6 +5,11 @@ export interface Session {
   put(key: string, value: Uint8Array): Promise<unknown>;
   /** A linearizable read. Returns whether the key exists. */
   get(key: string): Promise<boolean>;
+  /**
+   * Pauses the servers while other stores are measured, or resumes them. Otherwise the work that they have
+   * put off, such as saving their state, would be done in the time of another store.
+   */
+  setPaused?(isPaused: boolean): void;
   close(): Promise<void>;
 }
 

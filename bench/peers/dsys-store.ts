@@ -4,15 +4,17 @@ import { type BenchCluster, killNow } from '../lib/cluster.ts';
 import { firstPut, type Session, type Store, smallValue } from '../lib/store.ts';
 
 export class DsysStore implements Store {
-  readonly name = 'dsys';
+  readonly name: string;
   readonly #cluster: BenchCluster;
+  #pids: readonly number[] = [];
 
-  constructor(cluster: BenchCluster) {
+  constructor(name: string, cluster: BenchCluster) {
+    this.name = name;
     this.#cluster = cluster;
   }
 
   async start(): Promise<void> {
-    await this.#cluster.up();
+    this.#pids = await this.#cluster.up();
     const session = await this.connect();
     await session.put('first', smallValue);
     await session.close();
@@ -23,6 +25,9 @@ export class DsysStore implements Store {
     return {
       put: (key, value) => db.put(key, value, { timeoutMs: 10_000 }),
       get: async (key) => (await db.get(key, { timeoutMs: 10_000 })).found,
+      setPaused: (isPaused) => {
+        for (const pid of this.#pids) process.kill(pid, isPaused ? 'SIGSTOP' : 'SIGCONT');
+      },
       close: () => db.close(),
     };
   }
