@@ -41,23 +41,24 @@ exports.requireCached = function requireCached(bundle, use, home) {
 function openDirectory(parents) {
   let readOnly = null;
   for (const parent of parents) {
-    const directory = resolve(parent, 'code.cache');
-    if (!makePrivate(directory)) continue;
+    const directory = makePrivate(parent);
+    if (directory === null) continue;
     if (isWritable(directory)) return directory;
     readOnly ??= directory;
   }
   return readOnly;
 }
 
-/** True if the directory exists now, and is private. */
-function makePrivate(directory) {
+/** Creates the cache directory if necessary. Returns null if that fails, or if it is not private. */
+function makePrivate(parent) {
   try {
+    const directory = resolve(parent, 'code.cache');
     // A command under sudo must not leave a directory that the owner of the parent cannot delete.
     if (!fs.existsSync(directory) && fs.statSync(dirname(directory)).uid === process.geteuid())
       fs.mkdirSync(directory, { mode: 0o700, recursive: true });
-    return isPrivate(fs.lstatSync(directory));
+    return isPrivate(fs.lstatSync(directory)) ? directory : null;
   } catch {
-    return false;
+    return null;
   }
 }
 
@@ -81,7 +82,8 @@ function readCache(file, source) {
 
 /** Checks the open file, because whoever can write the parent may have replaced the directory since. */
 function readPrivate(file) {
-  const descriptor = fs.openSync(file, 'r');
+  // Opening a named pipe would block.
+  const descriptor = fs.openSync(file, fs.constants.O_RDONLY | fs.constants.O_NONBLOCK);
   try {
     return isPrivate(fs.fstatSync(descriptor)) ? fs.readFileSync(descriptor) : Buffer.alloc(0);
   } finally {

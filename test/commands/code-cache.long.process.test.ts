@@ -107,6 +107,13 @@ it('is not used if it is damaged or empty', () => {
   }
 });
 
+it('is not read from a named pipe', () => {
+  const { run, cache } = installed(printing('apple'));
+  mkdirSync(dirname(cache), { mode: 0o700 });
+  expect(spawnSync('mkfifo', ['-m', '600', cache]).status).toBe(0);
+  expect(run()).toBe('0 apple');
+});
+
 it('does not fail a command if it cannot be written', () => {
   const { run, cache } = installed(printing('apple'));
   mkdirSync(cache, { recursive: true, mode: 0o700 });

@@ -5,6 +5,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
 import { packageRoot } from '../../src/foundation/package.ts';
+import { randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
 import { Lab } from './lab.ts';
 
 let lab: Lab;
@@ -39,15 +40,25 @@ it('starts no nodes in a directory that the nodes of a deleted cluster still use
   expect((await lab.up('--nodes', '1')).code).toBe(0);
   const pids = lab.pids();
   rmSync(join(lab.home, 'lab'), { recursive: true, maxRetries: 5 });
-  const again = await lab.json(['up', '--nodes', '1']);
-  expect(again.json.at('error', 'code')).toBe('still-running');
+  expect((await lab.run(['doctor'])).stdout).toContain(`kill ${pids[0]}`);
+  const otherPort = String(await randomBlock(undefined, { owner: lab.home }));
+  const again = await lab.run(['up', '--nodes', '1', '--base-port', otherPort]);
+  expect(again.stderr).toMatch(/deleted cluster lab still run: node1\n.*dsys down --name lab/);
   expect(lab.pids()).toEqual(pids);
+  await lab.succeed(['down', '--name', 'lab']);
+  await lab.succeed(['up', '--timeout', '200s']);
 });
 
-it('stops a gateway whose directory was deleted', async () => {
-  expect((await lab.up('--nodes', '1', '--redis', String(lab.basePort + 39))).code).toBe(0);
-  expect(lab.pids()).toHaveLength(2);
-  rmSync(join(lab.home, 'lab', 'redis.gateway'), { recursive: true });
+it('finds a gateway whose directory was deleted', async () => {
+  const port = String(await randomBlock(1, { owner: lab.home }));
+  const directory = join(lab.home, 'lab', 'redis.gateway');
+  expect((await lab.up('--nodes', '1', '--redis', port)).code).toBe(0);
+  rmSync(directory, { recursive: true });
+  expect((await lab.up('--redis', port)).stdout).toContain(`127.0.0.1:${port}`);
+  rmSync(directory, { recursive: true });
+  await lab.succeed(['kill', 'node1']);
+  expect((await lab.run(['rm', 'lab', '--yes'])).stderr).toContain('is running: redis.gateway');
+  expect(lab.pids()).toHaveLength(1);
   await lab.succeed(['down']);
   expect(lab.pids()).toEqual([]);
 });

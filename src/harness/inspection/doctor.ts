@@ -2,6 +2,7 @@
 
 import {
   closeSync,
+  existsSync,
   fdatasyncSync,
   mkdirSync,
   mkdtempSync,
@@ -327,6 +328,7 @@ function findOrphans(): RunningProgram[] {
   return runningPrograms().filter(({ pid, command }) => {
     const owner = nodeOfCommand(command);
     if (owner === null || dirname(owner.clusterRoot) !== homeDirectory()) return false;
-    return liveProcess(clusterPaths(basename(owner.clusterRoot)), owner.node)?.pid !== pid;
+    const paths = clusterPaths(basename(owner.clusterRoot));
+    return !existsSync(paths.root) || liveProcess(paths, owner.node)?.pid !== pid;
   });
 }

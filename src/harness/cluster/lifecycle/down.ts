@@ -106,9 +106,10 @@ function runningNodes(paths: ClusterPaths): string[] {
   );
 }
 
+/** Includes the gateway and the proxy, which may run although their directories were deleted. */
 function directoriesOf(paths: ClusterPaths): string[] {
-  return readdirSync(paths.root, { withFileTypes: true })
+  const names = readdirSync(paths.root, { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
-    .map((entry) => entry.name)
-    .sort();
+    .map((entry) => entry.name);
+  return [...new Set([...names, gatewayName, proxyName])].sort();
 }

@@ -1,6 +1,6 @@
 // Starts nodes of any kind, and undoes a start that has failed.
 
-import { statSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import type { Cluster } from '../cluster.ts';
@@ -40,7 +40,7 @@ export function startNodes(
   const { cluster } = manager;
   return withStartLock(cluster.paths, async () => {
     const running = liveNodes(cluster.paths, names);
-    if (running.length > 0) throw alreadyStarted(running);
+    if (running.length > 0) throw alreadyStarted(cluster, running);
     await killLeftovers(cluster.paths, names);
     await startProxy(cluster);
     const own = names.filter((name) => upstreamOf(cluster, name) === null);
@@ -89,12 +89,21 @@ export async function killStarted(
   await Promise.all(nodes.map(({ record }) => killProcess(record)));
 }
 
-function alreadyStarted(names: readonly string[]): DsysError {
+function alreadyStarted({ paths }: Cluster, names: readonly string[]): DsysError {
+  const facts = { code: 'still-running', details: { nodes: names } } as const;
+  // A node's log is created before its process, so without one, the process is older than the directory.
+  if (names.some((name) => !existsSync(nodePaths(paths, name).log))) {
+    const cluster = paths.name;
+    return new DsysError({
+      ...facts,
+      message: `processes of a deleted cluster ${cluster} still run: ${names.join(', ')}`,
+      hint: advice`stop them: ${dsys`down --name ${cluster}`}; then try again`,
+    });
+  }
   return new DsysError({
-    code: 'still-running',
+    ...facts,
     message: `another command has already started ${names.join(', ')}`,
     hint: advice`nothing else to do; see ${dsys`status`}`,
-    details: { nodes: names },
   });
 }
 

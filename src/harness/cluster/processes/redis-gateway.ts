@@ -1,7 +1,7 @@
 // The process that serves a cluster to Redis clients (src/redis). Its files are in a directory beside those
 // of the nodes, with a name that no node can have, so it is found and stopped like a node.
 
-import { existsSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { expectCapability, unsupported } from '../../../database/client/capabilities.ts';
 import { readTextIfAny, writeFileWhole } from '../../../foundation/atomic-files.ts';
@@ -113,8 +113,10 @@ export async function startGateway(cluster: Cluster, port: number): Promise<Redi
   return withStartLock(paths, async () => {
     await assertGatewayFits(paths, port);
     const running = runningGateway(paths);
-    if (running !== null) return running;
     const files = nodePaths(paths, gatewayName);
+    // The directory of a running gateway may have been deleted, and `gatewayPort` looks for it.
+    mkdirSync(files.root, { recursive: true, mode: 0o700 });
+    if (running !== null) return running;
     const isReady = (started: PidRecord): boolean => readSeenFaults(files, started) !== null;
     const args = ['--port', String(port)];
     const record = await startSidecar(paths, { name: gatewayName, program, args, isReady });
