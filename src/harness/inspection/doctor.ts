@@ -96,7 +96,7 @@ export function nodeVersion(node = process.versions.node): CheckResult {
   // The official builds of earlier versions lack Maglev, the compiler that makes new code fast sooner.
   const isSlower = fits && Number.parseInt(node, 10) < 24;
   return isSlower
-    ? { ...check, fix: 'a new cluster is about a quarter faster on Node.js 24' }
+    ? { ...check, fix: 'a new cluster is up to a quarter faster on Node.js 24' }
     : check;
 }
 
