@@ -44,7 +44,9 @@ function copyPackage(...parts: string[]): string {
 /** An installation whose frequent commands are `source`. */
 function installed(source: string) {
   const folder = copyPackage('bin');
-  const [dist, home, temporary] = [join(folder, 'dist'), join(folder, 'home'), join(folder, 'tmp')];
+  const dist = join(folder, 'dist');
+  const home = join(folder, 'home');
+  const temporary = join(folder, 'tmp');
   for (const directory of [dist, home, temporary]) mkdirSync(directory);
   const bundle = join(dist, 'frequent.cjs');
   writeFileSync(bundle, source);
