@@ -57,7 +57,7 @@ import {
 } from '../ports/port-blocks.ts';
 import { liveProcess } from '../processes/node-process.ts';
 import { assertRepairable } from '../status/probe.ts';
-import type { WaitLimit, WaitProgress } from '../wait-until.ts';
+import { type WaitLimit, type WaitProgress, waitUntil } from '../wait-until.ts';
 import {
   isInPlace,
   type NodeMoves,
@@ -92,6 +92,9 @@ export interface JoinResult {
 
 const startLimitMs = 30_000;
 const removalSeenMs = 2_000;
+/** Three probe periods of the failure detector. */
+const refutedMs = 3_000;
+const statusMs = 100;
 
 export async function joinNode(
   cluster: Cluster,
@@ -150,10 +153,29 @@ export async function admit(
   }
   const { moves, epoch } = await waitInPlace({ ...admission, cluster }, db);
   markJoined(cluster.paths, name);
+  await waitForRefutation(db, name, admission.limit);
   const { moved, total } = moves;
   recordEvent(cluster.paths, { kind: 'joined', node: name, detail: { moved, epoch } });
   progress.done(`${moved} of ${total} replicas moved to ${name}`);
   return { ...facts, moved, total, epoch };
+}
+
+/**
+ * The others probe a new member before its process has started, and suspect it a second later. This waits
+ * briefly until it has refuted that, so that `dsys status` does not show a healthy new node as suspect.
+ */
+export async function waitForRefutation(
+  db: Pick<Db, 'status'>,
+  name: string,
+  limit: WaitLimit,
+): Promise<void> {
+  const ask = async (): Promise<true | null> => {
+    const answers = await db.status({ timeoutMs: statusMs });
+    const peers = answers.flatMap((each) => (each.ok ? each.answer.peers : []));
+    return !peers.some(({ node, belief }) => node === name && belief === 'suspect') || null;
+  };
+  const timeoutMs = Math.min(limit.timeoutMs, refutedMs);
+  await waitUntil({ ...limit, timeoutMs, everyMs: statusMs, ask });
 }
 
 function isListed({ members }: ClusterFile, { node, storageId }: Member): boolean {
