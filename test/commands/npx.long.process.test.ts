@@ -16,7 +16,15 @@ beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'dsys-npx-'));
   const { name, version, bin, scripts } = JSON.parse(readFileSync(source, 'utf8'));
   const build = 'node build.cjs';
-  write('package.json', JSON.stringify({ name, version, bin, scripts: { ...scripts, build } }));
+  write(
+    'package.json',
+    JSON.stringify({
+      name,
+      version,
+      bin,
+      scripts: { ...scripts, build, 'build:unchecked': build },
+    }),
+  );
   write('bin/dsys.js', '#!/usr/bin/env node\nconsole.log("dsys ran")');
   const files = '["dist/dsys.cjs", ".oclif.manifest.json", "built"]';
   const make = `const fs = require("node:fs"); fs.mkdirSync("dist", { recursive: true });`;
