@@ -8,6 +8,7 @@ import { nodeId } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
 import type { ControlState, Db } from '../../../database/client/api.ts';
 import { expectCapability } from '../../../database/client/capabilities.ts';
+import { readDiskLoss } from '../../../database/faults/lost-disks.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { monotonicMs, wallMs } from '../../../foundation/real-time.ts';
 import { withMember, withoutMember } from '../../../foundation/wire/cluster-file.ts';
@@ -379,8 +380,10 @@ export async function replaceNode(
     const old = memberOf(cluster, node);
     // An interrupted command had already added the new member to cluster.json.
     const isListed = () => joiningMember(cluster.paths, node)?.storageId === old.storageId;
-    // If that member was removed meanwhile, its join cannot continue, and it needs another disk.
-    if (isListed() && (await removedNodes(cluster)).includes(node)) markJoined(cluster.paths, node);
+    // If that member has lost its disk or was removed meanwhile, its join cannot continue.
+    const hasLostDisk = readDiskLoss(cluster.paths, cluster.file)?.lost.includes(node) === true;
+    if (isListed() && (hasLostDisk || (await removedNodes(cluster)).includes(node)))
+      markJoined(cluster.paths, node);
     const isBegun = isListed();
     if (!isBegun) await assertReplaceable(cluster, node);
     const joined = await withConnection(cluster, async (db) => {
