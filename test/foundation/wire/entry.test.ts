@@ -79,7 +79,7 @@ describe('the bytes of an entry', () => {
     expect(decodeLogRecord(encodeLogRecord(record))).toEqual(record);
   });
 
-  test('are forgotten after many other entries or bytes', () => {
+  test('outlast 2,000 small entries, but not 12 MiB of large ones', () => {
     const remembered = new EntryBytes();
     const first = entryOf(1, Buffer.of(1));
     remembered.set(first, Buffer.of(1));

@@ -79,7 +79,7 @@ export function deleteCluster(paths: ClusterPaths): void {
   assertStopped(paths);
   // Kill leftover processes first. After the nodes have crashed, the proxy and the nodes' child processes may
   // still be running.
-  for (const name of directoriesOf(paths)) {
+  for (const name of processNamesOf(paths)) {
     const record = readPidRecord(nodePaths(paths, name));
     if (record !== null) signalProcess(record, 'SIGKILL');
   }
@@ -101,13 +101,13 @@ export function assertStopped(paths: ClusterPaths): void {
 
 /** Finds nodes by their directories, because cluster.json may be damaged. */
 function runningNodes(paths: ClusterPaths): string[] {
-  return directoriesOf(paths).filter(
+  return processNamesOf(paths).filter(
     (name) => name !== proxyName && liveProcess(paths, name) !== null,
   );
 }
 
-/** Includes the gateway and the proxy, which may run although their directories were deleted. */
-function directoriesOf(paths: ClusterPaths): string[] {
+/** The names of all directories, and of the gateway and the proxy, whose directories may be deleted. */
+function processNamesOf(paths: ClusterPaths): string[] {
   const names = readdirSync(paths.root, { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
     .map((entry) => entry.name);
