@@ -15,6 +15,14 @@ import type { FakeCluster } from '../fake-cluster.ts';
 import { startCluster } from '../fake-cluster.ts';
 import { read, written } from '../responses.ts';
 
+// The client ignores fake timers, and on a busy machine it would take a node for slow and choose another.
+vi.mock('../../../../src/foundation/real-time.ts', async (importOriginal) => ({
+  ...(await importOriginal<object>()),
+  monotonicMs: () => 0,
+  setTimeout: (callback: () => void, ms: number) => globalThis.setTimeout(callback, ms),
+  clearTimeout: (timer: NodeJS.Timeout) => globalThis.clearTimeout(timer),
+}));
+
 let cluster: FakeCluster;
 beforeEach(async () => {
   cluster = await startCluster(['node1']);
