@@ -2,21 +2,19 @@
 // it wants, and choose the response that the process gets. It works on bytes, and so with every client.
 
 import type { Piece } from '../../foundation/faults/proxy/stream.ts';
+import type { HttpMessage, HttpRequest, Reply } from '../../verification/requests/http-message.ts';
 import { outside } from '../guest/guest.ts';
 import { type LazyLocation, outermostOriginHere } from '../guest/origins.ts';
 import type { Address } from './address.ts';
 import { ConnectionEnd } from './connection-end.ts';
 import type { ProcessSockets } from './process-sockets.ts';
 import { httpHeadIn, type RequestHead } from './protocols/http.ts';
-import { type HttpMessage, HttpReader } from './protocols/http-reader.ts';
+import { HttpReader } from './protocols/http-reader.ts';
 import { beginsHello, decodeHello } from './protocols/tls.ts';
-
-/** `timeout` includes a response that has begun but does not end. */
-export type Reply = HttpMessage | 'broken' | 'timeout';
 
 type RawReply = Reply | Pick<HttpMessage, 'bytes' | 'status'>;
 
-export interface InterceptedRequest extends HttpMessage, Pick<RequestHead, 'method' | 'target'> {
+export interface InterceptedRequest extends HttpRequest {
   readonly origin: LazyLocation | null;
   /** Sends it on a new connection. */
   send(timeoutMs: number): Promise<Reply>;

@@ -3,11 +3,7 @@
 //   table public.stock: UPDATE: old-key: note[text]:'it''s' new-tuple: note[text]:null
 
 import type { Row, Write } from '../../verification/effects/changes.ts';
-
-export interface TimedWrite extends Write {
-  /** The time of its commit. */
-  readonly atMs: number;
-}
+import type { TimedWrite } from '../../verification/requests/observations.ts';
 
 export type Table = Pick<Write, 'table' | 'keyColumns'>;
 

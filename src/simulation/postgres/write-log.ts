@@ -3,19 +3,13 @@
 // simulated time and no random numbers, and end before any program gets a turn.
 
 import { DsysError } from '../../foundation/errors.ts';
+import type { CatalogTable, TimedWrite } from '../../verification/requests/observations.ts';
 import type { Scheduler } from '../guest/scheduler.ts';
 import { FieldReader, FrameReader, withLength } from '../network/protocols/postgres-frames.ts';
 import { firstPid, type Turn, type TurnResult } from './backend.ts';
-import { parseDecodedLines, type Table, type TimedWrite } from './decoding.ts';
+import { parseDecodedLines, type Table } from './decoding.ts';
 import type { Refusal } from './refusals.ts';
 import { account } from './variables.ts';
-
-export interface CatalogTable {
-  readonly table: string;
-  readonly columns: readonly string[];
-  /** False for an unlogged table, whose writes cannot be read. */
-  readonly isLogged: boolean;
-}
 
 interface Server {
   readonly mainDatabase: string;

@@ -5,13 +5,13 @@ import { types } from 'node:util';
 import { DsysError } from '../../foundation/errors.ts';
 import { namesIn } from '../../foundation/faults/kinds.ts';
 import { expectAmong, wrongArgument } from '../../foundation/input/arguments.ts';
+import { parseRequests, type RequestsSettings } from '../../verification/requests/options.ts';
 import { defaultEpochMs } from '../cluster/machines/machine.ts';
 import { nodesRange } from '../cluster/plans/plan-file.ts';
 import type { ErrorPattern } from './execution/expected-errors.ts';
 import type { ServiceInstance } from './execution/services/service.ts';
 import { type ServiceName, serviceNames, services } from './execution/services/services.ts';
 import { type FileProgram, type ProgramSettings, parsePrograms } from './program-options.ts';
-import { parseRequests, type RequestsSettings } from './requests/options.ts';
 import type { FaultName, Program, SimulateOptions } from './types.ts';
 
 const faultNames: readonly FaultName[] = namesIn('simulate', [
@@ -118,7 +118,7 @@ export function parseSettings(
     if (typeof program !== 'function') throw wrongArgument(name, 'a function', program);
   if (typeof keepGoing !== 'boolean') throw wrongArgument('keepGoing', 'true or false', keepGoing);
   const epochMs = parseStartDate(options);
-  const requests = parseRequests(options);
+  const requests = parseRequestsOption(options);
   return {
     requests,
     epochMs,
@@ -144,6 +144,24 @@ export function parseSettings(
 }
 
 const untilFinished: Program = ({ finished }) => finished();
+
+function parseRequestsOption({ requests = false, postgres, seeds }: SimulateOptions) {
+  if (requests === false) return null;
+  const settings = parseRequests(requests);
+  if (!postgres)
+    throw new DsysError({
+      code: 'invalid-argument',
+      message: 'requests compares the data in PostgreSQL, so it needs the option postgres',
+      hint: "add postgres: true, or postgres: { setup: './schema.sql' }",
+    });
+  if (seeds !== undefined && seeds !== 1)
+    throw new DsysError({
+      code: 'invalid-argument',
+      message: 'requests tries a fixed list of faults with one seed, so it takes no option seeds',
+      hint: 'leave out seeds; to limit the time, pass budgetMs',
+    });
+  return settings;
+}
 
 function parseExpectedErrors({ expectedErrors: given, strict, requests }: SimulateOptions) {
   // With `requests`, any crash after a fault is only reported, because the data shows whether it does harm.

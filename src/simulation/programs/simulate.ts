@@ -30,6 +30,11 @@ export type {
   Recovery,
 } from '../../verification/checkers/evidence.ts';
 export type {
+  RequestResult,
+  RequestsOptions,
+  ResponseData,
+} from '../../verification/requests/types.ts';
+export type {
   Coverage,
   CoveredPoint,
   ExcusedError,
@@ -38,9 +43,6 @@ export type {
   PostgresOptions,
   Program,
   ProgramFile,
-  RequestResult,
-  RequestsOptions,
-  ResponseData,
   SimulateFailure,
   SimulateOptions,
   SimulateResult,

@@ -7,7 +7,7 @@ import {
   type NodeEffect,
   type PlannedFault,
 } from '../../verification/faults/planned-fault.ts';
-import type { Experiment } from './trial.ts';
+import type { Experiment } from '../../verification/requests/trial.ts';
 
 /** For `simulate`: what the run without faults shows about the programs that listen. */
 export interface ServerRoles {

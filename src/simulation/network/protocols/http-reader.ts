@@ -1,17 +1,7 @@
 // Collects one whole HTTP/1 request or response, with the parser of Node.js.
 
 import process from 'node:process';
-import zlib from 'node:zlib';
-
-export interface HttpMessage {
-  /** As it was sent. */
-  readonly bytes: Buffer;
-  /** 0 for a request. */
-  readonly status: number;
-  /** By their names in lowercase. */
-  readonly headers: ReadonlyMap<string, string>;
-  readonly body: Buffer;
-}
+import type { HttpMessage } from '../../../verification/requests/http-message.ts';
 
 interface Parser {
   [callback: number]: (...given: never[]) => unknown;
@@ -38,12 +28,6 @@ const { HTTPParser } = process.getBuiltinModule('_http_common') as {
   HTTPParser: Record<Constant, number> & (new () => Parser);
 };
 const headerBytesMax = 1 << 20;
-const decoders = new Map([
-  ['gzip', zlib.unzipSync],
-  ['deflate', zlib.unzipSync],
-  ['br', zlib.brotliDecompressSync],
-  ['zstd', Reflect.get(zlib, 'zstdDecompressSync')],
-]);
 
 export class HttpReader {
   #parser: Parser | null = new HTTPParser();
@@ -100,13 +84,5 @@ export class HttpReader {
   close(): void {
     this.#parser?.close();
     this.#parser = null;
-  }
-}
-
-export function decodeBody({ headers, body }: HttpMessage): string {
-  try {
-    return String(decoders.get(headers.get('content-encoding') ?? '')?.(body) ?? body);
-  } catch {
-    return String(body);
   }
 }

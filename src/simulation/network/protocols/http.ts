@@ -1,9 +1,9 @@
 // Recognizes the first line of an HTTP/1 request or response.
 
 import { METHODS } from 'node:http';
+import { safeMethods } from '../../../verification/requests/http-message.ts';
 import { type Content, excerptOf, type Message } from './message.ts';
 
-export const safeMethods = ['GET', 'HEAD', 'OPTIONS'];
 const headBytesMax = 16_384;
 const shownLengthMax = 48;
 const longId = /(?<=\/)(?=[\w-]*\d)([\w-]{8})[\w-]{12,}/g;

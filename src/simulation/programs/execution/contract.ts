@@ -4,6 +4,7 @@
 import type { TimelineEvent } from '../../../timeline/event.ts';
 import type { Evidence } from '../../../verification/checkers/evidence.ts';
 import type { CallFault } from '../../../verification/faults/planned-fault.ts';
+import type { PathObservations } from '../../../verification/requests/observations.ts';
 import type { UseLog } from '../../guest/leftover-state.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
 import type { Step, Transaction } from '../../trace/steps.ts';
@@ -11,7 +12,6 @@ import type { FaultName } from '../types.ts';
 import type { ErrorText } from './expected-errors.ts';
 import type { Observations, Visit } from './injection/points.ts';
 import type { UsageProblem } from './services/service.ts';
-import type { PathObservations } from './trials/observations.ts';
 
 /** Follows one run, and decides which faults it gets. */
 export interface Chooser {

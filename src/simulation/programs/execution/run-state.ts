@@ -5,6 +5,7 @@ import { seededRandom } from '../../../core/model/random.ts';
 import { faultName } from '../../../foundation/faults/kinds.ts';
 import type { NemesisEvent } from '../../../verification/faults/nemesis.ts';
 import { type CallFault, isClusterEffect } from '../../../verification/faults/planned-fault.ts';
+import { OutsideEffects } from '../../../verification/requests/outside-effects.ts';
 import { UseLog } from '../../guest/leftover-state.ts';
 import { Scheduler } from '../../guest/scheduler.ts';
 import { findHttpMock } from '../../network/modules/mocks.ts';
@@ -24,7 +25,6 @@ import { Recovery } from './recovery.ts';
 import type { ServiceRun, UsageObserver } from './services/service.ts';
 import { SimulatedCluster } from './simulated-cluster.ts';
 import { Tally } from './tally.ts';
-import { OutsideEffects } from './trials/outside-effects.ts';
 import { Watchdog, type WatchdogOptions } from './watchdog.ts';
 
 export interface RunStateOptions extends RunOptions {

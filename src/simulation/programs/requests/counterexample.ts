@@ -5,6 +5,10 @@ import {
   describeDifferences,
   formatSideBySide,
 } from '../../../verification/effects/side-by-side.ts';
+import { preliminary } from '../../../verification/requests/experiments.ts';
+import { type Finding, formatFinding, trialOf } from '../../../verification/requests/findings.ts';
+import type { TrialObservations } from '../../../verification/requests/observations.ts';
+import { formatOutcome } from '../../../verification/requests/survey.ts';
 import { withOrigins } from '../../guest/origins.ts';
 import { findsNothing } from '../../network/protocols/message.ts';
 import { withoutMiddle } from '../../network/protocols/sql.ts';
@@ -13,12 +17,8 @@ import { roleOf, type Step } from '../../trace/steps.ts';
 import type { RunRecord } from '../execution/contract.ts';
 import { execute } from '../execution/execution.ts';
 import { CallLog } from '../execution/trials/call-log.ts';
-import type { TrialObservations } from '../execution/trials/observations.ts';
-import type { Settings } from '../settings.ts';
 import { checkRun, type RunVerdict } from '../verdicts/run-verdict.ts';
-import { type Finding, formatFinding, trialOf } from './findings.ts';
-import { formatOutcome } from './survey.ts';
-import { preliminary } from './trials.ts';
+import type { SimulatedRuns } from './simulated-runs.ts';
 
 export interface ExplainedFinding extends RunVerdict {
   /** The line of the test that sends the request. */
@@ -30,17 +30,16 @@ const lineLengthMax = 220;
 
 export async function explainFinding(
   finding: Finding,
-  settings: Settings,
+  simulated: SimulatedRuns,
   detail: 'explained' | 'recorded',
 ): Promise<ExplainedFinding> {
   const { kind, match } = finding;
+  const { settings } = simulated;
   const trial = trialOf(finding);
+  const whole = simulated.complete(finding.plan);
   // A replay learns the expected response again, which also keeps its values out of the file.
-  const plan =
-    trial === null
-      ? finding.plan
-      : { ...finding.plan, experiment: { ...trial, expected: undefined } };
-  const given = kind === 'path' ? finding.plan : plan;
+  const plan = trial === null ? whole : { ...whole, experiment: { ...trial, expected: undefined } };
+  const given = kind === 'path' ? whole : plan;
   const record = (await withOrigins(() =>
     execute(given, new CallLog(settings), settings, { detail }),
   )) as RunRecord;

@@ -2,11 +2,18 @@
 
 import { DsysError, dsys } from '../../../foundation/errors.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
+import { type Cause, formatRemedies } from '../../../verification/requests/findings.ts';
+import type { RequestsSettings } from '../../../verification/requests/options.ts';
+import { outOfTime, RequestSearch } from '../../../verification/requests/requests.ts';
+import { count, formatSummary, wrap } from '../../../verification/requests/summary.ts';
+import { provesNothing } from '../../../verification/requests/survey.ts';
+import type { TrialPlan } from '../../../verification/requests/trial.ts';
 import { awaitDebugger } from '../../runtime/debugger.ts';
 import { faultKindsOf } from '../../search/failures.ts';
 import { hashOf } from '../../search/search.ts';
+import type { FaultPlan } from '../../search/stored-plan.ts';
 import type { Reporter } from '../reporter.ts';
-import { recordPlan, runProgramPlan, Turns } from '../run-plan.ts';
+import { recordPlan } from '../run-plan.ts';
 import type { Settings } from '../settings.ts';
 import type { ExcusedError, SimulateFailure, SimulateResult } from '../types.ts';
 import { formatExcuse } from '../verdicts/excuse-counts.ts';
@@ -14,37 +21,39 @@ import type { RunVerdict } from '../verdicts/run-verdict.ts';
 import { emptyResult } from '../verdicts/search-verdict.ts';
 import type { Workers } from '../workers/workers.ts';
 import { explainFinding } from './counterexample.ts';
-import { type Cause, formatRemedies } from './findings.ts';
-import type { TrialPlan } from './references.ts';
-import { outOfTime, RequestSearch } from './requests.ts';
-import { count, formatSummary, wrap } from './summary.ts';
-import { provesNothing } from './survey.ts';
+import { SimulatedRuns } from './simulated-runs.ts';
+
+interface Searched {
+  readonly search: RequestSearch;
+  readonly simulated: SimulatedRuns;
+}
 
 export async function searchRequests(
   workers: Workers | null,
   settings: Settings,
   saved?: TrialPlan,
-): Promise<RequestSearch> {
-  const turns = new Turns();
-  const search = new RequestSearch(settings, async (plan) => {
-    // Only the first run and the survey stay here, so the repeated path checks that workers do the same.
-    if (workers !== null && search.runs > 1) return workers.run(plan);
-    const run = await turns.take(() => runProgramPlan(plan, settings));
-    workers?.onBaseline(run);
-    return run;
-  });
-  await search.run(saved).finally(() => turns.close());
-  return search;
+): Promise<Searched> {
+  const simulated = new SimulatedRuns(settings, workers);
+  const searchSettings = {
+    ...settings,
+    options: settings.requests as RequestsSettings,
+    hosts: [...settings.hosts.keys()],
+    instancesMax: Math.max(1, ...Array.from(settings.instances.values(), ({ length }) => length)),
+  };
+  const search = new RequestSearch(searchSettings, (plan) => simulated.run(plan), simulated);
+  await search.run(saved).finally(() => simulated.close());
+  return { search, simulated };
 }
 
 export async function reportRequests(
-  search: RequestSearch,
+  { search, simulated }: Searched,
   reporter: Reporter,
 ): Promise<SimulateResult> {
-  const { rows, runs, evidence, excuses, situations } = search;
+  const { rows } = search;
+  const { count: runs, evidence, excuses, situations } = simulated;
   const excused = await reporter.saveExcuses(excuses);
-  const summary = [...formatSummary(search), ...formatCrashes(search, excused)];
-  if (search.causes.length > 0) throw await createError(search, summary, reporter);
+  const summary = [...formatSummary(search), ...formatCrashes(simulated, excused)];
+  if (search.causes.length > 0) throw await createError({ search, simulated }, summary, reporter);
   if (!hasTrials(search))
     throw provesNothing(
       ['nothing was tested:', ...summary].join('\n'),
@@ -74,7 +83,7 @@ export async function reportRequests(
     excusedCrashes: excuses.excusedCrashes,
     mostCommonCause: excused[0] === undefined ? null : formatExcuse(excused[0]),
     excused,
-    traceHash: search.hash.toString(16).padStart(16, '0'),
+    traceHash: simulated.hash.toString(16).padStart(16, '0'),
     evidence,
     sometimes: Object.fromEntries(situations),
     requests: rows,
@@ -83,16 +92,16 @@ export async function reportRequests(
 
 /** After an edit, the saved fault may miss. So a replay passes only if all trials of its request do. */
 export async function replayTrial(
-  plan: TrialPlan,
+  plan: FaultPlan & Pick<TrialPlan, 'experiment'>,
   given: Settings,
   port: number | null,
 ): Promise<RunVerdict> {
   const settings = { ...given, firstSeed: Number(plan.seed), workers: 1, budgetMs: null };
-  const search = await searchRequests(null, settings, plan);
+  const { search, simulated } = await searchRequests(null, settings, plan as TrialPlan);
   const [cause] = search.causes;
   if (port !== null) awaitDebugger(port);
   if (cause !== undefined) {
-    const run = await explainFinding(cause.first, settings, 'recorded');
+    const run = await explainFinding(cause.first, simulated, 'recorded');
     return { ...run, story: [run.why, ...run.story] };
   }
   const run = { ...(await recordPlan(plan, settings)), story: formatSummary(search) };
@@ -106,7 +115,7 @@ function hasTrials({ rows }: RequestSearch): boolean {
 }
 
 function formatCrashes(
-  { excuses }: RequestSearch,
+  { excuses }: SimulatedRuns,
   excused: readonly ExcusedError[],
 ): readonly string[] {
   if (excused.length === 0) return [];
@@ -117,14 +126,17 @@ function formatCrashes(
 }
 
 async function createError(
-  search: RequestSearch,
+  { search, simulated }: Searched,
   summary: readonly string[],
   reporter: Reporter,
 ): Promise<DsysError> {
-  const { causes, runs, rows, evidence } = search;
+  const { causes, rows } = search;
+  const { count: runs, evidence } = simulated;
   const saved = [];
   for (const [at, cause] of causes.entries())
-    saved.push(await saveCause(cause, causes.length === 1 ? '' : `${at + 1}. `, reporter));
+    saved.push(
+      await saveCause(cause, causes.length === 1 ? '' : `${at + 1}. `, simulated, reporter),
+    );
   const { failure, run } = saved[0] as (typeof saved)[number];
   const { seed, replay, story, message } = failure;
   const heading = saved.length === 1 ? [] : [`${saved.length} failures; the first: ${message}`, ''];
@@ -151,13 +163,14 @@ async function createError(
 async function saveCause(
   { first, count: runs, requests }: Cause,
   label: string,
+  simulated: SimulatedRuns,
   reporter: Reporter,
 ) {
   const { settings } = reporter;
-  const run = await explainFinding(first, settings, 'explained');
+  const run = await explainFinding(first, simulated, 'explained');
   const { plan, why, story, location } = run;
   const replay = await reporter.saveFailure({ plan, run }, () =>
-    explainFinding(first, settings, 'recorded'),
+    explainFinding(first, simulated, 'recorded'),
   );
   const [request = '', ...others] = requests;
   const faults = faultKindsOf(run) as SimulateFailure['faults'];

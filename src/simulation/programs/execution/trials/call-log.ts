@@ -2,13 +2,13 @@
 // count from the beginning of an attempt, so the fault cannot hit an earlier request, and can be repeated.
 
 import type { CallFault } from '../../../../verification/faults/planned-fault.ts';
+import type { Call, Place } from '../../../../verification/requests/observations.ts';
 import { changesDisk } from '../../../files/operation.ts';
 import { findsNothing, type Message } from '../../../network/protocols/message.ts';
 import { roleOf, type Step } from '../../../trace/steps.ts';
 import { type ProgramSettings, programOf } from '../../program-options.ts';
 import type { Chooser } from '../contract.ts';
 import type { Visit } from '../injection/points.ts';
-import type { Call, Place } from './observations.ts';
 
 const shapeLengthMax = 1000;
 const values = /'[^']*'|\/\*.*?\*\/|[\w-]*\d[\w-]*/g;

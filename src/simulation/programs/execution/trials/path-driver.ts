@@ -4,19 +4,26 @@
 import { timeOf } from '../../../../foundation/faults/description.ts';
 import { groupBy, netChanges, subjectOf } from '../../../../verification/effects/changes.ts';
 import {
+  describeReply,
+  describeRequest,
+  matchesAny,
+} from '../../../../verification/requests/http-exchange.ts';
+import type {
+  IdleObservations,
+  PathObservations,
+  PathRequest,
+  TimedWrite,
+} from '../../../../verification/requests/observations.ts';
+import { pauseMs, type Trial } from '../../../../verification/requests/trial.ts';
+import {
   type InterceptedRequest,
   interceptRequests,
   responseMiBMax,
 } from '../../../network/interceptor.ts';
 import type { ProcessSockets } from '../../../network/process-sockets.ts';
 import type { RequestHead } from '../../../network/protocols/http.ts';
-import type { TimedWrite } from '../../../postgres/decoding.ts';
-import type { Trial } from '../../../search/trial.ts';
-import { describeReply, describeRequest, matchesAny } from './http-exchange.ts';
-import type { IdleObservations, PathObservations, PathRequest } from './observations.ts';
 import {
   forgetWrites,
-  pauseMs,
   readWrites,
   restartPrograms,
   type TrialContext,

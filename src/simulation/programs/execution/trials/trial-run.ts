@@ -4,16 +4,20 @@
 //   request ──── settleMs ────► retry, if it has failed ──── settleMs ────► read the writes
 
 import type { CallFault } from '../../../../verification/faults/planned-fault.ts';
-import type { InterceptedRequest, Reply } from '../../../network/interceptor.ts';
-import type { TimedWrite } from '../../../postgres/decoding.ts';
+import { describeReply, leavesOfReply } from '../../../../verification/requests/http-exchange.ts';
+import type { Reply } from '../../../../verification/requests/http-message.ts';
+import type {
+  Attempt,
+  TimedWrite,
+  TrialObservations,
+} from '../../../../verification/requests/observations.ts';
+import type { RequestsSettings } from '../../../../verification/requests/options.ts';
+import { pauseMs, type Trial } from '../../../../verification/requests/trial.ts';
+import type { InterceptedRequest } from '../../../network/interceptor.ts';
 import type { WriteLog } from '../../../postgres/write-log.ts';
-import type { Trial } from '../../../search/trial.ts';
-import type { RequestsSettings } from '../../requests/options.ts';
 import type { RunState } from '../run-state.ts';
 import type { Controls } from '../world.ts';
 import type { CallLog } from './call-log.ts';
-import { describeReply, leavesOfReply } from './http-exchange.ts';
-import type { Attempt, TrialObservations } from './observations.ts';
 
 export interface TrialContext {
   readonly run: RunState;
@@ -23,7 +27,6 @@ export interface TrialContext {
   readonly writeLog: WriteLog;
 }
 
-export const pauseMs = 2000;
 /** The time between repeated faults. It is too short for a pool to close its idle connections. */
 const repeatMs = 400;
 

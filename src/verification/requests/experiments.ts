@@ -1,10 +1,11 @@
 // Lists the races and faults for one target, from the calls that its requests cause without faults.
 
-import { groupBy } from '../../../verification/effects/changes.ts';
-import type { CallFault } from '../../../verification/faults/planned-fault.ts';
-import type { Call, Place } from '../execution/trials/observations.ts';
-import type { References, TrialPlan, TrialResult } from './references.ts';
+import { groupBy } from '../effects/changes.ts';
+import type { CallFault } from '../faults/planned-fault.ts';
+import type { Call, Place } from './observations.ts';
+import type { References, TrialResult } from './references.ts';
 import { raceSizeMax } from './survey.ts';
+import type { TrialPlan } from './trial.ts';
 
 /** This is more than the ten connections that most pools have, so a leak empties the pool. */
 const repeatedFaults = 12;
@@ -54,7 +55,7 @@ export async function listRaces(references: References): Promise<readonly TrialP
 /** A reset at each call and each confirmation, a crash between lasting effects, and one reset repeatedly. */
 export async function listFaults(references: References): Promise<readonly TrialPlan[]> {
   const { once, survey } = references;
-  const { faults, instances } = survey.settings;
+  const { faults, instancesMax } = survey.settings;
   const calls = selectCalls(references, await references.run(once));
   const plan = (place: Place, kind: keyof typeof effects, times = 1) =>
     faults.includes(kind)
@@ -72,7 +73,6 @@ export async function listFaults(references: References): Promise<readonly Trial
   const firstAndLast = calls
     .filter(isWriteOfRequest)
     .filter((_, at, all) => at === 0 || at === all.length - 1);
-  const pools = Math.max(1, ...Array.from(instances.values(), ({ length }) => length));
   // Writes come first, because they give the clearest counterexamples.
   return [
     ...atEach(writes, 'reset'),
@@ -92,7 +92,7 @@ export async function listFaults(references: References): Promise<readonly Trial
       calls.filter((call) => !isWrite(call)),
       'reset',
     ),
-    ...atEach(firstAndLast, 'reset', pools * repeatedFaults),
+    ...atEach(firstAndLast, 'reset', instancesMax * repeatedFaults),
   ];
 }
 

@@ -1,8 +1,17 @@
 // What a run of the option `requests` has observed. It is plain data, because workers send it.
 
-import type { TimedWrite } from '../../../postgres/decoding.ts';
-import type { CatalogTable } from '../../../postgres/write-log.ts';
-import type { FaultName } from '../../types.ts';
+import type { Write } from '../effects/changes.ts';
+
+export interface PathRun extends PathObservations {
+  /** Why the path or a program has failed, or null if the run has passed. */
+  readonly failure: string | null;
+  /** Something that keeps a program from using its database, such as a missing table. */
+  readonly problem: string | null;
+  /** True if a fault, or the survey, has crashed a program. */
+  readonly hasRestarted: boolean;
+  /** The programs that have crashed by themselves after a fault. */
+  readonly crashes: readonly string[];
+}
 
 export interface PathObservations {
   readonly requests: readonly PathRequest[];
@@ -65,6 +74,11 @@ export interface TrialObservations {
   hasResumed: boolean;
 }
 
+export interface TimedWrite extends Write {
+  /** The time of its commit. */
+  readonly atMs: number;
+}
+
 export interface IdleObservations {
   readonly writes: readonly TimedWrite[];
   /** The shapes of the calls. */
@@ -73,6 +87,13 @@ export interface IdleObservations {
   readonly mailServers: readonly string[];
   /** The host and path of each outside call that can change something. */
   readonly endpoints: readonly string[];
+}
+
+export interface CatalogTable {
+  readonly table: string;
+  readonly columns: readonly string[];
+  /** False for an unlogged table, whose writes cannot be read. */
+  readonly isLogged: boolean;
 }
 
 /** A visit of an injection point, counted from the beginning of the trial. */
@@ -92,7 +113,7 @@ export interface Call {
   readonly isRead: boolean;
   readonly request: Place;
   /** The faults that are possible there. */
-  readonly kinds: readonly FaultName[];
+  readonly kinds: readonly string[];
   /** Its response, if that confirms a lasting effect. */
   confirmation: Place | null;
 }

@@ -2,9 +2,9 @@
 // becomes a row of a table that has the name of its host, so it is compared like the rows of the database.
 
 import { isUtf8 } from 'node:buffer';
-import type { Row } from '../../../../verification/effects/changes.ts';
-import { safeMethods } from '../../../network/protocols/http.ts';
-import type { TimedWrite } from '../../../postgres/decoding.ts';
+import type { Row } from '../effects/changes.ts';
+import { safeMethods } from './http-message.ts';
+import type { TimedWrite } from './observations.ts';
 
 interface Run {
   readonly warnings: Set<string>;

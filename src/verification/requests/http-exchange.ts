@@ -1,15 +1,14 @@
 // Names the requests of a happy path, and decides whether their responses report a success.
 
 import { createHash } from 'node:crypto';
-import { DsysError } from '../../../../foundation/errors.ts';
-import { shortened } from '../../../../timeline/program-events.ts';
-import { splitIntoLeaves } from '../../../../verification/effects/leaves.ts';
-import type { InterceptedRequest, Reply } from '../../../network/interceptor.ts';
-import { decodeBody, type HttpMessage } from '../../../network/protocols/http-reader.ts';
-import type { RequestsOptions, ResponseData } from '../../types.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { shortened } from '../../timeline/program-events.ts';
+import { splitIntoLeaves } from '../effects/leaves.ts';
+import { decodeBody, type HttpMessage, type HttpRequest, type Reply } from './http-message.ts';
 import type { Attempt, Outcome, PathRequest } from './observations.ts';
+import type { RequestsOptions, ResponseData } from './types.ts';
 
-type Request = Pick<InterceptedRequest, 'method' | 'target'> & Partial<InterceptedRequest>;
+type Request = Pick<HttpRequest, 'method' | 'target'> & Partial<HttpRequest>;
 
 const idSegment = /(?<=\/)(\d+|(?=[^/]*\d)[^/]{8,}|(?=[^/]*[A-Z]{2})[^/]{16,})(?=\/|$)/g;
 const firstField = /(?:^\s*|\b(?:mutation|query)\b[^{]*)\{\s*(?:\w+\s*:\s*)?(\w+)/;

@@ -1,10 +1,10 @@
 // The summary of a search of `requests`: a line for each request, and what was not compared.
 
-import { timeOf } from '../../../foundation/faults/description.ts';
-import { groupBy } from '../../../verification/effects/changes.ts';
-import type { RequestResult } from '../types.ts';
+import { timeOf } from '../../foundation/faults/description.ts';
+import { groupBy } from '../effects/changes.ts';
 import { formatFinding } from './findings.ts';
 import { outOfTime, type RequestSearch } from './requests.ts';
+import type { RequestResult } from './types.ts';
 
 const reasons = {
   elsewhere: "not in PostgreSQL's log",

@@ -1,8 +1,7 @@
-// Checks the option `requests` of `simulate`. Its names of tables and requests are checked in survey.ts.
+// Checks the option `requests`. Its names of tables and requests are checked in survey.ts.
 
-import { DsysError } from '../../../foundation/errors.ts';
-import { expectAmong, isObject, wrongArgument } from '../../../foundation/input/arguments.ts';
-import type { RequestsOptions, SimulateOptions } from '../types.ts';
+import { expectAmong, isObject, wrongArgument } from '../../foundation/input/arguments.ts';
+import type { RequestsOptions } from './types.ts';
 
 export type RequestsSettings = RequestsOptions & Required<Omit<RequestsOptions, 'isSuccess'>>;
 
@@ -17,12 +16,7 @@ const optionNames: readonly (keyof RequestsOptions)[] = [
 /** The default leaves time for work that runs once a minute. */
 const settling = { defaultMs: 72_000, msMin: 1, msMax: 86_400_000 };
 
-export function parseRequests({
-  requests = false,
-  postgres,
-  seeds,
-}: SimulateOptions): RequestsSettings | null {
-  if (requests === false) return null;
+export function parseRequests(requests: true | RequestsOptions): RequestsSettings {
   if (requests !== true && !isObject(requests))
     throw wrongArgument('requests', 'true, false or an object', requests);
   const given: RequestsOptions = requests === true ? {} : requests;
@@ -53,17 +47,5 @@ export function parseRequests({
       `a whole number from ${settling.msMin} to ${settling.msMax}`,
       settleMs,
     );
-  if (!postgres)
-    throw new DsysError({
-      code: 'invalid-argument',
-      message: 'requests compares the data in PostgreSQL, so it needs the option postgres',
-      hint: "add postgres: true, or postgres: { setup: './schema.sql' }",
-    });
-  if (seeds !== undefined && seeds !== 1)
-    throw new DsysError({
-      code: 'invalid-argument',
-      message: 'requests tries a fixed list of faults with one seed, so it takes no option seeds',
-      hint: 'leave out seeds; to limit the time, pass budgetMs',
-    });
   return { ...given, ignore, atLeastOnce, except, idempotent, settleMs };
 }

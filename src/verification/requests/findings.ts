@@ -1,10 +1,9 @@
 // The kinds of failures that `requests` finds, with their sentences, and which of them have one cause.
 
-import { placeOf } from '../../../verification/effects/changes.ts';
-import { type Comparison, differencesIn } from '../../../verification/effects/reference.ts';
-import { differentCells, pairDifferences } from '../../../verification/effects/side-by-side.ts';
-import type { FaultPlan } from '../../search/stored-plan.ts';
-import type { Trial } from '../../search/trial.ts';
+import { placeOf } from '../effects/changes.ts';
+import { type Comparison, differencesIn } from '../effects/reference.ts';
+import { differentCells, pairDifferences } from '../effects/side-by-side.ts';
+import type { Plan, Trial } from './trial.ts';
 
 const kinds = {
   race: {
@@ -89,7 +88,7 @@ export interface Match {
 
 export interface Finding {
   readonly kind: keyof typeof kinds;
-  readonly plan: FaultPlan;
+  readonly plan: Plan;
   readonly detail?: string;
   /** The run without faults that comes closest, if the data differs. */
   readonly match?: Match;
@@ -172,8 +171,7 @@ export function addToCauses(causes: Cause[], finding: Finding): Cause {
 function hasCause(finding: Finding, { first, requests }: Cause, name: string): boolean {
   const tablesOf = ({ match }: Finding) =>
     new Set(match && differencesIn(match.comparison).map(({ table }) => table));
-  const pointOf = ({ plan }: Finding) =>
-    plan.faults.map(({ trigger }) => Object(trigger).point).join();
+  const pointOf = ({ plan }: Finding) => plan.faults.map(({ trigger }) => trigger.point).join();
   const known = tablesOf(first);
   if (
     familyOf(finding) !== familyOf(first) ||

@@ -1,9 +1,29 @@
-// What a run of the option `requests` does with one request of the happy path, or with several that the path
-// sends at once. Replay files contain this, so its field names are fixed.
+// The interface between the rules of the option `requests` and whatever runs the service: a plan goes in, and
+// plain observations come out. Replay files contain a `Trial`, so its field names are fixed.
+
+import type { CallFault } from '../faults/planned-fault.ts';
+import type { PathRun } from './observations.ts';
+
+/** Runs the happy path once, from a fresh database. It may be called again before it has resolved. */
+export type Runner = (plan: Plan) => Promise<PathRun>;
+
+export interface Plan {
+  /** Without one, the path runs undisturbed. */
+  readonly experiment?: Experiment;
+  /** At most one. */
+  readonly faults: readonly CallFault[];
+}
+
+export interface TrialPlan extends Plan {
+  readonly experiment: Trial;
+}
+
+export const pauseMs = 2000;
 
 /** A survey disturbs nothing. It records what each request writes, and what the programs write when idle. */
 export type Experiment = 'survey' | Trial;
 
+/** What a run does with one request of the path, or with several that the path sends at once. */
 export interface Trial {
   /**
    * `serial` sends the requests one after the other. `race` sends the others while the plan's fault holds the

@@ -1,26 +1,31 @@
 // Runs the happy path without faults, and rejects one from which nothing could be learned.
 
-import { DsysError } from '../../../foundation/errors.ts';
-import { expectAmong } from '../../../foundation/input/arguments.ts';
-import { groupBy } from '../../../verification/effects/changes.ts';
-import { notDeterministic } from '../../search/repetition.ts';
-import type { FaultPlan } from '../../search/stored-plan.ts';
-import { matchesAny } from '../execution/trials/http-exchange.ts';
-import type { IdleObservations, Outcome, PathRequest } from '../execution/trials/observations.ts';
-import type { ProgramRunResult } from '../run-plan.ts';
-import { baselinePlan } from '../search-seeds.ts';
-import type { Settings } from '../settings.ts';
-import { summarize } from '../verdicts/failure-error.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { expectAmong } from '../../foundation/input/arguments.ts';
+import { groupBy } from '../effects/changes.ts';
 import type { Finding } from './findings.ts';
+import { matchesAny } from './http-exchange.ts';
+import type { IdleObservations, Outcome, PathRequest, PathRun } from './observations.ts';
 import type { RequestsSettings } from './options.ts';
+import type { Plan, Runner } from './trial.ts';
 
-export type Runner = (plan: FaultPlan) => Promise<ProgramRunResult>;
+/** What the search must know about the service, besides what it observes. */
+export interface SearchSettings {
+  readonly options: RequestsSettings;
+  /** The kinds of faults to try. */
+  readonly faults: readonly string[];
+  /** The names of the outside hosts. */
+  readonly hosts: readonly string[];
+  /** The most instances that one program has. */
+  readonly instancesMax: number;
+  /** How many runs can be in progress at once. */
+  readonly workers: number;
+  readonly budgetMs: number | null;
+}
 
 export interface Survey {
-  readonly settings: Settings;
+  readonly settings: SearchSettings;
   readonly options: RequestsSettings;
-  /** What the plans of all trials have in common. */
-  readonly plan: FaultPlan;
   readonly requests: readonly PathRequest[];
   readonly idle: IdleObservations;
 }
@@ -35,24 +40,23 @@ export interface Target {
 export const raceSizeMax = 4;
 
 /** Returns a finding if the path fails. */
-export async function surveyPath(run: Runner, settings: Settings): Promise<Survey | Finding> {
-  const options = settings.requests as RequestsSettings;
-  const baseline = await run(baselinePlan());
-  if (baseline.verdict !== 'valid') return describeFailure(baseline);
+export async function surveyPath(run: Runner, settings: SearchSettings): Promise<Survey | Finding> {
+  const { options } = settings;
+  const baseline = await run({ faults: [] });
+  if (baseline.failure !== null) return describeFailure(baseline, { faults: [] });
   expectHappyPath(baseline, options);
-  const plan = { ...baseline.plan, seed: String(settings.firstSeed) };
-  const survey = await run({ ...plan, experiment: 'survey' });
-  const { requests, idle } = survey.path;
-  if (survey.verdict !== 'valid' || idle === null) return describeFailure(survey);
-  expectSamePath(survey, await run(plan));
-  const hosts = [...settings.hosts.keys(), ...idle.mailServers];
+  const plan = { experiment: 'survey', faults: [] } as const;
+  const survey = await run(plan);
+  const { requests, idle } = survey;
+  if (survey.failure !== null || idle === null) return describeFailure(survey, plan);
+  const hosts = [...settings.hosts, ...idle.mailServers];
   const parse = (option: 'ignore' | 'atLeastOnce') =>
     options[option].map((name) => parsePlace(option, name, hosts, idle));
   const places = {
     ignore: parse('ignore'),
     atLeastOnce: [...parse('atLeastOnce'), ...idle.mailServers],
   };
-  return { settings, options: { ...options, ...places }, plan, requests, idle };
+  return { settings, options: { ...options, ...places }, requests, idle };
 }
 
 export function listTargets({ requests, options }: Survey): readonly Target[] {
@@ -85,25 +89,22 @@ export function provesNothing(message: string, hint: string): DsysError {
   return new DsysError({ code: 'not-as-expected', message, hint, details: { verdict: 'unknown' } });
 }
 
-function describeFailure(run: ProgramRunResult): Finding {
-  const endless = run.path.requests.find(({ outcome }) => outcome?.status === 'timeout');
+function describeFailure(run: PathRun, plan: Plan): Finding {
+  const endless = run.requests.find(({ outcome }) => outcome?.status === 'timeout');
   if (endless !== undefined)
     throw provesNothing(
-      `the response to ${endless.name} does not end: ${summarize(run)}`,
+      `the response to ${endless.name} does not end: ${run.failure}`,
       `if it is a stream, pass requests: { except: ['${endless.name}'] }`,
     );
-  const hasRestarted = run.plan.experiment === 'survey' && run.evidence.faults?.effective.crash;
+  const hasRestarted = plan.experiment === 'survey' && run.hasRestarted;
   return {
     kind: hasRestarted ? 'no-restart' : 'broken-path',
-    plan: run.plan,
-    detail: summarize(run),
+    plan,
+    detail: String(run.failure),
   };
 }
 
-function expectHappyPath(
-  { path: { requests }, usageProblems }: ProgramRunResult,
-  options: RequestsSettings,
-): void {
+function expectHappyPath({ requests, problem }: PathRun, options: RequestsSettings): void {
   if (requests.length === 0)
     throw provesNothing(
       'the test sent no HTTP/1 request to one of its programs',
@@ -114,7 +115,6 @@ function expectHappyPath(
     for (const pattern of options[option])
       if (!requests.some((request) => matchesAny([pattern], request)))
         expectAmong(`request in requests.${option}`, pattern, names);
-  const [problem] = usageProblems;
   for (const request of requests) {
     const { name, outcome, batch } = request;
     // The loser of a race may fail.
@@ -127,29 +127,13 @@ function expectHappyPath(
     )
       continue;
     throw provesNothing(
-      [`${name} fails even without faults, with ${formatOutcome(outcome)}`, problem?.message ?? []]
+      [`${name} fails even without faults, with ${formatOutcome(outcome)}`, problem ?? []]
         .flat()
         .join('\n'),
       'correct the request or the service, and reset the variables of the test in the option setup;\n' +
         `if this is intended, pass requests: { except: ['${name}'] }`,
     );
   }
-}
-
-/** `again` has not stayed to watch the idle programs, so its steps are the first ones of the survey. */
-function expectSamePath(survey: ProgramRunResult, again: ProgramRunResult): void {
-  const changed = survey.path.requests.find(
-    ({ hash, isWebhook }, at) => !isWebhook && hash !== again.path.requests[at]?.hash,
-  );
-  if (changed !== undefined)
-    throw new DsysError({
-      code: 'not-deterministic',
-      message: `the path is not deterministic: ${changed.name} differs between two equal runs`,
-      hint: 'create counters, generators and clients inside the function that you pass to simulate',
-    });
-  const lastStepAt = again.trace.lastIndexOf('\n');
-  if (!survey.trace.startsWith(again.trace.slice(0, lastStepAt)))
-    throw notDeterministic(survey.plan.seed, survey, again, []);
 }
 
 /** Suggests the columns of only one table, because a large schema has thousands. */

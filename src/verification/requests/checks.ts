@@ -1,8 +1,8 @@
 // Gives the verdict on one trial, by comparing it with runs of the same requests without faults.
 
-import { matchesAny } from '../execution/trials/http-exchange.ts';
-import type { Attempt } from '../execution/trials/observations.ts';
 import type { Finding, Match, Serial } from './findings.ts';
+import { matchesAny } from './http-exchange.ts';
+import type { Attempt } from './observations.ts';
 import { distanceOf, effectOf, type References, type TrialResult } from './references.ts';
 import { formatOutcome, isServerFailure } from './survey.ts';
 

@@ -1,33 +1,23 @@
 // The runs without faults with which the trials of one target are compared. Most are needed only if a trial
 // differs from the first, so each is made when it is first asked for.
 
-import {
-  type Change,
-  netChanges,
-  subjectOf,
-  type Write,
-} from '../../../verification/effects/changes.ts';
-import {
-  type Comparison,
-  differencesIn,
-  type Noise,
-  Reference,
-} from '../../../verification/effects/reference.ts';
-import type { TimedWrite } from '../../postgres/decoding.ts';
-import type { FaultPlan } from '../../search/stored-plan.ts';
-import type { ExpectedResponse, Trial } from '../../search/trial.ts';
-import type { Attempt, TrialObservations } from '../execution/trials/observations.ts';
-import { pauseMs } from '../execution/trials/trial-run.ts';
-import type { ProgramRunResult } from '../run-plan.ts';
-import { summarize } from '../verdicts/failure-error.ts';
+import { type Change, netChanges, subjectOf, type Write } from '../effects/changes.ts';
+import { type Comparison, differencesIn, type Noise, Reference } from '../effects/reference.ts';
 import type { Match, Serial } from './findings.ts';
-import { formatOutcome, provesNothing, type Runner, type Survey, type Target } from './survey.ts';
-
-export type TrialPlan = Omit<FaultPlan, 'experiment'> & { readonly experiment: Trial };
+import type { Attempt, PathRun, TimedWrite, TrialObservations } from './observations.ts';
+import { formatOutcome, provesNothing, type Survey, type Target } from './survey.ts';
+import {
+  type ExpectedResponse,
+  type Plan,
+  pauseMs,
+  type Runner,
+  type Trial,
+  type TrialPlan,
+} from './trial.ts';
 
 export interface TrialResult extends TrialObservations {
   readonly plan: TrialPlan;
-  readonly excuses: ProgramRunResult['excuses'];
+  readonly crashes: PathRun['crashes'];
   /** Why the run has failed, during the trial or in the rest of the path. */
   readonly failure: string | null;
 }
@@ -107,7 +97,7 @@ export class References {
     const twice = await this.run(this.twice);
     const [, { status = 0, sentMs = 0, endedMs = 0 } = {}] = twice.attempts;
     const changes = netChanges(writesBetween(twice, sentMs, endedMs + pauseMs)).filter(
-      ({ table }) => !this.survey.settings.hosts.has(table),
+      ({ table }) => !this.survey.settings.hosts.includes(table),
     );
     if (Number(status) >= 400 && Number(status) < 500)
       this.#noise.push({ reason: 'refusal', changes });
@@ -115,13 +105,12 @@ export class References {
 
   createPlan(
     trial: Serial & Pick<Trial, 'kind' | 'times'>,
-    faults: FaultPlan['faults'] = [],
+    faults: Plan['faults'] = [],
   ): TrialPlan {
     const { name, requests } = this.target;
     const expected = requests.length === 1 ? this.#expected : undefined;
     const redirect = this.survey.options.isSuccess ? undefined : expected?.leaves.redirect;
     return {
-      ...this.survey.plan,
       faults,
       experiment: { name, at: requests[0].id, gapMs: this.#gapMs, ...trial, expected, redirect },
     };
@@ -129,10 +118,8 @@ export class References {
 
   async runTrial(plan: TrialPlan): Promise<TrialResult> {
     const run = await this.#runner(plan);
-    const { trial } = run.path;
-    if (trial === null)
-      throw this.#differs(run.verdict === 'valid' ? 'it is not sent' : summarize(run));
-    return { ...trial, plan, excuses: run.excuses, failure: this.#findFailure(run) };
+    if (run.trial === null) throw this.#differs(run.failure ?? 'it is not sent');
+    return { ...run.trial, plan, crashes: run.crashes, failure: this.#findFailure(run) };
   }
 
   run(serial: Serial): Promise<TrialResult> {
@@ -186,9 +173,9 @@ export class References {
   }
 
   /** A path may have no assertions, so a request that fails only in this run counts too. */
-  #findFailure(run: ProgramRunResult): string | null {
+  #findFailure(run: PathRun): string | null {
     const { name, outcome } =
-      run.path.requests.find(
+      run.requests.find(
         ({ method, outcome, isWebhook }) =>
           !isWebhook &&
           outcome?.isSuccess === false &&
@@ -199,7 +186,7 @@ export class References {
     // The additional requests of a trial may have used up a rate limit.
     if (outcome?.status === tooManyRequests) return null;
     if (outcome) return `${name} gets ${formatOutcome(outcome)}`;
-    return run.verdict === 'valid' ? null : summarize(run);
+    return run.failure;
   }
 
   #differs(why: string): Error {

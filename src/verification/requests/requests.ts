@@ -1,76 +1,62 @@
 // The search of the option `requests`. The service is its own specification: a run in which one request of a
 // happy path is disturbed must end with the data of a run in which it is not.
 //
-//   survey.ts ─► for each request: trials.ts ─► a run ─► checks.ts ─► findings.ts ─► report.ts
-//                                  (races, faults)       └─ references.ts (runs without faults)
+//   survey.ts ─► for each request: experiments.ts ─► trial.ts ─► checks.ts ─► findings.ts ─► summary.ts
+//                                  (races, faults)   (a run)       └─ references.ts (runs without faults)
 
-import { monotonicMs } from '../../../foundation/real-time.ts';
-import { noEvidence, sumEvidence } from '../../../verification/checkers/evidence.ts';
-import { netChanges, subjectOf } from '../../../verification/effects/changes.ts';
-import type { MaskReason } from '../../../verification/effects/reference.ts';
-import { hashOf } from '../../search/search.ts';
-import { matchesAny } from '../execution/trials/http-exchange.ts';
-import { Progress } from '../progress.ts';
-import type { Settings } from '../settings.ts';
-import type { RequestResult } from '../types.ts';
-import { ExcuseCounts } from '../verdicts/excuse-counts.ts';
+import { monotonicMs } from '../../foundation/real-time.ts';
+import { netChanges, subjectOf } from '../effects/changes.ts';
+import type { MaskReason } from '../effects/reference.ts';
 import { checkLiveness, checkTrial, mustBeIdempotent, type Verdict } from './checks.ts';
+import { listFaults, listRaces, selectCalls } from './experiments.ts';
 import { addToCauses, type Cause, formatFinding } from './findings.ts';
-import { References, type TrialPlan, type TrialResult } from './references.ts';
+import { matchesAny } from './http-exchange.ts';
+import { References, type TrialResult } from './references.ts';
 import {
   formatOutcome,
   listTargets,
-  type Runner,
   raceSizeMax,
+  type SearchSettings,
   type Survey,
   surveyPath,
   type Target,
 } from './survey.ts';
-import { listFaults, listRaces, selectCalls } from './trials.ts';
+import type { Runner, TrialPlan } from './trial.ts';
+import type { RequestResult } from './types.ts';
 
 type Row = { -readonly [Field in keyof RequestResult]: RequestResult[Field] };
+
+export interface SearchObserver {
+  onProgress(parts: readonly string[]): void;
+  /** Called for each race and fault, in the order of the report. `plan` is the object that the runner got. */
+  onTrial(plan: TrialPlan): void;
+}
 
 export const outOfTime = 'budgetMs has ended';
 
 export class RequestSearch {
   readonly rows: Row[] = [];
   readonly causes: Cause[] = [];
-  readonly excuses = new ExcuseCounts();
   /** What is not compared. `elsewhere` is an effect that is not in the log of PostgreSQL. */
   readonly masks = new Map<string, MaskReason | 'elsewhere'>();
-  /** For each label of `sometimes`, the number of runs in which its condition was true. */
-  readonly situations = new Map<string, number>();
-  evidence = noEvidence;
-  runs = 0;
-  /** The hashes of all runs, combined so that their order does not matter. */
-  hash = 0n;
-  readonly #settings: Settings;
+  readonly #settings: SearchSettings;
   readonly #runner: Runner;
-  readonly #progress: Progress;
+  readonly #observer: SearchObserver;
   readonly #endMs: number;
   /** The requests that have had faults, with their calls. */
   readonly #shapes = new Set<string>();
   #laterTargets = 0;
 
-  constructor(settings: Settings, runner: Runner) {
+  constructor(settings: SearchSettings, runner: Runner, observer: SearchObserver) {
     this.#settings = settings;
-    this.#progress = new Progress(settings);
+    this.#runner = runner;
+    this.#observer = observer;
     this.#endMs = monotonicMs() + (settings.budgetMs ?? Infinity);
-    this.#runner = async (plan) => {
-      const run = await runner(plan);
-      this.runs += 1;
-      this.#progress.warn(run.warnings);
-      this.hash = BigInt.asUintN(64, this.hash + BigInt(`0x${hashOf(run)}`));
-      this.evidence = sumEvidence(this.evidence, run.evidence);
-      for (const [label, isReached] of Object.entries(run.situations))
-        this.situations.set(label, (this.situations.get(label) ?? 0) + Number(isReached));
-      return run;
-    };
   }
 
   /** How long after a request its effect is read. */
   get observedMs(): number {
-    return 2 * Number(this.#settings.requests?.settleMs);
+    return 2 * this.#settings.options.settleMs;
   }
 
   /** With `saved`, only its request is tested: first with that plan, and if it passes, with all. */
@@ -85,25 +71,21 @@ export class RequestSearch {
       .sort((a, b) => isSaved(b) - isSaved(a));
     const skips = targets.map((target) => findReasonToSkip(survey, target));
     this.#laterTargets = skips.filter((skip) => skip === null).length;
-    try {
-      for (const [at, target] of targets.entries()) {
-        const skipped = skips[at] ?? (monotonicMs() < this.#endMs ? null : outOfTime);
-        const row = {
-          request: target.name,
-          skipped,
-          races: 0,
-          faults: 0,
-          left: 0,
-          failures: [],
-          notes: [],
-        };
-        this.rows.push(row);
-        if (skipped === null)
-          await this.#test(new References(survey, target, this.#runner), row, saved);
-        if (saved !== undefined && this.causes.length > 0) return;
-      }
-    } finally {
-      this.#progress.erase();
+    for (const [at, target] of targets.entries()) {
+      const skipped = skips[at] ?? (monotonicMs() < this.#endMs ? null : outOfTime);
+      const row = {
+        request: target.name,
+        skipped,
+        races: 0,
+        faults: 0,
+        left: 0,
+        failures: [],
+        notes: [],
+      };
+      this.rows.push(row);
+      if (skipped === null)
+        await this.#test(new References(survey, target, this.#runner), row, saved);
+      if (saved !== undefined && this.causes.length > 0) return;
     }
   }
 
@@ -171,20 +153,15 @@ export class RequestSearch {
         // Its error is thrown when its turn comes.
         running.at(-1)?.catch(() => undefined);
       }
-      this.#progress.show([
+      this.#observer.onProgress([
         `${row.left} runs left for ${row.request}`,
         `then ${this.#laterTargets} more requests`,
       ]);
       const result = await (running.shift() as Promise<TrialResult>);
-      const { plan, excuses } = result;
-      const crashes = excuses.filter(({ program }) => program !== 'test');
+      const { plan, crashes } = result;
       row[plan.experiment.kind === 'race' ? 'races' : 'faults'] += 1;
-      this.excuses.add(crashes, {
-        ...plan,
-        experiment: { ...plan.experiment, expected: undefined },
-      });
-      for (const { program } of crashes)
-        this.#add(row, { note: `${program} crashes after a fault` });
+      this.#observer.onTrial(plan);
+      for (const program of crashes) this.#add(row, { note: `${program} crashes after a fault` });
       this.#add(row, await checkTrial(references, result));
     }
   }

@@ -1,0 +1,117 @@
+// Runs the plans of a search of `requests` in the simulator, and sums up what only the simulator knows about
+// them: their traces, evidence and excused crashes.
+
+import { DsysError } from '../../../foundation/errors.ts';
+import { noEvidence, sumEvidence } from '../../../verification/checkers/evidence.ts';
+import type { PathRun } from '../../../verification/requests/observations.ts';
+import type { SearchObserver } from '../../../verification/requests/requests.ts';
+import type { Plan, TrialPlan } from '../../../verification/requests/trial.ts';
+import { notDeterministic } from '../../search/repetition.ts';
+import { hashOf } from '../../search/search.ts';
+import type { FaultPlan } from '../../search/stored-plan.ts';
+import { Progress } from '../progress.ts';
+import { type ProgramRunResult, runProgramPlan, Turns } from '../run-plan.ts';
+import { baselinePlan } from '../search-seeds.ts';
+import type { Settings } from '../settings.ts';
+import { ExcuseCounts } from '../verdicts/excuse-counts.ts';
+import { summarize } from '../verdicts/failure-error.ts';
+import type { Workers } from '../workers/workers.ts';
+
+export class SimulatedRuns implements SearchObserver {
+  readonly settings: Settings;
+  readonly excuses = new ExcuseCounts();
+  /** For each label of `sometimes`, the number of runs in which its condition was true. */
+  readonly situations = new Map<string, number>();
+  evidence = noEvidence;
+  count = 0;
+  /** The hashes of all runs, combined so that their order does not matter. */
+  hash = 0n;
+  readonly #workers: Workers | null;
+  readonly #progress: Progress;
+  readonly #turns = new Turns();
+  readonly #crashes = new WeakMap<Plan, ProgramRunResult['excuses']>();
+  /** After the first run, this also says which programs listen, and whether they need a cluster. */
+  #baseline: FaultPlan = baselinePlan();
+
+  constructor(settings: Settings, workers: Workers | null) {
+    this.settings = settings;
+    this.#workers = workers;
+    this.#progress = new Progress(settings);
+  }
+
+  /** Adds what the simulator needs to a plan of the search. */
+  complete(plan: Plan): FaultPlan {
+    if (plan.experiment === undefined) return this.#baseline;
+    return { ...this.#baseline, seed: String(this.settings.firstSeed), ...plan };
+  }
+
+  async run(plan: Plan): Promise<PathRun> {
+    const run = await this.#execute(this.complete(plan));
+    const { verdict, path, usageProblems, evidence, excuses } = run;
+    if (plan.experiment === undefined) this.#baseline = run.plan;
+    if (path.idle !== null && verdict === 'valid') {
+      const { experiment, ...undisturbed } = this.complete(plan);
+      expectSamePath(run, await this.#execute(undisturbed));
+    }
+    const crashes = excuses.filter(({ program }) => program !== 'test');
+    this.#crashes.set(plan, crashes);
+    return {
+      ...path,
+      failure: verdict === 'valid' ? null : summarize(run),
+      problem: usageProblems[0]?.message ?? null,
+      hasRestarted: Boolean(evidence.faults?.effective.crash),
+      crashes: crashes.map(({ program }) => program),
+    };
+  }
+
+  onProgress(parts: readonly string[]): void {
+    this.#progress.show(parts);
+  }
+
+  onTrial(plan: TrialPlan): void {
+    // A replay learns the expected response again, which also keeps its values out of the file.
+    const experiment = { ...plan.experiment, expected: undefined };
+    this.excuses.add(this.#crashes.get(plan) ?? [], this.complete({ ...plan, experiment }));
+  }
+
+  close(): Promise<void> {
+    this.#progress.erase();
+    return this.#turns.close();
+  }
+
+  async #execute(plan: FaultPlan): Promise<ProgramRunResult> {
+    // Only the first run and the survey stay here, so the repeated path checks that workers do the same.
+    const run = await (this.#workers !== null && this.count > 1
+      ? this.#workers.run(plan)
+      : this.#executeHere(plan));
+    this.count += 1;
+    this.#progress.warn(run.warnings);
+    this.hash = BigInt.asUintN(64, this.hash + BigInt(`0x${hashOf(run)}`));
+    this.evidence = sumEvidence(this.evidence, run.evidence);
+    for (const [label, isReached] of Object.entries(run.situations))
+      this.situations.set(label, (this.situations.get(label) ?? 0) + Number(isReached));
+    return run;
+  }
+
+  async #executeHere(plan: FaultPlan): Promise<ProgramRunResult> {
+    const run = await this.#turns.take(() => runProgramPlan(plan, this.settings));
+    this.#workers?.onBaseline(run);
+    return run;
+  }
+}
+
+/** `again` has not stayed to watch the idle programs, so its steps are the first ones of the survey. */
+function expectSamePath(survey: ProgramRunResult, again: ProgramRunResult): void {
+  const changed = survey.path.requests.find(
+    ({ hash, isWebhook }, at) => !isWebhook && hash !== again.path.requests[at]?.hash,
+  );
+  if (changed !== undefined)
+    throw new DsysError({
+      code: 'not-deterministic',
+      message: `the path is not deterministic: ${changed.name} differs between two equal runs`,
+      hint: 'create counters, generators and clients inside the function that you pass to simulate',
+    });
+  const lastStepAt = again.trace.lastIndexOf('\n');
+  if (!survey.trace.startsWith(again.trace.slice(0, lastStepAt)))
+    throw notDeterministic(survey.plan.seed, survey, again, []);
+}

@@ -1,0 +1,40 @@
+// The public types of the option `requests`.
+
+export interface ResponseData {
+  readonly status: number;
+  /** By their names in lowercase. */
+  readonly headers: Readonly<Record<string, string>>;
+  readonly body: string;
+}
+
+export interface RequestsOptions {
+  /** Tables, columns and outside hosts that are not compared, such as `'audit'` or `'outbox.attempts'`. */
+  readonly ignore?: readonly string[];
+  /** Outside hosts and tables that may get further calls or rows, but must lose none. */
+  readonly atLeastOnce?: readonly string[];
+  /** Requests that are not disturbed, such as `'POST /login'`. An asterisk stands for one segment. */
+  readonly except?: readonly string[];
+  /** Requests that must have one effect, however often they are sent. */
+  readonly idempotent?: readonly string[];
+  /** Default: a status below 400, no `errors` in GraphQL, and no redirect to another page than usual. */
+  readonly isSuccess?: (response: ResponseData) => boolean;
+  /** How long background work may take before a retry, and before the data is compared. Default: 72,000. */
+  readonly settleMs?: number;
+}
+
+/** What the option `requests` has done with one request, or with several that the path sends at once. */
+export interface RequestResult {
+  /** Its name, such as `POST /orders`. */
+  readonly request: string;
+  /** Why it was not disturbed, or null if it was. */
+  readonly skipped: string | null;
+  /** The numbers of runs. A request gets no faults if an earlier one had the same name and writes. */
+  readonly races: number;
+  readonly faults: number;
+  /** The runs for which `budgetMs` has left no time. */
+  readonly left: number;
+  /** The messages of its failures. */
+  readonly failures: readonly string[];
+  /** What was found without failing the test. */
+  readonly notes: readonly string[];
+}
