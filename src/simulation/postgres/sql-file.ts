@@ -45,7 +45,9 @@ export async function planSqlFile(path: string): Promise<Script & { readonly isD
   const isDump = /^-- PostgreSQL database (cluster )?dump\s/m.test(input ?? head);
   const lines: string[] = [];
   const source = input === undefined ? createReadStream(path) : Readable.from(input);
+  const isData = createDataFilter();
   const reader = createInterface(source).on('line', (line) => {
+    if (isDump && isData(line)) return;
     if (withRoles.test(line) || creation.test(line) || fileUse.test(line)) lines.push(line);
   });
   await once(reader, 'close');
@@ -63,6 +65,39 @@ export function findErrorOfDump(log: string): string | undefined {
     .split(/^(?=psql:.*?:\d+: (?!STATEMENT))/m)
     .filter((entry) => /^psql:.*?:\d+: (ERROR|FATAL|error: |server closed)/.test(entry))
     .find((entry) => !expectedErrors.some((expected) => expected.test(entry)));
+}
+
+/**
+ * Returns a function that must get all lines of a dump in order. It is true for a row of COPY, and for a line
+ * that begins inside a string or the body of a function.
+ */
+function createDataFilter(): (line: string) => boolean {
+  let isCopying = false;
+  let closingQuote: string | null = null;
+  return (line) => {
+    if (isCopying) {
+      isCopying = line !== '\\.';
+      return true;
+    }
+    const isQuoted = closingQuote !== null;
+    closingQuote = findOpenQuote(line, closingQuote);
+    isCopying = closingQuote === null && /^COPY .* FROM stdin;$/.test(line);
+    return isQuoted;
+  };
+}
+
+/** Returns what closes the quote that is open at the end of the line. A doubled quote closes and opens it. */
+function findOpenQuote(line: string, atStart: string | null): string | null {
+  const opening = /--|['"]|(?<![\w$])\$([A-Za-z_]\w*)?\$/g;
+  for (let quote = atStart; ; ) {
+    if (quote !== null) {
+      const end = line.indexOf(quote, opening.lastIndex);
+      if (end < 0) return quote;
+      opening.lastIndex = end + quote.length;
+    }
+    quote = opening.exec(line)?.[0] ?? '--';
+    if (quote === '--') return null;
+  }
 }
 
 /** Returns the statements to run before a dump. Their errors are ignored. */

@@ -99,6 +99,30 @@ test('a dump of another server loads with its roles and its database', async () 
   await once({ postgres: { setup } }, expectName);
 });
 
+test('the data of a dump is not taken for its statements', async () => {
+  const rows = ['CREATE DATABASE demo', 'CREATE USER app is the first step'];
+  const setup = dump(
+    "-- Name: it's a table",
+    'CREATE TABLE public.notes (body text);',
+    'COPY public.notes (body) FROM stdin;',
+    ...rows,
+    "a ' quote",
+    '\\.',
+    "INSERT INTO public.notes VALUES ('it''s",
+    ...rows,
+    "');",
+    'CREATE FUNCTION public.f() RETURNS text LANGUAGE sql AS $_$ SELECT $$',
+    ...rows,
+    '$$ $_$;',
+    'ALTER TABLE public.notes OWNER TO app;',
+  );
+  const counts =
+    "SELECT count(*), (SELECT count(*) FROM pg_database WHERE datname = 'demo') FROM notes";
+  await once({ postgres: { setup } }, async () =>
+    expect(await ask(await connect(), counts)).toBe('4 0'),
+  );
+});
+
 test.runIf(process.getuid?.() === 0)('root connects where only root can make links', async () => {
   const setup = async (url: string) => {
     expect(statSync(String(process.env.PGHOST))).toMatchObject({ uid: 0, mode: 0o40700 });
