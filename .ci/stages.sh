@@ -176,7 +176,7 @@ sanitizers='cc -fsanitize=address,undefined -fno-sanitize-recover=all'
 stage_postgres() {
   need postgres cc
   cc -O2 -Wall -Wextra -Werror -fPIC -shared -o /dev/null src/simulation/postgres/*.c
-  vitest test/peers/vitest.config.ts test/peers/postgres/ test/peers/requests/{findings,surroundings}
+  vitest test/peers/vitest.config.ts test/peers/postgres/ test/peers/requests/
   CC=$sanitizers vitest test/peers/vitest.config.ts test/peers/postgres/lockstep
   bench correctness/classic-bugs --rounds 10 --only postgres
 }
@@ -245,7 +245,7 @@ stage_peers() {
   need_external_data
   need etcd redis-server postgres cc promtool lsof zsh fish curl python3 go rustc javac
   vitest test/peers/vitest.config.ts --exclude test/peers/recipes.test.ts --exclude 'test/peers/postgres/**' \
-    --exclude 'test/peers/launcher/**' "${redis_tests[@]/#/--exclude=}"
+    --exclude 'test/peers/requests/**' --exclude 'test/peers/launcher/**' "${redis_tests[@]/#/--exclude=}"
   npm run etcd:messages
   git diff --exit-code -- src/database/etcd
 }

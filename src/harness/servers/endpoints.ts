@@ -18,7 +18,7 @@ import {
   variablesOf,
 } from '../cluster/services/placeholders.ts';
 import { applicationEnv } from './application.ts';
-import { placeForNobody } from './unprivileged.ts';
+import { placeForNobody } from './nobody-directory.ts';
 
 /** How clients reach a node. */
 export interface Endpoint {

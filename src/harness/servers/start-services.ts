@@ -22,9 +22,9 @@ import { applicationNodes, backendNodes } from './application.ts';
 import { serversOf } from './endpoints.ts';
 import { installLauncher } from './launcher/launcher.ts';
 import { keepAllWrites } from './launcher/power-cuts.ts';
+import { prepareForNobody } from './nobody-directory.ts';
 import { waitForServers, waitForServersDespiteFaults } from './readiness.ts';
 import { runSetup } from './server-program.ts';
-import { prepareForNobody } from './unprivileged.ts';
 
 const retryMs = 200;
 

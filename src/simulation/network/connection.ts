@@ -102,6 +102,12 @@ export class Connection {
     return this.#conversation.unanswered[0];
   }
 
+  /** A turn of a server can span several pipelined requests, so all that are in progress get the mark. */
+  markRequests(effect: NonNullable<Message['effect']>): void {
+    for (const request of this.#conversation.unanswered)
+      if (request.effect !== 'committed') request.effect = effect;
+  }
+
   /** When the SQL transaction began in which this connection is idle, if it is. */
   get transactionSinceMs(): number | null {
     return this.#conversation.transactionSinceMs;

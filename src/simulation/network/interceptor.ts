@@ -3,21 +3,24 @@
 
 import type { Piece } from '../../foundation/faults/proxy/stream.ts';
 import type { HttpMessage, HttpRequest, Reply } from '../../verification/requests/http-message.ts';
+import { limits } from '../../verification/requests/tuning.ts';
 import { outside } from '../guest/guest.ts';
 import { type LazyLocation, outermostOriginHere } from '../guest/origins.ts';
 import type { Address } from './address.ts';
 import { ConnectionEnd } from './connection-end.ts';
 import type { ProcessSockets } from './process-sockets.ts';
-import { httpHeadIn, type RequestHead } from './protocols/http.ts';
+import { httpHeadIn, type RequestHead, withoutInterimResponses } from './protocols/http.ts';
 import { HttpReader } from './protocols/http-reader.ts';
 import { beginsHello, decodeHello } from './protocols/tls.ts';
 
-type RawReply = Reply | Pick<HttpMessage, 'bytes' | 'status'>;
+type RawReply = Reply | Pick<HttpMessage, 'bytes'>;
 
 export interface InterceptedRequest extends HttpRequest {
   readonly origin: LazyLocation | null;
   /** Sends it on a new connection. */
   send(timeoutMs: number): Promise<Reply>;
+  /** Sends a GET of this path to the same server. */
+  probe(path: string, timeoutMs: number): Promise<Reply>;
   /** Gives the client its response. Without one, its connection is reset. */
   respond(reply: RawReply): void;
 }
@@ -35,7 +38,6 @@ interface Delivery {
   readonly bytes: Buffer;
 }
 
-export const responseMiBMax = 64;
 const nothing = (): void => undefined;
 
 export function interceptRequests(
@@ -58,12 +60,19 @@ export function interceptRequests(
       if (message === null) return;
       const delivery = { to, method, hello: hellos.get(end), bytes: message.bytes };
       const send = (timeoutMs: number) => deliver(sockets, delivery, timeoutMs);
+      const probe = (path: string, timeoutMs: number) => {
+        const get = Buffer.from(
+          `GET ${path} HTTP/1.1\r\nHost: ${message.headers.get('host')}\r\n\r\n`,
+        );
+        return deliver(sockets, { ...delivery, method: 'GET', bytes: get }, timeoutMs);
+      };
       onRequest({
         ...message,
         method,
         target,
         origin,
         send,
+        probe,
         respond: (reply) => respond(substitute, reply),
       });
     });
@@ -98,11 +107,11 @@ function respond(end: ConnectionEnd, reply: RawReply): void {
     end.reset();
     return;
   }
-  const from = reply.bytes.indexOf(` ${reply.status}`) - 'HTTP/1.1'.length;
-  const until = reply.bytes.indexOf('\r\n\r\n', from);
-  const head = reply.bytes.toString('latin1', from, until).replaceAll(/\r\nconnection:.*/gi, '');
+  const bytes = withoutInterimResponses(reply.bytes);
+  const until = bytes.indexOf('\r\n\r\n');
+  const head = bytes.toString('latin1', 0, until).replaceAll(/\r\nconnection:.*/gi, '');
   end.write(Buffer.from(`${head}\r\nConnection: close`, 'latin1'));
-  end.write(reply.bytes.subarray(until));
+  end.write(bytes.subarray(until));
   end.end();
 }
 
@@ -159,7 +168,7 @@ function createExchange(
       awaitsHello = false;
       const response = reader.push(typeof greeting === 'string' ? read : greeting.rest);
       if (response !== null) return response;
-      if (end.arrivedBytes > responseMiBMax << 20) return 'timeout';
+      if (end.arrivedBytes > limits.messageMiBMax << 20) return 'timeout';
     }
     return null;
   };

@@ -22,6 +22,8 @@ export interface TurnResult {
   readonly signals: readonly { readonly pid: number; readonly signal: number }[];
   /** How the transactions that ended in this turn have ended. */
   readonly outcomes: readonly ('commit' | 'rollback')[];
+  /** True if it has begun a command that the server classifies as DDL, even inside a function. */
+  readonly hasDefinition: boolean;
   /** Null if the backend has exited. */
   readonly wait: Wait | null;
 }
@@ -36,6 +38,11 @@ export interface Wait {
   readonly reason: string;
   /** The time at which a sleep or a timeout ends, or infinity. */
   readonly dueUs: number;
+  /** The end of the write-ahead log before and after the turn. */
+  readonly logFrom: number;
+  readonly logUntil: number;
+  /** 0 until the transaction writes or locks a row. */
+  readonly transactionId: number;
   readonly isInTransaction: boolean;
   /** The process id of a backend that holds the awaited lock, or 0. */
   readonly blocker: number;
@@ -52,6 +59,7 @@ interface OpenTurn {
   readonly signals: TurnResult['signals'][number][];
   readonly outcomes: TurnResult['outcomes'][number][];
   outputBytes: number;
+  hasDefinition: boolean;
   readonly resolve: (result: TurnResult | Refusal | null) => void;
 }
 
@@ -85,7 +93,14 @@ export class Backend {
     for (const [at, word] of words.entries()) header.writeUInt32LE(word, 8 + 4 * at);
     this.#socket.write(Buffer.concat([header, input]));
     return new Promise((resolve) => {
-      this.#turn = { output: [], signals: [], outcomes: [], outputBytes: 0, resolve };
+      this.#turn = {
+        output: [],
+        signals: [],
+        outcomes: [],
+        outputBytes: 0,
+        hasDefinition: false,
+        resolve,
+      };
     });
   }
 
@@ -105,14 +120,15 @@ export class Backend {
   }
 
   #onFrame(turn: OpenTurn, type: string, body: Buffer): void {
-    const { output, signals, outcomes } = turn;
+    const { output, signals, outcomes, hasDefinition } = turn;
     if (type === 'D') this.#onOutput(turn, body);
     else if (type === 'S') signals.push({ pid: body.readInt32LE(0), signal: body.readInt32LE(4) });
     else if (type === 'C' || type === 'A') outcomes.push(type === 'C' ? 'commit' : 'rollback');
+    else if (type === 'U') turn.hasDefinition = true;
     else {
       const wait = type === 'W' ? decodeWait(body) : null;
       this.#turn = null;
-      turn.resolve({ output: Buffer.concat(output), signals, outcomes, wait });
+      turn.resolve({ output: Buffer.concat(output), signals, outcomes, hasDefinition, wait });
     }
   }
 
@@ -132,8 +148,11 @@ function decodeWait(body: Buffer): Wait {
   return {
     nowUs: body.readDoubleLE(0),
     dueUs: body.readDoubleLE(8) || Number.POSITIVE_INFINITY,
-    isInTransaction: body.readInt32LE(16) !== 0,
-    blocker: body.readInt32LE(20),
-    reason: body.toString('latin1', 24, body.indexOf(0, 24)),
+    logFrom: body.readDoubleLE(16),
+    logUntil: body.readDoubleLE(24),
+    transactionId: body.readUInt32LE(32),
+    isInTransaction: body.readInt32LE(36) !== 0,
+    blocker: body.readInt32LE(40),
+    reason: body.toString('latin1', 44, body.indexOf(0, 44)),
   };
 }

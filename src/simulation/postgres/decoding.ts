@@ -3,9 +3,28 @@
 //   table public.stock: UPDATE: old-key: note[text]:'it''s' new-tuple: note[text]:null
 
 import type { Row, Write } from '../../verification/effects/changes.ts';
+import { toText } from '../../verification/requests/http-message.ts';
 import type { TimedWrite } from '../../verification/requests/observations.ts';
+import type { Catalog, Table } from './catalog.ts';
 
-export type Table = Pick<Write, 'table' | 'keyColumns'>;
+interface Source extends Pick<Catalog, 'tables'> {
+  /** Precedes the names of tables, unless this is the main database. */
+  readonly prefix: string;
+  /** Returns when the log has reached a position. */
+  findTime(position: number): number;
+}
+
+interface Decoded {
+  readonly writes: TimedWrite[];
+  readonly transactionIds: number[];
+  /** Tables that have had writes, but no longer exist under that name. */
+  readonly unknownTables: readonly string[];
+}
+
+type Rows = Pick<Write, 'before' | 'after'>;
+
+/** Each message of `pg_logical_emit_message` becomes a row of this table. */
+export const messageTable = 'pg_message';
 
 const identifier = String.raw`(?:(?:"[^"]*")+|\w+)`;
 const tableName = new RegExp(String.raw`${identifier}\.${identifier}`, 'g');
@@ -15,46 +34,95 @@ const token = new RegExp(
   String.raw` (?:(old-key|new-tuple):|(${identifier})${type}:(B?(?:'[^']*')+|\S+))`,
   'gy',
 );
+const commit = /^COMMIT (\d+) \(at (.+)\+00\)$/;
+const messageHeading = /^message: transactional: \d prefix: (.*?), sz: \d+ content:/s;
 
-/** `tables` has the tables by their quoted names. Writes to dropped tables are left out. */
-export function parseDecodedLines(
-  lines: readonly string[],
-  tables: ReadonlyMap<string, Table>,
-): readonly TimedWrite[] {
+/** A message comes as `message`, its transaction id, its position, and the plugin's line in Base64. */
+export function parseDecodedLines(lines: readonly string[], source: Source): Decoded {
   const writes: TimedWrite[] = [];
-  let atMs = 0;
-  // A transaction's time is in its last line.
-  for (const line of lines.toReversed()) {
-    const [, time] = /^COMMIT.* \(at (.+)\+00\)$/.exec(line) ?? [];
-    if (time !== undefined) atMs = Date.parse(`${time}Z`);
+  const transactionIds: number[] = [];
+  const unknownTables = new Set<string>();
+  const latestRows = new Map<string, Row>();
+  const uncommitted: Write[] = [];
+  for (const line of lines) {
+    const [, id, time] = commit.exec(line) ?? [];
+    if (id !== undefined) {
+      const atMs = Date.parse(`${time}Z`);
+      transactionIds.push(Number(id));
+      for (const write of uncommitted.splice(0)) writes.push({ ...write, atMs });
+    } else if (line.startsWith('message ')) {
+      // PostgreSQL 15 prints no COMMIT for a transaction that has only a message, so ask for the time.
+      const [, transactionId, position, base64 = ''] = line.split(' ');
+      const after = parseMessage(Buffer.from(base64, 'base64'));
+      const atMs = source.findTime(Number(position));
+      transactionIds.push(Number(transactionId));
+      if (after.prefix !== 'dsys')
+        writes.push({
+          table: source.prefix + messageTable,
+          keyColumns: [],
+          before: null,
+          after,
+          atMs,
+        });
+    }
     const [start = '', names = '', action = ''] = heading.exec(line) ?? [];
     for (const [name] of names.matchAll(tableName)) {
-      const table = tables.get(name);
-      if (table !== undefined)
-        writes.push({ ...table, ...parseRows(action, line.slice(start.length)), atMs });
+      const table = source.tables.get(name);
+      if (table === undefined) unknownTables.add(source.prefix + name.replace(/^public\./, ''));
+      if (table?.kind !== 'table') continue;
+      const { columns, kind, ...fields } = table;
+      const rows = parseRows(action, line.slice(start.length));
+      uncommitted.push({ ...fields, ...completeRows(rows, action, table, latestRows) });
     }
   }
-  return writes.reverse();
+  return { writes, transactionIds, unknownTables: [...unknownTables] };
 }
 
-function parseRows(action: string, text: string): Pick<Write, 'before' | 'after'> {
-  const before = new Map<string, string>();
-  const after = new Map<string, string>();
+function parseMessage(bytes: Buffer): Row {
+  const [start = '', prefix = ''] = messageHeading.exec(bytes.toString()) ?? [];
+  return { prefix, content: toText(bytes.subarray(Buffer.byteLength(start))) };
+}
+
+/** A large value that an update has not changed is null in the result. */
+function parseRows(action: string, text: string) {
+  const before = new Map<string, string | null>();
+  const after = new Map<string, string | null>();
   let row = action === 'DELETE' ? before : after;
-  let hasBefore = action === 'DELETE';
   for (const [, label, name = '', value = ''] of text.matchAll(token)) {
     const column = unquote(name, '"');
-    hasBefore ||= label !== undefined;
     if (label !== undefined) row = label === 'old-key' ? before : after;
-    else if (value === 'unchanged-toast-datum') row.set(column, before.get(column) ?? '');
+    else if (value === 'unchanged-toast-datum') row.set(column, null);
     else if (value !== 'null') row.set(column, unquote(value, "'"));
   }
-  const toRow = (cells: Map<string, string>, exists: boolean): Row | null =>
-    exists ? Object.fromEntries(cells) : null;
-  return {
-    before: toRow(before, hasBefore),
-    after: toRow(after, action === 'INSERT' || action === 'UPDATE'),
-  };
+  return { before: Object.fromEntries(before) as Row, after };
+}
+
+/**
+ * The log has at most the key of the old row if the request has created the table, or if a publication keeps
+ * dsys from changing its replica identity. The old row is then the one that the log has shown last. At its
+ * first update, all its columns count as changed.
+ */
+function completeRows(
+  logged: ReturnType<typeof parseRows>,
+  action: string,
+  { table, partition, keyColumns }: Table,
+  latestRows: Map<string, Row>,
+): Rows {
+  if (action === 'TRUNCATE') return { before: null, after: null };
+  const keyOf = (row: Row) => keyColumns.map((column) => [column, row[column]] as const);
+  const identify = (row: Row) => JSON.stringify([table, partition, keyOf(row)]);
+  const fillFrom = (old: Row | null): Row =>
+    Object.fromEntries(
+      Array.from(logged.after, ([column, value]) => [column, value ?? old?.[column] ?? '']),
+    );
+  let before = action === 'INSERT' ? null : logged.before;
+  if (before !== null && Object.keys(before).every((column) => keyColumns.includes(column))) {
+    const key = Object.fromEntries(keyOf({ ...fillFrom(null), ...before })) as Row;
+    before = (keyColumns.length > 0 && latestRows.get(identify(key))) || key;
+  }
+  const after = action === 'DELETE' ? null : fillFrom(before);
+  if (after !== null) latestRows.set(identify(after), after);
+  return { before, after };
 }
 
 function unquote(text: string, quote: string): string {

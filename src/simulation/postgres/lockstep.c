@@ -43,6 +43,7 @@ void *server_symbol(const char *name) { return find(RTLD_DEFAULT, name); }
 static struct {
   void (*RegisterXactCallback)(void (*)(int, void *), void *);
   uint32_t (*GetTopTransactionIdIfAny)(void);
+  uint64_t (*GetXLogInsertRecPtr)(void);
   bool (*IsTransactionState)(void);
   void (*ProcessInterrupts)(void);
   void *(*BackendPidGetProc)(int);
@@ -79,6 +80,8 @@ static bool is_setup_backend;
 static int processor_seconds;
 static int64_t now_us, alarm_us;
 static uint64_t random_state;
+// The end of the write-ahead log at the beginning of this turn.
+static uint64_t log_from;
 static char *input;
 static size_t input_from, input_to;
 static char output[1 << 17];
@@ -123,6 +126,7 @@ static void await_turn(void) {
   transfer(input + input_to, turn.length, POLLIN);
   input_to += turn.length;
   now_us = turn.now_us;
+  log_from = pg.GetXLogInsertRecPtr();
   limit_processor_time();
   for (int number = 1; number < 31; number++)
     if (turn.signals >> number & 1) raise(number);
@@ -138,10 +142,11 @@ static int32_t find_blocker(void) {
 // Ends this turn, and returns when the next one begins. `type` and `name` say what the backend waits for.
 static void wait_for(const char *type, const char *name, int64_t due_us) {
   struct {
-    double now_us, due_us;
-    int32_t is_in_transaction, blocker;
-    char reason[96];
-  } wait = {now_us, due_us, pg.IsTransactionState(), strcmp(type, "Lock") == 0 ? find_blocker() : 0, ""};
+    double now_us, due_us, log_from, log_until;
+    uint32_t transaction_id, is_in_transaction, blocker;
+    char reason[100];
+  } wait = {now_us, due_us, log_from, pg.GetXLogInsertRecPtr(), pg.GetTopTransactionIdIfAny(),
+            pg.IsTransactionState(), strcmp(type, "Lock") == 0 ? find_blocker() : 0, ""};
   snprintf(wait.reason, sizeof wait.reason, "%s:%s", type, name);
   report('W', &wait, sizeof wait);
   if (strcmp(type, "Client") == 0) reset_steps();
@@ -160,6 +165,10 @@ void offer_pause(void) {
   wait_for("Step", "", 0);
   raise_due_alarm();
   pg.ProcessInterrupts();
+}
+
+void report_definition(void) {
+  if (client >= 0) report('U', "", 0);
 }
 
 static void on_transaction(int event, void *unused) {
@@ -392,6 +401,7 @@ __attribute__((constructor)) static void supervise(void) {
   sscanf(settings, "%" SCNd64 " %d", &now_us, &processor_seconds);
   unsetenv("LD_PRELOAD");
   LOAD(RegisterXactCallback), LOAD(GetTopTransactionIdIfAny), LOAD(IsTransactionState);
+  LOAD(GetXLogInsertRecPtr);
   LOAD(ProcessInterrupts), LOAD(BackendPidGetProc), LOAD(DirectFunctionCall1Coll), LOAD(pg_blocking_pids);
   LOAD(my_wait_event_info), LOAD(pgstat_get_wait_event_type), LOAD(pgstat_get_wait_event);
   find(RTLD_NEXT, "RAND_bytes");

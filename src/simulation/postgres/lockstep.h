@@ -5,6 +5,7 @@
 // lockstep.c
 void *server_symbol(const char *name);
 void offer_pause(void);
+void report_definition(void);
 
 // pauses.c
 void watch_steps(void);

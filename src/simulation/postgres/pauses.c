@@ -1,6 +1,7 @@
 // Lets a backend stop inside a statement, where it may take its next lock. Otherwise a statement would take
 // all its free locks at once, and two single statements could never deadlock. A step is writing or locking
-// a row, or a command such as ALTER TABLE inside a function.
+// a row, or a command such as ALTER TABLE inside a function. The same hook tells the simulator which commands
+// change the schema.
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -20,9 +21,12 @@ typedef word (*function)(PARAMETERS);
 enum { INDEX_DELETE = 19, INSERT = 20, INSERT_SPECULATIVE = 21, DELETE = 24, UPDATE = 25, LOCK = 26 };
 // The values of ProcessUtilityContext in tcop/utility.h.
 enum { UTILITY_QUERY = 1, UTILITY_QUERY_NONATOMIC = 2 };
+// The value of LogStmtLevel in tcop/tcopprot.h for the commands that log_statement = 'ddl' logs.
+enum { LOGSTMT_DDL = 1 };
 
 static function real_methods[LOCK + 1];
 static function real_utility;
+static int (*classify_command)(word);
 static uint64_t steps;
 static bool has_just_locked;
 
@@ -49,6 +53,7 @@ WRAPPER(INSERT) WRAPPER(INSERT_SPECULATIVE) WRAPPER(DELETE) WRAPPER(UPDATE) WRAP
 static word on_utility(PARAMETERS) {
   int context = d;
   if (context == UTILITY_QUERY || context == UTILITY_QUERY_NONATOMIC) before_step();
+  if (classify_command(a) == LOGSTMT_DDL) report_definition();
   return real_utility(ARGUMENTS);
 }
 
@@ -62,6 +67,7 @@ void watch_steps(void) {
   word page = (word)methods & -(word)getpagesize();
   if (mprotect((void *)page, (word)&methods[LOCK + 1] - page, PROT_READ | PROT_WRITE) != 0) abort();
   WRAP(INSERT), WRAP(INSERT_SPECULATIVE), WRAP(DELETE), WRAP(UPDATE), WRAP(LOCK);
+  classify_command = server_symbol("GetCommandLogLevel");
   real_utility = server_symbol("standard_ProcessUtility");
   *(function *)server_symbol("ProcessUtility_hook") = on_utility;
 }

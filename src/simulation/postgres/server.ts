@@ -8,6 +8,7 @@ import { join } from 'node:path';
 import { buildNativeCode, type NativeCode } from '../../foundation/native-code.ts';
 import { clearInterval, setInterval } from '../../foundation/real-time.ts';
 import { Backend, type Turn, type TurnResult } from './backend.ts';
+import type { Catalog } from './catalog.ts';
 import { createDataDirectory } from './data-directory.ts';
 import { findInstallation } from './installation.ts';
 import { PrivateDirectory } from './private-directory.ts';
@@ -15,7 +16,7 @@ import { processorSecondsMax, type Refusal } from './refusals.ts';
 import { runInEachDatabase, runSetup, type Setup } from './setup.ts';
 import { Supervisor } from './supervisor.ts';
 import { account, port } from './variables.ts';
-import { openLog } from './write-log.ts';
+import { createSlot } from './write-log.ts';
 
 const socketName = `.s.PGSQL.${port}`;
 const folder = 'src/simulation/postgres';
@@ -73,6 +74,8 @@ interface Prepared {
 }
 
 export class PostgresServer {
+  /** For a `WriteLog`. */
+  readonly setupCatalogs = new Map<string, Catalog>();
   readonly #setup: Setup | null;
   readonly #startMs: number;
   readonly #logsRows: boolean;
@@ -173,7 +176,7 @@ export class PostgresServer {
     const { socketDirectory } = directory;
     const target = { psql, directory: socketDirectory };
     const mainDatabase = await runSetup(this.#setup, target);
-    if (this.#logsRows) await runInEachDatabase(openLog, target);
+    if (this.#logsRows) await runInEachDatabase([createSlot], target);
     await supervisor.stop('shutDown');
     return { supervisor, mainDatabase, socketPath: join(socketDirectory, socketName) };
   }

@@ -30,6 +30,8 @@ export type {
   Recovery,
 } from '../../verification/checkers/evidence.ts';
 export type {
+  NotCompared,
+  OutsideCall,
   RequestResult,
   RequestsOptions,
   ResponseData,

@@ -2,7 +2,11 @@
 
 import type { Db } from '../../database/client/api.ts';
 import type { Evidence } from '../../verification/checkers/evidence.ts';
-import type { RequestResult, RequestsOptions } from '../../verification/requests/types.ts';
+import type {
+  NotCompared,
+  RequestResult,
+  RequestsOptions,
+} from '../../verification/requests/types.ts';
 
 /**
  * A kind of fault. Programs: `pause`, `crash`, and clock `skew`. Messages: `lose`, `delay`, and `slice`
@@ -256,4 +260,6 @@ export interface SimulateResult {
   readonly sometimes: Readonly<Record<string, number>>;
   /** Only with the option `requests`, in the order of the path. */
   readonly requests?: readonly RequestResult[];
+  /** Only with the option `requests`. Everything else that it has observed is as without faults. */
+  readonly notCompared?: readonly NotCompared[];
 }

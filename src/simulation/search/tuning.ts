@@ -89,9 +89,12 @@ export const sweepTuning = {
   shortMessageBytes: 64,
   /** How many messages one run delivers in pieces. */
   cutsMax: 6,
-  /** The default number of seeds tries this many pairs of a cycle. With more, their order matters. */
+  /**
+   * The default of 100 seeds tries about this many pairs of a point and a fault. A large service has more, so
+   * its search never reaches the last ones, and the two numbers below decide which come first.
+   */
   usualPairs: 75,
-  /** Then one seed in this many is for the start of the servers. */
+  /** One seed in this many hits the start of the servers, which has most points, but few bugs. */
   startEvery: 8,
   /** Of the others, one in this many is for a point that writes nothing, until all writes were tried. */
   otherEvery: 3,
@@ -129,7 +132,10 @@ export const extensionTuning = {
   proposalsByDepth: [6, 2],
   /** How many visits of a run are candidates for a further fault. */
   branchesMax: 60,
-  /** Which visits of a point after new behavior get faults. A recovery may send several messages alike. */
+  /**
+   * After new behavior, these visits of each point get faults. A recovery may send several equal messages,
+   * such as one for each lost job, and a bug may show only if a later one of them fails.
+   */
   ordinals: [1, 2, 3, 5, 8] as readonly number[],
   /** The initial rank of each kind of extension. */
   promises: {
@@ -142,9 +148,9 @@ export const extensionTuning = {
   },
   /** How many variations of one fault are tried. */
   detailsPerPlace: 3,
-  /** An added fault gets its details as in the sweep. */
+  /** The chance that an added fault takes its moment and duration from the sweep, instead of at random. */
   sweptDetailsChance: 0.5,
-  /** Only a program that logs ever new texts has more behaviors. */
+  /** Bounds the behaviors of the run without faults, in case each line of a log counts as a new one. */
   behaviorsMax: 2000,
   /** A stack trace is slow, so only this many visits get one, without faults and after a fault. */
   tracedVisits: { baseline: 1000, afterFault: 20 },

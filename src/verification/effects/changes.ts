@@ -4,11 +4,15 @@
 /** The text of each column that is not null. Numbers stay text, so they are exact. */
 export type Row = Readonly<Record<string, string>>;
 
-/** A committed write. If both rows are null, the table was truncated. */
+/** A committed write. If both rows are null, the table or its partition was truncated. */
 export interface Write {
   readonly table: string;
+  /** Empty or absent unless `table` is partitioned. */
+  readonly partition?: string;
   /** Empty if the table has no primary key. */
   readonly keyColumns: readonly string[];
+  /** Columns whose values the database generates, if variants cannot be relied on to show that. */
+  readonly generated?: readonly string[];
   readonly before: Row | null;
   readonly after: Row | null;
 }
@@ -32,12 +36,16 @@ interface Surplus {
 export function netChanges(writes: readonly Write[]): readonly Change[] {
   return [...groupBy(writes, ({ table }) => table).values()].flatMap((all) => {
     const { table, keyColumns } = all[0] as Write;
-    const truncatedAt = all.findLastIndex(({ before, after }) => before === null && after === null);
-    const keyOf = (row: Row): Row => (keyColumns.length === 0 ? row : pick(row, keyColumns));
-    const versions = countVersions(all.slice(truncatedAt + 1));
-    const rows = groupBy(versions, ({ row }) => JSON.stringify(keyOf(row)));
+    const keyOf = (row: Row): Row => pickKey(row, keyColumns);
+    const truncatedAt = new Map<string, number>();
+    for (const [at, { before, after, partition = '' }] of all.entries())
+      if (before === null && after === null) truncatedAt.set(partition, at);
+    const lasting = all.filter(({ partition = '' }, at) => at > (truncatedAt.get(partition) ?? -1));
+    const rows = groupBy(countVersions(lasting), ({ row }) => JSON.stringify(keyOf(row)));
     return [
-      ...(truncatedAt < 0 ? [] : [{ kind: 'delete', table, key: {}, values: {} } as const]),
+      ...Array.from(truncatedAt.keys(), (partition): Change => {
+        return { kind: 'delete', table, key: partition === '' ? {} : { partition }, values: {} };
+      }),
       ...[...rows.values()].flatMap((ofRow) => changesOfRow(table, ofRow, keyOf)),
     ];
   });
@@ -80,6 +88,18 @@ function changesOfRow(
         : { kind: 'delete', table, key: keyOf(row), values: {} },
     ),
   );
+}
+
+/** Identifies the rows before and after a write, whatever their other columns are. */
+export function identifyRows({ table, keyColumns, before, after }: Write): readonly string[] {
+  return [before, after].flatMap((row) =>
+    row === null ? [] : JSON.stringify([table, pickKey(row, keyColumns)]),
+  );
+}
+
+/** Without a key, the whole row identifies it. */
+function pickKey(row: Row, keyColumns: readonly string[]): Row {
+  return keyColumns.length === 0 ? row : pick(row, keyColumns);
 }
 
 function pick(row: Row, columns: readonly string[]): Row {

@@ -1,6 +1,8 @@
 // Splits JSON and SQL arrays into their single values. One generated id in a document then does not keep the
 // rest of it from being compared.
 
+import type { Row } from './changes.ts';
+
 /** A path such as `.items.0.price`, and its value. The path of a plain value is empty. */
 export type Leaf = readonly [path: string, value: string];
 
@@ -20,6 +22,20 @@ export function splitIntoLeaves(text: string): readonly Leaf[] {
     const elements = text.startsWith('{') && text.endsWith('}') ? text.match(arrayElement) : null;
     return flatten('', elements ?? text);
   }
+}
+
+/** The values in which two rows differ, with names such as `body.items.0.price`. */
+export function listDifferentValues(
+  one: Row,
+  other: Row,
+): readonly { column: string; name: string }[] {
+  return Object.keys({ ...one, ...other }).flatMap((column) => {
+    const ours = new Map(splitIntoLeaves(one[column] ?? ''));
+    const theirs = new Map(splitIntoLeaves(other[column] ?? ''));
+    return [...new Set([...ours.keys(), ...theirs.keys()])]
+      .filter((path) => ours.get(path) !== theirs.get(path))
+      .map((path) => ({ column, name: column + path }));
+  });
 }
 
 function flatten(path: string, value: unknown): readonly Leaf[] {

@@ -2,16 +2,28 @@
 // still differ in ids, times and background work, so further runs without faults show what to leave out.
 //
 //   what those runs show                        what is then compared
-//   a value differs in a variant                whether it is null, and whether it has changed
+//   a value differs in a variant                whether it is null or has changed, and its other words
+//   a table has another name in a variant       its rows, under the other words of its name
 //   two columns share such a value in all runs  whether they still do
 //   a value or a row exists in only one run     nothing of that column, or of such rows
 //   a change also happens without the request   in that table or column, only the request's own rows
+//
+// Whatever is left out, of the reference or of an effect that is compared with it, is named in `masks`.
 
 import { type Change, groupBy, placeOf, subjectOf } from './changes.ts';
 import { splitIntoLeaves } from './leaves.ts';
-import { countLinks, type Link } from './links.ts';
+import { countLinks, followsClock, type Link } from './links.ts';
+import { createNameMask, WordMask } from './words.ts';
 
-export type MaskReason = 'ignored' | 'volatile' | 'unstable' | 'background' | 'read' | 'refusal';
+export type MaskReason =
+  | 'ignored'
+  | 'volatile'
+  | 'unstable'
+  | 'background'
+  | 'read'
+  | 'refusal'
+  | 'repeated'
+  | 'generated-name';
 
 /** Changes that happen although the request has no effect. */
 export interface Noise {
@@ -23,6 +35,12 @@ export interface ReferenceRuns {
   readonly effect: readonly Change[];
   /** The effects of the same requests at a later time, with other random numbers and sequence values. */
   readonly variants: readonly (readonly Change[])[];
+  /** The names of all tables after the plain run, and after each variant. */
+  readonly tables: readonly [plain: readonly string[], ...variants: (readonly string[])[]];
+  /** Columns that are generated even if they are equal in the variants, as `table.column`. */
+  readonly generated: readonly string[];
+  /** How much later than in the plain run something can happen in a variant. */
+  readonly spanMs: number;
   readonly noise: readonly Noise[];
   /** Tables, and columns as `table.column`. */
   readonly ignore: readonly string[];
@@ -35,7 +53,7 @@ export interface Cell {
   /** The column, followed by the path within its value. */
   readonly name: string;
   readonly isKey: boolean;
-  /** Null if it is volatile. */
+  /** Null if it is generated. If only some of its words are, they are replaced by asterisks. */
   readonly value: string | null;
 }
 
@@ -62,16 +80,28 @@ export class Reference {
   readonly #noisySubjects = new Map<string, MaskReason>();
   /** Subjects, and columns of subjects. */
   readonly #unstable = new Set<string>();
-  readonly #volatile = new Set<string>();
+  /** The cells that are generated, by their subjects and names. */
+  readonly #volatile = new Map<string, WordMask>();
+  readonly #times = new Set<string>();
+  readonly #generated: ReadonlySet<string>;
+  readonly #spanMs: number;
+  readonly #maskName: (table: string) => string;
   /** Values that are compared even in a volatile column. */
   readonly #ownValues: ReadonlySet<string>;
   readonly #ownRows: ReadonlySet<string>;
   readonly #expected: readonly MaskedChange[];
   readonly #links: readonly (readonly [key: string, link: Link])[];
 
-  constructor({ effect, variants, noise, ignore, atLeastOnce }: ReferenceRuns) {
-    this.#atLeastOnce = atLeastOnce;
-    this.#ignored = new Set(ignore);
+  constructor(runs: ReferenceRuns) {
+    const [tables, ...tablesOfVariants] = runs.tables;
+    this.#atLeastOnce = runs.atLeastOnce;
+    this.#ignored = new Set(runs.ignore);
+    this.#generated = new Set(runs.generated);
+    this.#spanMs = runs.spanMs;
+    this.#maskName = createNameMask(tables, tablesOfVariants);
+    const effect = this.#rename(runs.effect);
+    const variants = runs.variants.map((variant) => this.#rename(variant));
+    const noise = runs.noise.map((each) => ({ ...each, changes: this.#rename(each.changes) }));
     for (const { reason, changes } of noise.toReversed())
       for (const change of changes) this.#noisySubjects.set(subjectOf(change), reason);
     const wanted = effect.filter((change) => !this.#isIgnored(change));
@@ -83,18 +113,18 @@ export class Reference {
     const own = this.#withoutNoise(likelyOwn, noise);
     this.#ownRows = new Set(own.map((change) => this.#identify(change)));
     this.#expected = this.#select(own);
-    const ofVariants = variants.map((variant) => linksIn(this.#select(variant)));
-    this.#links = [...linksIn(this.#expected)].filter(([key, { count }]) =>
+    const ofVariants = variants.map((variant) => this.#countLinks(this.#select(variant)));
+    this.#links = [...this.#countLinks(this.#expected)].filter(([key, { count }]) =>
       ofVariants.every((links) => links.get(key)?.count === count),
     );
-    for (const place of ignore) this.masks.set(place, 'ignored');
+    for (const place of runs.ignore) this.masks.set(place, 'ignored');
   }
 
   compare(effect: readonly Change[]): Comparison {
     const unmatched = groupBy(this.#expected, fingerprint);
     const equal: MaskedChange[] = [];
     const others: MaskedChange[] = [];
-    for (const change of this.#select(effect))
+    for (const change of this.#select(this.#rename(effect)))
       (unmatched.get(fingerprint(change))?.pop() ? equal : others).push(change);
     const missing = [...unmatched.values()].flat();
     const incomplete = new Set(missing.map(({ table }) => table));
@@ -103,17 +133,30 @@ export class Reference {
       this.#atLeastOnce.includes(change.table) &&
       !incomplete.has(change.table);
     const extra = others.filter((change) => !isAllowed(change));
+    const repeated = others.filter(isAllowed);
+    for (const { table } of repeated) this.masks.set(table, 'repeated');
     // A missing row also breaks its links, which would only repeat the difference.
     const differences =
       missing.length + extra.length > 0
         ? { missing, extra }
         : this.#compareLinks([...equal, ...others]);
-    return { equal, ...differences, repeated: others.filter(isAllowed) };
+    return { equal, ...differences, repeated };
+  }
+
+  /** `ignore` can have a name as it is, so an ignored change is dropped before it gets another one. */
+  #rename(changes: readonly Change[]): readonly Change[] {
+    return changes.flatMap((change) => {
+      const table = this.#maskName(change.table);
+      if (table === change.table) return change;
+      if (this.#isIgnored(change)) return [];
+      this.masks.set(table, 'generated-name');
+      return { ...change, table };
+    });
   }
 
   /** Describes the first broken link as a row that differs. */
   #compareLinks(changes: readonly MaskedChange[]): Omit<Comparison, 'equal' | 'repeated'> {
-    const links = linksIn(changes);
+    const links = this.#countLinks(changes);
     const broken = this.#links.find(([key, { count }]) => (links.get(key)?.count ?? 0) < count);
     if (broken === undefined) return { missing: [], extra: [] };
     const [, { table, column, target }] = broken;
@@ -184,16 +227,25 @@ export class Reference {
     const ours = groupBy(one.flatMap(cellsOf), ({ name }) => name);
     const theirs = groupBy(other.flatMap(cellsOf), ({ name }) => name);
     for (const [name, cells] of new Map([...theirs, ...ours])) {
-      const { column, isKey } = cells[0] as Cell;
+      const { column } = cells[0] as Cell;
       const place = placeOf({ table: example.table, column });
-      const values = new Set(theirs.get(name)?.map(({ value }) => value));
+      const texts = cells.map(({ value }) => String(value));
+      const others = theirs.get(name)?.map(({ value }) => String(value)) ?? [];
+      const values = new Set(others);
+      const isGenerated = this.#generated.has(place);
       if (!ours.has(name) || !theirs.has(name)) {
         this.#unstable.add(`${subject} ${column}`);
         this.masks.set(place, 'unstable');
-      } else if (cells.some(({ value }) => !values.has(value))) {
-        this.#volatile.add(`${subject} ${name}`);
+      } else if (isGenerated || texts.some((text) => !values.has(text))) {
+        const key = `${subject} ${name}`;
+        const mask = this.#volatile.get(key) ?? new WordMask();
+        this.#volatile.set(key, mask);
+        if (isGenerated) mask.giveUp();
+        else mask.learn(texts, others);
+        if (!isGenerated && followsClock(String(texts[0]), String(others[0]), this.#spanMs))
+          this.#times.add(key);
         const path = place + name.slice(column.length).replaceAll(/\.\d+/g, '[]');
-        if (!isKey && !this.masks.has(path)) this.masks.set(path, 'volatile');
+        if (!this.masks.has(path)) this.masks.set(path, 'volatile');
       }
     }
   }
@@ -201,11 +253,15 @@ export class Reference {
   #select(changes: readonly Change[]): readonly MaskedChange[] {
     return changes
       .filter((change) => !this.#isIgnored(change) && !this.#unstable.has(subjectOf(change)))
-      .filter(
-        (change) =>
-          !this.#noisySubjects.has(subjectOf(change)) || this.#ownRows.has(this.#identify(change)),
-      )
+      .filter((change) => !this.#isNoise(change))
       .map((change) => this.#mask(change));
+  }
+
+  #isNoise(change: Change): boolean {
+    const reason = this.#noisySubjects.get(subjectOf(change));
+    if (reason === undefined || this.#ownRows.has(this.#identify(change))) return false;
+    this.masks.set(placeOf(change), reason);
+    return true;
   }
 
   #mask(change: Change): MaskedChange {
@@ -216,13 +272,27 @@ export class Reference {
         ({ column }) =>
           !this.#isIgnored({ table, column }) && !this.#unstable.has(`${subject} ${column}`),
       )
-      .map((cell) =>
-        this.#volatile.has(`${subject} ${cell.name}`) &&
-        !this.#ownValues.has(identifyValue(change, cell))
-          ? { ...cell, value: null }
-          : cell,
-      );
+      .map((cell) => {
+        const mask = this.#volatile.get(`${subject} ${cell.name}`);
+        if (mask === undefined || this.#ownValues.has(identifyValue(change, cell))) return cell;
+        return { ...cell, value: mask.apply(String(cell.value)) };
+      });
     return { ...change, cells };
+  }
+
+  #countLinks(changes: readonly MaskedChange[]): ReadonlyMap<string, Link> {
+    const generated = changes.flatMap((change) => {
+      const masked = new Map(change.cells.map(({ name, value }) => [name, value]));
+      return cellsOf(change)
+        .filter(({ name, value }) => masked.has(name) && masked.get(name) !== value)
+        .map(({ column, name, value }) => ({
+          table: change.table,
+          column,
+          value: String(value),
+          isTime: this.#times.has(`${subjectOf(change)} ${name}`),
+        }));
+    });
+    return countLinks(generated);
   }
 
   #identify(change: Change): string {
@@ -237,18 +307,6 @@ export class Reference {
 
 export function differencesIn({ missing, extra }: Comparison): readonly MaskedChange[] {
   return [...missing, ...extra];
-}
-
-function linksIn(changes: readonly MaskedChange[]): ReadonlyMap<string, Link> {
-  const generated = changes.flatMap((change) => {
-    const names = new Set(
-      change.cells.flatMap(({ name, value }) => (value === null ? [name] : [])),
-    );
-    return cellsOf(change)
-      .filter(({ name }) => names.has(name))
-      .map(({ column, value }) => ({ table: change.table, column, value: String(value) }));
-  });
-  return countLinks(generated);
 }
 
 function cellsOf({ key, values }: Change): readonly Cell[] {

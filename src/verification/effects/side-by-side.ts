@@ -79,9 +79,11 @@ export function differentCells(one: MaskedChange, other: MaskedChange): readonly
 function formatChange(change: MaskedChange | undefined, other = change): string {
   if (change === undefined || other === undefined) return 'nothing';
   const sign = signs[change.kind];
+  // An update needs the room for its values.
+  const keyLengthMax = change.kind === 'delete' ? valueLengthMax : 9;
   const key = joinShort(
     Object.entries(change.key).map(
-      ([name, value]) => `${name} ${formatValue(shortened(value, 9))}`,
+      ([name, value]) => `${name} ${formatValue(shortened(value, keyLengthMax))}`,
     ),
   );
   if (change.kind === 'delete') return `${sign} ${key || 'all rows'}`;

@@ -16,21 +16,23 @@ export async function checkTrial(references: References, result: TrialResult): P
     race: checkRace,
     fault: times > 1 ? checkRecovery : checkFault,
   };
-  return checkLiveness(result) ?? checks[kind](references, result);
+  references.exclusions.add(result.exclusions);
+  return checkRun(result) ?? checks[kind](references, result);
 }
 
-export function checkLiveness({
+/** Finds what is wrong with a run whatever its data is. */
+export function checkRun({
   plan,
   attempts,
   writes,
   failure,
   openTransaction,
+  reusedKey,
 }: TrialResult): Finding | null {
   if (attempts.some(({ status }) => status === 'timeout')) return { kind: 'hang', plan };
   if (writes === null) return { kind: 'error', plan, detail: String(failure) };
-  return openTransaction === null
-    ? null
-    : { kind: 'open-transaction', plan, detail: openTransaction };
+  if (openTransaction !== null) return { kind: 'open-transaction', plan, detail: openTransaction };
+  return reusedKey === null ? null : { kind: 'reused-key', plan, detail: reusedKey };
 }
 
 export function mustBeIdempotent({ target, survey }: References): boolean {
@@ -44,20 +46,33 @@ async function checkRepetition(references: References, result: TrialResult): Pro
   const { once } = references;
   if (mustBeIdempotent(references)) {
     const match = await references.match(effectOf(result), [once]);
-    return match && (findDifference('not-idempotent', result, match) ?? noteDuplicates(match));
+    return (
+      match &&
+      (findDifference('not-idempotent', result, match) ??
+        noteDuplicates(match) ??
+        noteRefusal(references))
+    );
   }
-  const { extra, repeated } = (await references.reference(once)).compare(effectOf(result));
-  const tables = [...new Set([...extra, ...repeated].map(({ table }) => table))];
-  if (tables.length === 0) return null;
-  return result.attempts[1]?.isSuccess
-    ? { note: 'sent twice, it takes effect twice' }
-    : { note: `sent again, it fails, but still changes ${tables.join(', ')}` };
+  const { extra, repeated } = (await references.compare(effectOf(result), once)).comparison;
+  const tables = [...extra, ...repeated].map(({ table }) => table);
+  if (!result.attempts[1]?.isSuccess) return noteRefusal(references, tables);
+  return tables.length === 0 ? null : { note: 'sent twice, it takes effect twice' };
+}
+
+/** Names what a failed repetition changes, even if the comparison takes that for bookkeeping. */
+export function noteRefusal(
+  { changedByRefusal }: References,
+  others: readonly string[] = [],
+): Verdict {
+  const tables = [...new Set([...changedByRefusal, ...others])].join(', ');
+  return tables === '' ? null : { note: `sent again, it fails, but still changes ${tables}` };
 }
 
 async function checkRace(references: References, result: TrialResult): Promise<Verdict> {
   const { attempts, plan } = result;
   const { order } = plan.experiment;
-  // A timeout of the service has ended the request, and the faults cover what follows from that.
+  // A request that is held alone for its webhook can fail with a timeout of the service. It may then be half
+  // done, but has had no retry. The faults test that case, with a retry.
   if (order.length === 1 && !attempts[0]?.isSuccess) return null;
   const match = await references.match(effectOf(result), listSerialOrders(order, attempts));
   if (match === null) return undecided;
@@ -77,43 +92,66 @@ async function checkRace(references: References, result: TrialResult): Promise<V
     : { note: `a race gets ${statusesOf(result)} instead of ${usual}` };
 }
 
+/**
+ * Checks the data after one fault.
+ *
+ *   the first attempt   the effect must be that of   if it is mostly less   if it is more, or other
+ *   succeeds            one request                  lost                   wrong
+ *   fails               one request, or two          half-done              leftover
+ *
+ * Two are allowed because a COMMIT whose response is lost has committed, and the client cannot know that.
+ */
 async function checkFault(references: References, result: TrialResult): Promise<Verdict> {
-  const { attempts, crashed } = result;
+  const { plan, attempts, crashed } = result;
   const { once, twice } = references;
   const isRetried = attempts.length > 1;
-  if (isRetried && result.plan.faults[0]?.effect.kind === 'deploy')
-    return { kind: 'dropped', plan: result.plan, detail: formatOutcome(attempts[0] as Attempt) };
-  const serials = isRetried ? [once, twice] : [once];
-  // A restart may write something, or lose a session that was kept in memory.
-  const restarted = crashed.length === 0 ? [] : [{ ...once, restarts: crashed }];
-  const match = await references.match(effectOf(result), serials);
+  // A deploy is planned, so the service has had the chance to finish the request.
+  if (isRetried && plan.faults[0]?.effect.kind === 'deploy')
+    return { kind: 'dropped', plan, detail: formatOutcome(attempts[0] as Attempt) };
+  const match = await references.match(effectOf(result), isRetried ? [once, twice] : [once]);
   if (match === null) return undecided;
   if (distanceOf(match) === 0) return checkRestOfPath(references, result, match);
-  for (const serial of restarted) {
-    const isAccepted = (await references.run(serial)).attempts[0]?.isSuccess;
-    if (!isAccepted && isRetried)
-      return { note: 'crashes are not checked, because a restart alone makes it fail' };
-    const other = isAccepted ? await references.match(effectOf(result), [serial]) : null;
-    if (other !== null && distanceOf(other) === 0) return null;
-  }
-  const [incomplete, wrong] = isRetried
-    ? (['half-done', 'leftover'] as const)
-    : (['lost', 'wrong'] as const);
+  const finding = describeWrongEffect(result, match);
+  return crashed.length === 0 ? finding : checkAgainstRestart(references, result, finding);
+}
+
+function describeWrongEffect({ plan, attempts }: TrialResult, match: Match): Finding {
   const { equal, missing, extra } = match.comparison;
   const last = attempts.at(-1) as Attempt;
-  if (equal.length + extra.length === 0)
-    return last.isSuccess
-      ? findDifference('no-effect', result, match)
-      : { kind: 'no-recovery', plan: result.plan, detail: formatOutcome(last) };
-  return findDifference(missing.length > extra.length ? incomplete : wrong, result, match);
+  const hasNoEffect = equal.length + extra.length === 0;
+  const isMostlyLess = missing.length > extra.length;
+  // Such as a swallowed error of the only INSERT.
+  if (hasNoEffect && last.isSuccess) return { kind: 'no-effect', plan, match };
+  // Such as a pool that keeps its broken connection. The data is consistent, but the retry fails too.
+  if (hasNoEffect) return { kind: 'no-recovery', plan, detail: formatOutcome(last) };
+  // Such as a swallowed error of the second INSERT, or a debit that the service itself repeats.
+  if (attempts.length === 1) return { kind: isMostlyLess ? 'lost' : 'wrong', plan, match };
+  // Such as a user without a team, whose second sign-up is refused, or an order with its items twice.
+  return { kind: isMostlyLess ? 'half-done' : 'leftover', plan, match };
+}
+
+/** After a crash, the restart alone can explain a difference. Returns `finding` unless it does. */
+async function checkAgainstRestart(
+  references: References,
+  result: TrialResult,
+  finding: Finding,
+): Promise<Verdict> {
+  const restarted = { ...references.once, restarts: result.crashed };
+  const isAccepted = (await references.run(restarted)).attempts[0]?.isSuccess;
+  // If sessions are kept in memory, the retry gets 401. A real client would log in again.
+  if (!isAccepted && result.attempts.length > 1)
+    return { note: 'crashes are not checked, because a restart alone makes it fail' };
+  // A service may write something when it starts, such as a row for the new process.
+  const match = isAccepted ? await references.match(effectOf(result), [restarted]) : null;
+  return match !== null && distanceOf(match) === 0 ? null : finding;
 }
 
 /** After a repeated fault, any number of attempts may have taken effect. */
 async function checkRecovery(references: References, result: TrialResult): Promise<Verdict> {
   const { plan, attempts, crashed } = result;
   const last = attempts.at(-1) as Attempt;
-  const serial = references.once;
-  const comparison = (await references.reference(serial)).compare(effectOf(result));
+  const match = await references.compare(effectOf(result), references.once);
+  const { comparison } = match;
   const hasEffect = comparison.equal.length + comparison.extra.length > 0;
   const hadAllFaults = attempts.length > Number(plan.experiment.times);
   if (
@@ -122,7 +160,6 @@ async function checkRecovery(references: References, result: TrialResult): Promi
     (!hasEffect || (hadAllFaults && (await repeats(references))))
   )
     return { kind: 'no-recovery', plan, detail: formatOutcome(last) };
-  const match = { serial, comparison };
   return distanceOf(match) === 0 ? checkRestOfPath(references, result, match) : null;
 }
 

@@ -4,22 +4,17 @@ import { groupBy } from '../effects/changes.ts';
 import type { CallFault } from '../faults/planned-fault.ts';
 import type { Call, Place } from './observations.ts';
 import type { References, TrialResult } from './references.ts';
-import { raceSizeMax } from './survey.ts';
 import type { TrialPlan } from './trial.ts';
+import { experimentTuning } from './tuning.ts';
 
-/** This is more than the ten connections that most pools have, so a leak empties the pool. */
-const repeatedFaults = 12;
-const holdMsMin = 700;
-/** How long a request is held on its own, so that its webhook can overtake it. */
-const overtakeMs = 10_000;
-const outageMs = 10;
+const { raceSizeMax, raceHoldMsMin, overtakeMs, outageMs, repeatedFaults, loopStart } =
+  experimentTuning;
 const effects = {
   reset: { kind: 'connection', how: 'reset', afterBytes: 0 },
   'http-error': { kind: 'connection', how: 'http-error', status: 503 },
   crash: { kind: 'crash' },
   deploy: { kind: 'deploy' },
 } as const;
-export const preliminary = /^(BEGIN|SAVEPOINT|RELEASE|ROLLBACK|DISCARD|LISTEN|UNLISTEN)$/;
 
 /** The requests at once, and each of them held before each of its writes. */
 export async function listRaces(references: References): Promise<readonly TrialPlan[]> {
@@ -33,7 +28,7 @@ export async function listRaces(references: References): Promise<readonly TrialP
     attempts.map(({ sentMs, endedMs }) => endedMs - sentMs),
   );
   const hasWebhooks = references.survey.requests.some(({ isWebhook }) => isWebhook);
-  const holdMs = Math.max(holdMsMin, ...durationsMs.map((ms) => all.length * ms));
+  const holdMs = Math.max(raceHoldMsMin, ...durationsMs.map((ms) => all.length * ms));
   const held = firsts.flatMap((id, at) => {
     const order = [id, ...all.toSpliced(all.indexOf(id), 1)];
     const writes = selectCalls(references, alone[at] as TrialResult).filter(isWriteOfRequest);
@@ -69,7 +64,7 @@ export async function listFaults(references: References): Promise<readonly Trial
     chosen
       .filter(({ kinds }) => kinds.includes(kind))
       .flatMap(({ request }) => plan(request, kind, times));
-  const writes = calls.filter(isWrite);
+  const writes = calls.filter(({ isWrite }) => isWrite);
   const firstAndLast = calls
     .filter(isWriteOfRequest)
     .filter((_, at, all) => at === 0 || at === all.length - 1);
@@ -85,11 +80,11 @@ export async function listFaults(references: References): Promise<readonly Trial
       'crash',
     ),
     ...atEach(
-      calls.filter((call, at) => at === 0 || isWrite(call)),
+      calls.filter((call, at) => at === 0 || call.isWrite),
       'deploy',
     ),
     ...atEach(
-      calls.filter((call) => !isWrite(call)),
+      calls.filter((call) => !call.isWrite),
       'reset',
     ),
     ...atEach(firstAndLast, 'reset', instancesMax * repeatedFaults),
@@ -114,7 +109,8 @@ export function selectCalls(
     if (isCaused) working.add(connection);
     return isCaused;
   });
-  // A COMMIT repeats an earlier one only if it follows the same statement.
+  // All COMMITs have the same text, so those of five different transactions would look like a loop, and the
+  // third would get no fault. The statement before each tells them apart.
   const keys = new Map(
     caused.map((call, at) => [
       call,
@@ -123,17 +119,13 @@ export function selectCalls(
   );
   const loops = groupBy(caused, (call) => String(keys.get(call)));
   const kept = new Set(
-    [...loops.values()].flatMap((loop) => [...loop.slice(0, 2), ...loop.slice(-1)]),
+    [...loops.values()].flatMap((loop) => [...loop.slice(0, loopStart), ...loop.slice(-1)]),
   );
   return caused.filter((call) => kept.has(call));
 }
 
-function isWrite({ isRead, name }: Call): boolean {
-  return !isRead && !preliminary.test(name);
-}
-
 function isWriteOfRequest(call: Call): boolean {
-  return call.phase === 'request' && isWrite(call);
+  return call.phase === 'request' && call.isWrite;
 }
 
 function createFault(place: Place, effect: CallFault['effect'], durationMs: number): CallFault {

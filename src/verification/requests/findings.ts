@@ -38,6 +38,10 @@ const kinds = {
     text: 'is not idempotent',
     fix: 'store its key under a unique constraint, in the transaction that has the effect',
   },
+  'reused-key': {
+    text: 'sends two different calls with one Idempotency-Key',
+    fix: 'build the whole call from stored values, and give a call that must differ another key',
+  },
   hang: {
     text: 'gets no response',
     fix: 'respond after every error, and release connections and locks in a finally block',
@@ -75,7 +79,7 @@ const kinds = {
 const repeatedCall = [
   'The usual fix: send an Idempotency-Key that is the same in every attempt, such as an order id.',
   'If the host recognizes the repetition in another way, let it respond with Idempotent-Replayed: true.',
-  'If the call only reads, add its host and path to requests.ignore.',
+  'If the call only reads, or replaces an earlier one, say so in requests.effectOf.',
 ];
 
 /** Requests that are sent one after the other, without faults. */
@@ -127,6 +131,8 @@ export function formatRemedies(finding: Finding, hosts: readonly string[]): read
   const except = `If it is intended, add '${name}' to requests.except.`;
   if (kind === 'no-effect')
     return [fix, except, 'If the response reports a failure, say so in requests.isSuccess.'];
+  if (kind === 'reused-key')
+    return [fix, 'If the host accepts that difference, leave it out in requests.effectOf.'];
   if (match === undefined) return [fix, except];
   const { missing, extra } = match.comparison;
   const repeatsCall =

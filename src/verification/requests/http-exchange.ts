@@ -4,8 +4,9 @@ import { createHash } from 'node:crypto';
 import { DsysError } from '../../foundation/errors.ts';
 import { shortened } from '../../timeline/program-events.ts';
 import { splitIntoLeaves } from '../effects/leaves.ts';
-import { decodeBody, type HttpMessage, type HttpRequest, type Reply } from './http-message.ts';
+import { decompressBody, type HttpMessage, type HttpRequest, type Reply } from './http-message.ts';
 import type { Attempt, Outcome, PathRequest } from './observations.ts';
+import { limits } from './tuning.ts';
 import type { RequestsOptions, ResponseData } from './types.ts';
 
 type Request = Pick<HttpRequest, 'method' | 'target'> & Partial<HttpRequest>;
@@ -15,7 +16,6 @@ const firstField = /(?:^\s*|\b(?:mutation|query)\b[^{]*)\{\s*(?:\w+\s*:\s*)?(\w+
 /** Of an error page, only the first line of its body is of interest. */
 const markup = /(<head>.*?(<\/head>|$)|<br>.*|<[^>]*>|[\s\p{Cc}])+/gsu;
 const excerptLengthMax = 70;
-const leavesMax = 200;
 
 export function describeRequest(request: Request, id: string): PathRequest {
   const { method, target, bytes = '', headers } = request;
@@ -26,7 +26,7 @@ export function describeRequest(request: Request, id: string): PathRequest {
     id,
     method,
     line: format(path),
-    name: format(path.replaceAll(idSegment, '*')),
+    name: format(withoutIds(path)),
     hash: createHash('sha256').update(target).update(bytes).digest('hex'),
     hasIdempotencyKey: headers?.has('idempotency-key') === true,
     isWebhook: id.startsWith('webhook'),
@@ -34,6 +34,10 @@ export function describeRequest(request: Request, id: string): PathRequest {
     outcome: null,
     writes: [],
   };
+}
+
+export function withoutIds(path: string): string {
+  return path.replaceAll(idSegment, '*');
 }
 
 /** In a pattern, an asterisk stands for one segment. Without a GraphQL field, it matches all fields. */
@@ -57,7 +61,7 @@ export function describeReply(
 ): Outcome {
   if (typeof reply === 'string') return { status: reply, isSuccess: false, excerpt: '' };
   const { status, headers } = reply;
-  const body = decodeBody(reply);
+  const body = String(decompressBody(reply));
   const text = (status < 400 && headers.get('location')) || body.slice(0, 10 * excerptLengthMax);
   const excerpt = shortened(text.replaceAll(markup, ' ').trim(), excerptLengthMax);
   if (isSuccess !== undefined)
@@ -74,17 +78,17 @@ export function describeReply(
 
 export function leavesOfReply(reply: Reply): Attempt['leaves'] {
   if (typeof reply === 'string') return {};
-  const leaves = splitIntoLeaves(decodeBody(reply)).slice(0, leavesMax);
+  const leaves = splitIntoLeaves(String(decompressBody(reply))).slice(0, limits.responseValuesMax);
   return Object.fromEntries([
     ['redirect', redirectOf(reply)],
-    ...leaves.map(([path, value]) => [path, value.slice(0, excerptLengthMax)]),
+    ...leaves.map(([path, value]) => [path, value.slice(0, limits.responseValueLengthMax)]),
   ]);
 }
 
 /** The page that a response redirects to, without ids and the values of its query. Empty if there is none. */
 function redirectOf({ status, headers }: HttpMessage): string {
   const [path = '', query] = (status >= 300 && headers.get('location')?.split(/[?#]/)) || [];
-  return [path.replaceAll(idSegment, '*'), ...new URLSearchParams(query).keys()].join(' ');
+  return [withoutIds(path), ...new URLSearchParams(query).keys()].join(' ');
 }
 
 function ask(

@@ -1,6 +1,7 @@
 // What a run of the option `requests` has observed. It is plain data, because workers send it.
 
 import type { Write } from '../effects/changes.ts';
+import type { Exclusion } from './exclusions.ts';
 
 export interface PathRun extends PathObservations {
   /** Why the path or a program has failed, or null if the run has passed. */
@@ -65,13 +66,31 @@ export interface TrialObservations {
   writes: readonly TimedWrite[] | null;
   /** Only for a serial trial. In a variant, only those before its requests. */
   calls: readonly Call[];
-  /** Kinds of effects that are not in `writes`, such as `Redis`. */
-  readonly otherEffects: string[];
+  /** What has been observed, but is not in `writes`, such as a command to Redis. */
+  exclusions: readonly Exclusion[];
+  hasEmptyCommit: DatabaseEffects['hasEmptyCommit'];
+  reusedKey: OutsideObservations['reusedKey'];
+  /** The names of all tables at the end. */
+  tables: readonly string[];
   /** A connection that a request has left in a transaction. */
   openTransaction: string | null;
   readonly crashed: string[];
   /** True if the path has been given a response. */
   hasResumed: boolean;
+}
+
+export interface DatabaseEffects {
+  readonly writes: readonly TimedWrite[];
+  readonly exclusions: readonly Exclusion[];
+  /** True if a program has committed something that is not in `writes`, such as a NOTIFY. */
+  readonly hasEmptyCommit: boolean;
+}
+
+export interface OutsideObservations {
+  readonly writes: readonly TimedWrite[];
+  readonly exclusions: readonly Exclusion[];
+  /** Describes two different calls with one `Idempotency-Key`, if a host has performed both. */
+  readonly reusedKey: string | null;
 }
 
 export interface TimedWrite extends Write {
@@ -85,15 +104,13 @@ export interface IdleObservations {
   readonly shapes: readonly string[];
   readonly catalog: readonly CatalogTable[];
   readonly mailServers: readonly string[];
-  /** The host and path of each outside call that can change something. */
-  readonly endpoints: readonly string[];
+  /** The paths and columns of the outside hosts, as `requests.ignore` names them. */
+  readonly outsidePlaces: readonly string[];
 }
 
 export interface CatalogTable {
   readonly table: string;
   readonly columns: readonly string[];
-  /** False for an unlogged table, whose writes cannot be read. */
-  readonly isLogged: boolean;
 }
 
 /** A visit of an injection point, counted from the beginning of the trial. */
@@ -110,7 +127,8 @@ export interface Call {
   /** Its text without values, and whether it has found anything. */
   shape: string;
   readonly connection: string;
-  readonly isRead: boolean;
+  /** True if it has written, or might in another run, like an UPDATE that has found no row. */
+  isWrite: boolean;
   readonly request: Place;
   /** The faults that are possible there. */
   readonly kinds: readonly string[];

@@ -1,9 +1,11 @@
 // Checks the option `requests`. Its names of tables and requests are checked in survey.ts.
 
 import { expectAmong, isObject, wrongArgument } from '../../foundation/input/arguments.ts';
+import { limits, trialTuning } from './tuning.ts';
 import type { RequestsOptions } from './types.ts';
 
-export type RequestsSettings = RequestsOptions & Required<Omit<RequestsOptions, 'isSuccess'>>;
+export type RequestsSettings = RequestsOptions &
+  Required<Omit<RequestsOptions, 'isSuccess' | 'effectOf'>>;
 
 const optionNames: readonly (keyof RequestsOptions)[] = [
   'ignore',
@@ -11,10 +13,9 @@ const optionNames: readonly (keyof RequestsOptions)[] = [
   'except',
   'idempotent',
   'isSuccess',
+  'effectOf',
   'settleMs',
 ];
-/** The default leaves time for work that runs once a minute. */
-const settling = { defaultMs: 72_000, msMin: 1, msMax: 86_400_000 };
 
 export function parseRequests(requests: true | RequestsOptions): RequestsSettings {
   if (requests !== true && !isObject(requests))
@@ -27,7 +28,8 @@ export function parseRequests(requests: true | RequestsOptions): RequestsSetting
     except = [],
     idempotent = [],
     isSuccess,
-    settleMs = settling.defaultMs,
+    effectOf,
+    settleMs = trialTuning.settleMs,
   } = given;
   for (const [name, list] of Object.entries({ ignore, atLeastOnce, except, idempotent }))
     if (!Array.isArray(list) || list.some((each) => typeof each !== 'string'))
@@ -39,12 +41,13 @@ export function parseRequests(requests: true | RequestsOptions): RequestsSetting
         "a method and a path, such as 'POST /orders/*/pay'",
         pattern,
       );
-  if (isSuccess !== undefined && typeof isSuccess !== 'function')
-    throw wrongArgument('requests.isSuccess', 'a function', isSuccess);
-  if (!Number.isInteger(settleMs) || settleMs < settling.msMin || settleMs > settling.msMax)
+  for (const [name, callback] of Object.entries({ isSuccess, effectOf }))
+    if (callback !== undefined && typeof callback !== 'function')
+      throw wrongArgument(`requests.${name}`, 'a function', callback);
+  if (!Number.isInteger(settleMs) || settleMs < 1 || settleMs > limits.settleMsMax)
     throw wrongArgument(
       'requests.settleMs',
-      `a whole number from ${settling.msMin} to ${settling.msMax}`,
+      `a whole number from 1 to ${limits.settleMsMax}`,
       settleMs,
     );
   return { ...given, ignore, atLeastOnce, except, idempotent, settleMs };

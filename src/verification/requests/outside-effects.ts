@@ -1,112 +1,145 @@
-// Records the calls to outside hosts that can change something, and the mail that servers accept. Each
-// becomes a row of a table that has the name of its host, so it is compared like the rows of the database.
+// Collects the calls to outside hosts, and the mail that servers accept. Each becomes a row of a table that
+// has the name of its host, so it is compared like the rows of the database, or else it becomes an exclusion.
 
-import { isUtf8 } from 'node:buffer';
 import type { Row } from '../effects/changes.ts';
-import { safeMethods } from './http-message.ts';
-import type { TimedWrite } from './observations.ts';
+import { listDifferentValues } from '../effects/leaves.ts';
+import { type CallEffect, findEffect } from './call-effects.ts';
+import type { Exclusion, Reason } from './exclusions.ts';
+import { withoutIds } from './http-exchange.ts';
+import { decodeBody, type HttpMessage } from './http-message.ts';
+import { decodeMail, type Mail } from './mail.ts';
+import type { OutsideObservations, TimedWrite } from './observations.ts';
+import type { RequestsSettings } from './options.ts';
 
-interface Run {
-  readonly warnings: Set<string>;
-  wallMs(): number;
+/** A call that has reached the handler of its host. */
+export interface HandledCall extends Pick<HttpMessage, 'headers' | 'body' | 'status'> {
+  readonly method: string;
+  readonly url: string;
+  /** True if the response has `Idempotent-Replayed: true`, or if it is an earlier one. */
+  readonly isReplayed: boolean;
 }
+
+/** With these statuses, the client sends the same call to another URL, where it is performed. */
+const repeatingRedirects = [307, 308];
 
 export class OutsideEffects {
   /** The hosts that have accepted mail. */
   readonly mailServers = new Set<string>();
-  /** The host and path of each call. */
-  readonly endpoints = new Set<string>();
-  readonly #ignore: readonly string[];
-  readonly #run: Run;
+  /** The paths and columns of the hosts, as `requests.ignore` names them. */
+  readonly places = new Set<string>();
+  readonly #options: Pick<RequestsSettings, 'ignore' | 'effectOf'>;
+  readonly #wallMs: () => number;
+  /** Decoding is asynchronous, so it waits for `take`, and cannot delay a response. */
+  readonly #undecoded: (() => Promise<void>)[] = [];
   readonly #writes: TimedWrite[] = [];
-  /** By the method, URL, `Idempotency-Key` and body of their call. */
-  readonly #responses = new Map<string, Promise<Response>>();
-  readonly #countedKeys = new Set<string>();
-  /** The row of the latest PUT or DELETE of each URL, or null if a DELETE has undone the PUT. */
-  readonly #resources = new Map<string, Row | null>();
+  readonly #exclusions: Exclusion[] = [];
+  #reusedKey: string | null = null;
+  /** The row of the first call with each method, URL and `Idempotency-Key`. */
+  readonly #keys = new Map<string, Row>();
+  /** The latest effect on each object that calls replace or delete. Null if a deletion has undone it. */
+  readonly #objects = new Map<string, (CallEffect & { readonly name: string }) | null>();
+  /** The objects that have had a call since the previous `take`. */
+  readonly #touched = new Set<string>();
 
-  constructor(ignore: readonly string[], run: Run) {
-    this.#ignore = ignore;
-    this.#run = run;
+  constructor(options: Pick<RequestsSettings, 'ignore' | 'effectOf'>, wallMs: () => number) {
+    this.#options = options;
+    this.#wallMs = wallMs;
   }
 
-  /** Returns the effects since the previous call. */
-  take(): readonly TimedWrite[] {
-    return this.#writes.splice(0);
-  }
-
-  onMail(host: string, mail: Row): void {
+  onMail(host: string, mail: Mail): void {
+    const atMs = this.#wallMs();
     this.mailServers.add(host);
-    this.#add(host, mail);
+    this.#undecoded.push(async () => {
+      this.#exclude(`the other headers of mail to ${host}`, 'envelope');
+      this.#add(host, null, await decodeMail(mail), atMs);
+    });
   }
 
-  /** A call that repeats an `Idempotency-Key` gets the first successful response, as from a real API. */
-  async onCall(
+  onCall(host: string, call: HandledCall): void {
+    const atMs = this.#wallMs();
+    this.#undecoded.push(() => this.#addCall(host, call, atMs));
+  }
+
+  /** Returns what has happened since the previous call. */
+  async take(): Promise<OutsideObservations> {
+    for (const decode of this.#undecoded.splice(0)) await decode();
+    const reusedKey = this.#reusedKey;
+    this.#reusedKey = null;
+    this.#touched.clear();
+    return { writes: this.#writes.splice(0), exclusions: this.#exclusions.splice(0), reusedKey };
+  }
+
+  async #addCall(host: string, call: HandledCall, atMs: number): Promise<void> {
+    const { method, url, headers, status } = call;
+    const { ignore, effectOf } = this.#options;
+    const { pathname } = new URL(url);
+    const name = `${method} ${host}${withoutIds(pathname)}`;
+    this.places.add(host + pathname);
+    // The report names everything in `ignore`.
+    if (ignore.includes(host) || ignore.includes(host + pathname)) return;
+    if (status >= 400 || repeatingRedirects.includes(status))
+      return this.#exclude(name, 'refused-call');
+    if (call.isReplayed) return this.#exclude(name, 'replayed-call');
+    const head = { method, url, headers: Object.fromEntries(headers) };
+    const effect = findEffect(head, await decodeBody(call), effectOf);
+    if (typeof effect === 'string') return this.#exclude(name, effect);
+    if (effect.isDescribed) this.#exclude(name, 'described');
+    else this.#exclude(`the headers of calls to ${host}`, 'envelope');
+    if (this.#repeatsKey(host, call, effect.row, name)) return this.#exclude(name, 'replayed-call');
+    const object = effect.replaces ?? effect.deletes;
+    if (object === undefined) this.#add(host, null, effect.row, atMs);
+    else this.#replace(host, `${host} ${object}`, { ...effect, name }, atMs);
+  }
+
+  /**
+   * An API performs one call for each key. If a later one differs, as by a time in its body, the API refuses
+   * it or drops it in silence. The mock has done neither, so the service's reaction was not tested.
+   */
+  #repeatsKey(
     host: string,
-    request: Request,
-    body: Buffer,
-    handle: () => Promise<Response>,
-  ): Promise<Response> {
-    const { method, url, headers } = request;
-    const id =
-      headers.get('idempotency-key') && `${method} ${url} ${headers.get('idempotency-key')}`;
-    const perform = async (): Promise<Response> => {
-      const response = await handle();
-      const isReplayed = response.headers.get('idempotent-replayed') === 'true';
-      if (response.status >= 400 || safeMethods.includes(method) || isReplayed) return response;
-      if (id && this.#countedKeys.has(id))
-        this.#run.warnings.add(`different calls to ${host} have the same Idempotency-Key`);
-      else this.#addCall(host, request, body);
-      if (id) this.#countedKeys.add(id);
-      return response;
-    };
-    if (!id) return perform();
-    // APIs differ in what they do with the same key and another body, so that is left to the handler.
-    const key = `${id} ${body.toString('latin1')}`;
-    const response =
-      this.#responses.get(key)?.then((first) => (first.ok ? first : perform()), perform) ??
-      perform();
-    this.#responses.set(key, response);
-    return (await response).clone();
+    { method, url, headers }: HandledCall,
+    row: Row,
+    name: string,
+  ): boolean {
+    const key = headers.get('idempotency-key');
+    if (!key) return false;
+    const id = `${method} ${url} ${key}`;
+    const first = this.#keys.get(id);
+    if (first === undefined) {
+      this.#keys.set(id, row);
+      return false;
+    }
+    const different = listDifferentValues(first, row).filter(
+      ({ column }) => !this.#options.ignore.includes(`${host}.${column}`),
+    );
+    if (different[0] !== undefined) this.#reusedKey ??= `${name} differs in ${different[0].name}`;
+    return true;
   }
 
-  #addCall(host: string, { method, url, headers }: Request, bytes: Buffer): void {
-    const { pathname, search, searchParams } = new URL(url);
-    const text = bytes.toString(isUtf8(bytes) ? 'utf8' : 'base64');
-    const body = headers.get('content-type')?.includes('x-www-form-urlencoded')
-      ? formToJson(text)
-      : text;
-    const row = {
-      [method]: pathname,
-      ...(search && { query: formToJson(search) }),
-      ...(body && { body }),
-    };
-    this.endpoints.add(host + pathname);
-    // OAuth uses POST to fetch a token (RFC 6749, section 3.2).
-    if (this.#ignore.includes(host + pathname) || body.includes('"grant_type":')) return;
-    // The SDK of AWS names the operation in the query, which is not part of the resource.
-    searchParams.delete('x-id');
-    if (method === 'PUT' || method === 'DELETE')
-      this.#replace(host, `${host}${pathname}?${searchParams}`, row);
-    else this.#add(host, row);
+  #replace(
+    host: string,
+    object: string,
+    effect: CallEffect & { readonly name: string },
+    atMs: number,
+  ): void {
+    const before = this.#objects.get(object);
+    // Deleting an object that the path has stored leaves nothing. Deleting an older one is an effect.
+    const undoes =
+      effect.deletes !== undefined && (before === null || before?.replaces !== undefined);
+    const after = undoes ? null : effect;
+    if (before && this.#touched.has(object)) this.#exclude(before.name, 'replaced-call');
+    this.#touched.add(object);
+    this.#objects.set(object, after);
+    if (before || after) this.#add(host, before?.row ?? null, after?.row ?? null, atMs);
+    else this.#exclude(effect.name, 'replayed-call');
   }
 
-  #replace(host: string, resource: string, row: Row): void {
-    const before = this.#resources.get(resource);
-    const undoesPut = 'DELETE' in row && (before === null || before?.PUT !== undefined);
-    const after = undoesPut ? null : row;
-    this.#resources.set(resource, after);
-    if (before || after) this.#add(host, after, before);
+  #add(table: string, before: Row | null, after: Row | null, atMs: number): void {
+    for (const column of Object.keys(after ?? {})) this.places.add(`${table}.${column}`);
+    this.#writes.push({ table, keyColumns: [], before, after, atMs });
   }
 
-  #add(table: string, after: Row | null, before: Row | null = null): void {
-    this.#writes.push({ table, keyColumns: [], before, after, atMs: this.#run.wallMs() });
+  #exclude(name: string, reason: Reason): void {
+    this.#exclusions.push({ name, reason });
   }
-}
-
-function formToJson(text: string): string {
-  const fields = new URLSearchParams(text);
-  return JSON.stringify(
-    Object.fromEntries(Array.from(fields.keys(), (name) => [name, fields.getAll(name).join()])),
-  );
 }

@@ -1,19 +1,22 @@
 // The runs without faults with which the trials of one target are compared. Most are needed only if a trial
 // differs from the first, so each is made when it is first asked for.
 
-import { type Change, netChanges, subjectOf, type Write } from '../effects/changes.ts';
-import { type Comparison, differencesIn, type Noise, Reference } from '../effects/reference.ts';
+import {
+  type Change,
+  identifyRows,
+  netChanges,
+  placeOf,
+  subjectOf,
+  type Write,
+} from '../effects/changes.ts';
+import { type Comparison, type Noise, Reference } from '../effects/reference.ts';
+import { pairDifferences } from '../effects/side-by-side.ts';
+import type { Exclusions } from './exclusions.ts';
 import type { Match, Serial } from './findings.ts';
 import type { Attempt, PathRun, TimedWrite, TrialObservations } from './observations.ts';
 import { formatOutcome, provesNothing, type Survey, type Target } from './survey.ts';
-import {
-  type ExpectedResponse,
-  type Plan,
-  pauseMs,
-  type Runner,
-  type Trial,
-  type TrialPlan,
-} from './trial.ts';
+import type { ExpectedResponse, Plan, Runner, Trial, TrialPlan } from './trial.ts';
+import { distances, trialTuning, variantTuning } from './tuning.ts';
 
 export interface TrialResult extends TrialObservations {
   readonly plan: TrialPlan;
@@ -22,8 +25,6 @@ export interface TrialResult extends TrialObservations {
   readonly failure: string | null;
 }
 
-/** A random value from a small range can be the same in one variant by chance. */
-const variantsMax = 5;
 const tooManyRequests = 429;
 
 export class References {
@@ -37,70 +38,72 @@ export class References {
     calls: [],
     writes: [],
   };
+  /** The tables that a repetition of the request changes although it fails. */
+  changedByRefusal: readonly string[] = [];
+  /** What the runs and comparisons so far have left out. */
+  readonly exclusions: Exclusions;
   readonly #runner: Runner;
   readonly #serials = new Map<string, Promise<TrialResult>>();
   #gapMs: number;
   #expected: ExpectedResponse;
   readonly #noise: Noise[] = [];
 
-  constructor(survey: Survey, target: Target, runner: Runner) {
+  constructor(survey: Survey, target: Target, runner: Runner, exclusions: Exclusions) {
     const [{ id, outcome }] = target.requests;
     this.survey = survey;
     this.target = target;
     this.once = { order: [id] };
     this.twice = { order: [id, id] };
     this.#runner = runner;
+    this.exclusions = exclusions;
     this.#gapMs = survey.options.settleMs;
     this.#expected = { status: Number(outcome?.status), leaves: {} };
   }
 
   /** Learns what the first request responds, and what changes without it. Must be called first. */
   async prepare(): Promise<void> {
-    const { idle, requests, options } = this.survey;
     const once = await this.run(this.once);
     const variant = await this.runVariant(this.once);
+    this.#gapMs = variant.plan.experiment.variant?.delayMs ?? this.#gapMs;
+    this.#expected = { ...this.#expected, leaves: findFixedLeaves(once, variant) };
+    // This is that variant, unless a token has expired. Either way, it idles before it sends the request.
     const late = await this.run({
       ...this.once,
-      variant: { number: 1, delayMs: options.settleMs },
+      variant: { number: 1, delayMs: this.survey.options.settleMs },
     });
     this.without = { calls: late.calls, writes: writesBetween(late, 0, late.attempts[0]?.sentMs) };
-    this.#gapMs = variant.plan.experiment.variant?.delayMs ?? this.#gapMs;
-    const [{ leaves } = { leaves: {} }] = once.attempts;
-    const stable = Object.entries<string>(leaves).filter(
-      ([path, value]) => variant.attempts[0]?.leaves[path] === value,
-    );
-    this.#expected = { ...this.#expected, leaves: Object.fromEntries(stable) };
-    const settledMs = (once.attempts[0]?.endedMs ?? 0) + options.settleMs;
-    const periodic = separately([...idle.writes, ...writesBetween(once, settledMs)]);
-    const subjects = new Set(periodic.map(subjectOf));
-    // Other changes before the variant's request are the unfinished work of earlier requests.
-    const earlier = separately(this.without.writes).filter((each) => subjects.has(subjectOf(each)));
-    const reads = requests.filter(
-      ({ method, name, outcome }) =>
-        method === 'GET' && outcome?.status === 200 && name !== this.target.name,
-    );
-    // A GET may happen to coincide with the request's background work, which must still be compared.
-    const direct = new Set(
-      separately(this.target.requests.flatMap(({ writes }) => writes)).map(subjectOf),
-    );
-    const ofReads = reads
-      .flatMap(({ writes }) => netChanges(writes))
-      .filter((change) => direct.has(subjectOf(change)));
     this.#noise.push(
-      { reason: 'background', changes: [...periodic, ...earlier] },
-      { reason: 'read', changes: ofReads },
+      { reason: 'background', changes: this.#findBackgroundChanges(once) },
+      { reason: 'read', changes: this.#findChangesOfReads() },
     );
   }
 
-  /** What a refused request changes is bookkeeping, such as a log of attempts. A payment is not. */
-  async learnFromRefusal(): Promise<void> {
+  /**
+   * Learns what a repetition changes although it fails. If the service refuses it with 4xx, some of that is
+   * bookkeeping, such as a row in a log of attempts. With `mayMask`, such rows are no longer compared.
+   */
+  async learnFromRefusal(mayMask: boolean): Promise<void> {
     const twice = await this.run(this.twice);
-    const [, { status = 0, sentMs = 0, endedMs = 0 } = {}] = twice.attempts;
-    const changes = netChanges(writesBetween(twice, sentMs, endedMs + pauseMs)).filter(
-      ({ table }) => !this.survey.settings.hosts.includes(table),
-    );
-    if (Number(status) >= 400 && Number(status) < 500)
-      this.#noise.push({ reason: 'refusal', changes });
+    const [, second] = twice.attempts;
+    if (second === undefined || second.isSuccess) return;
+    const writes = writesBetween(twice, second.sentMs, second.endedMs + trialTuning.aftermathMs);
+    const { ignore } = this.survey.options;
+    // A heartbeat that happens to fall into this time is not the repetition's work.
+    const anyway = new Set(this.#noise.flatMap(({ changes }) => changes.map(subjectOf)));
+    this.changedByRefusal = netChanges(writes)
+      .filter((change) => !anyway.has(subjectOf(change)))
+      .filter((change) => !ignore.includes(change.table) && !ignore.includes(placeOf(change)))
+      .map(({ table }) => table);
+    if (!mayMask || !(Number(second.status) >= 400 && Number(second.status) < 500)) return;
+    const ownRows = new Set((await this.run(this.once)).writes?.flatMap(identifyRows));
+    const bookkeeping = writes
+      // A second payment is a bug, even if the request is refused afterwards.
+      .filter(({ table }) => !this.survey.settings.hosts.includes(table))
+      // So is a second debit of the account that the request debits.
+      .filter(
+        (write) => write.before === null || !identifyRows(write).some((row) => ownRows.has(row)),
+      );
+    this.#noise.push({ reason: 'refusal', changes: netChanges(bookkeeping) });
   }
 
   createPlan(
@@ -132,44 +135,103 @@ export class References {
 
   /** A variant is sent as late as a retry. If a token has expired by then, both are sent sooner. */
   async runVariant(serial: Serial, number = 1): Promise<TrialResult> {
-    const successes = ({ attempts }: TrialResult) =>
-      attempts.map(({ isSuccess }) => isSuccess).join();
     const plain = await this.run(serial);
     const late = await this.run({ ...serial, variant: { number, delayMs: this.#gapMs } });
-    if (successes(late) === successes(plain) && late.writes !== null) return late;
-    const soon = await this.run({ ...serial, variant: { number, delayMs: pauseMs } });
-    if (successes(soon) === successes(plain) && soon.writes !== null) return soon;
+    if (isSameOutcome(late, plain)) return late;
+    const soon = await this.run({
+      ...serial,
+      variant: { number, delayMs: trialTuning.earlyRetryMs },
+    });
+    if (isSameOutcome(soon, plain)) return soon;
     throw this.#differs(
       soon.failure ?? `it gets ${soon.attempts.map(formatOutcome).join(', then ')}`,
     );
   }
 
-  async reference(serial: Serial, variants = 1): Promise<Reference> {
-    const numbers = Array.from({ length: variants }, (_, at) => at + 1);
-    const results = await Promise.all(numbers.map((number) => this.runVariant(serial, number)));
-    return new Reference({
-      effect: effectOf(await this.run(serial)),
-      variants: results.map(effectOf),
+  /** Compares an effect with that of a serial. With `isThorough`, all variants show what to leave out. */
+  async compare(effect: readonly Change[], serial: Serial, isThorough = false): Promise<Match> {
+    const plain = await this.run(serial);
+    const variants = isThorough
+      ? await this.#runAllVariants(serial)
+      : [await this.runVariant(serial)];
+    const { ignore, atLeastOnce, settleMs } = this.survey.options;
+    const generated = (plain.writes ?? []).flatMap(({ table, generated = [] }) =>
+      generated.map((column) => placeOf({ table, column })),
+    );
+    const reference = new Reference({
+      effect: effectOf(plain),
+      variants: variants.map(effectOf),
+      tables: [plain.tables, ...variants.map(({ tables }) => tables)],
+      generated,
+      spanMs: 2 * settleMs + variantTuning.clockSlackMs,
       noise: this.#noise,
-      ignore: this.survey.options.ignore,
-      atLeastOnce: this.survey.options.atLeastOnce,
+      ignore,
+      atLeastOnce,
     });
+    const comparison = reference.compare(effect);
+    this.exclusions.add(plain.exclusions);
+    this.exclusions.add(Array.from(reference.masks, ([name, reason]) => ({ name, reason })));
+    return { serial, comparison };
   }
 
   /** Returns the first serial that has this effect, or else the closest. Null if one of them fails. */
   async match(effect: readonly Change[], serials: readonly Serial[]): Promise<Match | null> {
     const matches: Match[] = [];
-    for (const variants of [1, variantsMax])
+    for (const isThorough of [false, true])
       for (const [at, serial] of serials.entries()) {
-        if (variants > 1 && !differsOnlyInValues((matches[at] as Match).comparison)) continue;
+        // Further variants can only show that a value is generated, not that a row is optional.
+        if (isThorough && !differsOnlyInValues((matches[at] as Match).comparison)) continue;
         if ((await this.run(serial)).writes === null) return null;
-        matches[at] = {
-          serial,
-          comparison: (await this.reference(serial, variants)).compare(effect),
-        };
+        matches[at] = await this.compare(effect, serial, isThorough);
         if (distanceOf(matches[at]) === 0) return matches[at];
       }
     return matches.toSorted((a, b) => distanceOf(a) - distanceOf(b))[0] ?? null;
+  }
+
+  /**
+   * A service may store the id of the request, from a counter that a failed attempt advances too. A probe
+   * advances it without a fault. If the probe changes data, other values could differ because of that.
+   */
+  async #runAllVariants(serial: Serial): Promise<readonly TrialResult[]> {
+    const numbers = Array.from({ length: variantTuning.variantsMax }, (_, at) => at + 1);
+    const variant = { number: 1, delayMs: trialTuning.aftermathMs, hasProbe: true };
+    const [probed, ...others] = await Promise.all([
+      this.run({ ...serial, variant }),
+      ...numbers.map((number) => this.runVariant(serial, number)),
+    ]);
+    const isHarmless =
+      isSameOutcome(probed, await this.run(serial)) &&
+      writesBetween(probed, 0, probed.attempts[0]?.sentMs).length === 0;
+    return isHarmless ? [...others, probed] : others;
+  }
+
+  /** Such as the heartbeat of a worker, or the row that a service writes when it starts. */
+  #findBackgroundChanges(once: TrialResult): readonly Change[] {
+    const { idle, options } = this.survey;
+    // The request's own work has ended after `settleMs`. A job for midnight may not have run in the survey.
+    const settledMs = (once.attempts[0]?.endedMs ?? 0) + options.settleMs;
+    const periodic = separately([...idle.writes, ...writesBetween(once, settledMs)]);
+    // The time before a late request shows more rows of that work. Its other changes, such as the mail for
+    // an earlier order, are the unfinished work of earlier requests, and must still be compared.
+    const subjects = new Set(periodic.map(subjectOf));
+    const earlier = separately(this.without.writes).filter((each) => subjects.has(subjectOf(each)));
+    return [...periodic, ...earlier];
+  }
+
+  /** Such as the time of a user's last visit, which a GET stores as well as the request. */
+  #findChangesOfReads(): readonly Change[] {
+    const reads = this.survey.requests.filter(
+      ({ method, name, outcome }) =>
+        method === 'GET' && outcome?.status === 200 && name !== this.target.name,
+    );
+    // If the path polls with a GET while a job of the request ends, the job's writes seem to be the GET's.
+    // So only such changes count as the request also makes before its response.
+    const direct = new Set(
+      separately(this.target.requests.flatMap(({ writes }) => writes)).map(subjectOf),
+    );
+    return reads
+      .flatMap(({ writes }) => netChanges(writes))
+      .filter((change) => direct.has(subjectOf(change)));
   }
 
   /** A path may have no assertions, so a request that fails only in this run counts too. */
@@ -202,8 +264,32 @@ export function effectOf({ writes }: TrialResult): readonly Change[] {
   return netChanges(writes ?? []);
 }
 
+/**
+ * 0 if the effects are equal. After a retry, the closest reference decides what the report blames:
+ *
+ * - One order with the id `req-2` is one request with another value, not two requests that lack a row.
+ * - Two debits with one log entry are two requests that lack a row, not one with another balance.
+ */
 export function distanceOf({ comparison }: Match): number {
-  return comparison.isLinkBroken ? 1 : differencesIn(comparison).length;
+  const weights = pairDifferences(comparison).map(([left, right]) => {
+    if (left === undefined || right === undefined) return distances.missingRow;
+    return left.kind === 'insert' ? distances.otherRow : distances.otherUpdate;
+  });
+  return weights.reduce((sum, weight) => sum + weight, 0);
+}
+
+/** The values of the response that are not generated. */
+function findFixedLeaves(plain: TrialResult, variant: TrialResult): Attempt['leaves'] {
+  const entries = Object.entries(plain.attempts[0]?.leaves ?? {});
+  return Object.fromEntries(
+    entries.filter(([path, value]) => variant.attempts[0]?.leaves[path] === value),
+  );
+}
+
+function isSameOutcome(variant: TrialResult, plain: TrialResult): boolean {
+  const successes = ({ attempts }: TrialResult) =>
+    attempts.map(({ isSuccess }) => isSuccess).join();
+  return variant.writes !== null && successes(variant) === successes(plain);
 }
 
 function isSameRefusal(

@@ -4,10 +4,11 @@
 //   survey.ts ─► for each request: experiments.ts ─► trial.ts ─► checks.ts ─► findings.ts ─► summary.ts
 //                                  (races, faults)   (a run)       └─ references.ts (runs without faults)
 
+import { timeOf } from '../../foundation/faults/description.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { netChanges, subjectOf } from '../effects/changes.ts';
-import type { MaskReason } from '../effects/reference.ts';
-import { checkLiveness, checkTrial, mustBeIdempotent, type Verdict } from './checks.ts';
+import { checkRun, checkTrial, mustBeIdempotent, noteRefusal, type Verdict } from './checks.ts';
+import { Exclusions } from './exclusions.ts';
 import { listFaults, listRaces, selectCalls } from './experiments.ts';
 import { addToCauses, type Cause, formatFinding } from './findings.ts';
 import { matchesAny } from './http-exchange.ts';
@@ -15,14 +16,14 @@ import { References, type TrialResult } from './references.ts';
 import {
   formatOutcome,
   listTargets,
-  raceSizeMax,
   type SearchSettings,
   type Survey,
   surveyPath,
   type Target,
 } from './survey.ts';
 import type { Runner, TrialPlan } from './trial.ts';
-import type { RequestResult } from './types.ts';
+import { experimentTuning } from './tuning.ts';
+import type { NotCompared, RequestResult } from './types.ts';
 
 type Row = { -readonly [Field in keyof RequestResult]: RequestResult[Field] };
 
@@ -37,8 +38,7 @@ export const outOfTime = 'budgetMs has ended';
 export class RequestSearch {
   readonly rows: Row[] = [];
   readonly causes: Cause[] = [];
-  /** What is not compared. `elsewhere` is an effect that is not in the log of PostgreSQL. */
-  readonly masks = new Map<string, MaskReason | 'elsewhere'>();
+  readonly #exclusions = new Exclusions();
   readonly #settings: SearchSettings;
   readonly #runner: Runner;
   readonly #observer: SearchObserver;
@@ -52,19 +52,18 @@ export class RequestSearch {
     this.#runner = runner;
     this.#observer = observer;
     this.#endMs = monotonicMs() + (settings.budgetMs ?? Infinity);
+    const late = `work that begins more than ${timeOf(2 * settings.options.settleMs)} after a request`;
+    this.#exclusions.add([{ name: late, reason: 'late' }]);
   }
 
-  /** How long after a request its effect is read. */
-  get observedMs(): number {
-    return 2 * this.#settings.options.settleMs;
+  get notCompared(): readonly NotCompared[] {
+    return this.#exclusions.list();
   }
 
   /** With `saved`, only its request is tested: first with that plan, and if it passes, with all. */
   async run(saved?: TrialPlan): Promise<void> {
     const survey = await surveyPath(this.#runner, this.#settings);
     if ('kind' in survey) return void addToCauses(this.causes, survey);
-    for (const { table, isLogged } of survey.idle.catalog)
-      if (!isLogged) this.masks.set(`the unlogged table ${table}`, 'elsewhere');
     const isSaved = ({ requests }: Target) => Number(requests[0].id === saved?.experiment.at);
     const targets = listTargets(survey)
       .filter(({ name }) => saved === undefined || name === saved.experiment.name)
@@ -84,24 +83,29 @@ export class RequestSearch {
       };
       this.rows.push(row);
       if (skipped === null)
-        await this.#test(new References(survey, target, this.#runner), row, saved);
+        await this.#test(
+          new References(survey, target, this.#runner, this.#exclusions),
+          row,
+          saved,
+        );
       if (saved !== undefined && this.causes.length > 0) return;
     }
   }
 
   async #test(references: References, row: Row, saved: TrialPlan | undefined): Promise<void> {
     const { target, once, twice } = references;
+    const { raceSizeMax } = experimentTuning;
+    const isSingle = target.requests.length === 1;
     this.#laterTargets -= 1;
-    const failure = checkLiveness(await references.run(once));
+    const failure = checkRun(await references.run(once));
     if (failure !== null) return this.#add(row, failure);
     await references.prepare();
-    const isSingle = target.requests.length === 1;
-    row.skipped = isSingle ? await this.#examineEffect(references) : null;
+    row.skipped = isSingle ? await examineEffect(references) : null;
     if (row.skipped !== null) return;
     // A refused repetition must not hide what it changes if the user has said that it changes nothing.
-    if (!mustBeIdempotent(references)) await references.learnFromRefusal();
-    row.skipped = isSingle ? await this.#examineEffect(references) : null;
-    if (row.skipped !== null) return;
+    await references.learnFromRefusal(!mustBeIdempotent(references));
+    row.skipped = isSingle ? await examineEffect(references) : null;
+    if (row.skipped !== null) return this.#add(row, noteRefusal(references));
     if (saved?.experiment.at === target.requests[0].id) {
       await this.#runTrials(references, row, [
         references.createPlan(saved.experiment, saved.faults),
@@ -118,24 +122,10 @@ export class RequestSearch {
     await this.#runTrials(references, row, [...(await listRaces(references)), ...faults]);
   }
 
-  /** Notes what is not compared. Returns why the request cannot be tested, if so. */
-  async #examineEffect(references: References): Promise<string | null> {
-    const once = await references.run(references.once);
-    const reference = await references.reference(references.once);
-    for (const [place, reason] of reference.masks)
-      if ((this.masks.get(place) ?? 'volatile') === 'volatile') this.masks.set(place, reason);
-    for (const effect of once.otherEffects) this.masks.set(effect, 'elsewhere');
-    for (const host of references.survey.idle.mailServers) this.masks.delete(`messages to ${host}`);
-    const [attempt] = once.attempts;
-    if (attempt?.isSuccess === false) return `on its own, it gets ${formatOutcome(attempt)}`;
-    if (reference.compare(netChanges(references.without.writes)).missing.length > 0) return null;
-    const hasWrites = references.target.requests[0].writes.length > 0 && once.writes?.length;
-    return hasWrites ? 'none of its changes are compared' : 'it changes no rows';
-  }
-
+  /** A path that adds ten items sends ten requests with the same writes. Faults at the first are enough. */
   async #isNewShape(references: References): Promise<boolean> {
     const calls = selectCalls(references, await references.run(references.once));
-    const shapes = calls.filter(({ isRead }) => !isRead).map(({ shape }) => shape);
+    const shapes = calls.filter(({ isWrite }) => isWrite).map(({ shape }) => shape);
     const { size } = this.#shapes;
     return (
       this.#shapes.add([references.target.name, mustBeIdempotent(references), ...shapes].join())
@@ -143,27 +133,27 @@ export class RequestSearch {
     );
   }
 
-  /** Workers run ahead, but trials are checked in order, so the report is always the same. */
+  /** Runs the plans until `budgetMs` ends. They are checked in order, so the report is always the same. */
   async #runTrials(references: References, row: Row, plans: readonly TrialPlan[]): Promise<void> {
-    const unstarted = [...plans];
-    const running: Promise<TrialResult>[] = [];
+    // A check can wait for a further reference run. The workers must have other runs to do meanwhile.
+    const lookahead = 2 * this.#settings.workers - 1;
+    const results = startAhead(plans, lookahead, (plan) => references.runTrial(plan));
     for (row.left = plans.length; row.left > 0 && monotonicMs() < this.#endMs; row.left--) {
-      for (const plan of unstarted.splice(0, 2 * this.#settings.workers - 1 - running.length)) {
-        running.push(references.runTrial(plan));
-        // Its error is thrown when its turn comes.
-        running.at(-1)?.catch(() => undefined);
-      }
       this.#observer.onProgress([
         `${row.left} runs left for ${row.request}`,
         `then ${this.#laterTargets} more requests`,
       ]);
-      const result = await (running.shift() as Promise<TrialResult>);
-      const { plan, crashes } = result;
-      row[plan.experiment.kind === 'race' ? 'races' : 'faults'] += 1;
-      this.#observer.onTrial(plan);
-      for (const program of crashes) this.#add(row, { note: `${program} crashes after a fault` });
-      this.#add(row, await checkTrial(references, result));
+      await this.#record(references, row, await results.next());
     }
+  }
+
+  async #record(references: References, row: Row, result: TrialResult): Promise<void> {
+    const { plan, crashes } = result;
+    row[plan.experiment.kind === 'race' ? 'races' : 'faults'] += 1;
+    this.#observer.onTrial(plan);
+    // If a program dies of an unhandled error, its data shows whether that has done harm.
+    for (const program of crashes) this.#add(row, { note: `${program} crashes after a fault` });
+    this.#add(row, await checkTrial(references, result));
   }
 
   #add(row: Row, verdict: Verdict): void {
@@ -174,6 +164,42 @@ export class RequestSearch {
         ...new Set([...row.failures, formatFinding(addToCauses(this.causes, verdict).first)]),
       ];
   }
+}
+
+/** Returns the results in the order of the items. Up to `lookahead` items are started before their turn. */
+function startAhead<Item, Result>(
+  items: readonly Item[],
+  lookahead: number,
+  start: (item: Item) => Promise<Result>,
+): { next(): Promise<Result> } {
+  const unstarted = [...items];
+  const running: Promise<Result>[] = [];
+  return {
+    next() {
+      for (const item of unstarted.splice(0, lookahead - running.length)) {
+        const result = start(item);
+        // An error is thrown when its turn comes. Until then, it must not count as unhandled.
+        result.catch(() => undefined);
+        running.push(result);
+      }
+      return running.shift() as Promise<Result>;
+    },
+  };
+}
+
+/** Returns why the request cannot be tested, if a run without it would pass as well. */
+async function examineEffect(references: References): Promise<string | null> {
+  const { attempts, writes, hasEmptyCommit } = await references.run(references.once);
+  const without = netChanges(references.without.writes);
+  const { comparison } = await references.compare(without, references.once);
+  // After a fault, retries commit nothing all the time. Without one, it shows an effect such as `nextval`.
+  if (hasEmptyCommit)
+    references.exclusions.add([{ name: 'commits that change no rows', reason: 'elsewhere' }]);
+  const [attempt] = attempts;
+  if (attempt?.isSuccess === false) return `on its own, it gets ${formatOutcome(attempt)}`;
+  if (comparison.missing.length > 0) return null;
+  const hasWrites = references.target.requests[0].writes.length > 0 && writes?.length;
+  return hasWrites ? 'none of its changes are compared' : 'it changes no rows';
 }
 
 function findReasonToSkip(

@@ -1,29 +1,14 @@
 // The summary of a search of `requests`: a line for each request, and what was not compared.
 
-import { timeOf } from '../../foundation/faults/description.ts';
 import { groupBy } from '../effects/changes.ts';
 import { formatFinding } from './findings.ts';
 import { outOfTime, type RequestSearch } from './requests.ts';
 import type { RequestResult } from './types.ts';
 
-const reasons = {
-  elsewhere: "not in PostgreSQL's log",
-  ignored: 'in requests.ignore',
-  unstable: 'present in only some runs without faults (is settleMs too short?)',
-  background: 'rows that background work changes',
-  read: 'rows that a GET changes too',
-  refusal: 'rows that a refused request changes too',
-  volatile: 'generated values, except whether they are set and match',
-};
 const lineLengthMax = 78;
 const nameLengthMax = 44;
 
-export function formatSummary({
-  rows,
-  causes,
-  masks,
-  observedMs,
-}: RequestSearch): readonly string[] {
+export function formatSummary({ rows, causes, notCompared }: RequestSearch): readonly string[] {
   const messages = causes.map(({ first }) => formatFinding(first));
   const width = Math.min(nameLengthMax, Math.max(...rows.map(({ request }) => request.length)));
   // A path that polls or loops has many equal rows.
@@ -36,18 +21,10 @@ export function formatSummary({
       ...row.notes.map((note) => `      ${note}`),
     ];
   });
-  const places = groupBy(masks, ([, reason]) => reason);
-  const uncompared = Object.entries(reasons).flatMap(([reason, text]) => {
-    const names = places.get(reason)?.map(([name]) => name) ?? [];
-    return names.length === 0 ? [] : wrap(`  ${text}: ${joinPlaces(names)}`, '    ');
-  });
-  return [
-    ...table,
-    'Not compared:',
-    ...uncompared,
-    `  work that begins more than ${timeOf(observedMs)} after a request (twice settleMs)`,
-    ...formatRest(rows),
-  ];
+  const uncompared = [...groupBy(notCompared, ({ reason }) => reason)].flatMap(([reason, all]) =>
+    wrap(`  ${reason}: ${joinPlaces(all.map(({ name }) => name))}`, '    '),
+  );
+  return [...table, 'Not compared:', ...uncompared, ...formatRest(rows)];
 }
 
 export function count(number: number, word: string): string {
@@ -82,7 +59,7 @@ function formatTried(
 
 /** Names each table once, as in `orders.{id, created_at}`. */
 function joinPlaces(names: readonly string[]): string {
-  const tables = groupBy(names.toSorted(), (name) => name.replace(/(?<=\.)[^.]+$/, ''));
+  const tables = groupBy(names, (name) => name.replace(/(?<=^[^\s/]+\.)[^\s./]+$/, ''));
   const parts = Array.from(tables, ([table, all]) =>
     all.length === 1
       ? all[0]

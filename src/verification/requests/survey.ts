@@ -8,6 +8,7 @@ import { matchesAny } from './http-exchange.ts';
 import type { IdleObservations, Outcome, PathRequest, PathRun } from './observations.ts';
 import type { RequestsSettings } from './options.ts';
 import type { Plan, Runner } from './trial.ts';
+import { experimentTuning } from './tuning.ts';
 
 /** What the search must know about the service, besides what it observes. */
 export interface SearchSettings {
@@ -36,9 +37,6 @@ export interface Target {
   readonly requests: readonly [PathRequest, ...PathRequest[]];
 }
 
-/** Four requests have 64 serial orders, if any of them may be left out. */
-export const raceSizeMax = 4;
-
 /** Returns a finding if the path fails. */
 export async function surveyPath(run: Runner, settings: SearchSettings): Promise<Survey | Finding> {
   const { options } = settings;
@@ -51,7 +49,7 @@ export async function surveyPath(run: Runner, settings: SearchSettings): Promise
   if (survey.failure !== null || idle === null) return describeFailure(survey, plan);
   const hosts = [...settings.hosts, ...idle.mailServers];
   const parse = (option: 'ignore' | 'atLeastOnce') =>
-    options[option].map((name) => parsePlace(option, name, hosts, idle));
+    options[option].flatMap((name) => parsePlace(option, name, hosts, idle));
   const places = {
     ignore: parse('ignore'),
     atLeastOnce: [...parse('atLeastOnce'), ...idle.mailServers],
@@ -68,7 +66,7 @@ export function listTargets({ requests, options }: Survey): readonly Target[] {
     );
     if (racing.length < 2 || request !== racing.at(-1)) return [single];
     const name = racing
-      .slice(0, raceSizeMax)
+      .slice(0, experimentTuning.raceSizeMax)
       .map((each) => each.name)
       .join(' + ');
     return [single, { name, requests: racing as [PathRequest] }];
@@ -136,20 +134,25 @@ function expectHappyPath({ requests, problem }: PathRun, options: RequestsSettin
   }
 }
 
-/** Suggests the columns of only one table, because a large schema has thousands. */
+/**
+ * Returns the places that a name stands for. The report writes a generated name with an asterisk, as in
+ * `tenant_*.settings`, so that stands for itself and for all names that it matches.
+ */
 function parsePlace(
   option: string,
   given: string,
   hosts: readonly string[],
-  { catalog, endpoints }: IdleObservations,
-): string {
+  { catalog, outsidePlaces }: IdleObservations,
+): readonly string[] {
   const name = hosts.includes(given) ? given : given.replace(/^public\./, '');
+  // Suggest the columns of only one table, because a large schema has thousands.
   const columns = catalog
-    .filter(({ table }) => name.startsWith(`${table}.`))
+    .filter(({ table }) => name.startsWith(`${table}.`) || name.includes('*'))
     .flatMap(({ table, columns }) => columns.map((column) => `${table}.${column}`));
-  const parts = option === 'ignore' ? [...columns, ...endpoints] : [];
-  expectAmong(`name in requests.${option}`, name, [
-    ...new Set([...parts, ...catalog.map(({ table }) => table), ...hosts]),
-  ]);
-  return name;
+  const parts = option === 'ignore' ? [...columns, ...outsidePlaces] : [];
+  const known = [...new Set([...parts, ...catalog.map(({ table }) => table), ...hosts])];
+  const pattern = new RegExp(`^${name.replaceAll(/[^\w*]/g, '\\$&').replaceAll('*', '[^.]*')}$`);
+  const matches = known.filter((each) => pattern.test(each));
+  if (matches.length === 0) expectAmong(`name in requests.${option}`, name, known);
+  return [...new Set([name, ...matches])];
 }

@@ -18,8 +18,6 @@ export interface TrialPlan extends Plan {
   readonly experiment: Trial;
 }
 
-export const pauseMs = 2000;
-
 /** A survey disturbs nothing. It records what each request writes, and what the programs write when idle. */
 export type Experiment = 'survey' | Trial;
 
@@ -41,13 +39,20 @@ export interface Trial {
   /** How many attempts get the fault. Default: 1. */
   readonly times?: number;
   /** Sends the requests later, with other random numbers, sequence values and latencies. */
-  readonly variant?: { readonly number: number; readonly delayMs: number };
+  readonly variant?: Variant;
   /** Programs that are restarted before the requests and after them. */
   readonly restarts?: readonly string[];
   /** Where the request redirects to without faults, or empty. A redirect to another page is a failure. */
   readonly redirect?: string | undefined;
   /** The path goes on only if a response is like this. Otherwise the run ends with the trial. */
   readonly expected?: ExpectedResponse | undefined;
+}
+
+export interface Variant {
+  readonly number: number;
+  readonly delayMs: number;
+  /** If true, a GET of an unknown path comes first. It advances counters such as that for request ids. */
+  readonly hasProbe?: boolean;
 }
 
 export interface ExpectedResponse {

@@ -7,6 +7,23 @@ export interface ResponseData {
   readonly body: string;
 }
 
+/** A call to an outside host, which the host has performed. */
+export interface OutsideCall {
+  readonly method: string;
+  readonly url: string;
+  /** By their names in lowercase. */
+  readonly headers: Readonly<Record<string, string>>;
+  /** JSON is parsed, and a form is an object. Other text is a string, and binary data is a `Buffer`. */
+  readonly body: ReturnType<typeof JSON.parse>;
+}
+
+/** Something that the option `requests` has observed, but not compared. */
+export interface NotCompared {
+  /** Such as `orders.created_at`, `Redis` or `POST auth.test/token`. */
+  readonly name: string;
+  readonly reason: string;
+}
+
 export interface RequestsOptions {
   /** Tables, columns and outside hosts that are not compared, such as `'audit'` or `'outbox.attempts'`. */
   readonly ignore?: readonly string[];
@@ -18,6 +35,11 @@ export interface RequestsOptions {
   readonly idempotent?: readonly string[];
   /** Default: a status below 400, no `errors` in GraphQL, and no redirect to another page than usual. */
   readonly isSuccess?: (response: ResponseData) => boolean;
+  /**
+   * Returns what is compared of a call to an outside host, null if it has no effect, or undefined for the
+   * default. Of the results with one name in `replaces`, the last counts, and `{ deletes: name }` undoes it.
+   */
+  readonly effectOf?: (call: OutsideCall) => object | string | number | null | undefined;
   /** How long background work may take before a retry, and before the data is compared. Default: 72,000. */
   readonly settleMs?: number;
 }

@@ -3,8 +3,12 @@
 // DSYS_TEST_SEEDS sets the number of services, and FAST_CHECK_SEED selects others.
 
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
-import { simulate } from '../../../src/simulation/programs/simulate.ts';
-import type { RequestResult, SimulateFailure } from '../../../src/simulation/programs/types.ts';
+import {
+  type NotCompared,
+  type RequestResult,
+  type SimulateFailure,
+  simulate,
+} from '../../../src/simulation/programs/simulate.ts';
 import { out } from '../../simulation/programs/outcomes.ts';
 import { generateServices, type Service, toOptions } from './generated-services.ts';
 import { post } from './library.ts';
@@ -18,7 +22,7 @@ interface Outcome {
   readonly text: string;
   readonly requests?: readonly RequestResult[];
   readonly failures?: readonly SimulateFailure[];
-  readonly notCompared?: readonly { readonly name: string; readonly reason: string }[];
+  readonly notCompared?: readonly NotCompared[];
 }
 
 function search(service: Service): Promise<Outcome> {

@@ -101,15 +101,17 @@ export async function check(
   onTestFinished(() => stderr.mockRestore());
   const programs = { api: serve(routes), ...options.programs };
   return simulate({ out, requests: true, ...withSchema(schema), ...options, programs }, path).then(
-    ({ requests }) => ({
+    ({ requests, notCompared }) => ({
       verdict: 'valid',
       requests,
+      notCompared,
       failures: [],
       text: stderr.mock.calls.join(''),
     }),
     ({ details = {}, code, message }) => ({
       verdict: details.verdict ?? code,
       requests: details.requests,
+      notCompared: details.notCompared,
       failures: details.failures?.map((each: Error) => each.message) ?? [message],
       text: message,
     }),

@@ -137,6 +137,28 @@ describe('a path may use', () => {
     expect(failures).toEqual([lost]);
   });
 
+  it('early hints, whatever their headers contain', async () => {
+    const hinted: Route = ({ sql, response }) => {
+      response.writeEarlyHints({ link: '</a.png>; rel=preload', 'x-sizes': '/a.png 200w' });
+      return takeCopy(sql);
+    };
+    expect((await check({ lend: hinted }, racesOnly)).failures).toEqual([]);
+  });
+
+  it('a service that stores the number of each request', async () => {
+    const api = serve({ lend: ({ sql, request }) => logEvent(sql, String(request.headers.id)) }, ((
+      listener: http.RequestListener,
+    ) => {
+      let requests = 0;
+      return http.createServer((request, response) => {
+        request.headers.id = `req-${++requests}`;
+        listener(request, response);
+      });
+    }) as typeof http.createServer);
+    const { failures, text } = await check({}, { programs: { api }, faults: ['reset'] });
+    expect([failures, text]).toEqual([[], expect.stringContaining('events.{id, kind}')]);
+  });
+
   it('GraphQL, whose errors have the status 200', async () => {
     const graphql: Route = async ({ sql, response }) => {
       const body = await takeCopy(sql).then(

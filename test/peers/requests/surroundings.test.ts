@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { createRequire } from 'node:module';
 import net from 'node:net';
 import { describe, expect, it } from 'vitest';
+import type { OutsideCall } from '../../../src/simulation/programs/simulate.ts';
 import { fileWith } from '../postgres/simulated.ts';
 import { check, lendOnce, logEvent, poll, post, type Route, takeCopy } from './library.ts';
 
@@ -84,11 +85,27 @@ describe('a payment', () => {
     expect((await run({ headers: { 'Idempotent-Replayed': 'true' } })).failures).toEqual([]);
   });
 
+  it('fails if a retry has the same key and another body, unless effectOf leaves that out', async () => {
+    const lend: Route = async () => {
+      const body = new URLSearchParams({ amount: '5', attempt: randomUUID() });
+      const headers = { 'Idempotency-Key': '1' };
+      return (await fetch('http://pay.test/charges', { method: 'POST', body, headers })).status;
+    };
+    const run = (requests = {}) => check({ lend }, { hosts, requests, faults: [] });
+    expect((await run()).failures).toEqual([
+      expect.stringMatching(/one Idempotency-Key: POST pay.test\/charges differs in body.attempt$/),
+    ]);
+    expect((await run({ effectOf: ({ body }: OutsideCall) => body.amount })).failures).toEqual([]);
+  });
+
   it('passes with a repeated PUT, a token, and a call that is ignored', async () => {
     const call = (method: string, path: string) =>
       fetch(`http://pay.test${path}`, { method, body: String(Date.now()) });
     const store = () =>
-      fetch('http://pay.test/token', { method: 'POST', body: new URLSearchParams('grant_type=a') })
+      fetch('http://pay.test/token', {
+        method: 'POST',
+        body: new URLSearchParams('grant_type=client_credentials'),
+      })
         .then(() => call('POST', '/query'))
         .then(() => call('PUT', '/receipt'));
     const lend: Route = async () => (await store().catch(store)).status;

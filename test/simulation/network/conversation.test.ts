@@ -175,3 +175,30 @@ test('PostgreSQL: damaged frames are shown as data', () => {
   }
   expect(sqlLinesOf(`>Q${int(1)}`)).toEqual(['sends <5 bytes: 51 00 00 00 01> to server:80']);
 });
+
+test('HTTP: a response is found behind early hints', () => {
+  const hints = 'HTTP/1.1 103 Early Hints\r\nLink: </a.png 200w>\r\n\r\n';
+  expect(linesOf('>GET / HTTP/1.1\r\n\r\n', `<${hints}HTTP/1.1 404 `)).toEqual([
+    'GET /',
+    'GET / → 404',
+  ]);
+});
+
+test('SMTP: an accepted mail is whole, and has only its own recipients', () => {
+  const text = `Subject: a\r\n\r\n.${'x'.repeat(100_000)}\r\n`;
+  const envelope = (name: string) => [`>MAIL FROM:<s@a>\r\nRCPT TO:<${name}@a>\r\n`, '<250 ok\r\n'];
+  const data = (reply: string) => [
+    '>DATA\r\n',
+    '<354 go\r\n',
+    `>${text.replace('.', '..')}.\r\n`,
+    reply,
+  ];
+  const messages = messagesOf(
+    '<220 hello\r\n',
+    ...[...envelope('ann'), ...data('<550 no\r\n')],
+    ...[...envelope('bob'), ...envelope('eve'), ...data('<250 ok\r\n')],
+  );
+  expect(messages.flatMap(({ mail }) => mail ?? [])).toEqual([
+    { to: ['eve@a'], bytes: Buffer.from(text) },
+  ]);
+});

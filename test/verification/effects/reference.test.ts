@@ -28,6 +28,9 @@ const updated = (id: string, values: Row) =>
 function createReference(runs: Pick<ReferenceRuns, 'effect'> & Partial<ReferenceRuns>) {
   const reference = new Reference({
     variants: [runs.effect],
+    tables: [['t']],
+    generated: [],
+    spanMs: 200_000,
     noise: [],
     ignore: [],
     atLeastOnce: [],
@@ -73,6 +76,22 @@ describe('an effect', () => {
   });
 });
 
+it('the truncation of a partition forgets only the writes to that partition', () => {
+  const inPartition = (partition: string, after: Row | null) => ({
+    ...write(null, after),
+    partition,
+  });
+  const writes = [
+    inPartition('old', { id: '1' }),
+    inPartition('new', { id: '2' }),
+    inPartition('old', null),
+  ];
+  expect(netChanges(writes)).toMatchObject([
+    { kind: 'delete', key: { partition: 'old' } },
+    { kind: 'insert', values: { id: '2' } },
+  ]);
+});
+
 describe('a reference', () => {
   it('counts equal rows, in any order', () => {
     const { accepts } = createReference({ effect: inserted({ n: '1' }, { n: '2' }) });
@@ -98,6 +117,55 @@ describe('a reference', () => {
     expect([...reference.masks]).toEqual([['t.token', 'volatile']]);
   });
 
+  it('masks only the generated words of a text', () => {
+    const mail = (invoice: number, token: string) =>
+      inserted({ text: `Invoice ${invoice}: <a href="/pay?sum=5&token=${token}">` });
+    const { accepts, reference } = createReference({
+      effect: mail(7, 'a/1='),
+      variants: [mail(7, 'b+2=')],
+    });
+    expect([accepts(mail(7, '7')), accepts(mail(8, 'c3'))]).toEqual([true, false]);
+    expect([...reference.masks]).toEqual([['t.text', 'volatile']]);
+  });
+
+  it.each([
+    ['text whose words shift', 'key a;b ok', 'key ab ok', 'key a;b;c ok'],
+    ['timestamp', 'at 2027-01-31 23:58:00', 'at 2027-01-31 23:59:12', 'at 2027-02-01 00:00:24'],
+  ])('masks a whole %s', (_, plain, variant, trial) => {
+    const row = (text: string) => inserted({ text }, { text: 'fixed' });
+    expect(
+      createReference({ effect: row(plain), variants: [row(variant)] }).accepts(row(trial)),
+    ).toBe(true);
+  });
+
+  it('masks a column that the catalog calls generated', () => {
+    const { accepts } = createReference({ effect: inserted({ id: '1' }), generated: ['t.id'] });
+    expect([accepts(inserted({ id: '2' })), accepts(inserted({}))]).toEqual([true, false]);
+  });
+
+  it('names a generated key', () => {
+    const { reference } = createReference({
+      effect: updated('1', { n: '1' }),
+      variants: [updated('2', { n: '1' })],
+    });
+    expect([...reference.masks]).toEqual([['t.id', 'volatile']]);
+  });
+
+  it('compares the rows of a table whose name is generated', () => {
+    const rowIn = (table: string, n = '1') => netChanges([{ ...write(null, { n }), table }]);
+    const { accepts, reference } = createReference({
+      effect: rowIn('shop_2.t'),
+      variants: [rowIn('shop_a_b.t')],
+      tables: [
+        ['shop_1.t', 'shop_2.t'],
+        ['shop_1.t', 'shop_a_b.t'],
+      ],
+    });
+    const others = [rowIn('shop_3.t'), rowIn('shop_3.t', '2'), rowIn('shop_1.t')];
+    expect(others.map((effect) => accepts(effect))).toEqual([true, false, false]);
+    expect([...reference.masks]).toEqual([['shop_*.t', 'generated-name']]);
+  });
+
   it('requires a volatile cell to change', () => {
     const { accepts } = createReference({
       effect: updated('1', { n: 'a' }),
@@ -108,11 +176,11 @@ describe('a reference', () => {
 
   it.each([
     ['values of JSON', '{"id": "ID", "items": [{"n": N}]}'],
-    ['values of an array', '{ID,"a, b",N}'],
+    ['values of an array', '{"ID","a, b",N}'],
   ])('compares the other %s exactly', (_, text) => {
     const row = (id: string, n = '9007199254740992') =>
       inserted({ data: text.replace('ID', id).replace('N', n) });
-    const { accepts } = createReference({ effect: row('a'), variants: [row('b')] });
+    const { accepts } = createReference({ effect: row('a'), variants: [row('b b')] });
     expect([accepts(row('c')), accepts(row('c', '9007199254740993'))]).toEqual([true, false]);
   });
 
@@ -150,11 +218,11 @@ describe('a reference', () => {
   it('finds them even if the background rows have generated values', () => {
     const rows = (...texts: string[]) => inserted(...texts.map((text) => ({ text })));
     const { accepts } = createReference({
-      effect: rows('order', 'tick 1'),
-      variants: [rows('order', 'tick 2')],
-      noise: [{ reason: 'background', changes: rows('tick 3') }],
+      effect: rows('order', 'tick1'),
+      variants: [rows('order', 'tick2')],
+      noise: [{ reason: 'background', changes: rows('tick3') }],
     });
-    expect([accepts(rows('order', 'tick 4')), accepts(rows('tick 4', 'tick 5'))]).toEqual([
+    expect([accepts(rows('order', 'tick4')), accepts(rows('tick4', 'tick5'))]).toEqual([
       true,
       false,
     ]);
@@ -194,14 +262,31 @@ describe('a reference', () => {
     expect([accepts(rows('c3')), accepts(rows('c3', 'd4'))]).toEqual([true, false]);
   });
 
+  it.each([
+    ['Base64', '+a/1==', '/b+2==', 'c/3+', '+d/4=='],
+    ['a JWT', 'h.a1.s', 'h.b2.t', 'h.c3.u', 'h.c3.v'],
+    ['ten digits', '1800000001', '4200000002', '3100000003', '3100000004'],
+  ])('links values of any shape: %s', (_, plain, variant, trial, other) => {
+    const rows = (token: string, sent = token) =>
+      inserted({ token }, { mail: `open /?t=${encodeURIComponent(sent)}` });
+    const { accepts } = createReference({ effect: rows(plain), variants: [rows(variant)] });
+    expect([accepts(rows(trial)), accepts(rows(trial, other))]).toEqual([true, false]);
+  });
+
   it('does not link ids that are equal by chance', () => {
     const row = (a: string, b: string) => inserted({ a, b });
     const { accepts } = createReference({ effect: row('1', '1'), variants: [row('7', '9')] });
     expect(accepts(row('2', '1'))).toBe(true);
   });
 
-  it('does not link times', () => {
-    const row = (a: number, b = a) => inserted({ a: `${2e9 + a}`, b: `${2e9 + b}` });
+  it.each<[string, (ms: number) => unknown]>([
+    ['seconds', (ms) => ms / 1000],
+    ['milliseconds', (ms) => ms],
+    ['timestamps', (ms) => new Date(ms).toISOString().replace('T', ' ').replace('Z', '+00')],
+    ['times of day', (ms) => new Date(ms).toISOString().slice(11, 19)],
+  ])('does not link times: %s', (_, format) => {
+    const at = (seconds: number) => String(format(2e12 + seconds * 1000));
+    const row = (a: number, b = a) => inserted({ a: at(a), b: at(b) });
     expect(createReference({ effect: row(0), variants: [row(72)] }).accepts(row(0, 72))).toBe(true);
   });
 

@@ -5,14 +5,14 @@ import type { Db } from '../../../database/client/api.ts';
 import type { WriteCheck } from '../../../database/etcd/write-check.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { isInternal } from '../../../redis/storage/effect-log.ts';
-import { checkEntry, type MovedEntry, type NamedKey } from './entry.ts';
 import {
   batchKeysMax,
   type Destination,
   sendOrSplit,
   timeoutMs,
   type Writing,
-} from './write-entries.ts';
+} from './bulk-writer.ts';
+import { checkEntry, type MovedEntry, type NamedKey } from './entry.ts';
 
 export interface Counts {
   readonly keys: number;

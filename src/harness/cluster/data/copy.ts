@@ -1,5 +1,5 @@
 // `dsys copy`: copies keys from a cluster or a file to a cluster, whatever their engines are. It reads the
-// source twice: first to check every entry (check-entries.ts), then to write them (write-entries.ts).
+// source twice: first to check every entry (check-entries.ts), then to write them (bulk-writer.ts).
 
 import { existsSync } from 'node:fs';
 import type { Db } from '../../../database/client/api.ts';
@@ -10,13 +10,13 @@ import { exportEntries } from '../../../redis/storage/export.ts';
 import { type Cluster, openCluster } from '../cluster.ts';
 import { connectTo } from '../connection.ts';
 import { adviceWithoutFlags, diagnosed } from '../faults/cluster-facts.ts';
+import { type Writing, writeEntries } from './bulk-writer.ts';
 import { type CheckedDestination, type Counts, checkEntries } from './check-entries.ts';
 import { type MovedEntry, onMachineTime, rulesOfCluster } from './entry.ts';
 import { type DataWarning, findUnmergedWrites, Remarks } from './remarks.ts';
 import { expectSnapshot, isPath, isSnapshot } from './snapshot.ts';
 import { openSourceFile } from './source-file.ts';
 import type { TableOptions } from './table-file.ts';
-import { type Writing, writeEntries } from './write-entries.ts';
 
 interface CopyOptions extends TableOptions, Pick<Writing, 'progress'> {
   readonly prefix: string;

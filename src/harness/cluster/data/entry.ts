@@ -2,7 +2,7 @@
 //
 //   cluster, surviving disks ─┐                    ┌─► snapshot file   (snapshot-draft.ts)
 //                             ├─► checkEntry ──────┤
-//   snapshot, CSV, JSON lines ┘                    └─► cluster         (write-entries.ts)
+//   snapshot, CSV, JSON lines ┘                    └─► cluster         (bulk-writer.ts)
 //
 // Copy, save, restore and rescue all apply `checkEntry` to every entry before they change anything. A save
 // checks against the cluster that a restore would create, so what was saved can be restored.

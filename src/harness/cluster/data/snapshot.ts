@@ -29,6 +29,7 @@ import { withUpLock } from '../lock-files.ts';
 import { blockPorts, blocksOverlap, busyPorts } from '../ports/port-blocks.ts';
 import { gatewayPort, runningGateway } from '../processes/redis-gateway.ts';
 import type { WaitLimit, WaitProgress } from '../wait-until.ts';
+import { writeEntries } from './bulk-writer.ts';
 import { onMachineTime, rulesOfCluster, rulesOfSettings } from './entry.ts';
 import { startLogsAfter, versionAboveAllEarlier } from './first-version.ts';
 import { type DataWarning, findUnmergedWrites, Remarks } from './remarks.ts';
@@ -42,7 +43,6 @@ import {
   rescueWarnings,
   validateSnapshot,
 } from './snapshot-file.ts';
-import { writeEntries } from './write-entries.ts';
 
 const stopMsMax = 10_000;
 

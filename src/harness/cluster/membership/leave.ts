@@ -38,7 +38,7 @@ import {
   setAside,
 } from './join.ts';
 import { isOutdated, waitFailed, waitForControl } from './pending-moves.ts';
-import { readWrites, sendRecovered } from './recovered-writes.ts';
+import { readWrites, sendRecovered } from './removed-node-writes.ts';
 
 interface LeaveOptions {
   /** A TARGET that selects one node. */

@@ -205,8 +205,8 @@ static void mark_sync(void) {
   if (file >= 0) close(file);
 }
 
-// dsys leaves this mark shortly before a cut. The next sync then waits, as on a slow disk, so that the cut
-// comes first, however soon after its response the server syncs.
+// A server that responds first and syncs a millisecond later loses data, but a cut would rarely fall between
+// the two. So dsys leaves this mark shortly before a cut, and the next sync waits, as on a slow disk.
 static void delay_sync_if_asked(void) {
   if (unlinkat(logs, delay_mark, 0) == 0) sleep(1);
 }

@@ -5,7 +5,7 @@ import type { Direction } from '../../../foundation/faults/proxy/connection.ts';
 import { RequestReader, replyOf } from '../../../redis/resp.ts';
 import { formatBytes } from '../../files/operation.ts';
 import type { CallClue } from '../../guest/origins.ts';
-import { httpRequestIn, httpStatusIn } from './http.ts';
+import { httpRequestIn, httpStatusIn, withoutInterimResponses } from './http.ts';
 import { type Content, excerptOf, type Message } from './message.ts';
 import { PostgresDialog, type PostgresMessage } from './postgres.ts';
 import { openingIn } from './postgres-frames.ts';
@@ -90,7 +90,7 @@ export class Conversation {
         }),
       ];
     }
-    const status = httpStatusIn(write.bytes);
+    const status = httpStatusIn(withoutInterimResponses(write.bytes));
     if (status === 101) this.#protocol = 'websocket';
     else if (status === null || status < 200) return null;
     return [this.#response(write, String(status))];

@@ -61,6 +61,13 @@ export function isServerError({ route, result = '' }: Message): boolean {
   return route !== undefined && /^5\d\d$/.test(result);
 }
 
+/** Removes the responses such as `103 Early Hints` that precede the final one. */
+export function withoutInterimResponses(bytes: Buffer): Buffer {
+  const status = httpStatusIn(bytes);
+  const end = status !== null && status < 200 && status !== 101 ? bytes.indexOf('\r\n\r\n') : -1;
+  return end < 0 ? bytes : withoutInterimResponses(bytes.subarray(end + 4));
+}
+
 /** Returns the status of the response that these bytes begin, or null if they do not begin one. */
 export function httpStatusIn(bytes: Buffer): number | null {
   const [, status] = /^HTTP\/1\.[01] (\d{3})/.exec(bytes.toString('latin1', 0, 12)) ?? [];

@@ -1,5 +1,6 @@
 // What a program has written to a connection, in the terms of its protocol.
 
+import type { Mail } from '../../../verification/requests/mail.ts';
 import type { LazyLocation } from '../../guest/origins.ts';
 
 export interface Message {
@@ -16,7 +17,10 @@ export interface Message {
   readonly text: string;
   /** The result, if this is a response: `200`, `OK`. */
   readonly result?: string;
+  /** For SQL, this is only what the text suggests: a function that a query calls can write anything. */
   readonly isRead: boolean;
+  /** What PostgreSQL has reported about a statement. It is set while the statement runs. */
+  effect?: 'written' | 'committed';
   /** The receiver, such as `payments:8080`. A response has the same `peer` as its request. */
   readonly peer: string;
   /** The line of user code that sent the message or, for a response, its request. */
@@ -38,8 +42,6 @@ export interface Message {
   /** Set on the reply with which an SMTP server accepts a mail. */
   readonly mail?: Mail;
 }
-
-export type Mail = Readonly<Record<'to' | 'subject' | 'body', string>>;
 
 /** An error that PostgreSQL has sent. */
 export interface SqlError {

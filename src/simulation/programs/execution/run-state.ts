@@ -6,10 +6,12 @@ import { faultName } from '../../../foundation/faults/kinds.ts';
 import type { NemesisEvent } from '../../../verification/faults/nemesis.ts';
 import { type CallFault, isClusterEffect } from '../../../verification/faults/planned-fault.ts';
 import { OutsideEffects } from '../../../verification/requests/outside-effects.ts';
+import { variantTuning } from '../../../verification/requests/tuning.ts';
 import { UseLog } from '../../guest/leftover-state.ts';
 import { Scheduler } from '../../guest/scheduler.ts';
 import { findHttpMock } from '../../network/modules/mocks.ts';
 import { Network } from '../../network/network.ts';
+import { Activity } from '../../postgres/activity.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
 import { baselineSeed } from '../../search/target.ts';
 import type { Step, Transaction } from '../../trace/steps.ts';
@@ -18,8 +20,8 @@ import type { FaultName } from '../types.ts';
 import type { Chooser, Ending, Excuse, RunOptions, RunRecord } from './contract.ts';
 import { Conditions } from './eventually.ts';
 import { type Delay, FaultHistory } from './excuses/fault-history.ts';
+import { Visits } from './injection/point-visits.ts';
 import type { InjectionPoint } from './injection/points.ts';
-import { Visits } from './injection/visits.ts';
 import { Machines } from './machines.ts';
 import { Recovery } from './recovery.ts';
 import type { ServiceRun, UsageObserver } from './services/service.ts';
@@ -41,13 +43,13 @@ interface RunOwner extends Pick<WatchdogOptions, 'onHang' | 'onLongFaults'> {
 
 /** The time that the cluster gets after a fault to elect a leader, and that clients get to find it. */
 const electionMs = 1000;
-/** The clock of a variant differs from the start, for the work that earlier requests have left. */
-const variantAheadMs = 1001;
 
 export class RunState implements ServiceRun {
   readonly seed: string;
   /** The seed for the random numbers of all programs but the test. */
   readonly programSeed: string;
+  readonly variant: number;
+  readonly activity = new Activity();
   readonly settings: Settings;
   readonly chooser: Chooser;
   readonly scheduler = new Scheduler();
@@ -96,13 +98,15 @@ export class RunState implements ServiceRun {
     const variant =
       typeof plan.experiment === 'object' ? plan.experiment.variant?.number : undefined;
     this.programSeed = variant === undefined ? plan.seed : `${plan.seed}/${variant}`;
-    this.aheadMs = (variant ?? 0) * variantAheadMs;
+    this.variant = variant ?? 0;
+    this.aheadMs = this.variant * variantTuning.aheadMs;
     this.settings = settings;
     this.chooser = chooser;
     this.isExplained = options.detail !== undefined;
     this.uses = options.isExamined ? new UseLog() : null;
     this.network = new Network(scheduler, seededRandom(`${plan.seed}/network`), variant);
-    this.outsideEffects = settings.requests && new OutsideEffects(settings.requests.ignore, this);
+    this.outsideEffects =
+      settings.requests && new OutsideEffects(settings.requests, () => this.wallMs());
     this.recovery = new Recovery(this.history, plan);
     this.machines = new Machines(settings.sharedDisk);
     this.visits = new Visits(plan.faults, chooser);

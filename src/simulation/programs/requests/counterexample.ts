@@ -5,7 +5,6 @@ import {
   describeDifferences,
   formatSideBySide,
 } from '../../../verification/effects/side-by-side.ts';
-import { preliminary } from '../../../verification/requests/experiments.ts';
 import { type Finding, formatFinding, trialOf } from '../../../verification/requests/findings.ts';
 import type { TrialObservations } from '../../../verification/requests/observations.ts';
 import { formatOutcome } from '../../../verification/requests/survey.ts';
@@ -16,7 +15,7 @@ import { formatCounterexample } from '../../trace/counterexample.ts';
 import { roleOf, type Step } from '../../trace/steps.ts';
 import type { RunRecord } from '../execution/contract.ts';
 import { execute } from '../execution/execution.ts';
-import { CallLog } from '../execution/trials/call-log.ts';
+import { CallLog, preliminary } from '../execution/trials/call-log.ts';
 import { checkRun, type RunVerdict } from '../verdicts/run-verdict.ts';
 import type { SimulatedRuns } from './simulated-runs.ts';
 
@@ -116,7 +115,8 @@ function createRanking(
     if (who === 'test' || ['fault', 'failure'].includes(roleOf(event))) return 1;
     if (event.kind === 'restart' || event.kind === 'exit') return 1;
     if (event.kind !== 'message') return event.kind === 'lock-wait' && isInRequest ? 2 : Infinity;
-    const { role, name, connection, route, mail, error, isRead } = event.message;
+    const { role, name, connection, route, mail, error, effect } = event.message;
+    const isRead = event.message.isRead && effect === undefined;
     if (mail !== undefined || (role === 'response' && route !== undefined && !isRead)) return 1;
     const concernsTable = tables.has(name.split(' ')[1] ?? '');
     const isLaterWrite = concernsTable && !isRead && !findsNothing(event.message);

@@ -87,6 +87,7 @@ export async function reportRequests(
     evidence,
     sometimes: Object.fromEntries(situations),
     requests: rows,
+    notCompared: search.notCompared,
   };
 }
 
@@ -153,6 +154,7 @@ async function createError(
         evidence: { value: evidence },
         runs: { value: runs },
         requests: { value: rows },
+        notCompared: { value: search.notCompared },
         failures: { value: saved.map((each) => each.failure) },
       },
     ),

@@ -58,7 +58,7 @@ export class ExcuseCounts {
     return [...this.#kinds.values()].sort((a, b) => b.count - a.count);
   }
 
-  /** The lines of a pass. `listed` describes `kinds`. */
+  /** Lists the excused errors for the report of a pass. `listed` has the replay file for each of `kinds`. */
   format(listed: readonly ExcusedError[], suggestsOption: boolean): readonly string[] {
     const patterns = new Set(
       this.kinds.map(({ first, varies }) => formatPattern(first.text, varies)),

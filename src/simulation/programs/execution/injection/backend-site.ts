@@ -3,6 +3,7 @@
 
 import type { CallFault } from '../../../../verification/faults/planned-fault.ts';
 import { handshake, type Message } from '../../../network/protocols/message.ts';
+import { hasWritten } from '../../../postgres/activity.ts';
 import type { TurnResult } from '../../../postgres/backend.ts';
 import { pointWeights } from '../../../search/tuning.ts';
 import type { Transaction } from '../../../trace/steps.ts';
@@ -66,6 +67,9 @@ export class BackendSite implements SessionObserver {
     const message = statementOf(session);
     for (const outcome of outcomes) this.#endTransaction(session, outcome);
     if (wait?.isInTransaction) this.#beginTransaction(session);
+    if (wait?.reason === 'Commit:') session.connection.markRequests('committed');
+    else if (wait !== null && hasWritten(session.wait, wait))
+      session.connection.markRequests('written');
     const holder = this.#sessions.find(wait?.blocker ?? 0);
     // A backend also wakes up to look for deadlocks, and then goes on waiting for the same lock.
     if (message !== undefined && holder !== undefined && holder.pid !== session.wait?.blocker) {

@@ -12,6 +12,7 @@ import type { RunState } from '../run-state.ts';
 import type { ServiceProgram } from './service.ts';
 
 export function createHostProgram(host: OutsideHost, run: RunState): ServiceProgram {
+  const observe = createObservedHandler(host, run);
   const respond = async (incoming: IncomingMessage, outgoing: ServerResponse): Promise<void> => {
     const { remoteAddress = '', remotePort = 0 } = incoming.socket;
     const status = run.network.connectionFrom({
@@ -23,11 +24,8 @@ export function createHostProgram(host: OutsideHost, run: RunState): ServiceProg
     if (body === null) return;
     if (status) return writeResponse(createErrorResponse(status), outgoing);
     const request = toRequest(host.name, incoming, body);
-    const handle = () => callHandler(host, request);
-    await writeResponse(
-      await (run.outsideEffects?.onCall(host.name, request, body, handle) ?? handle()),
-      outgoing,
-    );
+    const response = run.outsideEffects ? observe(request, body) : callHandler(host, request);
+    await writeResponse(await response, outgoing);
   };
   return {
     isOutside: true,
@@ -40,6 +38,31 @@ export function createHostProgram(host: OutsideHost, run: RunState): ServiceProg
       http.createServer(listener).listen(80, '0.0.0.0');
       https.createServer(listener).listen(443, '0.0.0.0');
     },
+  };
+}
+
+/** For `requests`. A call that repeats an `Idempotency-Key` gets the first success, as from a real API. */
+function createObservedHandler(host: OutsideHost, { outsideEffects }: RunState) {
+  const responses = new Map<string, Promise<Response>>();
+  return async (request: Request, body: Buffer): Promise<Response> => {
+    const { method, url } = request;
+    const headers = new Map(request.headers);
+    const record = (response: Response, isReplayed: boolean): Response => {
+      const { status } = response;
+      outsideEffects?.onCall(host.name, { method, url, headers, body, status, isReplayed });
+      return response;
+    };
+    const perform = async (): Promise<Response> => {
+      const response = await callHandler(host, request);
+      return record(response, response.headers.get('idempotent-replayed') === 'true');
+    };
+    if (!headers.get('idempotency-key')) return perform();
+    // APIs differ in what they do with the same key and another body, so that is left to the handler.
+    const key = `${method} ${url} ${headers.get('idempotency-key')} ${body.toString('latin1')}`;
+    const repeat = (first: Response) => (first.ok ? record(first, true) : perform());
+    const response = responses.get(key)?.then(repeat, perform) ?? perform();
+    responses.set(key, response);
+    return (await response).clone();
   };
 }
 

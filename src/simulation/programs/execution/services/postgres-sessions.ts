@@ -4,6 +4,7 @@
 
 import { pick, type Random, seededRandom } from '../../../../core/model/random.ts';
 import { DsysError } from '../../../../foundation/errors.ts';
+import { variantTuning } from '../../../../verification/requests/tuning.ts';
 import { outside } from '../../../guest/guest.ts';
 import type { Connection } from '../../../network/connection.ts';
 import { firstPid, type TurnResult, type Wait } from '../../../postgres/backend.ts';
@@ -62,7 +63,7 @@ export class Sessions {
   readonly #random: Random;
   readonly #seed: number;
   readonly #sessions = new Map<number, Session>();
-  #lastPid = firstPid;
+  #lastPid: number;
   #clockUs = 0;
   #cancelWakeUp = (): void => undefined;
   #isRunning = false;
@@ -72,6 +73,7 @@ export class Sessions {
     this.#run = run;
     this.#random = seededRandom(`${run.programSeed}/postgres`);
     this.#seed = this.#random.below(2 ** 32);
+    this.#lastPid = firstPid + run.variant * variantTuning.pidShift;
   }
 
   open(connection: Connection, startup: Buffer, client: Client): Session {
@@ -189,6 +191,7 @@ export class Sessions {
     this.#clockUs = (wait?.nowUs ?? nowUs) + 1;
     const refusal = refusalOfTurn(output, wait?.reason);
     if (refusal !== null) return refusal;
+    this.#run.activity.onTurn(pid, session.wait, result, this.#run.wallMs());
     this.observer?.afterTurn(session, result);
     session.wait = wait;
     session.resumeUs = null;

@@ -5,6 +5,7 @@ import type { Scheduler } from '../../../guest/scheduler.ts';
 import type { Network } from '../../../network/network.ts';
 import type { ObservedConnection } from '../../../network/observer.ts';
 import type { Message } from '../../../network/protocols/message.ts';
+import type { Activity } from '../../../postgres/activity.ts';
 import type { WriteLog } from '../../../postgres/write-log.ts';
 import type { LostWrites, Step, Transaction } from '../../../trace/steps.ts';
 import type { FaultName, World } from '../../types.ts';
@@ -45,6 +46,10 @@ export interface ServiceInstance {
 export interface ServiceRun {
   readonly seed: string;
   readonly programSeed: string;
+  /** The number of a variant of the option `requests`, or else 0. */
+  readonly variant: number;
+  /** What the sessions of PostgreSQL have done. */
+  readonly activity: Activity;
   readonly scheduler: Scheduler;
   readonly network: Network;
   readonly settings: { readonly faults: readonly FaultName[] };

@@ -3,6 +3,7 @@
 
 import type { CallFault } from '../../../../verification/faults/planned-fault.ts';
 import type { Call, Place } from '../../../../verification/requests/observations.ts';
+import { limits } from '../../../../verification/requests/tuning.ts';
 import { changesDisk } from '../../../files/operation.ts';
 import { findsNothing, type Message } from '../../../network/protocols/message.ts';
 import { roleOf, type Step } from '../../../trace/steps.ts';
@@ -10,12 +11,14 @@ import { type ProgramSettings, programOf } from '../../program-options.ts';
 import type { Chooser } from '../contract.ts';
 import type { Visit } from '../injection/points.ts';
 
-const shapeLengthMax = 1000;
 const values = /'[^']*'|\/\*.*?\*\/|[\w-]*\d[\w-]*/g;
+/** These statements only prepare or give up the work of others. */
+export const preliminary = /^(BEGIN|SAVEPOINT|RELEASE|ROLLBACK|DISCARD|LISTEN|UNLISTEN)$/;
 
 export class CallLog implements Chooser {
   readonly calls: Call[] = [];
-  readonly otherEffects: string[] = [];
+  /** Kinds of effects that are neither in the database nor at an outside host. */
+  readonly otherEffects = new Set<string>();
   readonly crashed: string[] = [];
   /** The programs that have connected to PostgreSQL. */
   readonly databaseClients = new Set<string>();
@@ -69,7 +72,7 @@ export class CallLog implements Chooser {
     if (this.phase === null) return;
     if (event.kind === 'restart' && !this.crashed.includes(who)) this.crashed.push(who);
     const effect = this.phase === 'idle' ? null : this.#nameOtherEffect(step);
-    if (effect !== null && !this.otherEffects.includes(effect)) this.otherEffects.push(effect);
+    if (effect !== null) this.otherEffects.add(effect);
   }
 
   onBehavior(): void {}
@@ -94,18 +97,18 @@ export class CallLog implements Chooser {
     } else if (role === 'response') {
       const call = this.#unanswered.get(key);
       this.#unanswered.delete(key);
-      if (call !== undefined && findsNothing(message)) call.shape += ' finds nothing';
-      if (call !== undefined && (sql === undefined ? !isRead : message.confirmsCommit))
-        call.confirmation = place;
+      if (call !== undefined) onResponse(call, message, place);
     } else if (peer !== caller && this.phase !== null) {
-      const pattern = (sql ?? route ?? text).slice(0, shapeLengthMax).replaceAll(values, '?');
+      const pattern = (sql ?? route ?? text)
+        .slice(0, limits.shapeLengthMax)
+        .replaceAll(values, '?');
       const shape = `${programOf(caller, this.#settings)} ${pattern}`;
       const call = {
         phase: this.phase,
         name,
         shape,
         connection,
-        isRead,
+        isWrite: !isRead && !preliminary.test(name),
         request: place,
         kinds,
         confirmation: null,
@@ -121,7 +124,8 @@ export class CallLog implements Chooser {
     if (event.kind === 'network-failure' && event.failure.during === 'lookup')
       return `calls to the unknown host ${event.failure.peer}`;
     if (event.kind !== 'message' || event.message.isRead) return null;
-    const { role, peer, connection, isWebSocket } = event.message;
+    const { role, name, peer, connection, isWebSocket } = event.message;
+    if (name === 'notification') return 'notifications of NOTIFY';
     if (isWebSocket) return 'WebSocket messages';
     const [, host] = /^(.+):\d+$/.exec(peer) ?? [];
     if (who === 'test' || role === 'request' || connection !== undefined || host === undefined)
@@ -131,4 +135,16 @@ export class CallLog implements Chooser {
       ? null
       : `messages to ${host}`;
   }
+}
+
+/**
+ * The server says whether a statement has written, because `SELECT * FROM debit(10)` looks like a read. Its
+ * text can only add experiments, for one that has written nothing in this run, such as an advisory lock.
+ */
+function onResponse(call: Call, response: Message, place: Place): void {
+  const { sql, isRead, effect, confirmsCommit } = response;
+  if (findsNothing(response)) call.shape += ' finds nothing';
+  if (effect !== undefined) call.isWrite = true;
+  if (sql === undefined ? !isRead : effect === 'committed' || confirmsCommit)
+    call.confirmation = place;
 }

@@ -14,17 +14,14 @@ import type {
   PathRequest,
   TimedWrite,
 } from '../../../../verification/requests/observations.ts';
-import { pauseMs, type Trial } from '../../../../verification/requests/trial.ts';
-import {
-  type InterceptedRequest,
-  interceptRequests,
-  responseMiBMax,
-} from '../../../network/interceptor.ts';
+import type { Trial } from '../../../../verification/requests/trial.ts';
+import { limits, pathTuning } from '../../../../verification/requests/tuning.ts';
+import { type InterceptedRequest, interceptRequests } from '../../../network/interceptor.ts';
 import type { ProcessSockets } from '../../../network/process-sockets.ts';
 import type { RequestHead } from '../../../network/protocols/http.ts';
 import {
-  forgetWrites,
-  readWrites,
+  forgetEffects,
+  readEffects,
   restartPrograms,
   type TrialContext,
   TrialRun,
@@ -35,17 +32,7 @@ interface Held {
   readonly seen: PathRequest;
 }
 
-/** Requests that begin within this time count as sent at once. */
-const togetherMs = 20;
-/** Writes that follow a response this closely still belong to its request. */
-const trailingMs = 100;
-/** If the path fails while it has waited this long for a response, that response is named as the cause. */
-const slowMs = 900;
-/** A server may listen before it has created its tables. */
-const warmUpMs = 3000;
-/** The waits before the deliveries of a webhook, as shares of `settleMs`. They outlast a client's retry. */
-const deliveries = [0, 1 / 64, 1 / 32, 1 / 16, 1 / 8, 1 / 4, 1 / 4, 1 / 3, 1 / 3];
-const accepted = { bytes: Buffer.from('HTTP/1.1 202 Accepted\r\n\r\n'), status: 202 };
+const accepted = { bytes: Buffer.from('HTTP/1.1 202 Accepted\r\n\r\n') };
 
 export class PathDriver {
   readonly #context: TrialContext;
@@ -73,7 +60,7 @@ export class PathDriver {
     const { run, controls } = this.#context;
     await run.watchdog.without(async () => {
       await controls.suspendFaults('test');
-      await run.scheduler.sleep(warmUpMs);
+      await run.scheduler.sleep(pathTuning.warmUpMs);
     });
     run.resumeFaults();
   }
@@ -127,7 +114,10 @@ export class PathDriver {
       await this.#sendBatch(test);
   }
 
-  /** The host is told that a webhook is accepted if it must wait, because its caller may be waiting too. */
+  /**
+   * A host may await its webhook before it responds to the service's call. So if dsys holds the webhook, or
+   * must deliver it again, the host gets 202 at once. Otherwise the service would wait for dsys.
+   */
   async #onWebhook(request: InterceptedRequest, test: ProcessSockets): Promise<void> {
     const { run, options } = this.#context;
     const { experiment } = run.plan;
@@ -137,10 +127,10 @@ export class PathDriver {
       request.respond(accepted);
       test.guest.pause();
       this.#hasEnded = true;
-      await run.scheduler.sleep(pauseMs);
+      await run.scheduler.sleep(pathTuning.holdMs);
       return this.#runTrial(experiment, [{ request, seen }]);
     }
-    for (const share of deliveries) {
+    for (const share of pathTuning.deliveries) {
       await run.scheduler.sleep(Math.ceil(share * options.settleMs));
       const reply = await request.send(run.settings.timeMs);
       seen.outcome = describeReply(request, reply, options);
@@ -152,10 +142,10 @@ export class PathDriver {
   async #sendBatch({ guest }: ProcessSockets): Promise<void> {
     const { run } = this.#context;
     const { experiment } = run.plan;
-    await run.scheduler.sleep(togetherMs);
+    await run.scheduler.sleep(pathTuning.togetherMs);
     // The client's timeouts must not count the time for which dsys holds its request.
     const resumeTimers = run.scheduler.suspend(guest);
-    await run.watchdog.without(() => run.scheduler.sleep(pauseMs));
+    await run.watchdog.without(() => run.scheduler.sleep(pathTuning.holdMs));
     if (this.#hasEnded) return;
     const batch = this.#waiting.splice(0);
     for (const { seen } of batch) seen.batch = this.#batches;
@@ -163,7 +153,7 @@ export class PathDriver {
     if (typeof experiment === 'object' && batch.some(({ seen }) => seen.id === experiment.at))
       return this.#runTrial(experiment, batch).then(resumeTimers);
     resumeTimers();
-    if (experiment === 'survey') await forgetWrites(this.#context);
+    if (experiment === 'survey') await forgetEffects(this.#context);
     await run.watchdog.without(() => Promise.all(batch.map((held) => this.#forward(held))));
     if (experiment === 'survey') await this.#observeWrites(batch.map(({ seen }) => seen));
   }
@@ -171,16 +161,16 @@ export class PathDriver {
   async #forward({ request, seen }: Held): Promise<void> {
     const { run, options } = this.#context;
     // The client's own timeout may end the run before that of dsys does.
-    run.scheduler.after(slowMs, () => {
+    run.scheduler.after(pathTuning.slowMs, () => {
       seen.outcome ??= describeReply(request, 'timeout', options);
     });
     const reply = await request.send(run.settings.timeMs);
     seen.outcome = describeReply(request, reply, options);
     if (reply !== 'timeout') return request.respond(reply);
-    const limits = `${timeOf(run.settings.timeMs)} (timeMs) and ${responseMiBMax} MiB`;
+    const both = `${timeOf(run.settings.timeMs)} (timeMs) and ${limits.messageMiBMax} MiB`;
     run.end({
       kind: 'hang',
-      message: `the limits for a response are ${limits}`,
+      message: `the limits for a response are ${both}`,
       condition: null,
     });
   }
@@ -203,9 +193,9 @@ export class PathDriver {
     if (batch.some((seen) => matchesAny(options.except, seen))) return;
     const { length } = this.#requests;
     // The next request may be one that is not held, and its writes do not belong here.
-    for (let ms = 0; ms < trailingMs && this.#requests[length]?.id !== ''; ms++)
+    for (let ms = 0; ms < pathTuning.trailingMs && this.#requests[length]?.id !== ''; ms++)
       await run.scheduler.sleep(1);
-    const writes = await readWrites(this.#context, String(batch[0]?.name));
+    const { writes } = await readEffects(this.#context, String(batch[0]?.name));
     const kinds = groupBy(writes, (write) => netChanges([write]).map(subjectOf).join());
     const examples = Array.from(kinds.values(), ([first]) => first as TimedWrite);
     const onlyReads = batch.every(({ method }) => method === 'GET');
@@ -216,7 +206,7 @@ export class PathDriver {
   async #observeIdle(): Promise<void> {
     const { run, writeLog, callLog, options } = this.#context;
     await run.scheduler.sleep(options.settleMs);
-    await forgetWrites(this.#context);
+    await forgetEffects(this.#context);
     callLog.phase = 'idle';
     await run.scheduler.sleep(options.settleMs);
     const clients = Object.keys(run.settings.programs).filter(
@@ -224,12 +214,13 @@ export class PathDriver {
     );
     if (run.settings.faults.includes('crash')) await restartPrograms(this.#context, clients);
     await run.scheduler.sleep(2 * options.settleMs);
+    const { writes } = await readEffects(this.#context, 'background work');
     this.#idle = {
-      writes: await readWrites(this.#context, 'background work'),
+      writes,
       shapes: [...new Set(callLog.calls.map(({ shape }) => shape))],
       mailServers: [...(run.outsideEffects?.mailServers ?? [])],
-      endpoints: [...(run.outsideEffects?.endpoints ?? [])],
-      catalog: await writeLog.readCatalog(),
+      outsidePlaces: [...(run.outsideEffects?.places ?? [])],
+      catalog: writeLog.tables,
     };
   }
 }

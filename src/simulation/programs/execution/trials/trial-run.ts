@@ -8,11 +8,13 @@ import { describeReply, leavesOfReply } from '../../../../verification/requests/
 import type { Reply } from '../../../../verification/requests/http-message.ts';
 import type {
   Attempt,
-  TimedWrite,
+  OutsideObservations,
   TrialObservations,
 } from '../../../../verification/requests/observations.ts';
 import type { RequestsSettings } from '../../../../verification/requests/options.ts';
-import { pauseMs, type Trial } from '../../../../verification/requests/trial.ts';
+import type { Trial, Variant } from '../../../../verification/requests/trial.ts';
+import { experimentTuning, trialTuning } from '../../../../verification/requests/tuning.ts';
+import { outside } from '../../../guest/guest.ts';
 import type { InterceptedRequest } from '../../../network/interceptor.ts';
 import type { WriteLog } from '../../../postgres/write-log.ts';
 import type { RunState } from '../run-state.ts';
@@ -27,9 +29,6 @@ export interface TrialContext {
   readonly writeLog: WriteLog;
 }
 
-/** The time between repeated faults. It is too short for a pool to close its idle connections. */
-const repeatMs = 400;
-
 export class TrialRun {
   readonly observations: TrialObservations;
   readonly #context: TrialContext;
@@ -37,7 +36,7 @@ export class TrialRun {
   #usableReply: Reply | null = null;
 
   constructor(context: TrialContext, trial: Trial, request: InterceptedRequest) {
-    const { otherEffects, crashed } = context.callLog;
+    const { crashed } = context.callLog;
     this.#context = context;
     this.#trial = trial;
     this.observations = {
@@ -46,7 +45,10 @@ export class TrialRun {
       attempts: [],
       writes: null,
       calls: [],
-      otherEffects,
+      exclusions: [],
+      hasEmptyCommit: false,
+      reusedKey: null,
+      tables: [],
       openTransaction: null,
       crashed,
       hasResumed: false,
@@ -60,23 +62,22 @@ export class TrialRun {
     const { settleMs } = options;
     const beganWallMs = run.wallMs();
     const [fault] = run.plan.faults as readonly CallFault[];
-    await forgetWrites(this.#context);
-    if (variant !== undefined) await this.#vary(variant);
+    await forgetEffects(this.#context);
+    if (variant !== undefined) await this.#vary(variant, requests[0] as InterceptedRequest);
     await restartPrograms(this.#context, restarts);
     callLog.phase = 'request';
     if (kind === 'race') await this.#race(requests, fault);
     else if (kind === 'serial') await this.#sendInOrder(requests);
     else await this.#sendWithFault(requests[0] as InterceptedRequest, fault as CallFault);
-    await run.scheduler.sleep(Math.max(settleMs, pauseMs));
+    await run.scheduler.sleep(Math.max(settleMs, trialTuning.aftermathMs));
     callLog.phase = 'idle';
     await restartPrograms(this.#context, restarts);
     await run.scheduler.sleep(Math.max(1, this.observations.beganMs + 2 * settleMs - this.#nowMs));
     callLog.phase = null;
-    const writes = await readWrites(this.#context, this.#trial.name);
-    this.observations.writes = writes.map((write) => ({
-      ...write,
-      atMs: write.atMs - beganWallMs,
-    }));
+    const { writes, ...others } = await readEffects(this.#context, this.#trial.name);
+    Object.assign(this.observations, others, {
+      writes: writes.map((write) => ({ ...write, atMs: write.atMs - beganWallMs })),
+    });
     if (kind === 'serial' && variant === undefined) this.observations.calls = callLog.calls;
     return this.#usableReply;
   }
@@ -86,10 +87,11 @@ export class TrialRun {
     return scheduler.nowMs - startMs;
   }
 
-  async #vary({ number, delayMs }: NonNullable<Trial['variant']>): Promise<void> {
+  async #vary({ number, delayMs, hasProbe }: Variant, request: InterceptedRequest): Promise<void> {
     const { run, writeLog, callLog, options } = this.#context;
-    await writeLog.shiftSequences(number);
+    await writeLog.shiftCounters(number);
     callLog.phase = 'idle';
+    if (hasProbe) await request.probe('/dsys-probe', run.settings.timeMs);
     await run.scheduler.sleep(delayMs);
     this.observations.calls = [...callLog.calls];
     // A service may store how long something has taken.
@@ -125,10 +127,10 @@ export class TrialRun {
       const attempt = await this.#send(request);
       attempts.push(attempt);
       if (attempt.isSuccess || attempt.status === 'timeout') return;
-      await run.scheduler.sleep(repeatMs);
+      await run.scheduler.sleep(experimentTuning.repeatMs);
     } while (attempts.length < times && !callLog.isArmed && callLog.crashed.length === 0);
     callLog.disarm();
-    await run.scheduler.sleep(Math.max(0, gapMs - repeatMs));
+    await run.scheduler.sleep(Math.max(0, gapMs - experimentTuning.repeatMs));
     await untilServersListen(run);
     attempts.push(await this.#send(request));
   }
@@ -171,26 +173,45 @@ export class TrialRun {
     }: {
       readonly transactionSinceMs: number | null;
     }) => sinceMs !== null && sinceMs >= sentMs && sinceMs <= endedMs;
-    await run.scheduler.sleep(pauseMs);
+    await run.scheduler.sleep(trialTuning.aftermathMs);
     const open = run.network
       .connectionsOf('postgres')
       .filter((each) => !each.ends.requests.isOver && isLeftOpen(each));
-    await run.scheduler.sleep(Math.max(0, options.settleMs - pauseMs));
+    await run.scheduler.sleep(Math.max(0, options.settleMs - trialTuning.aftermathMs));
     const left = open.find((each) => isLeftOpen(each) && run.history.faultThatBroke(each) === null);
     this.observations.openTransaction ??= left?.name ?? null;
   }
 }
 
-export async function forgetWrites({ run, writeLog }: TrialContext): Promise<void> {
+export async function forgetEffects({ run, writeLog }: TrialContext): Promise<void> {
   await writeLog.begin();
-  run.outsideEffects?.take();
+  await takeOutsideEffects(run);
 }
 
-export async function readWrites(
-  { run, writeLog }: TrialContext,
-  cause: string,
-): Promise<readonly TimedWrite[]> {
-  return [...(await writeLog.read(cause)), ...(run.outsideEffects?.take() ?? [])];
+export async function readEffects({ run, writeLog, callLog }: TrialContext, cause: string) {
+  const database = await writeLog.read(cause);
+  const { writes, exclusions, reusedKey } = await takeOutsideEffects(run);
+  const { mailServers = [] } = run.outsideEffects ?? {};
+  // The messages to a mail server are compared as mails.
+  for (const host of mailServers) callLog.otherEffects.delete(`messages to ${host}`);
+  const others = Array.from(
+    callLog.otherEffects,
+    (name) => ({ name, reason: 'elsewhere' }) as const,
+  );
+  return {
+    writes: [...database.writes, ...writes],
+    exclusions: [...database.exclusions, ...exclusions, ...others],
+    hasEmptyCommit: database.hasEmptyCommit,
+    reusedKey,
+    tables: writeLog.tables.map(({ table }) => table),
+  };
+}
+
+/** Decoding awaits real I/O. Inside an event of the scheduler, simulated time stands still for it. */
+function takeOutsideEffects({ scheduler, outsideEffects }: RunState): Promise<OutsideObservations> {
+  return new Promise((resolve, reject) => {
+    scheduler.after(0, () => outside(() => outsideEffects?.take().then(resolve, reject)));
+  });
 }
 
 export async function restartPrograms(
@@ -200,7 +221,7 @@ export async function restartPrograms(
   if (names.length === 0) return;
   for (const name of names) await controls.crash(name);
   await untilServersListen(run);
-  await run.scheduler.sleep(pauseMs);
+  await run.scheduler.sleep(trialTuning.restartMs);
 }
 
 /** The watchdog is off during a trial, so this wait has its own timeout. */

@@ -1,8 +1,8 @@
 // What counts as the evidence of a run.
 
 import { expect, test } from 'vitest';
-import { findDoubt } from '../../../src/harness/runs/doubts.ts';
 import type { Failovers } from '../../../src/harness/runs/failovers.ts';
+import { findDoubt } from '../../../src/harness/runs/unknown-reasons.ts';
 import type { Recorded } from '../../../src/verification/workloads/recorder.ts';
 
 test.each([

@@ -2,8 +2,8 @@
 
 import { expect, test } from 'vitest';
 import { DsysError } from '../../../../src/foundation/errors.ts';
+import { batchKeysMax, writeEntries } from '../../../../src/harness/cluster/data/bulk-writer.ts';
 import { Remarks } from '../../../../src/harness/cluster/data/remarks.ts';
-import { batchKeysMax, writeEntries } from '../../../../src/harness/cluster/data/write-entries.ts';
 import { noProgress, yieldToEventLoop } from '../../../../src/harness/cluster/wait-until.ts';
 
 test('a failure of the source counts the writes that are still on their way, but not the queued ones', async () => {

@@ -4,7 +4,7 @@
 import { expect, it } from 'vitest';
 import { logIndex, type Origin } from '../../../../src/core/model/ids.ts';
 import type { TentativeWrite } from '../../../../src/core/model/operation.ts';
-import { sendRecovered } from '../../../../src/harness/cluster/membership/recovered-writes.ts';
+import { sendRecovered } from '../../../../src/harness/cluster/membership/removed-node-writes.ts';
 
 function writesOf(count: number, bytes: number): TentativeWrite[] {
   const value = new Uint8Array(bytes);

@@ -1,0 +1,51 @@
+// What a search has observed, but not compared. A pass means that everything else is as without faults, so
+// code that leaves an observation out must return it with one of these reasons.
+
+import { groupBy } from '../effects/changes.ts';
+import type { NotCompared } from './types.ts';
+
+/** In the order of the report. */
+const reasons = {
+  elsewhere: "not in PostgreSQL's log",
+  ignored: 'in requests.ignore',
+  repeated: 'further rows, calls or mails, which may come at least once',
+  unstable: 'present in only some runs without faults (is settleMs too short?)',
+  background: 'rows that background work changes',
+  read: 'rows that a GET changes too',
+  refusal: 'rows that a refused request changes too',
+  volatile: 'generated values, except whether they are set and match',
+  'generated-name': 'the generated parts of names',
+  'safe-call': 'calls that only read',
+  'token-call': 'calls that fetch an OAuth token',
+  'refused-call': 'calls that the host has refused or redirected',
+  'replayed-call': 'calls that only repeat an earlier one',
+  'replaced-call': 'calls that a later one replaces or undoes',
+  'no-effect': 'calls for which requests.effectOf returns null',
+  described: 'what requests.effectOf leaves out',
+  envelope: 'not part of the content',
+  late: 'later than twice settleMs',
+} as const;
+
+export type Reason = keyof typeof reasons;
+
+export interface Exclusion {
+  readonly name: string;
+  readonly reason: Reason;
+}
+
+export class Exclusions {
+  readonly #all = new Map<string, Exclusion>();
+
+  add(exclusions: Iterable<Exclusion>): void {
+    for (const each of exclusions) this.#all.set(`${each.reason} ${each.name}`, each);
+  }
+
+  /** The order does not depend on that of the runs. */
+  list(): readonly NotCompared[] {
+    const groups = groupBy(this.#all.values(), ({ reason }) => reason);
+    return Object.entries(reasons).flatMap(([key, reason]) => {
+      const names = groups.get(key)?.map(({ name }) => name) ?? [];
+      return names.sort().map((name) => ({ name, reason }));
+    });
+  }
+}

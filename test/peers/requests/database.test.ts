@@ -1,0 +1,141 @@
+// What the option `requests` learns from PostgreSQL itself: which statements write, which values it
+// generates, and which effects are not rows.
+
+import { describe, expect, it } from 'vitest';
+import { withSchema } from '../postgres/simulated.ts';
+import { check, lendOnce, post, type Route, schema, takeCopy } from './library.ts';
+
+const withMore = (sql: string) =>
+  ({ ...withSchema(`${schema} ${sql}`), faults: ['reset'] }) as const;
+const halfDone = ['POST /lend stays half done, even after a retry'];
+
+/** After a reset between its two parts, the retry is refused. */
+const lendThen =
+  (text: string): Route =>
+  async ({ sql, transaction }) =>
+    (await transaction(lendOnce)) === 409 ? 409 : void (await sql(text));
+
+describe('a write that looks like a read', () => {
+  const take = `CREATE FUNCTION take() RETURNS TABLE (n int) LANGUAGE sql
+    AS 'UPDATE books SET copies = copies - 1 WHERE id = 1 RETURNING copies'`;
+
+  it('loses its response', async () => {
+    const lend: Route = ({ sql }) =>
+      sql('SELECT * FROM take()').catch(() => sql('SELECT * FROM take()'));
+    expect((await check({ lend }, withMore(take))).failures).toEqual([
+      'POST /lend reports success, but has a different effect',
+    ]);
+  });
+
+  it('is held in a race inside a transaction, which a read is not', async () => {
+    const lend: Route = ({ transaction }) =>
+      transaction(async (sql) => {
+        for (const text of ['SELECT * FROM take()', 'TABLE books', 'SELECT n FROM take()'])
+          await sql(text);
+      });
+    const { requests } = await check({ lend }, { ...withMore(take), faults: [] });
+    // Both at once, and one held before each call of the function and before the COMMIT.
+    expect(requests[0].races).toBe(4);
+  });
+});
+
+describe('a lost effect that is no row is found:', () => {
+  it.each([
+    ['a schema', 'CREATE SCHEMA acme', /object 'schema acme'/],
+    ['a grant in a function', 'DO $$BEGIN GRANT SELECT ON books TO PUBLIC; END$$', /relacl/],
+    ['a drop', 'DROP TABLE events', /- object 'table public.events'/],
+    ['a message', "SELECT pg_logical_emit_message(false, 'out', 'lent')", /prefix 'out'/],
+  ])('%s', async (_, text, difference) => {
+    const result = await check({ lend: lendThen(text) }, withMore(''));
+    expect([result.failures, result.text]).toEqual([halfDone, expect.stringMatching(difference)]);
+  });
+});
+
+it('the effects that the log lacks are named', async () => {
+  const others = `CREATE MATERIALIZED VIEW stock AS TABLE books; CREATE SEQUENCE tickets;`;
+  const lend: Route = async ({ sql }) => {
+    await sql(`CREATE TABLE scratch AS SELECT 1 n; DROP TABLE scratch; CREATE TEMP TABLE own (n text);
+      DROP TABLE own; REFRESH MATERIALIZED VIEW stock; SELECT lo_from_bytea(0, 'a')`);
+    await sql("SELECT nextval('tickets')");
+    await takeCopy(sql);
+  };
+  const { failures, notCompared } = await check({ lend }, { ...withMore(others), faults: [] });
+  expect([failures, notCompared.map(({ name }: { name: string }) => name)]).toEqual([
+    [],
+    [
+      'commits that change no rows',
+      'large objects',
+      'the dropped or renamed table scratch',
+      'the materialized view stock',
+      expect.stringContaining('work that begins'),
+    ],
+  ]);
+});
+
+describe('a correct transaction passes with', () => {
+  const inTransaction =
+    (text: string): Route =>
+    ({ transaction }) =>
+      transaction((sql) => sql(text));
+
+  it('the counters of the server', async () => {
+    const table = `CREATE TABLE jobs (tx bigint DEFAULT txid_current(), file oid DEFAULT lo_create(0),
+      pid int DEFAULT pg_backend_pid())`;
+    const lend = inTransaction('INSERT INTO jobs DEFAULT VALUES RETURNING *');
+    const { failures, text } = await check({ lend }, withMore(table));
+    expect([failures, text]).toEqual([[], expect.stringMatching(/jobs.{file, pid,\s+tx}/)]);
+  });
+
+  it('a cached sequence, whose value another table gets too', async () => {
+    const text = `WITH l AS (INSERT INTO loans DEFAULT VALUES RETURNING id)
+      INSERT INTO events (tries) SELECT id FROM l`;
+    const lend: Route = ({ sql, pool }) => {
+      // The values are cached in a session, so the pool must keep it.
+      pool.options.idleTimeoutMillis = 0;
+      return sql(text);
+    };
+    const options = withMore('ALTER SEQUENCE loans_id_seq CACHE 20');
+    const { failures } = await check({ lend }, options, ({ withoutFaults }) =>
+      withoutFaults(() => post()).then(() => post()),
+    );
+    expect(failures).toEqual([]);
+  });
+
+  it('a sequence with few values', async () => {
+    const lend = inTransaction('INSERT INTO loans DEFAULT VALUES');
+    const { failures } = await check({ lend }, withMore('ALTER SEQUENCE loans_id_seq MAXVALUE 99'));
+    expect(failures).toEqual([]);
+  });
+
+  it('a schema whose name it generates', async () => {
+    const lend = inTransaction(`DO $$DECLARE s text := 'loan_' || nextval('loans_id_seq'); BEGIN
+      EXECUTE format('CREATE SCHEMA %s CREATE TABLE notes (id serial PRIMARY KEY, n int);
+        INSERT INTO %1$s.notes (n) VALUES (1); UPDATE %1$s.notes SET n = 2', s); END$$`);
+    const { failures, text } = await check({ lend }, withMore(''));
+    expect([failures, text]).toEqual([[], expect.stringContaining('names: loan_*.notes')]);
+  });
+});
+
+describe('a published table', () => {
+  const swallow: Route = ({ sql }) => takeCopy(sql).catch(() => 200);
+
+  it.each([
+    ['a column list', 'CREATE PUBLICATION feed FOR TABLE books (id, copies)'],
+    [
+      'a generated column',
+      `ALTER TABLE books ADD twice int GENERATED ALWAYS AS (2 * copies) STORED;
+      CREATE PUBLICATION feed FOR ALL TABLES`,
+    ],
+  ])('with %s accepts updates, and they are compared', async (_, sql) => {
+    expect((await check({ lend: swallow }, withMore(sql))).failures).toEqual([
+      'POST /lend reports success, but has no effect',
+    ]);
+  });
+
+  it('without a key refuses updates, as it does without dsys', async () => {
+    const sql =
+      'ALTER TABLE books DROP CONSTRAINT books_pkey; CREATE PUBLICATION feed FOR ALL TABLES';
+    const { text } = await check({ lend: swallow }, withMore(sql));
+    expect(text).toContain('skipped: it changes no rows');
+  });
+});

@@ -1,0 +1,170 @@
+// The verdicts of the option `requests`, from scripted observations.
+
+import { describe, expect, it } from 'vitest';
+import { formatRemedies } from '../../../src/verification/requests/findings.ts';
+import type { Variant } from '../../../src/verification/requests/trial.ts';
+import { insert, type Script, type Step, search, update } from './scripted-service.ts';
+
+const order = insert('orders', { item: 'book' });
+const entry = (text: string) => insert('log', { text });
+const charge = insert('pay.test', { POST: '/charges' });
+const debit = (from: number, to = from - 10, id = 1) =>
+  update('accounts', id, { balance: `${from}` }, { balance: `${to}` });
+const first: Step = [200, order, debit(100)];
+const second: Step = [200, order, debit(90)];
+const crash = { crashed: ['api'] };
+
+describe('a search finds', () => {
+  it.each<[string, string, Partial<Script>]>([
+    ['no-effect', 'a success without writes', { fault: [[200]] }],
+    ['lost', 'a success with half the writes', { fault: [[200, order]] }],
+    ['wrong', 'a success with a second debit', { fault: [[...first, debit(90)]] }],
+    ['half-done', 'a refused retry', { fault: [[500, order], [409]] }],
+    ['leftover', 'a row of the failed attempt', { second, fault: [[500, order], first] }],
+    ['no-recovery', 'a retry that fails too', { fault: [[500], [500]] }],
+    ['no-recovery', 'a failure after repeated faults', { repeatedFault: [[500], [500]] }],
+    ['race', 'two winners', { race: [first, second] }],
+    ['race', 'a lost update', { second, race: [first, [200, order, debit(90, 90)]] }],
+    ['hang', 'no response', { fault: [['timeout']] }],
+    ['error', 'a run that ends early', { afterFault: { writes: null, failure: 'api exits' } }],
+    ['open-transaction', 'an idle connection', { afterFault: { openTransaction: 'api#1' } }],
+    ['reused-key', 'two bodies with one key', { afterFault: { reusedKey: 'POST pay.test/' } }],
+    ['path', 'a later failure', { afterFault: { failure: 'the cache is stale' } }],
+    ['not-idempotent', 'a second effect', { second, options: { idempotent: ['POST /orders'] } }],
+    [
+      'half-done',
+      'a crash that no restart explains',
+      { fault: [[500, order], [409]], afterFault: crash },
+    ],
+  ])('%s for %s', async (kind, _, script) => {
+    expect((await search({ first, ...script })).kinds).toEqual([kind]);
+  });
+});
+
+describe('a search passes', () => {
+  const start = entry('started');
+  it.each<[string, Partial<Script>, string?]>([
+    ['a retry after a rollback', { fault: [[500], first] }],
+    ['a refused retry after a commit', { fault: [[500, order, debit(100)], [409]] }],
+    [
+      'a retry with a second effect',
+      { second, fault: [[500, order, debit(100)], second] },
+      'effect twice',
+    ],
+    ['a race whose loser fails', { second, race: [first, [409]] }, 'gets 200 and 409'],
+    [
+      'a row of a restart',
+      { fault: [[500, start], first], afterFault: crash, restarted: [...first, start] },
+    ],
+    [
+      'a lost session',
+      { fault: [[500, order], [401]], afterFault: crash, restarted: [401] },
+      'not checked',
+    ],
+    ['an ignored loss', { fault: [[200, order]], options: { ignore: ['accounts.balance'] } }],
+    ['a pattern that is ignored', { fault: [[200, order]], options: { ignore: ['acc*'] } }],
+    [
+      'an allowed duplicate',
+      { fault: [[...first, order]], options: { atLeastOnce: ['orders'] } },
+      'duplicates',
+    ],
+  ])('%s', async (_, script, note) => {
+    const { kinds, row } = await search({ first, ...script });
+    expect([kinds, row]).toMatchObject([[], { skipped: null, races: 2, faults: 2 }]);
+    expect(row?.notes.join()).toMatch(note ?? /^$/);
+  });
+});
+
+it('a second debit without its order is blamed on the order', async () => {
+  const { causes } = await search({ first, second, fault: [[500, debit(100)], second] });
+  expect(causes.map(({ first }) => first.match?.comparison.missing[0]?.table)).toEqual(['orders']);
+});
+
+it('a request without a compared effect is skipped', async () => {
+  expect((await search({ first: [200] })).row?.skipped).toBe('it changes no rows');
+  const { row } = await search({ first: [200, order], options: { ignore: ['orders'] } });
+  expect(row?.skipped).toBe('none of its changes are compared');
+});
+
+describe('a refused repetition', () => {
+  it('may log its attempt, which is named', async () => {
+    const { kinds, row, notCompared } = await search({
+      first: [...first, entry('try')],
+      second: [409, entry('try')],
+      fault: [first],
+    });
+    expect([kinds, row?.notes]).toEqual([[], ['sent again, it fails, but still changes log']]);
+    expect(notCompared).toContain('rows that a refused request changes too: log');
+  });
+
+  it('is named even if nothing else is left to compare', async () => {
+    const { row } = await search({ first: [200, entry('try')], second: [409, entry('try')] });
+    expect(row).toMatchObject({ faults: 0, notes: [expect.stringContaining('still changes log')] });
+  });
+
+  it.each([
+    ['the debit of its own account', debit(100), debit(90), 'accounts'],
+    ['a payment', charge, charge, 'pay.test'],
+  ])('does not hide %s', async (_, once, again, table) => {
+    const { kinds, row } = await search({
+      first: [200, order, once],
+      second: [409, again],
+      fault: [[200, order]],
+    });
+    expect([kinds, row?.notes]).toEqual([['lost'], [expect.stringContaining(`changes ${table}`)]]);
+  });
+
+  it('may count its attempt in another row', async () => {
+    const other = debit(50, 49, 2);
+    const script: Script = { first, second: [409, other], fault: [[...first, other]] };
+    expect((await search(script)).kinds).toEqual([]);
+  });
+});
+
+describe('a counter in the process', () => {
+  const numbered = (id: number): Step => [200, insert('orders', { item: 'book', id: `req-${id}` })];
+  const script: Script = {
+    first: (variant?: Variant) => numbered(variant?.hasProbe ? 2 : 1),
+    second: numbered(2),
+    fault: [[500], numbered(2)],
+  };
+
+  it('is generated if any request advances it', async () => {
+    const { kinds, notCompared } = await search(script);
+    expect([kinds, notCompared[0]]).toEqual([[], expect.stringMatching(/^generated.*orders.id$/)]);
+  });
+
+  it('is compared if the probe writes, and the advice names only its column', async () => {
+    const { causes } = await search({ ...script, probe: [entry('not found')] });
+    expect(causes.flatMap(({ first }) => formatRemedies(first, []))).toContain(
+      "If it is intended, add 'orders.id' to requests.ignore.",
+    );
+  });
+});
+
+describe('the report names', () => {
+  const random = (variant?: Variant) => insert('log', { token: `t${variant?.number}` });
+  const redis = { name: 'Redis', reason: 'elsewhere' } as const;
+  it.each<[string, Partial<Script>]>([
+    [
+      'match: log.token',
+      { second: (variant) => [200, random(variant)], race: [first, [200, random()]] },
+    ],
+    [
+      'background work changes: log',
+      { idle: [entry('tick')], fault: [[...first, entry('error')]] },
+    ],
+    ['a GET changes too: accounts.balance', { read: [debit(90)], fault: [[200, order]] }],
+    ['at least once: orders', { fault: [[...first, order]], options: { atLeastOnce: ['orders'] } }],
+    ["PostgreSQL's log: Redis", { afterFault: { exclusions: [redis] } }],
+    ['requests.ignore: log', { options: { ignore: ['log'] } }],
+    ['more than 144 s after a request', {}],
+  ])('%s', async (text, script) => {
+    const { kinds, notCompared, summary } = await search({ first, ...script });
+    expect([kinds, notCompared]).toEqual([
+      [],
+      expect.arrayContaining([expect.stringContaining(text)]),
+    ]);
+    expect(summary.join(' ').replaceAll(/ +/g, ' ')).toContain(text);
+  });
+});

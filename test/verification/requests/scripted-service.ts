@@ -1,0 +1,160 @@
+// A `Runner` without a service: a script says what each attempt responds and writes. The path has one request,
+// which makes one call, and optionally a GET.
+
+import type { Row, Write } from '../../../src/verification/effects/changes.ts';
+import type {
+  Attempt,
+  Call,
+  PathRequest,
+  PathRun,
+  TrialObservations,
+} from '../../../src/verification/requests/observations.ts';
+import { parseRequests } from '../../../src/verification/requests/options.ts';
+import { RequestSearch } from '../../../src/verification/requests/requests.ts';
+import { formatSummary } from '../../../src/verification/requests/summary.ts';
+import type { Plan, Trial, Variant } from '../../../src/verification/requests/trial.ts';
+import type { RequestsOptions } from '../../../src/verification/requests/types.ts';
+
+/** The status of an attempt, and its writes. */
+export type Step = readonly [status: Attempt['status'], ...writes: Write[]];
+
+export interface Script {
+  /** The request without faults, and its repetition. By default, that is refused and writes nothing. */
+  readonly first: Step | ((variant: Variant | undefined) => Step);
+  readonly second?: Step | ((variant: Variant | undefined) => Step);
+  /** The attempts after a reset, and those of a race. By default, they are as without faults. */
+  readonly fault?: readonly Step[];
+  readonly race?: readonly Step[];
+  /** The attempts when the reset is repeated. */
+  readonly repeatedFault?: readonly Step[];
+  /** What else the runs with one reset observe. */
+  readonly afterFault?: Partial<TrialObservations> & { readonly failure?: string };
+  /** The request after a restart. */
+  readonly restarted?: Step;
+  readonly idle?: readonly Write[];
+  /** What a GET of the path writes, and what a probe does. */
+  readonly read?: readonly Write[];
+  readonly probe?: readonly Write[];
+  readonly options?: RequestsOptions;
+}
+
+export const insert = (table: string, after: Row): Write => ({
+  table,
+  keyColumns: [],
+  before: null,
+  after,
+});
+
+export const update = (table: string, id: number, from: Row, to: Row): Write => ({
+  table,
+  keyColumns: ['id'],
+  before: { id: String(id), ...from },
+  after: { id: String(id), ...to },
+});
+
+const tables = ['orders', 'accounts', 'log'];
+const gapMs = 10_000;
+const call: Call = {
+  phase: 'request',
+  name: 'INSERT orders',
+  shape: 'INSERT INTO orders',
+  connection: 'api#1',
+  isWrite: true,
+  request: { point: 'api: INSERT orders', occurrence: 1 },
+  kinds: ['reset'],
+  confirmation: null,
+};
+
+const toOutcome = (status: Step[0]) => ({ status, isSuccess: Number(status) < 400, excerpt: '' });
+const at = (atMs: number, writes: readonly Write[]) => writes.map((write) => ({ ...write, atMs }));
+
+function toRequest(method: string, batch: number, writes: readonly Write[]): PathRequest {
+  const name = `${method} /orders`;
+  return {
+    id: `${method} 1`,
+    method,
+    line: name,
+    name,
+    hash: method,
+    hasIdempotencyKey: false,
+    isWebhook: false,
+    batch,
+    outcome: toOutcome(200),
+    writes: at(0, writes),
+  };
+}
+
+function listSteps(script: Script, { kind, order, times = 1, variant, restarts }: Trial) {
+  const usual = [script.first, script.second ?? ([409] as const)].map((step) =>
+    typeof step === 'function' ? step(variant) : step,
+  );
+  if (kind === 'race') return script.race ?? usual;
+  if (kind === 'fault')
+    return (times > 1 ? script.repeatedFault : script.fault) ?? usual.slice(0, 1);
+  return restarts && script.restarted ? [script.restarted] : usual.slice(0, order.length);
+}
+
+function observe(script: Script, trial: Trial): TrialObservations {
+  const steps = listSteps(script, trial);
+  const sentMs = (number: number) => (number + 1) * gapMs;
+  return {
+    location: null,
+    beganMs: 0,
+    attempts: steps.map(([status], number) => ({
+      ...toOutcome(status),
+      leaves: {},
+      sentMs: sentMs(number),
+      endedMs: sentMs(number) + 1,
+    })),
+    writes: [
+      ...at(0, (trial.variant?.hasProbe && script.probe) || []),
+      ...steps.flatMap(([, ...writes], number) => at(sentMs(number), writes)),
+    ],
+    calls: trial.variant ? [] : [call],
+    exclusions: [],
+    hasEmptyCommit: false,
+    reusedKey: null,
+    tables,
+    openTransaction: null,
+    crashed: [],
+    hasResumed: true,
+  };
+}
+
+function run(script: Script, { experiment }: Plan): PathRun {
+  const [, ...writes] = typeof script.first === 'function' ? script.first(undefined) : script.first;
+  const trial = typeof experiment === 'object' ? experiment : null;
+  const others = trial?.kind === 'fault' && trial.times === 1 ? script.afterFault : {};
+  const catalog = tables.map((table) => ({ table, columns: ['balance'] }));
+  const idle = { shapes: [], catalog, mailServers: [], outsidePlaces: [] };
+  return {
+    requests: [toRequest('POST', 0, writes), toRequest('GET', 1, script.read ?? [])],
+    trial: trial && { ...observe(script, trial), ...others },
+    idle: experiment === 'survey' ? { ...idle, writes: at(0, script.idle ?? []) } : null,
+    failure: others?.failure ?? null,
+    problem: null,
+    hasRestarted: false,
+    crashes: [],
+  };
+}
+
+export async function search(script: Script) {
+  const settings = {
+    options: parseRequests(script.options ?? true),
+    faults: ['reset'],
+    hosts: ['pay.test'],
+    instancesMax: 1,
+    workers: 1,
+    budgetMs: null,
+  };
+  const observer = { onProgress: () => undefined, onTrial: () => undefined };
+  const result = new RequestSearch(settings, async (plan) => run(script, plan), observer);
+  await result.run();
+  return {
+    causes: result.causes,
+    kinds: result.causes.map(({ first }) => first.kind),
+    row: result.rows[0],
+    notCompared: result.notCompared.map(({ name, reason }) => `${reason}: ${name}`),
+    summary: formatSummary(result),
+  };
+}
