@@ -9,6 +9,8 @@ export class Activity {
   schemaChangedMs = 0;
   /** The times of the commits, by the ids of their transactions. */
   readonly commits = new Map<number, number>();
+  /** Gets the number of rows that each commit has changed. */
+  onCommit: ((rows: number) => void) | null = null;
   /** The sessions whose current transaction has run DDL, which takes effect only when it commits. */
   readonly #definers = new Set<number>();
   readonly #logEnds: { readonly position: number; readonly atMs: number }[] = [];
@@ -17,8 +19,10 @@ export class Activity {
   onTurn(pid: number, before: Wait | null, result: TurnResult, atMs: number): void {
     const { wait, outcomes, hasDefinition } = result;
     if (hasDefinition) this.#definers.add(pid);
-    if (before?.reason === 'Commit:' && outcomes[0] === 'commit')
+    if (before?.reason === 'Commit:' && outcomes[0] === 'commit') {
       this.commits.set(before.transactionId, atMs);
+      this.onCommit?.(before.rows);
+    }
     if (this.#definers.has(pid) && outcomes.includes('commit')) {
       this.schemaVersion += 1;
       this.schemaChangedMs = atMs;

@@ -43,6 +43,8 @@ export interface Wait {
   readonly logUntil: number;
   /** 0 until the transaction writes or locks a row. */
   readonly transactionId: number;
+  /** How many logged rows the transaction has changed so far, without those of COPY. */
+  readonly rows: number;
   readonly isInTransaction: boolean;
   /** The process id of a backend that holds the awaited lock, or 0. */
   readonly blocker: number;
@@ -151,8 +153,9 @@ function decodeWait(body: Buffer): Wait {
     logFrom: body.readDoubleLE(16),
     logUntil: body.readDoubleLE(24),
     transactionId: body.readUInt32LE(32),
-    isInTransaction: body.readInt32LE(36) !== 0,
-    blocker: body.readInt32LE(40),
-    reason: body.toString('latin1', 44, body.indexOf(0, 44)),
+    rows: body.readUInt32LE(36),
+    isInTransaction: body.readInt32LE(40) !== 0,
+    blocker: body.readInt32LE(44),
+    reason: body.toString('latin1', 48, body.indexOf(0, 48)),
   };
 }

@@ -78,7 +78,15 @@ export const logOldRows = `UPDATE pg_class c SET relreplident = 'f'
         WHERE prrelid IN (${withAncestors}) AND (prattrs IS NOT NULL OR prqual IS NOT NULL))
       AND NOT (current_setting('server_version_num')::int >= 180000
         AND EXISTS (${columns} AND attgenerated <> ''))
-  END`;
+  END
+  RETURNING oid, xmin, (SELECT relreplident FROM pg_class old WHERE old.oid = c.oid)`;
+
+/** Undoes `logOldRows`, given its result, except in tables that a program has altered since. */
+export function restoreIdentities(changed: Rows): string {
+  return `UPDATE pg_class c SET relreplident = (e->>2)::"char"
+    FROM json_array_elements('${JSON.stringify(changed)}') e
+    WHERE c.oid = (e->>0)::oid AND c.xmin = (e->>1)::xid`;
+}
 
 const describe = (catalog: string, id: string, part = '0') =>
   `pg_describe_object('${catalog}'::regclass, ${id}, ${part})`;
@@ -132,7 +140,7 @@ export function selectObjects(withShared: boolean): string {
       WHERE age(xmin) < (TABLE initdb) AND ${condition}`,
   );
   return `WITH initdb AS (SELECT age(xmin) FROM pg_database WHERE datname = 'template0')
-    SELECT * FROM (${parts.join(' UNION ALL ')} OFFSET 0) o WHERE object !~ '\\mpg_(temp|toast)'`;
+    SELECT * FROM (${parts.join(' UNION ALL ')} OFFSET 0) o WHERE object !~ '\\mpg_(temp|toast)(_\\w+)?\\M'`;
 }
 
 /** `prefix` tells the tables of different databases apart. */

@@ -82,6 +82,8 @@ static int64_t now_us, alarm_us;
 static uint64_t random_state;
 // The end of the write-ahead log at the beginning of this turn.
 static uint64_t log_from;
+// How many rows the current transaction has changed and logged, one by one.
+static uint32_t rows;
 static char *input;
 static size_t input_from, input_to;
 static char output[1 << 17];
@@ -117,6 +119,10 @@ static void limit_processor_time(void) {
   REAL(setitimer)(ITIMER_PROF, &(struct itimerval){{0, 0}, {processor_seconds, 0}}, NULL);
 }
 
+uint64_t log_position(void) { return client < 0 ? 0 : pg.GetXLogInsertRecPtr(); }
+
+void count_row(void) { rows++; }
+
 static void await_turn(void) {
   flush();
   transfer(&turn, sizeof turn, POLLIN);
@@ -126,7 +132,7 @@ static void await_turn(void) {
   transfer(input + input_to, turn.length, POLLIN);
   input_to += turn.length;
   now_us = turn.now_us;
-  log_from = pg.GetXLogInsertRecPtr();
+  log_from = log_position();
   limit_processor_time();
   for (int number = 1; number < 31; number++)
     if (turn.signals >> number & 1) raise(number);
@@ -143,9 +149,9 @@ static int32_t find_blocker(void) {
 static void wait_for(const char *type, const char *name, int64_t due_us) {
   struct {
     double now_us, due_us, log_from, log_until;
-    uint32_t transaction_id, is_in_transaction, blocker;
-    char reason[100];
-  } wait = {now_us, due_us, log_from, pg.GetXLogInsertRecPtr(), pg.GetTopTransactionIdIfAny(),
+    uint32_t transaction_id, rows, is_in_transaction, blocker;
+    char reason[96];
+  } wait = {now_us, due_us, log_from, log_position(), pg.GetTopTransactionIdIfAny(), rows,
             pg.IsTransactionState(), strcmp(type, "Lock") == 0 ? find_blocker() : 0, ""};
   snprintf(wait.reason, sizeof wait.reason, "%s:%s", type, name);
   report('W', &wait, sizeof wait);
@@ -175,6 +181,7 @@ static void on_transaction(int event, void *unused) {
   (void)unused;
   if (event == XACT_COMMIT) report('C', "", 0);
   if (event == XACT_ABORT) report('A', "", 0);
+  if (event == XACT_COMMIT || event == XACT_ABORT) rows = 0;
   reset_steps();
   // Let other backends run before a write is committed. Otherwise each statement would be atomic, and races
   // between single statements could not happen.

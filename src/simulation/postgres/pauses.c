@@ -1,7 +1,7 @@
 // Lets a backend stop inside a statement, where it may take its next lock. Otherwise a statement would take
 // all its free locks at once, and two single statements could never deadlock. A step is writing or locking
-// a row, or a command such as ALTER TABLE inside a function. The same hook tells the simulator which commands
-// change the schema.
+// a row, or a command such as ALTER TABLE inside a function. The same wrappers count the changed
+// rows, and report the commands that change the schema.
 
 #include <stdbool.h>
 #include <stdint.h>
@@ -46,8 +46,16 @@ static void before_method(int method) {
   has_just_locked = method == LOCK;
 }
 
-#define WRAPPER(method) \
-  static word on_##method(PARAMETERS) { return before_method(method), real_methods[method](ARGUMENTS); }
+static word on_method(int method, PARAMETERS) {
+  before_method(method);
+  uint64_t position = log_position();
+  word result = real_methods[method](ARGUMENTS);
+  // A temporary table leaves the log as it is. `e` is the state of a bulk insert, as for a materialized view.
+  if (log_position() != position && method != LOCK && (method != INSERT || e == 0)) count_row();
+  return result;
+}
+
+#define WRAPPER(method) static word on_##method(PARAMETERS) { return on_method(method, ARGUMENTS); }
 WRAPPER(INSERT) WRAPPER(INSERT_SPECULATIVE) WRAPPER(DELETE) WRAPPER(UPDATE) WRAPPER(LOCK)
 
 static word on_utility(PARAMETERS) {

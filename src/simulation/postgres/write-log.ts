@@ -12,6 +12,7 @@ import {
   compareSchemas,
   logOldRows,
   parseCatalog,
+  restoreIdentities,
   selectObjects,
   selectTables,
 } from './catalog.ts';
@@ -91,7 +92,14 @@ interface Database {
   readonly catalog: Catalog;
   readonly schemaVersion: number;
   readonly hasLargeObjects: boolean;
-  /** The highest id that a sequence had at `begin`. */
+}
+
+/** What the latest `begin` has found in a database. */
+interface Beginning {
+  readonly schemaVersion: number;
+  /** The tables whose replica identity dsys has changed. */
+  readonly identities: Rows;
+  /** The highest id of a sequence. */
   readonly lastSequence: number;
 }
 
@@ -100,6 +108,7 @@ export class WriteLog {
   readonly #activity: Activity;
   readonly #sessions: OwnSessions;
   readonly #databases = new Map<string, Database>();
+  readonly #beginnings = new Map<string, Beginning>();
 
   constructor(server: Server, run: Run) {
     this.#server = server;
@@ -118,8 +127,8 @@ export class WriteLog {
 
   /** Discards the writes so far, and prepares the databases and tables that are new. */
   async begin(): Promise<void> {
-    const { databases: names = [] } = await this.#query(account, beginning);
-    for (const name of names.flat()) if (name !== account) await this.#query(name, beginning);
+    for (const name of await this.#beginIn(account))
+      if (name !== account) await this.#beginIn(name);
     this.#activity.commits.clear();
   }
 
@@ -137,13 +146,52 @@ export class WriteLog {
     };
   }
 
+  /**
+   * Runs `work`, and calls `abort` at the commit that passes the limit of rows. `read` would refuse those rows
+   * too, but only after further runs have written them again, and after it has decoded them all.
+   */
+  async limitRows(
+    cause: string,
+    abort: (error: DsysError) => void,
+    work: () => unknown,
+  ): Promise<void> {
+    let rows = 0;
+    this.#activity.onCommit = (more) => {
+      rows += more;
+      if (rows > limits.writesMax) abort(tooManyWrites(cause));
+    };
+    await work();
+    this.#activity.onCommit = null;
+  }
+
   async shiftCounters(variant: number): Promise<void> {
     const shift = shiftCounters(variant % 2 ? 'ASC' : 'DESC');
     for (const name of this.#databases.keys()) await this.#sessions.query(name, () => ({ shift }));
   }
 
+  /** Returns the names of all databases. */
+  async #beginIn(name: string): Promise<readonly string[]> {
+    const earlier = this.#beginnings.get(name);
+    const { schemaVersion } = this.#activity;
+    // An earlier request may have created a publication, with which a table must have its own identity again.
+    const isOutdated = earlier !== undefined && earlier.schemaVersion !== schemaVersion;
+    const restore = isOutdated ? { restore: restoreIdentities(earlier.identities) } : {};
+    const rows = await this.#query(name, { ...restore, ...beginning });
+    this.#beginnings.set(name, {
+      schemaVersion,
+      identities: [...(isOutdated ? [] : (earlier?.identities ?? [])), ...(rows.logOldRows ?? [])],
+      lastSequence: Number(rows.lastSequence?.[0]),
+    });
+    return rows.databases?.flat() ?? [];
+  }
+
   async #readDatabase(name: string, before: Database, cause: string) {
-    const { lines = [], databases: names = [] } = await this.#query(name, reading);
+    const { lastSequence } = this.#beginnings.get(name) as Beginning;
+    const { lines = [], databases: names = [] } = await this.#query(
+      name,
+      reading,
+      lastSequence + 1,
+    );
     if (lines.filter(([line]) => !line?.startsWith('COMMIT')).length > limits.writesMax + 1)
       throw tooManyWrites(cause);
     const after = this.#databases.get(name) as Database;
@@ -180,7 +228,8 @@ export class WriteLog {
   /** Runs the statements, and reads the catalog in the same session if it may have changed. */
   async #query<Name extends string>(
     name: string,
-    statements: Record<Name, string>,
+    statements: Partial<Record<Name, string>>,
+    newIdsFrom = 2 ** 32 - 1,
   ): Promise<Partial<Record<Name, Rows>>> {
     const { setupCatalogs } = this.#server;
     const known = this.#databases.get(name);
@@ -191,7 +240,6 @@ export class WriteLog {
       if (schemaVersion === 0) catalog = setupCatalogs.get(name);
       else if (schemaVersion === known?.schemaVersion) catalog = known.catalog;
       if (catalog !== undefined) return statements;
-      const newIdsFrom = known && 'lines' in statements ? known.lastSequence + 1 : 2 ** 32 - 1;
       const objects = selectObjects(name === account);
       return { ...statements, tables: selectTables(newIdsFrom), objects };
     });
@@ -201,7 +249,6 @@ export class WriteLog {
       catalog,
       schemaVersion,
       hasLargeObjects: rows.largeObjects?.length === 1,
-      lastSequence: Number(rows.lastSequence?.[0] ?? known?.lastSequence),
     });
     return rows;
   }

@@ -1,5 +1,6 @@
 // Gives the verdict on one trial, by comparing it with runs of the same requests without faults.
 
+import { differencesIn } from '../effects/reference.ts';
 import type { Finding, Match, Serial } from './findings.ts';
 import { matchesAny } from './http-exchange.ts';
 import type { Attempt } from './observations.ts';
@@ -73,7 +74,11 @@ async function checkRace(references: References, result: TrialResult): Promise<V
   const { order } = plan.experiment;
   // A request that is held alone for its webhook can fail with a timeout of the service. It may then be half
   // done, but has had no retry. The faults test that case, with a retry.
-  if (order.length === 1 && !attempts[0]?.isSuccess) return null;
+  if (order.length === 1 && !attempts[0]?.isSuccess)
+    return excludeDifferences(
+      references,
+      await references.compare(effectOf(result), references.once),
+    );
   const match = await references.match(effectOf(result), listSerialOrders(order, attempts));
   if (match === null) return undecided;
   const finding =
@@ -160,7 +165,15 @@ async function checkRecovery(references: References, result: TrialResult): Promi
     (!hasEffect || (hadAllFaults && (await repeats(references))))
   )
     return { kind: 'no-recovery', plan, detail: formatOutcome(last) };
-  return distanceOf(match) === 0 ? checkRestOfPath(references, result, match) : null;
+  return distanceOf(match) === 0
+    ? checkRestOfPath(references, result, match)
+    : excludeDifferences(references, match);
+}
+
+function excludeDifferences({ exclusions }: References, { comparison }: Match): null {
+  const tables = differencesIn(comparison).map(({ table }) => table);
+  exclusions.add(tables.map((name) => ({ name, reason: 'no-reference' })));
+  return null;
 }
 
 async function repeats(references: References): Promise<boolean> {

@@ -13,6 +13,7 @@ const reasons = {
   background: 'rows that background work changes',
   read: 'rows that a GET changes too',
   refusal: 'rows that a refused request changes too',
+  'no-reference': 'what many failed attempts, or one without a retry, leave behind',
   volatile: 'generated values, except whether they are set and match',
   'generated-name': 'the generated parts of names',
   'safe-call': 'calls that only read',

@@ -72,6 +72,29 @@ it('the effects that the log lacks are named', async () => {
   ]);
 });
 
+describe('too many rows', () => {
+  const rows = 'SELECT generate_series(0, 50000)';
+
+  it('are refused at the commit that passes the limit', async () => {
+    let commits = 0;
+    const lend: Route = async ({ sql }) => {
+      for (; commits < 50; commits++)
+        await sql('INSERT INTO events (tries) SELECT generate_series(1, 20000)');
+    };
+    const { text } = await check({ lend }, { faults: [] });
+    expect([text, commits]).toEqual([expect.stringContaining('more than 50,000 rows'), 2]);
+  });
+
+  it('do not count if they are temporary, rolled back, or in a materialized view', async () => {
+    const lend: Route = async ({ sql }) => {
+      await sql(`BEGIN; INSERT INTO events (tries) ${rows}; ROLLBACK; REFRESH MATERIALIZED VIEW numbers;
+        CREATE TEMP TABLE own (n int) ON COMMIT DROP; INSERT INTO own ${rows}`);
+    };
+    const { text } = await check({ lend }, withMore(`CREATE MATERIALIZED VIEW numbers AS ${rows}`));
+    expect(text).toContain('skipped: it changes no rows');
+  });
+});
+
 describe('a correct transaction passes with', () => {
   const inTransaction =
     (text: string): Route =>
@@ -130,6 +153,17 @@ describe('a published table', () => {
     expect((await check({ lend: swallow }, withMore(sql))).failures).toEqual([
       'POST /lend reports success, but has no effect',
     ]);
+  });
+
+  it('accepts updates if an earlier request has published it', async () => {
+    const routes: Record<string, Route> = {
+      publish: ({ sql }) => sql('CREATE PUBLICATION feed FOR TABLE books (id, copies)'),
+      lend: ({ sql }) => takeCopy(sql),
+    };
+    const { failures, requests } = await check(routes, { faults: [] }, () =>
+      post('/publish').then(() => post()),
+    );
+    expect([failures, requests[1].skipped]).toEqual([[], null]);
   });
 
   it('without a key refuses updates, as it does without dsys', async () => {

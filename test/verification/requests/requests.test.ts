@@ -157,6 +157,7 @@ describe('the report names', () => {
     ['a GET changes too: accounts.balance', { read: [debit(90)], fault: [[200, order]] }],
     ['at least once: orders', { fault: [[...first, order]], options: { atLeastOnce: ['orders'] } }],
     ["PostgreSQL's log: Redis", { afterFault: { exclusions: [redis] } }],
+    ['leave behind: log', { repeatedFault: [[500, entry('error')], first] }],
     ['requests.ignore: log', { options: { ignore: ['log'] } }],
     ['more than 144 s after a request', {}],
   ])('%s', async (text, script) => {

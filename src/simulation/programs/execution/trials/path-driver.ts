@@ -140,7 +140,7 @@ export class PathDriver {
   }
 
   async #sendBatch({ guest }: ProcessSockets): Promise<void> {
-    const { run } = this.#context;
+    const { run, options, writeLog } = this.#context;
     const { experiment } = run.plan;
     await run.scheduler.sleep(pathTuning.togetherMs);
     // The client's timeouts must not count the time for which dsys holds its request.
@@ -154,8 +154,13 @@ export class PathDriver {
       return this.#runTrial(experiment, batch).then(resumeTimers);
     resumeTimers();
     if (experiment === 'survey') await forgetEffects(this.#context);
-    await run.watchdog.without(() => Promise.all(batch.map((held) => this.#forward(held))));
-    if (experiment === 'survey') await this.#observeWrites(batch.map(({ seen }) => seen));
+    const forward = () =>
+      run.watchdog.without(() => Promise.all(batch.map((held) => this.#forward(held))));
+    const requests = batch.map(({ seen }) => seen);
+    // The GraphQL field of a request is known only from its body, so an excepted one can get here.
+    if (requests.some((seen) => matchesAny(options.except, seen))) return void (await forward());
+    await writeLog.limitRows(String(requests[0]?.name), (error) => run.abort(error), forward);
+    if (experiment === 'survey') await this.#observeWrites(requests);
   }
 
   async #forward({ request, seen }: Held): Promise<void> {
@@ -189,8 +194,7 @@ export class PathDriver {
   }
 
   async #observeWrites(batch: readonly PathRequest[]): Promise<void> {
-    const { run, options } = this.#context;
-    if (batch.some((seen) => matchesAny(options.except, seen))) return;
+    const { run } = this.#context;
     const { length } = this.#requests;
     // The next request may be one that is not held, and its writes do not belong here.
     for (let ms = 0; ms < pathTuning.trailingMs && this.#requests[length]?.id !== ''; ms++)
