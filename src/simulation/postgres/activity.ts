@@ -15,36 +15,38 @@ export class Activity {
   readonly #definers = new Set<number>();
   readonly #logEnds: { readonly position: number; readonly atMs: number }[] = [];
 
-  /** `before` is what the session has waited for until this turn. */
-  onTurn(pid: number, before: Wait | null, result: TurnResult, atMs: number): void {
-    const { wait, outcomes, hasDefinition } = result;
+  onTurn(pid: number, { wait, commits, hasDefinition }: TurnResult, atMs: number): void {
     if (hasDefinition) this.#definers.add(pid);
-    if (before?.reason === 'Commit:' && outcomes[0] === 'commit') {
-      this.commits.set(before.transactionId, atMs);
-      this.onCommit?.(before.rows);
+    for (const { transactionId, rows } of commits) {
+      if (transactionId !== 0) this.commits.set(transactionId, atMs);
+      this.onCommit?.(rows);
     }
-    if (this.#definers.has(pid) && outcomes.includes('commit')) {
+    if (this.#definers.has(pid) && commits.length > 0) {
       this.schemaVersion += 1;
       this.schemaChangedMs = atMs;
     }
     if (!wait?.isInTransaction) this.#definers.delete(pid);
-    if (wait !== null && wait.logUntil > wait.logFrom)
-      this.#logEnds.push({ position: wait.logUntil, atMs });
+    if (wait !== null && wait.logPosition !== this.#logEnds.at(-1)?.position)
+      this.#logEnds.push({ position: wait.logPosition, atMs });
   }
 
-  /** Returns when the log has reached this position. */
+  /** Returns when the log has reached this position, by a binary search. */
   findTime(position: number): number {
-    return (
-      (this.#logEnds.find((end) => end.position >= position) ?? this.#logEnds.at(-1))?.atMs ?? 0
-    );
+    let low = 0;
+    for (let high = this.#logEnds.length - 1; low < high; ) {
+      const middle = (low + high) >> 1;
+      if (Number(this.#logEnds[middle]?.position) < position) low = middle + 1;
+      else high = middle;
+    }
+    return this.#logEnds[low]?.atMs ?? 0;
   }
 }
 
 /**
- * True if the turn that ends with `wait` has written something. A write to an unlogged table only takes a
- * transaction id. A read can extend the log too, because it cleans up pages, but it takes no id.
+ * True if a turn has written something. `before` is what its session had waited for. The position of the log
+ * cannot tell, because a read extends the log too when it cleans up a page.
  */
-export function hasWritten(before: Wait | null, wait: Wait): boolean {
-  const { transactionId, logFrom, logUntil } = wait;
-  return transactionId !== 0 && (transactionId !== before?.transactionId || logUntil > logFrom);
+export function hasWritten(before: Wait | null, { wait, hasDefinition }: TurnResult): boolean {
+  if (wait === null || wait.transactionId === 0) return false;
+  return wait.transactionId !== before?.transactionId || wait.hasTouchedRows || hasDefinition;
 }

@@ -22,6 +22,8 @@ export interface TurnResult {
   readonly signals: readonly { readonly pid: number; readonly signal: number }[];
   /** How the transactions that ended in this turn have ended. */
   readonly outcomes: readonly ('commit' | 'rollback')[];
+  /** The commits among them. `rows` counts the changed rows that are in the log. */
+  readonly commits: readonly { readonly transactionId: number; readonly rows: number }[];
   /** True if it has begun a command that the server classifies as DDL, even inside a function. */
   readonly hasDefinition: boolean;
   /** Null if the backend has exited. */
@@ -38,13 +40,12 @@ export interface Wait {
   readonly reason: string;
   /** The time at which a sleep or a timeout ends, or infinity. */
   readonly dueUs: number;
-  /** The end of the write-ahead log before and after the turn. */
-  readonly logFrom: number;
-  readonly logUntil: number;
-  /** 0 until the transaction writes or locks a row. */
+  /** The end of the write-ahead log. */
+  readonly logPosition: number;
+  /** 0 until the transaction writes something. */
   readonly transactionId: number;
-  /** How many logged rows the transaction has changed so far, without those of COPY. */
-  readonly rows: number;
+  /** True if the turn has written or locked a row. */
+  readonly hasTouchedRows: boolean;
   readonly isInTransaction: boolean;
   /** The process id of a backend that holds the awaited lock, or 0. */
   readonly blocker: number;
@@ -60,6 +61,7 @@ interface OpenTurn {
   readonly output: Buffer[];
   readonly signals: TurnResult['signals'][number][];
   readonly outcomes: TurnResult['outcomes'][number][];
+  readonly commits: TurnResult['commits'][number][];
   outputBytes: number;
   hasDefinition: boolean;
   readonly resolve: (result: TurnResult | Refusal | null) => void;
@@ -99,6 +101,7 @@ export class Backend {
         output: [],
         signals: [],
         outcomes: [],
+        commits: [],
         outputBytes: 0,
         hasDefinition: false,
         resolve,
@@ -122,15 +125,25 @@ export class Backend {
   }
 
   #onFrame(turn: OpenTurn, type: string, body: Buffer): void {
-    const { output, signals, outcomes, hasDefinition } = turn;
+    const { output, signals, outcomes, commits, hasDefinition } = turn;
     if (type === 'D') this.#onOutput(turn, body);
     else if (type === 'S') signals.push({ pid: body.readInt32LE(0), signal: body.readInt32LE(4) });
-    else if (type === 'C' || type === 'A') outcomes.push(type === 'C' ? 'commit' : 'rollback');
-    else if (type === 'U') turn.hasDefinition = true;
+    else if (type === 'A') outcomes.push('rollback');
+    else if (type === 'C') {
+      outcomes.push('commit');
+      commits.push({ transactionId: body.readUInt32LE(0), rows: body.readUInt32LE(4) });
+    } else if (type === 'U') turn.hasDefinition = true;
     else {
       const wait = type === 'W' ? decodeWait(body) : null;
       this.#turn = null;
-      turn.resolve({ output: Buffer.concat(output), signals, outcomes, hasDefinition, wait });
+      turn.resolve({
+        output: Buffer.concat(output),
+        signals,
+        outcomes,
+        commits,
+        hasDefinition,
+        wait,
+      });
     }
   }
 
@@ -150,12 +163,11 @@ function decodeWait(body: Buffer): Wait {
   return {
     nowUs: body.readDoubleLE(0),
     dueUs: body.readDoubleLE(8) || Number.POSITIVE_INFINITY,
-    logFrom: body.readDoubleLE(16),
-    logUntil: body.readDoubleLE(24),
-    transactionId: body.readUInt32LE(32),
-    rows: body.readUInt32LE(36),
-    isInTransaction: body.readInt32LE(40) !== 0,
-    blocker: body.readInt32LE(44),
-    reason: body.toString('latin1', 48, body.indexOf(0, 48)),
+    logPosition: body.readDoubleLE(16),
+    transactionId: body.readUInt32LE(24),
+    hasTouchedRows: body.readInt32LE(28) !== 0,
+    isInTransaction: body.readInt32LE(32) !== 0,
+    blocker: body.readInt32LE(36),
+    reason: body.toString('latin1', 40, body.indexOf(0, 40)),
   };
 }

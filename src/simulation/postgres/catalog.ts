@@ -2,6 +2,7 @@
 // so a change of the schema is found by comparing two readings, and becomes a row of the table `pg_catalog`.
 
 import type { Write } from '../../verification/effects/changes.ts';
+import { variantTuning } from '../../verification/requests/tuning.ts';
 import type { Rows } from './own-sessions.ts';
 
 export interface Table extends Pick<Write, 'table' | 'partition' | 'keyColumns' | 'generated'> {
@@ -40,10 +41,10 @@ const sequencesOfColumn = `SELECT objid FROM pg_depend
     WHERE adrelid = c.oid AND adnum = attnum`;
 /**
  * A variant shifts the sequences, and so shows which values really come from them. It cannot do that for a
- * sequence that the request itself creates, or for one with few values.
+ * sequence that the request itself creates, or for one that has no room.
  */
-const isNeverShifted = (newIdsFrom: number) =>
-  `seqrelid >= ${newIdsFrom} OR seqmax::numeric - seqmin < 100000`;
+const mayNotShift = (newIdsFrom: number) =>
+  `seqrelid >= ${newIdsFrom} OR seqmax::numeric - seqmin < ${variantTuning.sequenceValuesMin}`;
 
 /** Objects from the id `newIdsFrom` on count as created by the request. */
 export const selectTables = (newIdsFrom: number) => `SELECT c.oid::regclass, json_build_object(
@@ -56,7 +57,7 @@ export const selectTables = (newIdsFrom: number) => `SELECT c.oid::regclass, jso
     'columns', ARRAY(${columns} ORDER BY attnum),
     'keyColumns', ARRAY(${columns} AND attnum IN (SELECT unnest((${rowKey})))),
     'generated', ARRAY(${columns} AND (atthasdef OR attidentity <> '') AND EXISTS (SELECT FROM pg_sequence
-      WHERE seqrelid IN (${sequencesOfColumn}) AND (attidentity = 'a' OR ${isNeverShifted(newIdsFrom)})))
+      WHERE seqrelid IN (${sequencesOfColumn}) AND (attidentity = 'a' OR ${mayNotShift(newIdsFrom)})))
   ) FROM pg_class c WHERE ${isOfUser} AND relkind IN ('r', 'p', 'm') ORDER BY c.oid`;
 
 const withAncestors = 'SELECT c.oid UNION SELECT relid FROM pg_partition_ancestors(c.oid)';

@@ -80,10 +80,9 @@ static bool is_setup_backend;
 static int processor_seconds;
 static int64_t now_us, alarm_us;
 static uint64_t random_state;
-// The end of the write-ahead log at the beginning of this turn.
-static uint64_t log_from;
-// How many rows the current transaction has changed and logged, one by one.
-static uint32_t rows;
+// Whether this turn has written or locked a row, and how many rows its transaction has put into the log.
+static bool has_touched_rows;
+static uint32_t logged_rows;
 static char *input;
 static size_t input_from, input_to;
 static char output[1 << 17];
@@ -121,7 +120,10 @@ static void limit_processor_time(void) {
 
 uint64_t log_position(void) { return client < 0 ? 0 : pg.GetXLogInsertRecPtr(); }
 
-void count_row(void) { rows++; }
+void count_rows(uint32_t logged) {
+  has_touched_rows = true;
+  logged_rows += logged;
+}
 
 static void await_turn(void) {
   flush();
@@ -132,7 +134,7 @@ static void await_turn(void) {
   transfer(input + input_to, turn.length, POLLIN);
   input_to += turn.length;
   now_us = turn.now_us;
-  log_from = log_position();
+  has_touched_rows = false;
   limit_processor_time();
   for (int number = 1; number < 31; number++)
     if (turn.signals >> number & 1) raise(number);
@@ -148,10 +150,10 @@ static int32_t find_blocker(void) {
 // Ends this turn, and returns when the next one begins. `type` and `name` say what the backend waits for.
 static void wait_for(const char *type, const char *name, int64_t due_us) {
   struct {
-    double now_us, due_us, log_from, log_until;
-    uint32_t transaction_id, rows, is_in_transaction, blocker;
+    double now_us, due_us, log_position;
+    uint32_t transaction_id, has_touched_rows, is_in_transaction, blocker;
     char reason[96];
-  } wait = {now_us, due_us, log_from, log_position(), pg.GetTopTransactionIdIfAny(), rows,
+  } wait = {now_us, due_us, log_position(), pg.GetTopTransactionIdIfAny(), has_touched_rows,
             pg.IsTransactionState(), strcmp(type, "Lock") == 0 ? find_blocker() : 0, ""};
   snprintf(wait.reason, sizeof wait.reason, "%s:%s", type, name);
   report('W', &wait, sizeof wait);
@@ -179,9 +181,10 @@ void report_definition(void) {
 
 static void on_transaction(int event, void *unused) {
   (void)unused;
-  if (event == XACT_COMMIT) report('C', "", 0);
+  if (event == XACT_COMMIT)
+    report('C', (uint32_t[]){pg.GetTopTransactionIdIfAny(), logged_rows}, 2 * sizeof(uint32_t));
   if (event == XACT_ABORT) report('A', "", 0);
-  if (event == XACT_COMMIT || event == XACT_ABORT) rows = 0;
+  if (event == XACT_COMMIT || event == XACT_ABORT) logged_rows = 0;
   reset_steps();
   // Let other backends run before a write is committed. Otherwise each statement would be atomic, and races
   // between single statements could not happen.

@@ -9,7 +9,7 @@ void *server_symbol(const char *name);
 void offer_pause(void);
 void report_definition(void);
 uint64_t log_position(void);
-void count_row(void);
+void count_rows(uint32_t logged);
 
 // pauses.c
 void watch_steps(void);

@@ -18,7 +18,7 @@ typedef uintptr_t word;
 typedef word (*function)(PARAMETERS);
 
 // Positions in TableAmRoutine of access/tableam.h. PostgreSQL has no hook for rows.
-enum { INDEX_DELETE = 19, INSERT = 20, INSERT_SPECULATIVE = 21, DELETE = 24, UPDATE = 25, LOCK = 26 };
+enum { INDEX_DELETE = 19, INSERT, INSERT_SPECULATIVE, MULTI_INSERT = 23, DELETE, UPDATE, LOCK };
 // The values of ProcessUtilityContext in tcop/utility.h.
 enum { UTILITY_QUERY = 1, UTILITY_QUERY_NONATOMIC = 2 };
 // The value of LogStmtLevel in tcop/tcopprot.h for the commands that log_statement = 'ddl' logs.
@@ -46,17 +46,25 @@ static void before_method(int method) {
   has_just_locked = method == LOCK;
 }
 
+// Returns how many rows a call changes. COPY inserts many at once. A materialized view gets its rows by a bulk
+// insert, and these are not decoded.
+static uint32_t rows_of(int method, int slot_count, word bulk_state) {
+  if (method == MULTI_INSERT) return slot_count;
+  return method != LOCK && (method != INSERT || bulk_state == 0);
+}
+
 static word on_method(int method, PARAMETERS) {
-  before_method(method);
+  if (method != MULTI_INSERT) before_method(method);
   uint64_t position = log_position();
   word result = real_methods[method](ARGUMENTS);
-  // A temporary table leaves the log as it is. `e` is the state of a bulk insert, as for a materialized view.
-  if (log_position() != position && method != LOCK && (method != INSERT || e == 0)) count_row();
+  // A temporary or unlogged table leaves the log as it is.
+  count_rows(log_position() == position ? 0 : rows_of(method, c, e));
   return result;
 }
 
 #define WRAPPER(method) static word on_##method(PARAMETERS) { return on_method(method, ARGUMENTS); }
-WRAPPER(INSERT) WRAPPER(INSERT_SPECULATIVE) WRAPPER(DELETE) WRAPPER(UPDATE) WRAPPER(LOCK)
+WRAPPER(INSERT) WRAPPER(INSERT_SPECULATIVE) WRAPPER(MULTI_INSERT)
+WRAPPER(DELETE) WRAPPER(UPDATE) WRAPPER(LOCK)
 
 static word on_utility(PARAMETERS) {
   int context = d;
@@ -74,7 +82,7 @@ void watch_steps(void) {
   if (methods[INDEX_DELETE] != server_symbol("heap_index_delete_tuples")) abort();
   word page = (word)methods & -(word)getpagesize();
   if (mprotect((void *)page, (word)&methods[LOCK + 1] - page, PROT_READ | PROT_WRITE) != 0) abort();
-  WRAP(INSERT), WRAP(INSERT_SPECULATIVE), WRAP(DELETE), WRAP(UPDATE), WRAP(LOCK);
+  WRAP(INSERT), WRAP(INSERT_SPECULATIVE), WRAP(MULTI_INSERT), WRAP(DELETE), WRAP(UPDATE), WRAP(LOCK);
   classify_command = server_symbol("GetCommandLogLevel");
   real_utility = server_symbol("standard_ProcessUtility");
   *(function *)server_symbol("ProcessUtility_hook") = on_utility;

@@ -70,7 +70,7 @@ const reading = {
 /**
  * Moves the counters of the server, so that a variant gets other ids. Each sequence moves by another amount,
  * so ids of two tables that are equal by chance then differ. A session drops the values that it has cached
- * only after ALTER SEQUENCE. The large object uses up a transaction id and an object id.
+ * only after ALTER SEQUENCE. The last statement uses up a transaction id and some object ids.
  */
 function shiftCounters(order: 'ASC' | 'DESC'): string {
   const { first, step, modulus } = variantTuning.sequenceShift;
@@ -83,7 +83,8 @@ function shiftCounters(order: 'ASC' | 'DESC'): string {
       IF s.seqcache > 1 THEN EXECUTE format('ALTER SEQUENCE %s RESTART', s.seqrelid::regclass); END IF;
       PERFORM setval(s.seqrelid, s.shifted::bigint);
     END LOOP;
-    PERFORM lo_unlink(lo_create(0));
+    PERFORM pg_current_xact_id(), pg_nextoid('pg_class', 'oid', 'pg_class_oid_index')
+      FROM generate_series(1, ${variantTuning.objectIdShift});
   END $$`;
 }
 
@@ -147,8 +148,8 @@ export class WriteLog {
   }
 
   /**
-   * Runs `work`, and calls `abort` at the commit that passes the limit of rows. `read` would refuse those rows
-   * too, but only after further runs have written them again, and after it has decoded them all.
+   * Runs `work`, and calls `abort` at the commit that passes the limit of rows. `read` would refuse those
+   * rows too, but only after further runs have written them again, and after decoding them all.
    */
   async limitRows(
     cause: string,

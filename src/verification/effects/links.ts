@@ -2,6 +2,7 @@
 // row, and a mail has the token that was stored. This counts such links within one effect.
 
 import querystring from 'node:querystring';
+import { textTuning } from '../requests/tuning.ts';
 import { groupBy, placeOf } from './changes.ts';
 
 export interface GeneratedValue {
@@ -22,12 +23,16 @@ export interface Link {
 }
 
 const word = /[\w-]+/g;
+const timeOfDay = /(?<![\da-f])\d\d?:\d\d(?![\da-f])/;
+const compactTime = /^(\d{4})(\d\d)(\d\d)[T-]?(\d\d)(\d\d)(?:\d\d(?:\d{3})?)?Z?$/;
 const dayMs = 86_400_000;
+/** A value is found by its first word, or if it has this length, by so many of its first characters. */
+const prefixLength = 24;
 
 /** Returns the links by their two places. */
 export function countLinks(values: readonly GeneratedValue[]): ReadonlyMap<string, Link> {
   const sources = values.filter(({ isTime }) => !isTime);
-  const findSources = createFinder(sources.map(({ value }) => trim(value)));
+  const findSources = createFinder(sources.map(({ value }) => trim(value)).filter(Boolean));
   const targets = new Map<string, Set<string>>();
   // A token in a URL is percent-encoded.
   for (const each of values)
@@ -52,12 +57,12 @@ export function countLinks(values: readonly GeneratedValue[]): ReadonlyMap<strin
  * number of ten digits also reads as a time, but differs by years.
  */
 export function followsClock(one: string, other: string, spanMs: number): boolean {
-  if (!/^[\d.]+$/.test(one)) {
-    const parse = (text: string) => Date.parse(text) || Date.parse(`2000-01-01 ${text}`);
-    return Math.abs(parse(one) - parse(other)) <= spanMs + dayMs;
-  }
+  if (timeOfDay.test(one) && timeOfDay.test(other)) return true;
+  const parseDate = (text: string) =>
+    /^\d{1,11}$/.test(text) ? Number.NaN : Date.parse(text.replace(compactTime, '$1-$2-$3T$4:$5Z'));
+  if (Math.abs(parseDate(one) - parseDate(other)) <= spanMs + dayMs) return true;
   // Since 2001, a time has ten digits in seconds, and three more in each smaller unit.
-  const digits = one.split('.', 1).join().length;
+  const digits = /^\d*/.exec(one)?.[0].length ?? 0;
   const unitMs = 10 ** (13 - digits);
   return (
     digits >= 10 && digits % 3 === 1 && Math.abs(Number(one) - Number(other)) * unitMs <= spanMs
@@ -71,20 +76,29 @@ function trim(value: string): string {
 
 /**
  * Returns a function that finds the values in a text. A value must begin and end where a word does, so the
- * id 12 is not found in 5123. Its first word and its length say where to look, which keeps this linear.
+ * id 12 is not found in 5123. Only a few lengths are tried at each word, instead of all values.
  */
 function createFinder(values: readonly string[]): (text: string) => readonly string[] {
   const all = new Set(values);
   const lengths = new Map<string, Set<number>>();
+  const endings = new Set<string>();
+  const endingOf = (text: string, from: number, length: number) =>
+    `${length} ${text.slice(from + Math.max(0, length - prefixLength), from + length)}`;
   for (const value of all) {
-    const first = /^[\w-]*/.exec(value)?.[0] ?? '';
-    lengths.set(first, (lengths.get(first) ?? new Set<number>()).add(value.length));
+    if (value.length > textTuning.containedLengthMax) continue;
+    const start =
+      value.length < prefixLength ? value.match(word)?.[0] : value.slice(0, prefixLength);
+    lengths.set(String(start), (lengths.get(String(start)) ?? new Set<number>()).add(value.length));
+    endings.add(endingOf(value, 0, value.length));
   }
-  return (text) =>
-    [...text.matchAll(word)].flatMap(({ 0: first, index }) =>
-      [...(lengths.get(first) ?? [])]
+  return (text) => {
+    const candidates = [...text.matchAll(word)].flatMap(({ 0: first, index }) =>
+      [first, text.slice(index, index + prefixLength)]
+        .flatMap((start) => [...(lengths.get(start) ?? [])])
         .filter((length) => !/[\w-]/.test(text.charAt(index + length)))
-        .map((length) => text.slice(index, index + length))
-        .filter((candidate) => all.has(candidate)),
+        .filter((length) => endings.has(endingOf(text, index, length)))
+        .map((length) => text.slice(index, index + length)),
     );
+    return [trim(text), ...candidates].filter((candidate) => all.has(candidate));
+  };
 }

@@ -143,7 +143,7 @@ export class Reference {
     return { equal, ...differences, repeated };
   }
 
-  /** `ignore` can have a name as it is, so an ignored change is dropped before it gets another one. */
+  /** If `ignore` has `tenant_7.log`, that no longer matches after the renaming, so it is applied first. */
   #rename(changes: readonly Change[]): readonly Change[] {
     return changes.flatMap((change) => {
       const table = this.#maskName(change.table);
@@ -232,7 +232,8 @@ export class Reference {
       const texts = cells.map(({ value }) => String(value));
       const others = theirs.get(name)?.map(({ value }) => String(value)) ?? [];
       const values = new Set(others);
-      const isGenerated = this.#generated.has(place);
+      // The key of an update says which row has changed, even if the database has once generated it.
+      const isGenerated = example.kind === 'insert' && this.#generated.has(place);
       if (!ours.has(name) || !theirs.has(name)) {
         this.#unstable.add(`${subject} ${column}`);
         this.masks.set(place, 'unstable');

@@ -1,47 +1,102 @@
 // Finds the generated words of a text or a name, so that they do not keep the rest from being compared. In
 // `Invoice 7: open /pay?token=5f3a`, the token differs between runs, and the invoice number must not.
 
+import { textTuning } from '../requests/tuning.ts';
 import { groupBy } from './changes.ts';
 
-/** These characters do not occur in ids, Base64 or numbers. A timestamp counts as one word. */
-const separators = /((?:(?!(?<=\d{4}-\d\d-\d\d) \d\d:)[\s"'<>&?,;()])+)/;
+/**
+ * The finer way also splits URLs, and scripts without spaces. It splits Base64 at random places, so the
+ * coarser way remains for that. A timestamp counts as one word.
+ */
+const waysToSplit = [
+  /((?:(?!(?<=\d{4}-\d\d-\d\d) \d\d:)[\s"'<>&?,;()/=\P{ASCII}])+)/u,
+  /((?:(?!(?<=\d{4}-\d\d-\d\d) \d\d:)[\s"'<>&?,;()])+)/,
+];
 const nameSeparators = /([._])/;
 
 /** Learns which words of the texts in one place differ between runs, and replaces them with asterisks. */
 export class WordMask {
-  /** By the number of parts that a text has. Null if nothing of the texts can be compared. */
-  #positions: Map<number, Set<number>> | null = new Map();
+  /** The ways to split that have worked for all variants so far, the best first. */
+  #candidates = waysToSplit.map((separators) => new Positions(separators));
 
   /** `ours` are the texts of the plain run, and `theirs` those of a variant. */
   learn(ours: readonly string[], theirs: readonly string[]): void {
-    const split = (texts: readonly string[]) => texts.map((text) => text.split(separators));
-    const others = groupBy(split(theirs), ({ length }) => String(length));
-    for (const [length, texts] of groupBy(split(ours), ({ length }) => String(length))) {
-      const positions = this.#positions?.get(Number(length)) ?? new Set<number>();
-      this.#positions?.set(Number(length), positions);
-      for (let at = 0; at < Number(length); at++) {
-        const words = new Set(others.get(length)?.map((parts) => parts[at]));
-        if (texts.some((parts) => !words.has(parts[at]))) positions.add(at);
-      }
-    }
-    // Generated text with separators of its own, such as a password, shifts the words after it.
-    const masked = new Set(theirs.map((text) => this.apply(text)));
-    const isAligned = ours.every((text) => masked.has(this.apply(text)));
-    if (!isAligned || ours.every((text) => !/[^*\s]/.test(this.apply(text) ?? ''))) this.giveUp();
+    if (ours.some(({ length }) => length > textTuning.lengthMax)) this.giveUp();
+    this.#candidates = this.#candidates.filter((each) => each.learn(ours, theirs));
   }
 
   /** Masks the texts as a whole. */
   giveUp(): void {
-    this.#positions = null;
+    this.#candidates = [];
   }
 
   /** Returns null if the whole text is generated. */
   apply(text: string): string | null {
-    if (this.#positions === null) return null;
-    const parts = text.split(separators);
-    const positions = this.#positions.get(parts.length);
-    return parts.map((part, at) => (positions?.has(at) ? '*' : part)).join('');
+    return this.#candidates[0]?.apply(text) ?? null;
   }
+}
+
+/** The positions of the generated words, for one way to split texts. */
+class Positions {
+  readonly #separators: RegExp;
+  /** By the number of parts that a text has. */
+  readonly #positions = new Map<number, Set<number>>();
+  /** The masked texts of the plain run. */
+  #templates: readonly string[] = [];
+
+  constructor(separators: RegExp) {
+    this.#separators = separators;
+  }
+
+  /** Returns false if the words of the runs do not line up, or if none of them is fixed. */
+  learn(ours: readonly string[], theirs: readonly string[]): boolean {
+    const byLength = (texts: readonly string[]) =>
+      groupBy(
+        texts.map((text) => text.split(this.#separators)),
+        ({ length }) => String(length),
+      );
+    const others = byLength(theirs);
+    for (const [length, texts] of byLength(ours)) {
+      const positions = this.#positions.get(Number(length)) ?? new Set<number>();
+      const counterparts = others.get(length);
+      if (counterparts === undefined) return false;
+      this.#positions.set(Number(length), positions);
+      for (let at = 0; at < Number(length); at++) {
+        const words = new Set(counterparts.map((parts) => parts[at]));
+        if (texts.some((parts) => !words.has(parts[at]))) positions.add(at);
+      }
+    }
+    const templates = [...new Set(ours.map((text) => this.apply(text)))];
+    this.#templates = templates.slice(0, textTuning.templatesMax);
+    const masked = new Set(theirs.map((text) => this.apply(text)));
+    return (
+      templates.every((template) => masked.has(template)) &&
+      templates.some((template) => /[\p{L}\p{N}]/u.test(template))
+    );
+  }
+
+  apply(text: string): string {
+    const parts = text.split(this.#separators);
+    const positions = this.#positions.get(parts.length);
+    // A generated word such as a password can have a separator in this run, although it had none before.
+    if (positions === undefined)
+      return this.#templates.find((template) => matchesPattern(template, text)) ?? text;
+    return parts.map((part, at) => (positions.has(at) ? '*' : part)).join('');
+  }
+}
+
+/** An asterisk stands for any text. */
+export function matchesPattern(pattern: string, text: string): boolean {
+  const [first = '', ...others] = pattern.split('*');
+  const last = others.pop();
+  if (last === undefined || !text.startsWith(first)) return text === pattern;
+  let from = first.length;
+  for (const part of others) {
+    const at = text.indexOf(part, from);
+    if (at < 0) return false;
+    from = at + part.length;
+  }
+  return text.length - last.length >= from && text.endsWith(last);
 }
 
 /**

@@ -41,6 +41,10 @@ export class Exclusions {
     for (const each of exclusions) this.#all.set(`${each.reason} ${each.name}`, each);
   }
 
+  delete({ name, reason }: Exclusion): void {
+    this.#all.delete(`${reason} ${name}`);
+  }
+
   /** The order does not depend on that of the runs. */
   list(): readonly NotCompared[] {
     const groups = groupBy(this.#all.values(), ({ reason }) => reason);

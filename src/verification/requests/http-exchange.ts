@@ -33,6 +33,7 @@ export function describeRequest(request: Request, id: string): PathRequest {
     batch: -1,
     outcome: null,
     writes: [],
+    exclusions: [],
   };
 }
 

@@ -102,8 +102,11 @@ export function toJson(value: unknown): string {
 }
 
 async function parseForm(bytes: Buffer, type: MIMEType): Promise<object | undefined> {
-  if (type.essence === 'application/x-www-form-urlencoded')
-    return collectFields(new URLSearchParams(bytes.toString()));
+  if (type.essence === 'application/x-www-form-urlencoded') {
+    const fields = [...new URLSearchParams(bytes.toString())];
+    // Node.js reads forms as UTF-8, and would turn all letters of another character set into this one.
+    return fields.join().includes('\uFFFD') ? undefined : collectFields(fields);
+  }
   if (type.essence !== 'multipart/form-data') return undefined;
   const form = await new Response(bytes, { headers: { 'content-type': String(type) } }).formData();
   const fields: [string, unknown][] = [];

@@ -41,6 +41,8 @@ export interface PathRequest {
   outcome: Outcome | null;
   /** In a survey: what its batch has written. Except for a GET, only the first write of each kind. */
   writes: readonly TimedWrite[];
+  /** In a survey: what else its batch has done. */
+  exclusions: readonly Exclusion[];
 }
 
 export interface Outcome {

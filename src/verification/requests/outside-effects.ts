@@ -3,6 +3,7 @@
 
 import type { Row } from '../effects/changes.ts';
 import { listDifferentValues } from '../effects/leaves.ts';
+import { matchesPattern } from '../effects/words.ts';
 import { type CallEffect, findEffect } from './call-effects.ts';
 import type { Exclusion, Reason } from './exclusions.ts';
 import { withoutIds } from './http-exchange.ts';
@@ -34,7 +35,7 @@ export class OutsideEffects {
   readonly #writes: TimedWrite[] = [];
   readonly #exclusions: Exclusion[] = [];
   #reusedKey: string | null = null;
-  /** The row of the first call with each method, URL and `Idempotency-Key`. */
+  /** The row of the first call with each method, path and `Idempotency-Key`. */
   readonly #keys = new Map<string, Row>();
   /** The latest effect on each object that calls replace or delete. Null if a deletion has undone it. */
   readonly #objects = new Map<string, (CallEffect & { readonly name: string }) | null>();
@@ -71,12 +72,12 @@ export class OutsideEffects {
 
   async #addCall(host: string, call: HandledCall, atMs: number): Promise<void> {
     const { method, url, headers, status } = call;
-    const { ignore, effectOf } = this.#options;
+    const { effectOf } = this.#options;
     const { pathname } = new URL(url);
     const name = `${method} ${host}${withoutIds(pathname)}`;
     this.places.add(host + pathname);
     // The report names everything in `ignore`.
-    if (ignore.includes(host) || ignore.includes(host + pathname)) return;
+    if (this.#isIgnored(host) || this.#isIgnored(host + pathname)) return;
     if (status >= 400 || repeatingRedirects.includes(status))
       return this.#exclude(name, 'refused-call');
     if (call.isReplayed) return this.#exclude(name, 'replayed-call');
@@ -103,14 +104,14 @@ export class OutsideEffects {
   ): boolean {
     const key = headers.get('idempotency-key');
     if (!key) return false;
-    const id = `${method} ${url} ${key}`;
+    const id = `${method} ${host}${new URL(url).pathname} ${key}`;
     const first = this.#keys.get(id);
     if (first === undefined) {
       this.#keys.set(id, row);
       return false;
     }
     const different = listDifferentValues(first, row).filter(
-      ({ column }) => !this.#options.ignore.includes(`${host}.${column}`),
+      ({ column }) => !this.#isIgnored(`${host}.${column}`),
     );
     if (different[0] !== undefined) this.#reusedKey ??= `${name} differs in ${different[0].name}`;
     return true;
@@ -137,6 +138,10 @@ export class OutsideEffects {
   #add(table: string, before: Row | null, after: Row | null, atMs: number): void {
     for (const column of Object.keys(after ?? {})) this.places.add(`${table}.${column}`);
     this.#writes.push({ table, keyColumns: [], before, after, atMs });
+  }
+
+  #isIgnored(place: string): boolean {
+    return this.#options.ignore.some((pattern) => matchesPattern(pattern, place));
   }
 
   #exclude(name: string, reason: Reason): void {

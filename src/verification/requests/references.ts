@@ -44,6 +44,7 @@ export class References {
   readonly exclusions: Exclusions;
   readonly #runner: Runner;
   readonly #serials = new Map<string, Promise<TrialResult>>();
+  readonly #references = new Map<string, Reference>();
   #gapMs: number;
   #expected: ExpectedResponse;
   readonly #noise: Noise[] = [];
@@ -66,7 +67,7 @@ export class References {
     const variant = await this.runVariant(this.once);
     this.#gapMs = variant.plan.experiment.variant?.delayMs ?? this.#gapMs;
     this.#expected = { ...this.#expected, leaves: findFixedLeaves(once, variant) };
-    // This is that variant, unless a token has expired. Either way, it idles before it sends the request.
+    // This run waits before it sends the request, and so shows what the service does without it.
     const late = await this.run({
       ...this.once,
       variant: { number: 1, delayMs: this.survey.options.settleMs },
@@ -98,7 +99,7 @@ export class References {
     const ownRows = new Set((await this.run(this.once)).writes?.flatMap(identifyRows));
     const bookkeeping = writes
       // A second payment is a bug, even if the request is refused afterwards.
-      .filter(({ table }) => !this.survey.settings.hosts.includes(table))
+      .filter(({ table }) => !this.#hosts.includes(table))
       // So is a second debit of the account that the request debits.
       .filter(
         (write) => write.before === null || !identifyRows(write).some((row) => ownRows.has(row)),
@@ -150,26 +151,11 @@ export class References {
 
   /** Compares an effect with that of a serial. With `isThorough`, all variants show what to leave out. */
   async compare(effect: readonly Change[], serial: Serial, isThorough = false): Promise<Match> {
-    const plain = await this.run(serial);
-    const variants = isThorough
-      ? await this.#runAllVariants(serial)
-      : [await this.runVariant(serial)];
-    const { ignore, atLeastOnce, settleMs } = this.survey.options;
-    const generated = (plain.writes ?? []).flatMap(({ table, generated = [] }) =>
-      generated.map((column) => placeOf({ table, column })),
-    );
-    const reference = new Reference({
-      effect: effectOf(plain),
-      variants: variants.map(effectOf),
-      tables: [plain.tables, ...variants.map(({ tables }) => tables)],
-      generated,
-      spanMs: 2 * settleMs + variantTuning.clockSlackMs,
-      noise: this.#noise,
-      ignore,
-      atLeastOnce,
-    });
+    const key = JSON.stringify([serial, isThorough, this.#noise.length]);
+    const reference =
+      this.#references.get(key) ?? (await this.#createReference(serial, isThorough));
+    this.#references.set(key, reference);
     const comparison = reference.compare(effect);
-    this.exclusions.add(plain.exclusions);
     this.exclusions.add(Array.from(reference.masks, ([name, reason]) => ({ name, reason })));
     return { serial, comparison };
   }
@@ -186,6 +172,34 @@ export class References {
         if (distanceOf(matches[at]) === 0) return matches[at];
       }
     return matches.toSorted((a, b) => distanceOf(a) - distanceOf(b))[0] ?? null;
+  }
+
+  async #createReference(serial: Serial, isThorough: boolean): Promise<Reference> {
+    const plain = await this.run(serial);
+    const variants = isThorough
+      ? await this.#runAllVariants(serial)
+      : [await this.runVariant(serial)];
+    const { ignore, atLeastOnce, settleMs } = this.survey.options;
+    const tablesOf = ({ tables }: TrialResult) => [...tables, ...this.#hosts];
+    const generated = (plain.writes ?? []).flatMap(({ table, generated = [] }) =>
+      generated.map((column) => placeOf({ table, column })),
+    );
+    this.exclusions.add(plain.exclusions);
+    return new Reference({
+      effect: effectOf(plain),
+      variants: variants.map(effectOf),
+      tables: [tablesOf(plain), ...variants.map(tablesOf)],
+      generated,
+      spanMs: 2 * settleMs + variantTuning.clockSlackMs,
+      noise: this.#noise,
+      ignore,
+      atLeastOnce,
+    });
+  }
+
+  /** The tables that stand for outside hosts and mail servers. */
+  get #hosts(): readonly string[] {
+    return [...this.survey.settings.hosts, ...this.survey.idle.mailServers];
   }
 
   /**
@@ -303,7 +317,7 @@ function differsOnlyInValues({ missing, extra }: Comparison): boolean {
   return missing.map(subjectOf).sort().join() === extra.map(subjectOf).sort().join();
 }
 
-/** The times are those of steps. */
+/** The times count from the start of the run, like those of attempts. */
 function writesBetween(
   { writes, beganMs }: TrialResult,
   fromMs: number,

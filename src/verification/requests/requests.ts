@@ -88,8 +88,13 @@ export class RequestSearch {
           row,
           saved,
         );
-      if (saved !== undefined && this.causes.length > 0) return;
+      // A GET that changes no rows can still change Redis, or call an outside host.
+      else this.#exclusions.add(target.requests[0].exclusions);
+      if (saved !== undefined && this.causes.length > 0) break;
     }
+    // These are compared as mails, which a run cannot know if none gets through.
+    for (const host of survey.idle.mailServers)
+      this.#exclusions.delete({ name: `messages to ${host}`, reason: 'elsewhere' });
   }
 
   async #test(references: References, row: Row, saved: TrialPlan | undefined): Promise<void> {

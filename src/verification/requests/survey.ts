@@ -3,6 +3,7 @@
 import { DsysError } from '../../foundation/errors.ts';
 import { expectAmong } from '../../foundation/input/arguments.ts';
 import { groupBy } from '../effects/changes.ts';
+import { matchesPattern } from '../effects/words.ts';
 import type { Finding } from './findings.ts';
 import { matchesAny } from './http-exchange.ts';
 import type { IdleObservations, Outcome, PathRequest, PathRun } from './observations.ts';
@@ -151,8 +152,7 @@ function parsePlace(
     .flatMap(({ table, columns }) => columns.map((column) => `${table}.${column}`));
   const parts = option === 'ignore' ? [...columns, ...outsidePlaces] : [];
   const known = [...new Set([...parts, ...catalog.map(({ table }) => table), ...hosts])];
-  const pattern = new RegExp(`^${name.replaceAll(/[^\w*]/g, '\\$&').replaceAll('*', '[^.]*')}$`);
-  const matches = known.filter((each) => pattern.test(each));
+  const matches = known.filter((each) => matchesPattern(name, each));
   if (matches.length === 0) expectAmong(`name in requests.${option}`, name, known);
   return [...new Set([name, ...matches])];
 }

@@ -57,8 +57,22 @@ export const variantTuning = {
   clockSlackMs: 60_000,
   /** A service may store `pg_backend_pid()`, which differs after a reset. */
   pidShift: 1000,
+  /** The catalog stores some object ids byte by byte, so their two low bytes must both differ. */
+  objectIdShift: 257,
+  /** A sequence with fewer values may have no room for its shift, so its column counts as generated. */
+  sequenceValuesMin: 100_000,
   /** The n-th sequence moves by `first + step * n % modulus`. That prime fits a smallserial. */
   sequenceShift: { first: 900, step: 101, modulus: 30_011 },
+} as const;
+
+/** These bound the time for comparing texts with generated parts. */
+export const textTuning = {
+  /** A longer text is masked as a whole. */
+  lengthMax: 256 << 10,
+  /** A text with an unexpected number of words is matched against so many of the expected ones. */
+  templatesMax: 100,
+  /** A longer value is linked only to a cell that is equal to it, not to one that contains it. */
+  containedLengthMax: 2048,
 } as const;
 
 /** What each difference adds to the distance between two effects. See `distanceOf`. */

@@ -52,11 +52,11 @@ describe('a lost effect that is no row is found:', () => {
 });
 
 it('the effects that the log lacks are named', async () => {
-  const others = `CREATE MATERIALIZED VIEW stock AS TABLE books; CREATE SEQUENCE tickets;`;
+  const others = `CREATE MATERIALIZED VIEW stock AS TABLE books;`;
   const lend: Route = async ({ sql }) => {
     await sql(`CREATE TABLE scratch AS SELECT 1 n; DROP TABLE scratch; CREATE TEMP TABLE own (n text);
       DROP TABLE own; REFRESH MATERIALIZED VIEW stock; SELECT lo_from_bytea(0, 'a')`);
-    await sql("SELECT nextval('tickets')");
+    await sql('NOTIFY lent');
     await takeCopy(sql);
   };
   const { failures, notCompared } = await check({ lend }, { ...withMore(others), faults: [] });
@@ -128,6 +128,15 @@ describe('a correct transaction passes with', () => {
     const lend = inTransaction('INSERT INTO loans DEFAULT VALUES');
     const { failures } = await check({ lend }, withMore('ALTER SEQUENCE loans_id_seq MAXVALUE 99'));
     expect(failures).toEqual([]);
+  });
+
+  it('so many new tables that a rollback uses up hundreds of object ids', async () => {
+    const tables = Array.from(
+      { length: 40 },
+      (_, n) => `CREATE TABLE IF NOT EXISTS t${n} (id serial, a text);`,
+    );
+    const lend = inTransaction(`SELECT pg_advisory_xact_lock(1); ${tables.join('')}`);
+    expect((await check({ lend }, withMore(''))).failures).toEqual([]);
   });
 
   it('a schema whose name it generates', async () => {

@@ -208,6 +208,7 @@ describe('a mail', () => {
     );
     expect(failures).toEqual([]);
     expect(text).toContain('smtp can get duplicates');
+    expect(text).not.toContain('messages to smtp');
   });
 });
 

@@ -15,6 +15,8 @@ import {
 } from '../../../src/verification/effects/reference.ts';
 import { formatSideBySide } from '../../../src/verification/effects/side-by-side.ts';
 
+type Four = [string, string, string, string];
+
 const write = (before: Row | null, after: Row | null, keyColumns = ['id']): Write => ({
   table: 't',
   keyColumns,
@@ -130,6 +132,7 @@ describe('a reference', () => {
 
   it.each([
     ['text whose words shift', 'key a;b ok', 'key ab ok', 'key a;b;c ok'],
+    ['password', 'key aB3 ok', 'key cD4 ok', 'key x&9 ok'],
     ['timestamp', 'at 2027-01-31 23:58:00', 'at 2027-01-31 23:59:12', 'at 2027-02-01 00:00:24'],
   ])('masks a whole %s', (_, plain, variant, trial) => {
     const row = (text: string) => inserted({ text }, { text: 'fixed' });
@@ -138,9 +141,21 @@ describe('a reference', () => {
     ).toBe(true);
   });
 
+  it.each(['https://a.test/invoices/N/pay/TOKEN', '請求書Nの確認コードはTOKENです'])(
+    'splits %s',
+    (text) => {
+      const row = (n: string, token: string) =>
+        inserted({ text: text.replace('TOKEN', token).replace('N', n) });
+      const { accepts } = createReference({ effect: row('7', 'a1'), variants: [row('7', 'b2')] });
+      expect([accepts(row('7', 'c/3')), accepts(row('8', 'c3'))]).toEqual([true, false]);
+    },
+  );
+
   it('masks a column that the catalog calls generated', () => {
     const { accepts } = createReference({ effect: inserted({ id: '1' }), generated: ['t.id'] });
     expect([accepts(inserted({ id: '2' })), accepts(inserted({}))]).toEqual([true, false]);
+    const ofUpdate = createReference({ effect: updated('1', { n: '1' }), generated: ['t.id'] });
+    expect(ofUpdate.accepts(updated('2', { n: '1' }))).toBe(false);
   });
 
   it('names a generated key', () => {
@@ -264,7 +279,7 @@ describe('a reference', () => {
 
   it.each([
     ['Base64', '+a/1==', '/b+2==', 'c/3+', '+d/4=='],
-    ['a JWT', 'h.a1.s', 'h.b2.t', 'h.c3.u', 'h.c3.v'],
+    ['a JWT', ...(['a1', 'b2', 'c3', 'd4'].map((id) => `${'h'.repeat(30)}.${id}.s`) as Four)],
     ['ten digits', '1800000001', '4200000002', '3100000003', '3100000004'],
   ])('links values of any shape: %s', (_, plain, variant, trial, other) => {
     const rows = (token: string, sent = token) =>
@@ -283,6 +298,8 @@ describe('a reference', () => {
     ['seconds', (ms) => ms / 1000],
     ['milliseconds', (ms) => ms],
     ['timestamps', (ms) => new Date(ms).toISOString().replace('T', ' ').replace('Z', '+00')],
+    ['compact times', (ms) => new Date(ms).toISOString().replaceAll(/\D/g, '').slice(0, 14)],
+    ['sentences', (ms) => `paid on ${new Date(ms).toLocaleString('de')}`],
     ['times of day', (ms) => new Date(ms).toISOString().slice(11, 19)],
   ])('does not link times: %s', (_, format) => {
     const at = (seconds: number) => String(format(2e12 + seconds * 1000));

@@ -71,12 +71,14 @@ describe('the body of a call', () => {
       return { body };
     };
     const headers = { 'content-type': 'multipart/form-data; boundary=x' };
+    const form = { 'content-type': 'application/x-www-form-urlencoded; charset=iso-8859-1' };
     const { rows } = await observe([
       ...['a=1,2', 'a=1&a=2'].map((text) => ({ body: new URLSearchParams(text) })),
+      ...['n=%E9', 'n=%FC'].map((body) => ({ body, headers: form })),
       ...[0xfe, 0xff].flatMap((byte) => [withFile(byte), { body: Uint8Array.of(byte) }]),
       ...['one', 'two'].map((body) => ({ body, headers })),
     ]);
-    expect(new Set(rows.map(({ body }) => body)).size).toBe(8);
+    expect(new Set(rows.map(({ body }) => body)).size).toBe(10);
   });
 });
 
@@ -102,6 +104,13 @@ describe('a call', () => {
   ])('counts with %s, and its headers are named', async (_, call) => {
     const { rows, named } = await observe([call]);
     expect([rows.length, named]).toEqual([1, ['envelope the headers of calls to a.test']]);
+  });
+
+  it('is ignored by a pattern, as the report prints its path', async () => {
+    const calls = [{ path: '/orders/7' }, { path: '/users/7' }];
+    expect((await observe(calls, { ignore: ['a.test/orders/*'] })).rows).toEqual([
+      { POST: '/users/7' },
+    ]);
   });
 
   it('replaces an earlier PUT, or undoes it', async () => {
@@ -130,6 +139,8 @@ describe('two calls with one key', () => {
     const calls = [keyed(toForm('5')), keyed(toForm('6'))];
     expect((await observe(calls)).reusedKey).toBe('POST a.test/ differs in body.amount');
     expect((await observe([keyed(toForm('5')), keyed(toForm('6'), 400)])).reusedKey).toBe(null);
+    const inQuery = ['/?t=1', '/?t=2'].map((path) => ({ ...keyed(toForm()), path }));
+    expect((await observe(inQuery)).reusedKey).toContain('differs in query.t');
     expect((await observe(calls, { effectOf: () => 'paid' })).reusedKey).toBe(null);
     expect((await observe(calls, { ignore: ['a.test.body'] })).reusedKey).toBe(null);
   });

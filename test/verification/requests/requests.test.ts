@@ -80,6 +80,14 @@ it('a second debit without its order is blamed on the order', async () => {
   expect(causes.map(({ first }) => first.match?.comparison.missing[0]?.table)).toEqual(['orders']);
 });
 
+it('a call to the wrong host is found beside a table with a generated name', async () => {
+  const script = {
+    first: [200, charge],
+    fault: [[200, { ...charge, table: 'shop.test' }]],
+  } as const;
+  expect((await search({ ...script, hasGeneratedTable: true })).kinds).toEqual(['wrong']);
+});
+
 it('a request without a compared effect is skipped', async () => {
   expect((await search({ first: [200] })).row?.skipped).toBe('it changes no rows');
   const { row } = await search({ first: [200, order], options: { ignore: ['orders'] } });
@@ -131,7 +139,7 @@ describe('a counter in the process', () => {
 
   it('is generated if any request advances it', async () => {
     const { kinds, notCompared } = await search(script);
-    expect([kinds, notCompared[0]]).toEqual([[], expect.stringMatching(/^generated.*orders.id$/)]);
+    expect([kinds, notCompared.join()]).toEqual([[], expect.stringContaining('match: orders.id')]);
   });
 
   it('is compared if the probe writes, and the advice names only its column', async () => {
@@ -158,6 +166,7 @@ describe('the report names', () => {
     ['at least once: orders', { fault: [[...first, order]], options: { atLeastOnce: ['orders'] } }],
     ["PostgreSQL's log: Redis", { afterFault: { exclusions: [redis] } }],
     ['leave behind: log', { repeatedFault: [[500, entry('error')], first] }],
+    ["PostgreSQL's log: files", {}],
     ['requests.ignore: log', { options: { ignore: ['log'] } }],
     ['more than 144 s after a request', {}],
   ])('%s', async (text, script) => {

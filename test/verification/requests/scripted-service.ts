@@ -35,6 +35,8 @@ export interface Script {
   /** What a GET of the path writes, and what a probe does. */
   readonly read?: readonly Write[];
   readonly probe?: readonly Write[];
+  /** If true, the database has a table whose name differs in each variant. */
+  readonly hasGeneratedTable?: boolean;
   readonly options?: RequestsOptions;
 }
 
@@ -81,6 +83,7 @@ function toRequest(method: string, batch: number, writes: readonly Write[]): Pat
     batch,
     outcome: toOutcome(200),
     writes: at(0, writes),
+    exclusions: method === 'GET' ? [{ name: 'files', reason: 'elsewhere' }] : [],
   };
 }
 
@@ -114,7 +117,7 @@ function observe(script: Script, trial: Trial): TrialObservations {
     exclusions: [],
     hasEmptyCommit: false,
     reusedKey: null,
-    tables,
+    tables: script.hasGeneratedTable ? [...tables, `t${trial.variant?.number}.notes`] : tables,
     openTransaction: null,
     crashed: [],
     hasResumed: true,
@@ -142,7 +145,7 @@ export async function search(script: Script) {
   const settings = {
     options: parseRequests(script.options ?? true),
     faults: ['reset'],
-    hosts: ['pay.test'],
+    hosts: ['pay.test', 'shop.test'],
     instancesMax: 1,
     workers: 1,
     budgetMs: null,

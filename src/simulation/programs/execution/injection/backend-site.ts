@@ -63,13 +63,13 @@ export class BackendSite implements SessionObserver {
     return this.#offerPause(session, 'middle');
   }
 
-  afterTurn(session: Session, { wait, outcomes, output }: TurnResult): void {
+  afterTurn(session: Session, result: TurnResult): void {
+    const { wait, outcomes, output } = result;
     const message = statementOf(session);
     for (const outcome of outcomes) this.#endTransaction(session, outcome);
     if (wait?.isInTransaction) this.#beginTransaction(session);
     if (wait?.reason === 'Commit:') session.connection.markRequests('committed');
-    else if (wait !== null && hasWritten(session.wait, wait))
-      session.connection.markRequests('written');
+    else if (hasWritten(session.wait, result)) session.connection.markRequests('written');
     const holder = this.#sessions.find(wait?.blocker ?? 0);
     // A backend also wakes up to look for deadlocks, and then goes on waiting for the same lock.
     if (message !== undefined && holder !== undefined && holder.pid !== session.wait?.blocker) {

@@ -191,7 +191,7 @@ export class Sessions {
     this.#clockUs = (wait?.nowUs ?? nowUs) + 1;
     const refusal = refusalOfTurn(output, wait?.reason);
     if (refusal !== null) return refusal;
-    this.#run.activity.onTurn(pid, session.wait, result, this.#run.wallMs());
+    this.#run.activity.onTurn(pid, result, this.#run.wallMs());
     this.observer?.afterTurn(session, result);
     session.wait = wait;
     session.resumeUs = null;

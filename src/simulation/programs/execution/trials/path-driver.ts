@@ -140,7 +140,7 @@ export class PathDriver {
   }
 
   async #sendBatch({ guest }: ProcessSockets): Promise<void> {
-    const { run, options, writeLog } = this.#context;
+    const { run, options, writeLog, callLog } = this.#context;
     const { experiment } = run.plan;
     await run.scheduler.sleep(pathTuning.togetherMs);
     // The client's timeouts must not count the time for which dsys holds its request.
@@ -159,6 +159,7 @@ export class PathDriver {
     const requests = batch.map(({ seen }) => seen);
     // The GraphQL field of a request is known only from its body, so an excepted one can get here.
     if (requests.some((seen) => matchesAny(options.except, seen))) return void (await forward());
+    if (experiment === 'survey') callLog.phase = 'request';
     await writeLog.limitRows(String(requests[0]?.name), (error) => run.abort(error), forward);
     if (experiment === 'survey') await this.#observeWrites(requests);
   }
@@ -194,23 +195,27 @@ export class PathDriver {
   }
 
   async #observeWrites(batch: readonly PathRequest[]): Promise<void> {
-    const { run } = this.#context;
+    const { run, callLog } = this.#context;
     const { length } = this.#requests;
     // The next request may be one that is not held, and its writes do not belong here.
     for (let ms = 0; ms < pathTuning.trailingMs && this.#requests[length]?.id !== ''; ms++)
       await run.scheduler.sleep(1);
-    const { writes } = await readEffects(this.#context, String(batch[0]?.name));
+    callLog.phase = null;
+    const { writes, exclusions } = await readEffects(this.#context, String(batch[0]?.name));
     const kinds = groupBy(writes, (write) => netChanges([write]).map(subjectOf).join());
     const examples = Array.from(kinds.values(), ([first]) => first as TimedWrite);
     const onlyReads = batch.every(({ method }) => method === 'GET');
-    for (const seen of batch)
+    for (const seen of batch) {
       seen.writes = seen.method !== 'GET' ? examples : onlyReads ? writes : [];
+      seen.exclusions = exclusions;
+    }
   }
 
   async #observeIdle(): Promise<void> {
     const { run, writeLog, callLog, options } = this.#context;
     await run.scheduler.sleep(options.settleMs);
     await forgetEffects(this.#context);
+    callLog.calls.length = 0;
     callLog.phase = 'idle';
     await run.scheduler.sleep(options.settleMs);
     const clients = Object.keys(run.settings.programs).filter(

@@ -183,7 +183,8 @@ export class TrialRun {
   }
 }
 
-export async function forgetEffects({ run, writeLog }: TrialContext): Promise<void> {
+export async function forgetEffects({ run, writeLog, callLog }: TrialContext): Promise<void> {
+  callLog.otherEffects.clear();
   await writeLog.begin();
   await takeOutsideEffects(run);
 }
@@ -191,9 +192,6 @@ export async function forgetEffects({ run, writeLog }: TrialContext): Promise<vo
 export async function readEffects({ run, writeLog, callLog }: TrialContext, cause: string) {
   const database = await writeLog.read(cause);
   const { writes, exclusions, reusedKey } = await takeOutsideEffects(run);
-  const { mailServers = [] } = run.outsideEffects ?? {};
-  // The messages to a mail server are compared as mails.
-  for (const host of mailServers) callLog.otherEffects.delete(`messages to ${host}`);
   const others = Array.from(
     callLog.otherEffects,
     (name) => ({ name, reason: 'elsewhere' }) as const,
