@@ -1,7 +1,7 @@
 // Reads the tables and the schema of a database from its catalog. Logical decoding leaves out the catalog,
 // so a change of the schema is found by comparing two readings, and becomes a row of the table `pg_catalog`.
 
-import type { Write } from '../../verification/effects/changes.ts';
+import type { Row, Write } from '../../verification/effects/changes.ts';
 import { variantTuning } from '../../verification/requests/tuning.ts';
 import type { Rows } from './own-sessions.ts';
 
@@ -127,10 +127,10 @@ const sharedCatalogs: Catalogs = {
   pg_db_role_setting: [`'settings of role ' || setrole::regrole || ' in database ' || setdatabase`],
 };
 
-/** Statistics and storage change without DDL, and dsys itself sets the replica identity. */
+/** Statistics and storage change without DDL. */
 const incidentalColumns = `{oid, reltype, relfilenode, reltoastrelid, relpages, reltuples, relallvisible,
   relallfrozen, relfrozenxid, relminmxid, relhasindex, relhasrules, relhastriggers, relhassubclass, relnatts,
-  relreplident, indcheckxmin, datfrozenxid, datminmxid}`;
+  indcheckxmin, datfrozenxid, datminmxid}`;
 
 /** Leaves out what initdb has made, which ends with `template0`, and the objects of sessions and TOAST. */
 export function selectObjects(withShared: boolean): string {
@@ -172,8 +172,22 @@ export function compareSchemas(
     const old = before.objects.get(object);
     const current = after.objects.get(object);
     if (old?.definition === current?.definition) return [];
-    const toRow = (each?: Definition) => (each ? { object, definition: each.definition } : null);
+    const toRow = (each?: Definition) => (each ? { object, ...parseDefinition(each) } : null);
     const rows = { before: toRow(old), after: toRow(current) };
     return [{ table, keyColumns: ['object'], ...rows, transactionId: current?.transactionId ?? 0 }];
   });
+}
+
+/** The columns that the table `pg_catalog` has, which are those of all catalogs. */
+export function listSchemaColumns({ objects }: Catalog): readonly string[] {
+  const names = [...objects.values()].flatMap((each) => Object.keys(JSON.parse(each.definition)));
+  return [...new Set(['object', ...names])];
+}
+
+function parseDefinition({ definition }: Definition): Row {
+  return Object.fromEntries(
+    Object.entries(JSON.parse(definition)).flatMap(([name, value]) =>
+      value === null ? [] : [[name, typeof value === 'string' ? value : JSON.stringify(value)]],
+    ),
+  );
 }

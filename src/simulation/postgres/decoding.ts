@@ -3,6 +3,7 @@
 //   table public.stock: UPDATE: old-key: note[text]:'it''s' new-tuple: note[text]:null
 
 import type { Row, Write } from '../../verification/effects/changes.ts';
+import type { Exclusion, Reason } from '../../verification/requests/exclusions.ts';
 import { toText } from '../../verification/requests/http-message.ts';
 import type { TimedWrite } from '../../verification/requests/observations.ts';
 import type { Catalog, Table } from './catalog.ts';
@@ -17,8 +18,7 @@ interface Source extends Pick<Catalog, 'tables'> {
 interface Decoded {
   readonly writes: TimedWrite[];
   readonly transactionIds: number[];
-  /** Tables that have had writes, but no longer exist under that name. */
-  readonly unknownTables: readonly string[];
+  readonly exclusions: readonly Exclusion[];
 }
 
 type Rows = Pick<Write, 'before' | 'after'>;
@@ -34,6 +34,8 @@ const token = new RegExp(
   String.raw` (?:(old-key|new-tuple):|(${identifier})${type}:(B?(?:'[^']*')+|\S+))`,
   'gy',
 );
+/** Stands for the old row of a table that logs neither a key nor whole rows. */
+const unknownRow: Row = { row: 'unknown' };
 const commit = /^COMMIT (\d+) \(at (.+)\+00\)$/;
 const messageHeading = /^message: transactional: \d prefix: (.*?), sz: \d+ content:/s;
 
@@ -41,7 +43,7 @@ const messageHeading = /^message: transactional: \d prefix: (.*?), sz: \d+ conte
 export function parseDecodedLines(lines: readonly string[], source: Source): Decoded {
   const writes: TimedWrite[] = [];
   const transactionIds: number[] = [];
-  const unknownTables = new Set<string>();
+  const excluded = new Map<string, Reason>();
   const latestRows = new Map<string, Row>();
   const uncommitted: Write[] = [];
   for (const line of lines) {
@@ -56,26 +58,39 @@ export function parseDecodedLines(lines: readonly string[], source: Source): Dec
       const after = parseMessage(Buffer.from(base64, 'base64'));
       const atMs = source.findTime(Number(position));
       transactionIds.push(Number(transactionId));
-      if (after.prefix !== 'dsys')
-        writes.push({
-          table: source.prefix + messageTable,
-          keyColumns: [],
-          before: null,
-          after,
-          atMs,
-        });
+      if (after.prefix === 'dsys') continue;
+      excluded.set('the order of logical messages', 'envelope');
+      writes.push({
+        table: source.prefix + messageTable,
+        keyColumns: [],
+        before: null,
+        after,
+        atMs,
+      });
     }
     const [start = '', names = '', action = ''] = heading.exec(line) ?? [];
     for (const [name] of names.matchAll(tableName)) {
       const table = source.tables.get(name);
-      if (table === undefined) unknownTables.add(source.prefix + name.replace(/^public\./, ''));
+      if (table === undefined)
+        excluded.set(
+          `the dropped or renamed table ${source.prefix}${name.replace(/^public\./, '')}`,
+          'elsewhere',
+        );
       if (table?.kind !== 'table') continue;
       const { columns, kind, ...fields } = table;
-      const rows = parseRows(action, line.slice(start.length));
-      uncommitted.push({ ...fields, ...completeRows(rows, action, table, latestRows) });
+      const rows = completeRows(
+        parseRows(action, line.slice(start.length)),
+        action,
+        table,
+        latestRows,
+      );
+      if (rows.before === unknownRow)
+        excluded.set(`which rows of ${table.table} are updated or deleted`, 'elsewhere');
+      uncommitted.push({ ...fields, ...rows });
     }
   }
-  return { writes, transactionIds, unknownTables: [...unknownTables] };
+  const exclusions = Array.from(excluded, ([name, reason]) => ({ name, reason }));
+  return { writes, transactionIds, exclusions };
 }
 
 function parseMessage(bytes: Buffer): Row {
@@ -118,7 +133,7 @@ function completeRows(
   let before = action === 'INSERT' ? null : logged.before;
   if (before !== null && Object.keys(before).every((column) => keyColumns.includes(column))) {
     const key = Object.fromEntries(keyOf({ ...fillFrom(null), ...before })) as Row;
-    before = (keyColumns.length > 0 && latestRows.get(identify(key))) || key;
+    before = keyColumns.length === 0 ? unknownRow : (latestRows.get(identify(key)) ?? key);
   }
   const after = action === 'DELETE' ? null : fillFrom(before);
   if (after !== null) latestRows.set(identify(after), after);

@@ -5,11 +5,13 @@
 import { DsysError } from '../../foundation/errors.ts';
 import type { Exclusion } from '../../verification/requests/exclusions.ts';
 import type { CatalogTable, DatabaseEffects } from '../../verification/requests/observations.ts';
+import type { Variant } from '../../verification/requests/trial.ts';
 import { limits, variantTuning } from '../../verification/requests/tuning.ts';
 import type { Activity } from './activity.ts';
 import {
   type Catalog,
   compareSchemas,
+  listSchemaColumns,
   logOldRows,
   parseCatalog,
   restoreIdentities,
@@ -40,13 +42,16 @@ export const createSlot = `SELECT pg_create_logical_replication_slot(${slot}, 't
 
 const databases =
   'SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY oid';
-const largeObjects = 'SELECT FROM pg_largeobject_metadata LIMIT 1';
+/** What the database has, although neither the log nor the schema shows its changes. */
+const unlogged = `SELECT 'large objects' WHERE EXISTS (TABLE pg_largeobject_metadata)
+  UNION ALL SELECT 'the positions of sequences' WHERE EXISTS (TABLE pg_sequence)
+  UNION ALL SELECT 'replication slots' FROM pg_get_replication_slots() WHERE slot_name !~ '^dsys_'`;
 /** Only flushed records are decoded, and an asynchronous commit flushes none. */
 const flush = `SELECT pg_logical_emit_message(true, 'dsys', '')`;
 
 const beginning = {
   databases,
-  largeObjects,
+  unlogged,
   lastSequence: 'SELECT coalesce(max(seqrelid), 0) FROM pg_sequence',
   logOldRows,
   createSlot,
@@ -54,9 +59,9 @@ const beginning = {
   skip: `SELECT pg_replication_slot_advance(${slot}, pg_current_wal_lsn()) WHERE ${hasSlot}`,
 };
 
-const reading = {
+const reading = (writesMax: number) => ({
   databases,
-  largeObjects,
+  unlogged,
   flush,
   // A message can have any bytes. A write takes two lines if it has a transaction of its own.
   lines: `SELECT CASE WHEN substr(data, 1, 8) = 'message:'
@@ -64,27 +69,32 @@ const reading = {
       ELSE convert_from(data, getdatabaseencoding()) END
     FROM pg_logical_slot_get_binary_changes(${slot}, NULL, NULL, 'include-timestamp', 'on',
       'skip-empty-xacts', 'on')
-    WHERE substr(data, 1, 6) <> 'BEGIN ' LIMIT ${2 * limits.writesMax + 4}`,
-};
+    WHERE substr(data, 1, 6) <> 'BEGIN ' LIMIT ${2 * writesMax + 4}`,
+});
 
 /**
  * Moves the counters of the server, so that a variant gets other ids. Each sequence moves by another amount,
  * so ids of two tables that are equal by chance then differ. A session drops the values that it has cached
  * only after ALTER SEQUENCE. The last statement uses up a transaction id and some object ids.
  */
-function shiftCounters(order: 'ASC' | 'DESC'): string {
-  const { first, step, modulus } = variantTuning.sequenceShift;
-  return `DO $$ DECLARE s record; BEGIN
-    FOR s IN SELECT *, coalesce(pg_sequence_last_value(seqrelid), seqstart) + seqincrement *
-        (${first} + ${step} * rank() OVER (ORDER BY seqrelid ${order}) % ${modulus}.0) AS shifted
+function shiftCounters({ number, hasSmallShift = false }: Variant): string {
+  const { sequenceShift, smallShift, objectIdShift } = variantTuning;
+  const { first, step, modulus } = sequenceShift;
+  return `DO $$ DECLARE s record; steps numeric; BEGIN
+    FOR s IN SELECT *, coalesce(pg_sequence_last_value(seqrelid), seqstart)::numeric AS position,
+        rank() OVER (ORDER BY seqrelid ${number % 2 ? 'ASC' : 'DESC'})
       FROM pg_sequence JOIN pg_class c ON c.oid = seqrelid WHERE relpersistence <> 't'
     LOOP
-      CONTINUE WHEN s.shifted NOT BETWEEN s.seqmin AND s.seqmax;
+      steps := ${first} + ${step} * s.rank % ${modulus};
+      IF ${hasSmallShift} OR s.position + s.seqincrement * steps NOT BETWEEN s.seqmin AND s.seqmax THEN
+        CONTINUE WHEN s.position + s.seqincrement * ${smallShift.roomMin}.0 NOT BETWEEN s.seqmin AND s.seqmax;
+        steps := 1 + s.rank % ${smallShift.modulus + number};
+      END IF;
       IF s.seqcache > 1 THEN EXECUTE format('ALTER SEQUENCE %s RESTART', s.seqrelid::regclass); END IF;
-      PERFORM setval(s.seqrelid, s.shifted::bigint);
+      PERFORM setval(s.seqrelid, (s.position + s.seqincrement * steps)::bigint);
     END LOOP;
     PERFORM pg_current_xact_id(), pg_nextoid('pg_class', 'oid', 'pg_class_oid_index')
-      FROM generate_series(1, ${variantTuning.objectIdShift});
+      FROM generate_series(1, ${objectIdShift});
   END $$`;
 }
 
@@ -92,7 +102,7 @@ function shiftCounters(order: 'ASC' | 'DESC'): string {
 interface Database {
   readonly catalog: Catalog;
   readonly schemaVersion: number;
-  readonly hasLargeObjects: boolean;
+  readonly unlogged: readonly string[];
 }
 
 /** What the latest `begin` has found in a database. */
@@ -118,10 +128,13 @@ export class WriteLog {
   }
 
   /** The tables of all databases, as of the latest `begin` or `read`. */
-  get tables(): readonly CatalogTable[] {
+  listTables(withColumns: boolean): readonly CatalogTable[] {
     return [...this.#databases].flatMap(([name, { catalog }]) => [
       ...Array.from(catalog.tables.values(), ({ table, columns }) => ({ table, columns })),
-      { table: this.#qualify(name, schemaTable), columns: ['object', 'definition'] },
+      {
+        table: this.#qualify(name, schemaTable),
+        columns: withColumns ? listSchemaColumns(catalog) : [],
+      },
       { table: this.#qualify(name, messageTable), columns: ['prefix', 'content'] },
     ]);
   }
@@ -133,12 +146,12 @@ export class WriteLog {
     this.#activity.commits.clear();
   }
 
-  /** Returns the effects since `begin`. `cause` names what has made them, for an error. */
-  async read(cause: string): Promise<DatabaseEffects> {
+  /** Returns the effects since `begin`. `cause` names the request, which was sent so many `times`. */
+  async read(cause: string, times: number): Promise<DatabaseEffects> {
     const commits = [...this.#activity.commits.keys()];
     const all = [];
     for (const [name, before] of [...this.#databases])
-      all.push(await this.#readDatabase(name, before, cause));
+      all.push(await this.#readDatabase(name, before, cause, times * limits.writesMax));
     const explained = new Set(all.flatMap(({ transactionIds }) => transactionIds));
     return {
       writes: all.flatMap(({ writes }) => writes),
@@ -165,8 +178,8 @@ export class WriteLog {
     this.#activity.onCommit = null;
   }
 
-  async shiftCounters(variant: number): Promise<void> {
-    const shift = shiftCounters(variant % 2 ? 'ASC' : 'DESC');
+  async shiftCounters(variant: Variant): Promise<void> {
+    const shift = shiftCounters(variant);
     for (const name of this.#databases.keys()) await this.#sessions.query(name, () => ({ shift }));
   }
 
@@ -177,6 +190,8 @@ export class WriteLog {
     // An earlier request may have created a publication, with which a table must have its own identity again.
     const isOutdated = earlier !== undefined && earlier.schemaVersion !== schemaVersion;
     const restore = isOutdated ? { restore: restoreIdentities(earlier.identities) } : {};
+    // The catalog has the identities too, and a new table is about to get another one.
+    if (isOutdated) this.#databases.delete(name);
     const rows = await this.#query(name, { ...restore, ...beginning });
     this.#beginnings.set(name, {
       schemaVersion,
@@ -186,14 +201,14 @@ export class WriteLog {
     return rows.databases?.flat() ?? [];
   }
 
-  async #readDatabase(name: string, before: Database, cause: string) {
+  async #readDatabase(name: string, before: Database, cause: string, writesMax: number) {
     const { lastSequence } = this.#beginnings.get(name) as Beginning;
     const { lines = [], databases: names = [] } = await this.#query(
       name,
-      reading,
+      reading(writesMax),
       lastSequence + 1,
     );
-    if (lines.filter(([line]) => !line?.startsWith('COMMIT')).length > limits.writesMax + 1)
+    if (lines.filter(([line]) => !line?.startsWith('COMMIT')).length > writesMax + 1)
       throw tooManyWrites(cause);
     const after = this.#databases.get(name) as Database;
     const { commits, schemaChangedMs } = this.#activity;
@@ -207,8 +222,8 @@ export class WriteLog {
       ...[...after.catalog.tables.values()]
         .filter(({ kind }) => kind === 'unlogged table' || kind === 'materialized view')
         .map(({ kind, table }) => `the ${kind} ${table}`),
-      ...(before.hasLargeObjects || after.hasLargeObjects ? ['large objects'] : []),
-      ...decoded.unknownTables.map((table) => `the dropped or renamed table ${table}`),
+      ...before.unlogged,
+      ...after.unlogged,
       ...names
         .flat()
         .flatMap((each) => (this.#databases.has(each) ? [] : `the new database ${each}`)),
@@ -221,7 +236,10 @@ export class WriteLog {
           atMs: commits.get(transactionId) ?? schemaChangedMs,
         })),
       ],
-      exclusions: unread.map((each): Exclusion => ({ name: each, reason: 'elsewhere' })),
+      exclusions: [
+        ...decoded.exclusions,
+        ...unread.map((each): Exclusion => ({ name: each, reason: 'elsewhere' })),
+      ],
       transactionIds: [...decoded.transactionIds, ...schema.map((each) => each.transactionId)],
     };
   }
@@ -249,7 +267,7 @@ export class WriteLog {
     this.#databases.set(name, {
       catalog,
       schemaVersion,
-      hasLargeObjects: rows.largeObjects?.length === 1,
+      unlogged: rows.unlogged?.flat() ?? [],
     });
     return rows;
   }

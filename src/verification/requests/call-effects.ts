@@ -71,12 +71,11 @@ function ask(
   }
 }
 
-/** Refuses results that JSON would reduce to a constant, because all calls would then be equal. */
 function parseEffect(result: unknown): CallEffect {
-  const type = Object.prototype.toString.call(result).slice('[object '.length, -1);
-  if (!['Object', 'Array', 'String', 'Number', 'BigInt', 'Uint8Array'].includes(type))
-    throw new TypeError(`it returns a ${type}`);
-  const fields = type === 'Object' ? (result as Record<string, unknown>) : { effect: result };
+  if (typeof result === 'boolean') throw new TypeError('it returns a Boolean');
+  expectPlainData(result);
+  const fields =
+    typeOf(result) === 'Object' ? (result as Record<string, unknown>) : { effect: result };
   for (const name of ['replaces', 'deletes'])
     if (name in fields && typeof fields[name] !== 'string')
       throw new TypeError(`${name} must be a string, not ${String(fields[name])}`);
@@ -86,5 +85,20 @@ function parseEffect(result: unknown): CallEffect {
       typeof value === 'string' ? value : JSON.stringify(value),
     ]),
   );
+  if (Object.keys(row).length === 0) throw new TypeError('it returns an object without values');
   return { row, replaces: row.replaces, deletes: row.deletes, isDescribed: true };
+}
+
+/** Refuses values that JSON would reduce to a constant, because all calls would then be equal. */
+function expectPlainData(value: unknown): void {
+  const type = typeOf(value);
+  if (Number.isNaN(value)) throw new TypeError('it returns NaN');
+  if (type === 'Object' || type === 'Array') Object.values(Object(value)).forEach(expectPlainData);
+  else if (Object(value) === value && !['Uint8Array', 'Date', 'URL'].includes(type))
+    throw new TypeError(`it returns a ${type}`);
+}
+
+/** `instanceof` would fail for the objects of jest, which runs tests in another context. */
+function typeOf(value: unknown): string {
+  return Object.prototype.toString.call(value).slice('[object '.length, -1);
 }

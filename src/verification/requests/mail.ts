@@ -15,9 +15,10 @@ export interface Mail {
 export async function decodeMail({ to, bytes }: Mail): Promise<Row> {
   const mail: Partial<Email> = await PostalMime.parse(bytes).catch(() => ({ text: toText(bytes) }));
   const { subject, text, html, from, replyTo, attachments = [] } = mail;
-  const files = attachments.map(({ filename, mimeType, content }) => ({
+  const files = attachments.map(({ filename, mimeType, method, content }) => ({
     filename,
     type: mimeType,
+    method,
     content: Buffer.from(content as ArrayBuffer),
   }));
   const cells = {

@@ -51,7 +51,7 @@ export class OutsideEffects {
     const atMs = this.#wallMs();
     this.mailServers.add(host);
     this.#undecoded.push(async () => {
-      this.#exclude(`the other headers of mail to ${host}`, 'envelope');
+      this.#exclude(`the order and the other headers of mail to ${host}`, 'envelope');
       this.#add(host, null, await decodeMail(mail), atMs);
     });
   }
@@ -85,7 +85,7 @@ export class OutsideEffects {
     const effect = findEffect(head, await decodeBody(call), effectOf);
     if (typeof effect === 'string') return this.#exclude(name, effect);
     if (effect.isDescribed) this.#exclude(name, 'described');
-    else this.#exclude(`the headers of calls to ${host}`, 'envelope');
+    else this.#exclude(`the order and the headers of calls to ${host}`, 'envelope');
     if (this.#repeatsKey(host, call, effect.row, name)) return this.#exclude(name, 'replayed-call');
     const object = effect.replaces ?? effect.deletes;
     if (object === undefined) this.#add(host, null, effect.row, atMs);

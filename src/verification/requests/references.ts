@@ -134,18 +134,20 @@ export class References {
     return result;
   }
 
-  /** A variant is sent as late as a retry. If a token has expired by then, both are sent sooner. */
+  /** Returns the first of these variants in which the requests succeed and fail as in the plain run. */
   async runVariant(serial: Serial, number = 1): Promise<TrialResult> {
     const plain = await this.run(serial);
-    const late = await this.run({ ...serial, variant: { number, delayMs: this.#gapMs } });
-    if (isSameOutcome(late, plain)) return late;
-    const soon = await this.run({
-      ...serial,
-      variant: { number, delayMs: trialTuning.earlyRetryMs },
-    });
-    if (isSameOutcome(soon, plain)) return soon;
+    // A variant is sent as late as a retry. If a token has expired by then, both are sent sooner.
+    const delays = [this.#gapMs, trialTuning.earlyRetryMs].map((delayMs) => ({ number, delayMs }));
+    // An id above 1000 may not fit a `varchar(3)`, or any partition.
+    const variants = [...delays, ...delays.map((each) => ({ ...each, hasSmallShift: true }))];
+    let result = plain;
+    for (const variant of variants) {
+      result = await this.run({ ...serial, variant });
+      if (isSameOutcome(result, plain)) return result;
+    }
     throw this.#differs(
-      soon.failure ?? `it gets ${soon.attempts.map(formatOutcome).join(', then ')}`,
+      result.failure ?? `it gets ${result.attempts.map(formatOutcome).join(', then ')}`,
     );
   }
 
@@ -268,7 +270,7 @@ export class References {
   #differs(why: string): Error {
     const { name, requests } = this.target;
     return provesNothing(
-      `${name} behaves differently with other random numbers, even without faults: ${why}`,
+      `${name} behaves differently with other random numbers and ids, even without faults: ${why}`,
       `take generated ids from the responses, or pass requests: { except: ['${requests[0].name}'] }`,
     );
   }

@@ -51,6 +51,8 @@ export interface Trial {
 export interface Variant {
   readonly number: number;
   readonly delayMs: number;
+  /** If true, sequences move by only a few values. */
+  readonly hasSmallShift?: boolean;
   /** If true, a GET of an unknown path comes first. It advances counters such as that for request ids. */
   readonly hasProbe?: boolean;
 }

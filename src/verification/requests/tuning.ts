@@ -63,6 +63,8 @@ export const variantTuning = {
   sequenceValuesMin: 100_000,
   /** The n-th sequence moves by `first + step * n % modulus`. That prime fits a smallserial. */
   sequenceShift: { first: 900, step: 101, modulus: 30_011 },
+  /** If that is too far, it moves by `1 + n % (modulus + number)`, if it has `roomMin` values left. */
+  smallShift: { modulus: 6, roomMin: 100 },
 } as const;
 
 /** These bound the time for comparing texts with generated parts. */

@@ -43,6 +43,7 @@ describe('a lost effect that is no row is found:', () => {
   it.each([
     ['a schema', 'CREATE SCHEMA acme', /object 'schema acme'/],
     ['a grant in a function', 'DO $$BEGIN GRANT SELECT ON books TO PUBLIC; END$$', /relacl/],
+    ['a replica identity', 'ALTER TABLE events REPLICA IDENTITY NOTHING', /~ relreplident 'n'/],
     ['a drop', 'DROP TABLE events', /- object 'table public.events'/],
     ['a message', "SELECT pg_logical_emit_message(false, 'out', 'lent')", /prefix 'out'/],
   ])('%s', async (_, text, difference) => {
@@ -67,6 +68,7 @@ it('the effects that the log lacks are named', async () => {
       'large objects',
       'the dropped or renamed table scratch',
       'the materialized view stock',
+      'the positions of sequences',
       expect.stringContaining('work that begins'),
     ],
   ]);
@@ -124,9 +126,14 @@ describe('a correct transaction passes with', () => {
     expect(failures).toEqual([]);
   });
 
-  it('a sequence with few values', async () => {
-    const lend = inTransaction('INSERT INTO loans DEFAULT VALUES');
-    const { failures } = await check({ lend }, withMore('ALTER SEQUENCE loans_id_seq MAXVALUE 99'));
+  it.each([
+    ['a sequence with few values', 'ALTER SEQUENCE loans_id_seq MAXVALUE 99', 'NULL'],
+    ['an id of three digits in a text', 'ALTER SEQUENCE loans_id_seq MAXVALUE 999', "'L-' || id"],
+    ['a column that only small ids fit', 'ALTER TABLE events ALTER kind TYPE varchar(3)', 'id'],
+  ])('%s', async (_, sql, kind) => {
+    const lend = inTransaction(`WITH l AS (INSERT INTO loans DEFAULT VALUES RETURNING id)
+      INSERT INTO events (kind) SELECT ${kind} FROM l`);
+    const { failures } = await check({ lend }, withMore(sql));
     expect(failures).toEqual([]);
   });
 
@@ -173,6 +180,12 @@ describe('a published table', () => {
       post('/publish').then(() => post()),
     );
     expect([failures, requests[1].skipped]).toEqual([[], null]);
+  });
+
+  it('is refused with the reason if one request publishes and updates it', async () => {
+    const lend: Route = ({ sql }) =>
+      sql('CREATE PUBLICATION feed FOR TABLE books (id, copies)').then(() => takeCopy(sql));
+    expect((await check({ lend })).text).toContain('dsys has set REPLICA IDENTITY FULL');
   });
 
   it('without a key refuses updates, as it does without dsys', async () => {

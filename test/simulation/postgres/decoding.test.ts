@@ -9,7 +9,10 @@ const table: Table = { table: 't', kind: 'table', columns: [], keyColumns: ['id'
 
 function parse(...lines: string[]) {
   return parseDecodedLines([...lines, 'COMMIT 7 (at 1970-01-01 00:00:01+00)'], {
-    tables: new Map([['public.t', table]]),
+    tables: new Map([
+      ['public.t', table],
+      ['public.keyless', { ...table, table: 'keyless', keyColumns: [] }],
+    ]),
     prefix: '',
     findTime: (position) => position,
   });
@@ -40,5 +43,13 @@ it('a message is a row with the time of its position, whatever its bytes are', (
 });
 
 it('a table that no longer exists is named', () => {
-  expect(parse('table public.gone: INSERT: id[integer]:1').unknownTables).toEqual(['gone']);
+  expect(parse('table public.gone: INSERT: id[integer]:1').exclusions).toMatchObject([
+    { name: 'the dropped or renamed table gone' },
+  ]);
+});
+
+it('a deleted row of which the log has nothing is named', () => {
+  expect(parse('table public.keyless: DELETE: (no-tuple-data)').exclusions).toMatchObject([
+    { name: 'which rows of keyless are updated or deleted' },
+  ]);
 });

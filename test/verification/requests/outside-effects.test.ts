@@ -103,7 +103,10 @@ describe('a call', () => {
     ['a redirect to its result', { status: 303 }],
   ])('counts with %s, and its headers are named', async (_, call) => {
     const { rows, named } = await observe([call]);
-    expect([rows.length, named]).toEqual([1, ['envelope the headers of calls to a.test']]);
+    expect([rows.length, named]).toEqual([
+      1,
+      ['envelope the order and the headers of calls to a.test'],
+    ]);
   });
 
   it('is ignored by a pattern, as the report prints its path', async () => {
@@ -177,6 +180,9 @@ describe('effectOf', () => {
     ['returns a Boolean', () => false],
     ['returns a Promise', async () => null],
     ['returns a URLSearchParams', () => new URLSearchParams()],
+    ['returns a Map', () => ({ items: [new Map()] })],
+    ['returns NaN', () => ({ amount: Number('five') })],
+    ['returns an object without values', () => ({ amount: undefined })],
     ['replaces must be a string', () => ({ replaces: undefined })],
     ['Cannot read properties', ({ body }: OutsideCall) => body.a.b],
   ])('is an error if it %s', async (text, effectOf) => {

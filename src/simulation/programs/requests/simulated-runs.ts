@@ -17,6 +17,9 @@ import { ExcuseCounts } from '../verdicts/excuse-counts.ts';
 import { summarize } from '../verdicts/failure-error.ts';
 import type { Workers } from '../workers/workers.ts';
 
+/** The SQLSTATE with which PostgreSQL refuses an update that a publication cannot send. */
+const identityRefusal = '42P10';
+
 export class SimulatedRuns implements SearchObserver {
   readonly settings: Settings;
   readonly excuses = new ExcuseCounts();
@@ -32,6 +35,7 @@ export class SimulatedRuns implements SearchObserver {
   readonly #crashes = new WeakMap<Plan, ProgramRunResult['excuses']>();
   /** After the first run, this also says which programs listen, and whether they need a cluster. */
   #baseline: FaultPlan = baselinePlan();
+  #hasOwnRefusal = false;
 
   constructor(settings: Settings, workers: Workers | null) {
     this.settings = settings;
@@ -48,7 +52,10 @@ export class SimulatedRuns implements SearchObserver {
   async run(plan: Plan): Promise<PathRun> {
     const run = await this.#execute(this.complete(plan));
     const { verdict, path, usageProblems, evidence, excuses } = run;
-    if (plan.experiment === undefined) this.#baseline = run.plan;
+    if (plan.experiment === undefined) {
+      this.#baseline = run.plan;
+      this.#hasOwnRefusal = run.trace.includes(identityRefusal);
+    } else if (plan.experiment === 'survey' && !this.#hasOwnRefusal) expectNoRefusal(run);
     if (path.idle !== null && verdict === 'valid') {
       const { experiment, ...undisturbed } = this.complete(plan);
       expectSamePath(run, await this.#execute(undisturbed));
@@ -98,6 +105,18 @@ export class SimulatedRuns implements SearchObserver {
     this.#workers?.onBaseline(run);
     return run;
   }
+}
+
+/** Within one request, dsys cannot give a table its own replica identity back. */
+function expectNoRefusal({ trace }: ProgramRunResult): void {
+  if (trace.includes(identityRefusal))
+    throw new DsysError({
+      code: 'not-simulated',
+      message:
+        `a request publishes a table and then changes it, which fails (${identityRefusal})\n` +
+        'because dsys has set REPLICA IDENTITY FULL',
+      hint: 'create the publication in the setup of postgres, or in an earlier request',
+    });
 }
 
 /** `again` has not stayed to watch the idle programs, so its steps are the first ones of the survey. */

@@ -229,7 +229,7 @@ export class PathDriver {
       shapes: [...new Set(callLog.calls.map(({ shape }) => shape))],
       mailServers: [...(run.outsideEffects?.mailServers ?? [])],
       outsidePlaces: [...(run.outsideEffects?.places ?? [])],
-      catalog: writeLog.tables,
+      catalog: writeLog.listTables(true),
     };
   }
 }

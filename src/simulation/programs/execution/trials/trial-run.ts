@@ -74,7 +74,8 @@ export class TrialRun {
     await restartPrograms(this.#context, restarts);
     await run.scheduler.sleep(Math.max(1, this.observations.beganMs + 2 * settleMs - this.#nowMs));
     callLog.phase = null;
-    const { writes, ...others } = await readEffects(this.#context, this.#trial.name);
+    const times = Math.max(1, this.observations.attempts.length);
+    const { writes, ...others } = await readEffects(this.#context, this.#trial.name, times);
     Object.assign(this.observations, others, {
       writes: writes.map((write) => ({ ...write, atMs: write.atMs - beganWallMs })),
     });
@@ -87,9 +88,10 @@ export class TrialRun {
     return scheduler.nowMs - startMs;
   }
 
-  async #vary({ number, delayMs, hasProbe }: Variant, request: InterceptedRequest): Promise<void> {
+  async #vary(variant: Variant, request: InterceptedRequest): Promise<void> {
     const { run, writeLog, callLog, options } = this.#context;
-    await writeLog.shiftCounters(number);
+    const { number, delayMs, hasProbe } = variant;
+    await writeLog.shiftCounters(variant);
     callLog.phase = 'idle';
     if (hasProbe) await request.probe('/dsys-probe', run.settings.timeMs);
     await run.scheduler.sleep(delayMs);
@@ -189,8 +191,12 @@ export async function forgetEffects({ run, writeLog, callLog }: TrialContext): P
   await takeOutsideEffects(run);
 }
 
-export async function readEffects({ run, writeLog, callLog }: TrialContext, cause: string) {
-  const database = await writeLog.read(cause);
+export async function readEffects(
+  { run, writeLog, callLog }: TrialContext,
+  cause: string,
+  times = 1,
+) {
+  const database = await writeLog.read(cause, times);
   const { writes, exclusions, reusedKey } = await takeOutsideEffects(run);
   const others = Array.from(
     callLog.otherEffects,
@@ -201,7 +207,7 @@ export async function readEffects({ run, writeLog, callLog }: TrialContext, caus
     exclusions: [...database.exclusions, ...exclusions, ...others],
     hasEmptyCommit: database.hasEmptyCommit,
     reusedKey,
-    tables: writeLog.tables.map(({ table }) => table),
+    tables: writeLog.listTables(false).map(({ table }) => table),
   };
 }
 
