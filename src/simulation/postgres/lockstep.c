@@ -411,9 +411,9 @@ __attribute__((constructor)) static void supervise(void) {
   sscanf(settings, "%" SCNd64 " %d", &now_us, &processor_seconds);
   unsetenv("LD_PRELOAD");
   LOAD(RegisterXactCallback), LOAD(GetTopTransactionIdIfAny), LOAD(IsTransactionState);
-  LOAD(GetXLogInsertRecPtr);
   LOAD(ProcessInterrupts), LOAD(BackendPidGetProc), LOAD(DirectFunctionCall1Coll), LOAD(pg_blocking_pids);
   LOAD(my_wait_event_info), LOAD(pgstat_get_wait_event_type), LOAD(pgstat_get_wait_event);
+  LOAD(GetXLogInsertRecPtr);
   find(RTLD_NEXT, "RAND_bytes");
   watch_steps();
   // Adopt the processes of a killed server, so that `stop` can wait for them.

@@ -1,7 +1,7 @@
 // Lets a backend stop inside a statement, where it may take its next lock. Otherwise a statement would take
 // all its free locks at once, and two single statements could never deadlock. A step is writing or locking
-// a row, or a command such as ALTER TABLE inside a function. The same wrappers count the changed
-// rows, and report the commands that change the schema.
+// a row, or a command such as ALTER TABLE inside a function. The same wrappers count the changed rows,
+// and report the commands that change the schema.
 
 #include <stdbool.h>
 #include <stdint.h>
