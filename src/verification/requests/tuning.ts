@@ -83,7 +83,7 @@ export const distances = { otherRow: 1, missingRow: 2, otherUpdate: 4 } as const
 export const limits = {
   writesMax: 50_000,
   settleMsMax: 86_400_000,
-  /** For a response, a mail, and a body after decompression. */
+  /** For a response, and for a body after decompression. */
   messageMiBMax: 64,
   /** So much of a response decides whether the path may go on with it. */
   responseValuesMax: 200,
