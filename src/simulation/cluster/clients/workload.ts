@@ -53,6 +53,8 @@ export class Workload {
   /** The consistency levels at which the final reads have yet to be made. */
   #levels: readonly LastLevel[];
   #lastReads = 0;
+  /** The final reads that have not been repeated, by their ids. */
+  readonly #repeatable = new Map<number, PlannedOperation>();
 
   constructor(options: WorkloadOptions) {
     const { operations } = options.plan;
@@ -70,7 +72,8 @@ export class Workload {
 
   /** Is every operation of the plan and every last read complete? */
   get isDone(): boolean {
-    return this.#isPlanDone && this.#levels.length === 0 && this.#reader?.isIdle !== false;
+    const hasRead = this.#levels.length === 0 && this.#reader?.isIdle !== false;
+    return this.#isPlanDone && hasRead && this.#findShedRead() === undefined;
   }
 
   onTick(now: number): void {
@@ -83,6 +86,11 @@ export class Workload {
     if (!this.#isRecovering || !this.#isPlanDone) return;
     const due = this.#levels.filter((level) => this.#options.mayReadLast(level));
     if (due.length > 0) this.#issueLastReads(due);
+    const shed = this.#reader?.isIdle ? this.#findShedRead() : undefined;
+    if (shed !== undefined) {
+      this.#repeatable.delete(shed.id);
+      this.#reader?.add(shed);
+    }
     this.#reader?.onTick(now);
   }
 
@@ -156,6 +164,18 @@ export class Workload {
     return can(this.#options.plan.pbft === undefined ? 'raft' : 'pbft', capability);
   }
 
+  /**
+   * The final reads are sent at once, but a plan may let only one read wait at a leader. The leader rightly
+   * refuses the others, and one at `all` may be refused until its timeout. It must then succeed on its own.
+   */
+  #findShedRead(): PlannedOperation | undefined {
+    const shed = this.recorded().find(
+      ({ planned, consistency, failure }) =>
+        failure === 'overloaded' && consistency === 'all' && this.#repeatable.has(planned),
+    );
+    return shed && this.#repeatable.get(shed.planned);
+  }
+
   #issueLastReads(levels: readonly LastLevel[]): void {
     this.#levels = this.#levels.filter((level) => !levels.includes(level));
     const client = this.#clients.length + 1;
@@ -163,7 +183,7 @@ export class Workload {
     for (const key of this.#keys) {
       for (const consistency of levels) {
         this.#lastReads += 1;
-        this.#reader.add({
+        const read: PlannedOperation = {
           id: -this.#lastReads,
           at: tick(this.#now),
           client,
@@ -173,7 +193,9 @@ export class Workload {
           value: null,
           consistency,
           timeoutTicks: lastReadTicks,
-        });
+        };
+        this.#repeatable.set(read.id, read);
+        this.#reader.add(read);
       }
     }
   }
