@@ -3,7 +3,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { withSchema } from '../postgres/simulated.ts';
-import { check, lendOnce, post, type Route, schema, takeCopy } from './library.ts';
+import { check, lendOnce, poll, post, type Route, schema, takeCopy } from './library.ts';
 
 const withMore = (sql: string) =>
   ({ ...withSchema(`${schema} ${sql}`), faults: ['reset'] }) as const;
@@ -186,6 +186,18 @@ describe('a published table', () => {
     const lend: Route = ({ sql }) =>
       sql('CREATE PUBLICATION feed FOR TABLE books (id, copies)').then(() => takeCopy(sql));
     expect((await check({ lend })).text).toContain('dsys has set REPLICA IDENTITY FULL');
+  });
+
+  it('is not blamed for a wrong ON CONFLICT in background work', async () => {
+    const worker = poll(
+      ({ sql }) => sql('INSERT INTO events DEFAULT VALUES ON CONFLICT (kind) DO NOTHING'),
+      60_000,
+    );
+    const { failures } = await check(
+      { lend: ({ sql }) => takeCopy(sql) },
+      { faults: [], programs: { worker } },
+    );
+    expect(failures).toEqual([]);
   });
 
   it('without a key refuses updates, as it does without dsys', async () => {

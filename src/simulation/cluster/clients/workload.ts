@@ -169,6 +169,7 @@ export class Workload {
    * refuses the others, and one at `all` may be refused until its timeout. It must then succeed on its own.
    */
   #findShedRead(): PlannedOperation | undefined {
+    if (this.#options.plan.limits.pendingReadsMax === undefined) return undefined;
     const shed = this.recorded().find(
       ({ planned, consistency, failure }) =>
         failure === 'overloaded' && consistency === 'all' && this.#repeatable.has(planned),

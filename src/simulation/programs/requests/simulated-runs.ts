@@ -17,8 +17,11 @@ import { ExcuseCounts } from '../verdicts/excuse-counts.ts';
 import { summarize } from '../verdicts/failure-error.ts';
 import type { Workers } from '../workers/workers.ts';
 
-/** The SQLSTATE with which PostgreSQL refuses an update that a publication cannot send. */
-const identityRefusal = '42P10';
+/**
+ * A line of the trace in which PostgreSQL refuses a write that a publication cannot send. An INSERT with a
+ * wrong ON CONFLICT and a SELECT with a wrong ORDER BY get the same SQLSTATE, for which dsys is not to blame.
+ */
+const identityRefusal = /^(?!.*\b(INSERT|SELECT)\b).*\b42P10\b/m;
 
 export class SimulatedRuns implements SearchObserver {
   readonly settings: Settings;
@@ -54,7 +57,7 @@ export class SimulatedRuns implements SearchObserver {
     const { verdict, path, usageProblems, evidence, excuses } = run;
     if (plan.experiment === undefined) {
       this.#baseline = run.plan;
-      this.#hasOwnRefusal = run.trace.includes(identityRefusal);
+      this.#hasOwnRefusal = identityRefusal.test(run.trace);
     } else if (plan.experiment === 'survey' && !this.#hasOwnRefusal) expectNoRefusal(run);
     if (path.idle !== null && verdict === 'valid') {
       const { experiment, ...undisturbed } = this.complete(plan);
@@ -109,11 +112,11 @@ export class SimulatedRuns implements SearchObserver {
 
 /** Within one request, dsys cannot give a table its own replica identity back. */
 function expectNoRefusal({ trace }: ProgramRunResult): void {
-  if (trace.includes(identityRefusal))
+  if (identityRefusal.test(trace))
     throw new DsysError({
       code: 'not-simulated',
       message:
-        `a request publishes a table and then changes it, which fails (${identityRefusal})\n` +
+        'a request publishes a table and then changes it, which fails (42P10)\n' +
         'because dsys has set REPLICA IDENTITY FULL',
       hint: 'create the publication in the setup of postgres, or in an earlier request',
     });
