@@ -14,5 +14,5 @@ export const compiledImports = {
 
 /** Runs once before the tests, so that they never test an outdated build. */
 export function setup(): void {
-  execSync('npm run --silent build:if-stale', { cwd: root, stdio: 'inherit' });
+  execSync('node .build/build-if-stale.js', { cwd: root, stdio: 'inherit' });
 }

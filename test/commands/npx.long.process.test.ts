@@ -1,6 +1,5 @@
-// A clone is built by `npm ci` and `npm pack`, but only if its source has changed. That happens in `postprepare`
-// and `prepack`, because npm takes a `prepare` script in a package for an install script. Uses the package.json of
-// dsys with a build that only creates a marker.
+// A clone is built by `npm ci` and `npm pack`, but only if its source has changed. Uses the scripts of dsys
+// with a build that only creates a marker.
 
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -22,9 +21,12 @@ beforeEach(() => {
       name,
       version,
       bin,
+      type: 'module',
       scripts: { ...scripts, build, 'build:unchecked': build },
     }),
   );
+  for (const script of ['.build/install.js', '.build/build-if-stale.js'])
+    write(script, readFileSync(new URL(script, source), 'utf8'));
   write('bin/dsys.js', '#!/usr/bin/env node\nconsole.log("dsys ran")');
   const files = '["dist/dsys.cjs", ".oclif.manifest.json", "built"]';
   const make = `const fs = require("node:fs"); fs.mkdirSync("dist", { recursive: true });`;
@@ -57,6 +59,13 @@ it('npm and npx use the existing build, unless there is none or the source has c
   expect(await run('npm', 'pack')).toMatchObject({ built: true });
 });
 
+it('deleting a source file makes the build stale', async () => {
+  write('src/core/old.ts', '');
+  await run('npm', 'run', 'build');
+  rmSync(join(folder, 'src/core/old.ts'));
+  expect(await run('npm', 'run', 'build:if-stale')).toMatchObject({ built: true });
+});
+
 it.each([
   'bin/frequent.json',
   'test/mutants/bugs/double-vote.json',
@@ -74,12 +83,11 @@ it('npm start installs what the lock file has, but only once, even in production
     write('tool/package.json', JSON.stringify({ name: 'tool', version }));
     await run('npm', 'pack', './tool');
     const devDependencies = { tool: `file:tool-${version}.tgz` };
-    write('package.json', JSON.stringify({ ...manifest, type: 'module', devDependencies }));
+    write('package.json', JSON.stringify({ ...manifest, devDependencies }));
     await run('npm', 'install', '--package-lock-only', '--ignore-scripts');
   };
   const start = async () => (await run('env', 'NODE_ENV=production', 'npm', 'start')).output;
   const installed = () => readFileSync(join(folder, 'node_modules/tool/package.json'), 'utf8');
-  write('.build/install.js', readFileSync(new URL('.build/install.js', source), 'utf8'));
   write('dist/.build/start.js', 'console.log("started")');
   await pack('1.0.0');
   expect(await start()).toMatch(/added 1 package.*started$/s);
