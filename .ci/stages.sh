@@ -57,23 +57,17 @@ bench() {
   node "dist/bench/$1.js" --no-goals "${@:2}"
 }
 
-# With this variable, tests fail instead of being skipped when their data is missing.
-need_external_data() {
-  export DSYS_EXTERNAL_DATA=${DSYS_EXTERNAL_DATA:-$root/../shared/data}
-  [ ! -d "$DSYS_EXTERNAL_DATA" ] || return 0
-  echo "the external test data is not in $DSYS_EXTERNAL_DATA; see docs/CONTRIBUTING.md" >&2
-  return 1
+external_data_tests() {
+  grep -rl --include '*.test.ts' "/external-data.ts'" test | sort
 }
 
 stage_tests() {
-  need_external_data
   counted npm test
   npm run --silent check:unused
   npm run --silent check:unused -- --production --exclude exports
 }
 
 stage_long() {
-  need_external_data
   need lsof
   DSYS_TESTS=long vitest test/vitest.config.ts
 }
@@ -84,6 +78,7 @@ stage_package() {
   git clone --quiet "$root" "$work/clone"
   cd "$work/clone"
   DSYS_HOME=$work/home-clone first_commands
+  expect_tests_without_data
   local tarball
   tarball=$work/$(npm pack --silent --pack-destination "$work" | tail -n 1)
   npm install --global --no-audit --no-fund --prefix "$work/prefix" "$tarball"
@@ -99,6 +94,15 @@ expect_test_to_install() {
   git clone --quiet "$root" "$work/untested"
   output=$(cd "$work/untested" && npm_config_offline=true npm_config_cache=$work/no-cache npm test 2>&1) || true
   [[ $output == *ENOTCACHED* ]] || { echo "npm test did not try to install: $output" >&2; return 1; }
+}
+
+# Most contributors lack the external test data. So does this clone, because it is in a temporary directory.
+expect_tests_without_data() {
+  local files
+  mapfile -t files < <(external_data_tests)
+  DSYS_EXTERNAL_DATA='' DSYS_TESTS=all node node_modules/vitest/vitest.mjs run --config test/vitest.config.ts \
+    --reporter=dot "${files[@]}" 2>&1 | tee "$work/without-data.log"
+  grep -q '^The external test data is missing' "$work/without-data.log"
 }
 
 # Runs the first commands of the README; test/commands/help.test.ts keeps the two equal.
@@ -231,7 +235,6 @@ stage_torture() {
 }
 
 stage_slow() {
-  need_external_data
   need lsof python3 go rustc
   DSYS_TESTS=slow vitest test/vitest.config.ts
   bench correctness/simulated-samples --rounds 100
@@ -250,7 +253,6 @@ stage_more_pages() {
 }
 
 stage_peers() {
-  need_external_data
   need etcd redis-server postgres cc promtool lsof zsh fish curl python3 go rustc javac
   vitest test/peers/vitest.config.ts --exclude test/peers/recipes.test.ts --exclude 'test/peers/postgres/**' \
     --exclude 'test/peers/requests/**' --exclude 'test/peers/live/**' --exclude 'test/peers/launcher/**' \
@@ -279,7 +281,6 @@ same_traces() {
 # Each version runs the traces, the demo, the contract tests, and the check that every built-in module and global is
 # known to the simulator. The newest one also runs the quick tests.
 stage_versions() {
-  need_external_data
   same_traces first
   local version tests newest=26 path=$PATH
   for version in 22 24 "$newest"; do

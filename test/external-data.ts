@@ -1,6 +1,6 @@
 // Test data of other projects; docs/CONTRIBUTING.md says where each set comes from. Without
 // DSYS_EXTERNAL_DATA, it is expected next to the repository, and its tests are skipped if it is not there.
-// With that variable, which CI sets, they are never skipped, so missing data makes them fail.
+// With that variable, which a release sets, they are never skipped, so missing data makes them fail.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,8 +8,8 @@ import { fileURLToPath } from 'node:url';
 
 const beside = fileURLToPath(new URL('../../shared/data', import.meta.url));
 
-export const externalData = process.env.DSYS_EXTERNAL_DATA ?? beside;
-export const hasExternalData = process.env.DSYS_EXTERNAL_DATA !== undefined || existsSync(beside);
+export const externalData = process.env.DSYS_EXTERNAL_DATA || beside;
+export const hasExternalData = Boolean(process.env.DSYS_EXTERNAL_DATA) || existsSync(beside);
 
 export function readExternal(...path: readonly string[]): string {
   return readFileSync(join(externalData, ...path), 'utf8');

@@ -8,6 +8,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { defineConfig } from 'vitest/config';
 import { compiledImports } from './build.ts';
+import { hasExternalData } from './external-data.ts';
 
 // These tests download nothing, and reading the certificates would delay each of their many processes.
 delete process.env.NODE_EXTRA_CA_CERTS;
@@ -16,6 +17,11 @@ const root = join(import.meta.dirname, '..');
 const selected = process.env.DSYS_TESTS ?? 'quick';
 if (!['quick', 'long', 'slow', 'all'].includes(selected))
   throw new Error(`DSYS_TESTS must be quick, long, slow or all, not ${selected}`);
+
+if (!hasExternalData)
+  console.warn(
+    'The external test data is missing, so some tests are skipped: docs/CONTRIBUTING.md',
+  );
 
 const durationOf = (path: string): string => /\.(long|slow)\./.exec(path)?.[1] ?? 'quick';
 

@@ -77,4 +77,6 @@ jobs:
         working-directory: dsys
         run: |
           git config --global --add safe.directory '*'
+          # A release must not skip the tests that need the external test data.
+          if [ "$GITHUB_REF_TYPE" = tag ]; then export DSYS_EXTERNAL_DATA=$GITHUB_WORKSPACE/shared/data; fi
           .ci/run "$STAGE"
