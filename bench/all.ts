@@ -4,7 +4,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
-import type { Outcome } from './lib/runner.ts';
+import { type Outcome, readFlags } from './lib/runner.ts';
 
 /** The program and its flags, by the name of the benchmark. */
 const benchmarks = new Map<string, readonly [program: string, ...flags: string[]]>([
@@ -76,14 +76,26 @@ function runAll(names: readonly string[], flags: readonly string[]): number {
 const words = process.argv.slice(2);
 const flagsAt = words.findIndex((word) => word.startsWith('-'));
 const wanted = flagsAt < 0 ? words : words.slice(0, flagsAt);
+const flags = words.slice(wanted.length);
 const known = [...benchmarks.keys(), recipes];
-const unknown = wanted.find((name) => !known.includes(name));
-if (unknown === undefined)
-  process.exitCode = runAll(
-    wanted.length > 0 ? wanted : [...benchmarks.keys()],
-    words.slice(wanted.length),
-  );
+
+/** Each benchmark reads the flags for itself, so without this, all of them would report the same mistake. */
+function findMistake(): string | null {
+  const unknown = wanted.find((name) => !known.includes(name));
+  if (unknown !== undefined) return `there is no benchmark ${unknown}`;
+  try {
+    readFlags({ seconds: 1, rounds: 1, nodes: 1, seed: '1' }, flags);
+    return null;
+  } catch (error) {
+    return error instanceof Error ? error.message : String(error);
+  }
+}
+
+const mistake = findMistake();
+if (mistake === null)
+  process.exitCode = runAll(wanted.length > 0 ? wanted : [...benchmarks.keys()], flags);
 else {
-  process.stderr.write(`there is no benchmark ${unknown}; use one of ${known.join(', ')}\n`);
+  const usage = `docs/internals/benchmarks.md lists the flags. The benchmarks are ${known.join(', ')}`;
+  process.stderr.write(`${mistake}\n${usage}\n`);
   process.exitCode = 1;
 }

@@ -107,8 +107,12 @@ function print({ json, text, broken, missed }: Outcome, asJson: boolean): void {
   process.stdout.write(`${JSON.stringify({ schema: 1, ...json, broken, missed })}\n`);
 }
 
-function readFlags(defaults: Program['defaults']): { flags: Flags; json: boolean } {
+export function readFlags(
+  defaults: Program['defaults'],
+  args = process.argv.slice(2),
+): { flags: Flags; json: boolean } {
   const { values } = parseArgs({
+    args,
     options: {
       seconds: { type: 'string', default: String(defaults.seconds) },
       rounds: { type: 'string', default: String(defaults.rounds) },
