@@ -2,7 +2,7 @@
 // dependency is listed. `npm run docs` (DSYS_WRITE_DOCS=1) updates the generated parts.
 
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { limits } from '../src/core/model/limits.ts';
 import { apiReference } from './docs/api.ts';
@@ -121,9 +121,26 @@ describe('the documentation', () => {
     expect(gone).toEqual([]);
   });
 
-  it(`lists every page in ${index}`, () => {
-    const listed = new Set([index, ...targetsOf(index, read(index)).map(({ path }) => path)]);
+  const isDecision = (page: string): boolean => page.includes('/decisions/');
+  const linkedFrom = (page: string) => targetsOf(page, read(page)).map(({ path }) => path);
+
+  it(`lists every page in ${index}, and links to each decision record from another page`, () => {
+    const listed = new Set([
+      index,
+      ...linkedFrom(index),
+      ...pages.filter((page) => !isDecision(page)).flatMap((page) => linkedFrom(page).filter(isDecision)),
+    ]);
     expect(pages.filter((page) => page.startsWith('docs/') && !listed.has(page))).toEqual([]);
+  });
+
+  it('has no two pages with the same name', () => {
+    const names = pages.filter((page) => page.startsWith('docs/')).map((page) => basename(page));
+    expect(names.filter((name, at) => names.indexOf(name) !== at)).toEqual([]);
+  });
+
+  it('names no commit, and shows no fix as a call of sed', () => {
+    const found = pages.flatMap((page) => read(page).match(/\bcommit `?[\da-f]{7,}|\bsed -i.*/g) ?? []);
+    expect(found).toEqual([]);
   });
 
   it(`describes every layer of src/ and its folders in ${architecture}`, () => {

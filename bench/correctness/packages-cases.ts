@@ -93,7 +93,7 @@ export interface OpenBug {
   readonly symptom: RegExp;
 }
 
-/** docs/reference/package-bugs.md describes them. */
+/** docs/reference/found-bugs.md describes them. */
 export const openBugs: readonly OpenBug[] = [
   {
     name: 'aedes-qos-2',

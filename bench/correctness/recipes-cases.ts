@@ -1,4 +1,5 @@
-// The commands of docs/guide/recipes.md, failover.md and servers.md, and what each must report.
+// The commands of docs/guide/real-databases.md, failover.md, power-cuts.md and your-own-servers.md,
+// and what each must report.
 
 export interface RecipeCase {
   readonly name: string;

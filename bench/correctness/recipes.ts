@@ -1,4 +1,4 @@
-// `npm run bench -- recipes`: runs the commands of docs/guide/recipes.md on real servers. Each must find its
+// `npm run bench -- recipes`: runs the commands of docs/guide/real-databases.md on real servers. Each must find its
 // anomaly, and each control must be valid. With --no-goals, a run that finds nothing is repeated, but a
 // control never is. Needs the servers of the recipes.
 

@@ -1,4 +1,4 @@
-// Runs every example of docs/guide/library.md that uses dsys. It must print what its comments say.
+// Runs every example of docs/guide/library.md. It must print what its comments say.
 
 import { readFileSync } from 'node:fs';
 import { execa } from 'execa';
@@ -6,12 +6,8 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../commands/lab.ts';
 
 const root = new URL('../..', import.meta.url).pathname;
-const page = ['guide/library', 'reference/library-and-etcd']
-  .map((name) => readFileSync(`${root}/docs/${name}.md`, 'utf8'))
-  .join('');
-const examples = [...page.matchAll(/^```js\n(.*?)^```$/gms)]
-  .map(([, code = '']) => code)
-  .filter((code) => code.includes("from 'dsys'"));
+const page = readFileSync(`${root}/docs/guide/library.md`, 'utf8');
+const examples = [...page.matchAll(/^```js\n(.*?)^```$/gms)].map(([, code = '']) => code);
 
 /** `console.log(text); // Alice` */
 function expectedOutput(code: string): string[] {
@@ -28,7 +24,7 @@ beforeAll(async () => {
 afterAll(() => lab.close());
 
 describe('the examples of docs/guide/library.md', () => {
-  it('exist', () => expect(examples.length).toBeGreaterThan(10));
+  it('exist', () => expect(examples.length).toBeGreaterThanOrEqual(8));
 
   it.each(examples.map((code, at) => ({ at: at + 1, code })))('number $at', async ({ code }) => {
     const { stdout } = await execa(process.execPath, ['--input-type=module', '-e', code], {

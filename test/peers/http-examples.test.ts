@@ -1,4 +1,4 @@
-// The examples of docs/guide/http.md, with curl, Python and Go.
+// The examples of docs/guide/http.md, with curl and Python.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -21,15 +21,12 @@ afterAll(async () => {
 test.each([
   ['sh', ['sh', '-e'], /"found":true.*"value":"paid"/],
   ['python', ['python3'], /^before: True\nafter: False$/],
-  ['go', ['go', 'run'], /^cut off: 503\nhealed: 200$/],
 ])('the example in %s', async (language, [program = '', ...args], expected) => {
   const file = join(lab.home, `example.${language}`);
   writeFileSync(file, page.split(`\`\`\`${language}\n`)[1]?.split('```')[0] ?? '');
   const env = {
     DSYS_URL: url,
     DSYS_TOKEN: token,
-    GOCACHE: join(lab.home, 'go.cache'),
-    CGO_ENABLED: '0',
     no_proxy: '*',
   };
   expect((await execa(program, [...args, file], { env })).stdout).toMatch(expected);

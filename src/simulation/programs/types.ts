@@ -159,7 +159,7 @@ export interface SimulateOptions {
   readonly addons?: readonly string[];
   /** Runs first in each run, without faults. */
   readonly setup?: Program;
-  /** The kinds of faults to inject. Default: all. */
+  /** The kinds of faults to inject. Default: all except `failover` and `deploy`. */
   readonly faults?: readonly FaultName[];
   /** The kinds of faults to leave out. */
   readonly exceptFaults?: readonly FaultName[];

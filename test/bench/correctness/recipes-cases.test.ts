@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { recipeCases } from '../../../bench/correctness/recipes-cases.ts';
 
 test('the benchmark runs exactly the commands of the guides that give a verdict', () => {
-  const commands = ['recipes', 'failover', 'power-cuts', 'servers']
+  const commands = ['real-databases', 'failover', 'power-cuts', 'your-own-servers']
     .map((name) => readFileSync(new URL(`../../../docs/guide/${name}.md`, import.meta.url), 'utf8'))
     .join('')
     .replaceAll(/\\\n +/g, '')

@@ -1,4 +1,4 @@
-// `node test/harness/testing/examples.mjs TARBALL`: follows docs/guide/testing.md in an empty project with the
+// `node test/harness/testing/examples.mjs TARBALL`: follows docs/guide/clusters-in-tests.md in an empty project with the
 // installed tarball: runs the examples with vitest, node:test and jest, and compiles them with several
 // versions of TypeScript. Needs the npm registry, so `.ci/run examples` calls it, not `npm test`.
 
@@ -8,10 +8,12 @@ import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 
 const [, , tarball = ''] = process.argv;
-const page = readFileSync(new URL('../../../docs/guide/testing.md', import.meta.url), 'utf8');
+const readGuide = (name) =>
+  readFileSync(new URL(`../../../docs/guide/${name}.md`, import.meta.url), 'utf8');
+const page = readGuide('clusters-in-tests');
 const examples = [...page.matchAll(/```(?:ts|js)\n(\/\/ (\S+\.test\.m?[jt]s).*?)```/gs)];
 if (examples.length !== 4) throw new Error(`found ${examples.length} examples instead of 4`);
-const [, pnpmSettings = ''] = /```yaml\n(.*?)```/s.exec(page) ?? [];
+const [, pnpmSettings = ''] = /```yaml\n(.*?)```/s.exec(readGuide('installing')) ?? [];
 
 const project = mkdtempSync(join(tmpdir(), 'dsys-examples-'));
 const write = (path, text) => writeFileSync(join(project, path), text);
@@ -81,10 +83,7 @@ const runners = {
 
 /** The examples of docs/guide/simulating-your-code.md must fail in each runner, and be repeated there. */
 function simulateEverywhere() {
-  const text = readFileSync(
-    new URL('../../../docs/guide/simulating-your-code.md', import.meta.url),
-    'utf8',
-  );
+  const text = readGuide('simulating-your-code');
   const [service, checkout, , pay] = [...text.matchAll(/```js\n(.*?)```/gs)].map(
     ([, code]) => code,
   );
@@ -112,26 +111,42 @@ function simulateEverywhere() {
   run('npx', 'dsys test echo --simulate --seeds 3 -- node node.mts'.split(' '), env);
 }
 
+/** Applies the diff of a guide, if it has one, to the file that has its old lines. */
+function applyFix(text, paths) {
+  const [, diff] = /```diff\n(.*?)```/s.exec(text) ?? [];
+  if (diff === undefined) return;
+  const [before, after] = [/^\+.*\n/gm, /^-.*\n/gm].map((other) =>
+    diff.replaceAll(other, '').replaceAll(/^./gm, ''),
+  );
+  const read = (path) => readFileSync(join(project, path), 'utf8');
+  const path = paths.find((each) => read(each).includes(before));
+  if (path === undefined) throw new Error(`none of ${paths} has the lines ${before}`);
+  write(
+    path,
+    read(path).replace(before, () => after),
+  );
+}
+
 /** The example of a guide must fail with the lines that it shows, and pass after its fix. */
 function followGuide(name, beforeFix = () => undefined) {
-  const text = readFileSync(new URL(`../../../docs/guide/${name}.md`, import.meta.url), 'utf8');
+  const text = readGuide(name);
   const files = [...text.matchAll(/```js\n(\/\/ (\S+).*?)```/gs)];
   const [, test, path] = files.at(-1);
-  const commands = (word) => text.match(new RegExp(`^ {4}${word} .*`, 'gm'))?.join(';') ?? '';
+  const echoes = text.match(/^ {4}echo .*/gm)?.join('\n') ?? '';
   for (const [, code, file] of files) write(file, code);
-  run('sh', ['-c', commands('echo')]);
+  run('sh', ['-c', echoes]);
   const [, shown] = /^ {4}\$ node \S+\n(.*?)\n\n/ms.exec(text) ?? [];
   const [printed] = shown === undefined ? [] : expectFailure(`node ${path}`, /.*/s);
   const missing = shown?.split(/[\n…]/).find((part) => !printed.includes(part.trim()));
   if (missing) throw new Error(`${name}.md shows "${missing}", but its test prints ${printed}`);
   beforeFix(test);
-  run('sh', ['-c', commands('sed')]);
+  applyFix(text, [...files.map(([, , file]) => file), ...(echoes.match(/\S+\.sql$/gm) ?? [])]);
   run(process.execPath, [path], env);
 }
 
 /** Runs the commands of a tutorial. A comment says if one must fail, and what it must print. */
 function followTutorial(name) {
-  const text = readFileSync(new URL(`../../../docs/guide/${name}.md`, import.meta.url), 'utf8');
+  const text = readGuide(name);
   const dsys = (line) =>
     spawnSync(`npx ${line}`, { cwd: project, env, shell: true, encoding: 'utf8' });
   for (const [, line] of text.replaceAll('\\\n', '').matchAll(/^ {4}(dsys .*)/gm)) {

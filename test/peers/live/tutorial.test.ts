@@ -1,4 +1,5 @@
-// Follows docs/guide/any-language.md as it is printed. It needs PostgreSQL, curl and python3-psycopg2.
+// Follows docs/guide/any-language.md as it is printed, and compares the README with it.
+// It needs PostgreSQL, curl and python3-psycopg2.
 
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,6 +7,7 @@ import { afterAll, expect, test } from 'vitest';
 import { Lab } from '../../commands/lab.ts';
 
 const page = readFileSync(new URL('../../../docs/guide/any-language.md', import.meta.url), 'utf8');
+const readme = readFileSync(new URL('../../../README.md', import.meta.url), 'utf8');
 const lab = await Lab.open();
 afterAll(() => lab.close());
 
@@ -55,6 +57,10 @@ test('the search finds both bugs of the sample, and passes after the fixes', asy
   if (kept !== undefined) rmSync(kept, { recursive: true });
   expect(first.code, first.stdout + first.stderr).toBe(1);
   expectPrinted(first.stdout, invalid);
+  expect(readme).toContain(`${enter}\n    ${findCommand('dsys run')}\n`);
+  const [shown = ''] = /^1\. POST.*?(?=```)/ms.exec(readme) ?? [];
+  expect(shown).toContain('✖');
+  for (const part of shown.split(/[\n…]/)) expect(invalid).toContain(part.trim());
 
   const app = join(sample, 'app.py');
   writeFileSync(app, listBlocks('diff').reduce(applyDiff, readFileSync(app, 'utf8')));

@@ -39,7 +39,7 @@ export interface PlanFile {
 
 export type ExpectedFailure = Pick<Failure, 'kind' | 'invariant' | 'message'>;
 
-const hint = advice`see docs/internals/simulation.md for the format, or write a new file with ${dsys`sim`}`;
+const hint = advice`see docs/internals/cluster-simulator.md for the format, or write a new file with ${dsys`sim`}`;
 const kinds: readonly Failure['kind'][] = ['correctness', 'liveness', 'crash'];
 
 /** Throws `config-invalid` with the path, the field, and what is wrong with it. */

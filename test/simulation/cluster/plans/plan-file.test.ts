@@ -57,7 +57,7 @@ function complaint(text: string): string {
     expect(error).toBeInstanceOf(DsysError);
     const { code, exitCode, hint, message } = error as DsysError;
     expect([code, exitCode]).toEqual(['config-invalid', 64]);
-    expect(hint).toContain('docs/internals/simulation.md');
+    expect(hint).toContain('docs/internals/cluster-simulator.md');
     return message;
   }
   return 'no complaint';
