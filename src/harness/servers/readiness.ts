@@ -104,7 +104,7 @@ async function obstacleOf(
   if (upstream === null && (service === undefined || listens(service)) && !(await isAnswered(port)))
     return {
       node,
-      what: `nothing listens at port ${port}`,
+      what: `nothing listens on port ${port}`,
       hint: usePort(cluster, node) + (service?.isApplication ? '; a worker needs `ports: []`' : ''),
     };
   if (goal === 'listening') return null;

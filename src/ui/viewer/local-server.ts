@@ -86,7 +86,7 @@ function portBusy(port: number | null, cause: unknown): DsysError {
   const isBusy = cause instanceof Error && 'code' in cause && cause.code === 'EADDRINUSE';
   return new DsysError({
     code: isBusy ? 'port-busy' : 'invalid-argument',
-    message: isBusy ? `port ${port} is in use` : `cannot listen at port ${port}: ${cause}`,
+    message: isBusy ? `port ${port} is in use` : `cannot listen on port ${port}: ${cause}`,
     hint: 'use another port, or omit --port for a free one',
     cause,
   });

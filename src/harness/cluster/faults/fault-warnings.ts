@@ -385,7 +385,7 @@ function proxyWarnings(facts: Facts, { guesses, lostRoutes }: ProxyState): reado
     };
   });
   const lost = lostRoutes.map(({ to, port }): FaultWarning => {
-    const message = `the proxy cannot listen at port ${port}, an address of ${to}`;
+    const message = `the proxy cannot listen on port ${port}, an address of ${to}`;
     const hint = 'stop the program that has taken the port';
     return { kind: 'port-lost', nodes: [to], faults: [], message, hint };
   });
