@@ -128,7 +128,9 @@ describe('the documentation', () => {
     const listed = new Set([
       index,
       ...linkedFrom(index),
-      ...pages.filter((page) => !isDecision(page)).flatMap((page) => linkedFrom(page).filter(isDecision)),
+      ...pages
+        .filter((page) => !isDecision(page))
+        .flatMap((page) => linkedFrom(page).filter(isDecision)),
     ]);
     expect(pages.filter((page) => page.startsWith('docs/') && !listed.has(page))).toEqual([]);
   });
@@ -139,7 +141,9 @@ describe('the documentation', () => {
   });
 
   it('names no commit, and shows no fix as a call of sed', () => {
-    const found = pages.flatMap((page) => read(page).match(/\bcommit `?[\da-f]{7,}|\bsed -i.*/g) ?? []);
+    const found = pages.flatMap(
+      (page) => read(page).match(/\bcommit `?[\da-f]{7,}|\bsed -i.*/g) ?? [],
+    );
     expect(found).toEqual([]);
   });
 
