@@ -2,8 +2,8 @@
 // DSYS_EXTERNAL_DATA, it is expected next to the repository, and its tests are skipped if it is not there.
 // With that variable, which a release sets, they are never skipped, so missing data makes them fail.
 //
-// The expected results are those of these revisions: anishathalye/porcupine 55508eb, jepsen-io/knossos 9b2c79e,
-// jepsen-io/elle ccdee6f and etcd-io/raft cdfbeed.
+// The expected results are those of these revisions: anishathalye/porcupine 55508eb, jepsen-io/knossos
+// 9b2c79e, jepsen-io/elle ccdee6f and etcd-io/raft cdfbeed.
 
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';

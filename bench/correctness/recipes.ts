@@ -1,6 +1,6 @@
-// `npm run bench -- recipes`: runs the commands of docs/guide/real-databases.md on real servers. Each must find its
-// anomaly, and each control must be valid. With --no-goals, a run that finds nothing is repeated, but a
-// control never is. Needs the servers of the recipes.
+// `npm run bench -- recipes`: runs the commands of docs/guide/real-databases.md on real servers. Each must
+// find its anomaly, and each control must be valid. With --no-goals, a run that finds nothing is repeated,
+// but a control never is. Needs the servers of the recipes.
 
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';

@@ -72,7 +72,7 @@ export interface StartOptions {
   readonly engine?: EngineName;
   /**
    * The command that starts your own server as each node, with placeholders such as `{port}`
-   * (docs/guide/your-own-servers.md). With `recipe` or `config`, it starts your application as the node `app1`.
+   * (docs/guide/your-own-servers.md). With `recipe` or `config`, it starts your application as `app1`.
    */
   readonly command?: readonly string[];
   /** With `command`: a node is up when this succeeds, such as `GET /health`. Default: when it listens. */

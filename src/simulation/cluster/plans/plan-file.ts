@@ -39,7 +39,8 @@ export interface PlanFile {
 
 export type ExpectedFailure = Pick<Failure, 'kind' | 'invariant' | 'message'>;
 
-const hint = advice`see docs/internals/cluster-simulator.md for the format, or write a new file with ${dsys`sim`}`;
+const formatPage = 'docs/internals/cluster-simulator.md';
+const hint = advice`see ${formatPage} for the format, or write a new file with ${dsys`sim`}`;
 const kinds: readonly Failure['kind'][] = ['correctness', 'liveness', 'crash'];
 
 /** Throws `config-invalid` with the path, the field, and what is wrong with it. */
