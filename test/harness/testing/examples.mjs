@@ -1,6 +1,6 @@
-// `node test/harness/testing/examples.mjs TARBALL`: follows docs/guide/clusters-in-tests.md in an empty project with the
-// installed tarball: runs the examples with vitest, node:test and jest, and compiles them with several
-// versions of TypeScript. Needs the npm registry, so `.ci/run examples` calls it, not `npm test`.
+// `node test/harness/testing/examples.mjs TARBALL`: follows docs/guide/clusters-in-tests.md in an empty
+// project with the installed tarball: runs the examples with vitest, node:test and jest, and compiles them with
+// several versions of TypeScript. Needs the npm registry, so `.ci/run examples` calls it, not `npm test`.
 
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
