@@ -101,11 +101,7 @@ function formatChange(change: MaskedChange | undefined, other = change): string 
     ),
   );
   if (change.kind === 'delete') return `${sign} ${key || 'all rows'}`;
-  const names = new Set(change.cells.map(({ name }) => name));
-  const different = [
-    ...differentCells(change, other).map((cell) => formatCell(cell, other)),
-    ...other.cells.filter(({ name }) => !names.has(name)).map(({ name }) => `${name} null`),
-  ];
+  const different = formatDifferentCells(change, other);
   const stable = change.cells.filter(({ isKey, value }) => !isKey && value !== null);
   const cells = joinShort(
     different.length > 0 ? different : stable.map((cell) => formatCell(cell, other)),
@@ -115,6 +111,18 @@ function formatChange(change: MaskedChange | undefined, other = change): string 
   const state = Object.hasOwn(change.values, change.column) ? 'changed' : 'null';
   const text = cells || `${change.column} ${state}`;
   return key.length + text.length < sideLength ? `${sign} ${key}: ${text}` : `${sign} ${text}`;
+}
+
+/** Often only the first cell fits, so both sides must begin with the same column. */
+function formatDifferentCells(change: MaskedChange, other: MaskedChange): readonly string[] {
+  const ours = new Map(differentCells(change, other).map((cell) => [cell.name, cell]));
+  const theirs = new Set(differentCells(other, change).map(({ name }) => name));
+  const shared = [...ours.keys()].filter((name) => theirs.has(name));
+  const all = [...ours.keys(), ...theirs].sort();
+  return Array.from(new Set([...shared, ...all]), (name) => {
+    const cell = ours.get(name);
+    return cell === undefined ? `${name} null` : formatCell(cell, other);
+  });
 }
 
 /** A long value is shown from where it differs. */

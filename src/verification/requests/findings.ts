@@ -175,7 +175,7 @@ function formatWiderRemedy({ kind, match }: Finding, wording: Wording): readonly
   const { comparison } = match;
   const places = listDifferentPlaces(comparison).map((place) => inspect(place));
   const advise = (option: 'ignore' | 'atLeastOnce') => [
-    `To allow it in all requests, add ${places.join(', ')} to ${wording[option]}.`,
+    `If it is always harmless, add ${places.join(', ')} to ${wording[option]}.`,
   ];
   const pairs = pairDifferences(comparison);
   // Ignoring a table or an updated column could leave a request with no effect to compare.

@@ -2,7 +2,7 @@
 
 import { groupBy } from '../effects/changes.ts';
 import { requestOf } from './causes.ts';
-import { formatFinding } from './findings.ts';
+import { formatFinding, trialOf } from './findings.ts';
 import type { RequestSearch } from './requests.ts';
 import type { RequestResult } from './types.ts';
 
@@ -10,8 +10,7 @@ const lineLengthMax = 78;
 const nameLengthMax = 44;
 
 export function formatSummary(search: RequestSearch): readonly string[] {
-  const { rows, causes, notCompared, wording } = search;
-  const messages = causes.map(({ example }) => formatFinding(example, wording));
+  const { rows, notCompared } = search;
   const width = Math.min(nameLengthMax, Math.max(...rows.map(({ request }) => request.length)));
   // A path that polls or loops has many equal rows.
   const table = [...groupBy(rows, (row) => JSON.stringify(row)).values()].flatMap((equal) => {
@@ -19,7 +18,7 @@ export function formatSummary(search: RequestSearch): readonly string[] {
     const mark = row.failures.length > 0 ? '✖' : row.skipped === null && row.left === 0 ? '✔' : '-';
     const times = equal.length > 1 ? ` (${equal.length} times)` : '';
     return [
-      `  ${mark} ${row.request.padEnd(width)}  ${formatTried(row, messages)}${times}`,
+      `  ${mark} ${row.request.padEnd(width)}  ${formatTried(row, search)}${times}`,
       ...row.notes.flatMap((note) => wrap(`      ${note}`, '        ')),
     ];
   });
@@ -59,8 +58,8 @@ export function wrap(text: string, indent: string): readonly string[] {
 }
 
 function formatTried(
-  { skipped, races, faults, left, failures }: RequestResult,
-  messages: readonly string[],
+  { request, skipped, races, faults, left, failures }: RequestResult,
+  { causes, wording }: RequestSearch,
 ): string {
   if (skipped !== null) return `skipped: ${skipped}`;
   const tried = [
@@ -68,12 +67,14 @@ function formatTried(
     faults > 0 && count(faults, 'fault'),
     left > 0 && `${left} left`,
   ];
-  const numbers = [...messages.keys()]
-    .filter((at) => failures.includes(messages[at] as string))
-    .map((at) => at + 1);
+  // Two causes can have the same message, and two rows the same request.
+  const numbers = causes.flatMap(({ example, findings }, at) => {
+    const hasRequest = findings.some((each) => trialOf(each)?.name === request);
+    return hasRequest && failures.includes(formatFinding(example, wording)) ? [at + 1] : [];
+  });
   return (
     tried.filter(Boolean).join(', ') +
-    (numbers.length > 0 && messages.length > 1 ? `: see ${numbers.join(', ')}` : '')
+    (numbers.length > 0 && causes.length > 1 ? `: see ${numbers.join(', ')}` : '')
   );
 }
 

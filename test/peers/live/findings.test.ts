@@ -51,6 +51,7 @@ describe.concurrent('a bug', () => {
     child.stderr.on('data', (text) => String(text).includes('half done') && child.kill('SIGINT'));
     const { code, stdout } = await ended;
     expect(stdout).toContain("--accept 'POST /teams: half-done: members'");
+    expect(stdout).toMatch(/INVALID .* before the search was interrupted/);
     expect(code).toBe(130);
   });
 

@@ -168,6 +168,7 @@ describe('requests finds', () => {
       'valid',
       'api crashes after a fault',
     ]);
+    expect(tolerant.text).toContain('A crash leaves the error handling of its request untested');
     expect((await check({ lend: fragile }, { strict: true })).failures[0]).toMatch(
       /makes a program fail/,
     );

@@ -321,6 +321,12 @@ describe('a reference', () => {
       "✖ t  + text '…xxx a'  + text '…xxx b'",
     ]);
   });
+
+  it('shows the differing columns of both sides in one order', () => {
+    const { reference } = createReference({ effect: inserted({ a: '1', b: '2' }) });
+    const [, row] = formatSideBySide(reference.compare(inserted({ b: '3', c: '4' })), '');
+    expect(row).toBe('✖ t  + b 2, a 1, c null  + b 3, a null, c 4');
+  });
 });
 
 describe('the relations of generated values', () => {

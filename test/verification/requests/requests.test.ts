@@ -145,7 +145,7 @@ describe('a counter in the process', () => {
 
   it('is compared if the probe writes, and the advice names only its column', async () => {
     const { remedies } = await search({ ...script, probe: [entry('not found')] });
-    expect(remedies).toContain("To allow it in all requests, add 'orders.id' to requests.ignore.");
+    expect(remedies).toContain("If it is always harmless, add 'orders.id' to requests.ignore.");
   });
 });
 

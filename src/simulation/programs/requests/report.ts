@@ -121,6 +121,7 @@ function formatCrashes(
   return [
     'Crashes after a fault (strict: true makes them failures):',
     ...excuses.format(excused, false),
+    '  A crash leaves the error handling of its request untested.',
   ];
 }
 

@@ -82,20 +82,24 @@ export function testRequests(
       void process.stderr.write(`${wrap(`warning: ${text}`, '  ').join('\n')}\n`),
   };
   return withProgress(output, flags.stepMs, (limit, progress) =>
-    searchLive(servers, path, { ...options, limit, progress }, async (result) => {
-      const shown = await present(result, output);
-      // After Ctrl-C, the failures so far are still reported.
-      return limit.signal.aborted ? { ...shown, exitCode: exitCodes.interrupted } : shown;
-    }),
+    searchLive(servers, path, { ...options, limit, progress }, (result) =>
+      present(result, output, limit.signal),
+    ),
   ).catch((error) => {
     if (!isUndecided(error)) throw error;
     return presentRefusal(error);
   });
 }
 
-async function present(result: LiveResult, output: ReportingOutput): Promise<CommandResult> {
+/** After Ctrl-C, the failures so far are still reported. */
+async function present(
+  result: LiveResult,
+  output: ReportingOutput,
+  signal: AbortSignal,
+): Promise<CommandResult> {
   const { search, runs, failures } = result;
-  const why = failures.length > 0 ? count(failures.length, 'failure') : findDoubt(result);
+  const caveat = signal.aborted ? ' before the search was interrupted' : '';
+  const why = failures.length > 0 ? count(failures.length, 'failure') + caveat : findDoubt(result);
   const verdict = failures.length > 0 ? 'invalid' : why === null ? 'valid' : 'unknown';
   const lines = [
     ...failures.flatMap(({ message, story, advice }, at) => [
@@ -128,7 +132,7 @@ async function present(result: LiveResult, output: ReportingOutput): Promise<Com
       ...wrap(`${verdictText(verdict)}  ${why ?? `no failure in ${count(runs, 'run')}`}`, '  '),
     ],
     names: [verdict],
-    exitCode: verdictCodes[verdict],
+    exitCode: signal.aborted ? exitCodes.interrupted : verdictCodes[verdict],
   };
 }
 
