@@ -27,4 +27,5 @@ services:
     command: trytond-worker -c {app1.dir}/trytond.conf -d postgres -n 1
 requests:
   command: sh happy-path.sh
-  duration: 20m
+  # After a start, the worker needs several seconds for its first job.
+  settle: 12s
