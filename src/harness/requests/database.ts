@@ -134,6 +134,11 @@ export class Database {
     return true;
   }
 
+  /** Returns a text that changes whenever a transaction with writes ends, in any database. */
+  async readSnapshot(): Promise<string> {
+    return String(await this.#sessions.run(control, 'SELECT pg_current_snapshot()'));
+  }
+
   /** Returns what changes if the session at this port writes: the latest commit, and the log's position. */
   async readProgress(port: number): Promise<readonly string[]> {
     const [row = []] = await this.#sessions.run(

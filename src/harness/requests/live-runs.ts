@@ -54,7 +54,7 @@ export class LiveRuns implements RealRunners {
   readonly steps = new WeakMap<Plan, Steps>();
   readonly #service: LiveService;
   readonly #settings: PathSettings;
-  /** How to wait for each request, by its id. Its first run shows that. */
+  /** How to wait for each request, by its id. Its runs without faults show that. */
   readonly #patience = new Map<string, Patience>();
   /** The requests of the survey, with an asterisk for each segment that differs in the first run. */
   #known: readonly PathRequest[] = [];
@@ -255,7 +255,8 @@ export class LiveRuns implements RealRunners {
     const { kind, order, variant, restarts } = experiment;
     const [id = ''] = order;
     const isPlain = kind === 'serial' && variant === undefined;
-    const isFirst = isPlain && order.length === 1 && !restarts && !this.#patience.has(id);
+    const isSingle = kind === 'serial' && order.length === 1 && !restarts;
+    const isFirst = isPlain && isSingle && !this.#patience.has(id);
     const waiting = this.#chooseWaiting(experiment, isConfirmation, isFirst);
     const requests = order.flatMap((each) => recording.find(each)?.request ?? []);
     const trial = new LiveTrial(this.#service, this.#settings, plan, requests, waiting);
@@ -265,8 +266,8 @@ export class LiveRuns implements RealRunners {
       variant ? Math.max(recordedMs, this.#plainMs) + tickMs : recordedMs,
     );
     if (isPlain) this.#plainMs = wallMs();
-    if (isFirst && observed.attempts[0]?.isSuccess)
-      this.#patience.set(id, this.#service.traffic.needed);
+    if (isSingle && waiting.isFull && observed.attempts[0]?.isSuccess)
+      this.#patience.set(id, longestOf([waiting.patience, this.#service.traffic.needed]));
     this.steps.set(plan, { steps: trial.steps, trial: observed });
     return {
       ...noRun,
@@ -281,18 +282,18 @@ export class LiveRuns implements RealRunners {
     isConfirmation: boolean,
     isFirst: boolean,
   ): Waiting {
-    const all = order.map((id) => this.#patience.get(id) ?? leastPatience);
-    const patience = {
-      quietMs: Math.max(leastPatience.quietMs, ...all.map(({ quietMs }) => quietMs)),
-      awaitsPolls: all.some(({ awaitsPolls }) => awaitsPolls),
-    };
-    // If a request has caused no work after its response without faults, a reference need not wait for any.
-    const mayHaveLateWork = kind !== 'serial' || patience.awaitsPolls;
-    return {
-      patience,
-      isFull: isFirst || settleMs !== undefined || (isConfirmation && mayHaveLateWork),
-    };
+    const patience = longestOf(order.map((id) => this.#patience.get(id) ?? leastPatience));
+    // Work that a reference misses is not compared, so it waits in full if the request causes any.
+    const mustSeeAll = kind === 'serial' ? patience.awaitsPolls : isConfirmation;
+    return { patience, isFull: isFirst || settleMs !== undefined || mustSeeAll };
   }
+}
+
+function longestOf(all: readonly Patience[]): Patience {
+  return {
+    quietMs: Math.max(leastPatience.quietMs, ...all.map(({ quietMs }) => quietMs)),
+    awaitsPolls: all.some(({ awaitsPolls }) => awaitsPolls),
+  };
 }
 
 function listIds({ at, moved, order }: Trial): readonly string[] {

@@ -4,6 +4,7 @@
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import { DsysError } from '../../foundation/errors.ts';
+import { wallMs } from '../../foundation/real-time.ts';
 import type { Cluster } from '../cluster/cluster.ts';
 import { choosePorts, ownPorts, routesOf } from '../cluster/processes/proxy-process.ts';
 import { listens, serviceOf } from '../cluster/services/layout.ts';
@@ -84,8 +85,7 @@ export class LiveService {
     await database.assertSupported();
     await runSetup(cluster, serversOf(cluster).setup, limit);
     await this.restart();
-    // A server may listen before it has created its tables.
-    await this.traffic.settle({ ...leastPatience, quietMs: settleMs / 2 }, limit.timeoutMs);
+    await this.#awaitFirstWrites(settleMs);
     await applications.kill();
     this.#setupFiles = applications.saveFiles();
     await database.keepAsTemplates();
@@ -122,6 +122,19 @@ export class LiveService {
     this.database.close();
     for (const listener of this.#listeners) listener.close();
     for (const socket of this.#sockets) socket.destroy();
+  }
+
+  /** A server may listen before it has created its tables. One that polls is never quiet, but only reads. */
+  async #awaitFirstWrites(settleMs: number): Promise<void> {
+    const { database, traffic } = this;
+    const endMs = wallMs() + this.limit.timeoutMs;
+    while (wallMs() < endMs) {
+      const before = await database.readSnapshot();
+      if (await traffic.settle({ ...leastPatience, quietMs: settleMs / 2 }, settleMs)) return;
+      // The writes of an open transaction show only when it has ended.
+      await traffic.settle({ ...leastPatience, quietMs: 0 }, endMs - wallMs());
+      if (before === (await database.readSnapshot())) return;
+    }
   }
 
   /** Returns null if PostgreSQL refuses it, as when a worker has locked a row. */

@@ -1,7 +1,6 @@
 // What a search has observed, but not compared. A pass means that everything else is as without faults, so
 // code that leaves an observation out must return it with one of these reasons.
 
-import { groupBy } from '../effects/changes.ts';
 import type { NotCompared } from './types.ts';
 import type { Wording } from './wording.ts';
 
@@ -11,6 +10,7 @@ const describeReasons = (wording: Wording) => ({
   ignored: `in ${wording.ignore}`,
   repeated: 'further rows, calls or mails, which may come at least once',
   unstable: `present in only some runs without faults (is ${wording.settle} too short?)`,
+  unfinished: 'background work that ends in only some runs without faults',
   background: 'rows that background work changes',
   read: 'rows that a GET changes too',
   refusal: 'rows that a refused request changes too',
@@ -51,12 +51,15 @@ export class Exclusions {
     this.#all.delete(`${reason} ${name}`);
   }
 
+  namesFor(reason: Reason): readonly string[] {
+    return [...this.#all.values()].flatMap((each) => (each.reason === reason ? each.name : []));
+  }
+
   /** The order does not depend on that of the runs. */
   list(wording: Wording): readonly NotCompared[] {
-    const groups = groupBy(this.#all.values(), ({ reason }) => reason);
     return Object.entries(describeReasons(wording)).flatMap(([key, reason]) => {
-      const names = groups.get(key)?.map(({ name }) => name) ?? [];
-      return names.sort().map((name) => ({ name, reason }));
+      const names = this.namesFor(key as Reason);
+      return names.toSorted().map((name) => ({ name, reason }));
     });
   }
 }

@@ -13,7 +13,7 @@ import { type Comparison, type Noise, Reference } from '../effects/reference.ts'
 import type { Relation } from '../effects/relations.ts';
 import { pairDifferences } from '../effects/side-by-side.ts';
 import { matchesPattern } from '../effects/words.ts';
-import type { Exclusions } from './exclusions.ts';
+import type { Exclusion, Exclusions } from './exclusions.ts';
 import type { Match, Serial } from './findings.ts';
 import { matchesAny } from './http-exchange.ts';
 import type { Attempt, Cached, PathRun, TimedWrite, TrialObservations } from './observations.ts';
@@ -265,7 +265,7 @@ export class References {
       generated.map((column) => placeOf({ table, column })),
     );
     this.exclusions.add(plain.exclusions);
-    return new Reference({
+    const reference = new Reference({
       effect: effectOf(plain),
       variants: variants.map(effectOf),
       tables: [tablesOf(plain), ...variants.map(tablesOf)],
@@ -275,6 +275,9 @@ export class References {
       ignore,
       atLeastOnce,
     });
+    if (this.survey.settings.real)
+      this.exclusions.add([plain, ...variants].flatMap((run) => findUnfinished(run, reference)));
+    return reference;
   }
 
   /** The tables that stand for outside hosts and mail servers. */
@@ -405,6 +408,21 @@ function differsOnlyInValues({ missing, extra }: Comparison): boolean {
 }
 
 /** The times count from the start of the run, like those of attempts. */
+/**
+ * A later write to a row of the request, such as the end of its job, is the request's own work. If another
+ * run lacks it, the reference would also accept a run that loses that work.
+ */
+function findUnfinished(run: TrialResult, { masks }: Reference): readonly Exclusion[] {
+  const { sentMs = 0, endedMs = 0 } = run.attempts.at(-1) ?? {};
+  const ownRows = new Set(writesBetween(run, sentMs, endedMs).flatMap(identifyRows));
+  const later = writesBetween(run, endedMs).filter((write) =>
+    identifyRows(write).some((row) => ownRows.has(row)),
+  );
+  return separately(later)
+    .filter((change) => masks.get(placeOf(change)) === 'unstable')
+    .map(({ table }) => ({ name: table, reason: 'unfinished' }));
+}
+
 function writesBetween(
   { writes, beganMs }: TrialResult,
   fromMs: number,

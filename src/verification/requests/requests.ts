@@ -123,6 +123,12 @@ export class RequestSearch {
     for (const test of [...this.#tests]) await this.#testFirstTime(test);
     for (const test of this.#tests) this.#add(test, noteMissedFaults(test));
     await this.conclude();
+    const { settle, ignore } = this.wording;
+    for (const table of this.#exclusions.namesFor('unfinished'))
+      this.doubts.push(
+        `background work on ${table} ends in only some runs without faults; ` +
+          `raise ${settle}, or add the table to ${ignore}`,
+      );
     // A replay tests only one request, so it cannot tell that the findings of others are gone.
     for (const [id, count] of this.#accepted) if (saved && count === 0) this.#accepted.delete(id);
     // These are compared as mails, which a run cannot know if none gets through.

@@ -60,6 +60,11 @@ describe.concurrent('a bug', () => {
     expect(ids).toEqual(['POST /orders: no-effect: invoices']);
   });
 
+  it('is found in background work that becomes slower', async () => {
+    const { ids } = await search(posts('bills'), { flags: ['--settle', '1500ms'] });
+    expect(ids).toContain('POST /bills: lost: invoices');
+  });
+
   it('is found behind a token that works once', async () => {
     const { ids, notes } = await search(redeem);
     expect(ids).toEqual(['POST /redeem: half-done: members']);
@@ -138,6 +143,12 @@ describe.concurrent('a correct service', () => {
     const { verdict, requests } = await search(path, { env });
     expect(verdict).toBe('valid');
     expect(requests.at(-1).request).toBe('POST /labels + POST /withdraw');
+  });
+
+  it('gets its path before the timeout, although it polls without a pause', async () => {
+    const flags = ['--settle', '2s', '--timeout', '1h'];
+    const { why } = await search('true', { env: { POLLS: '1' }, flags });
+    expect(why).toContain('the path has sent no HTTP/1 request');
   });
 
   it('is UNKNOWN if --duration ends the search', async () => {

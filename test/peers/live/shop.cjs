@@ -7,7 +7,7 @@ const net = require('node:net');
 const { randomUUID } = require('node:crypto');
 const { Pool } = require('pg');
 
-const { DATABASE_URL, DSYS_DIR, FIXED, OUTSIDE, PORT = 80, TLS, WORKER } = process.env;
+const { DATABASE_URL, DSYS_DIR, FIXED, OUTSIDE, POLLS, PORT = 80, TLS, WORKER } = process.env;
 const ignore = () => undefined;
 const pool = new Pool({
   connectionString: DATABASE_URL,
@@ -47,6 +47,7 @@ const vouchers = new Set();
 const knownTags = new Set();
 const sessions = new Set();
 let visits = 0;
+let bills = 0;
 let price;
 let allowance = 5;
 
@@ -58,6 +59,13 @@ const routes = {
       await query('UPDATE accounts SET balance = $1', balance - 10);
     }),
   orders: () => sql('INSERT INTO jobs DEFAULT VALUES'),
+  // Its background work is lost after an error, and is slower after the first two requests.
+  async bills() {
+    await sql('INSERT INTO jobs DEFAULT VALUES');
+    bills += 1;
+    const work = () => sql('INSERT INTO invoices DEFAULT VALUES').catch(ignore);
+    setTimeout(work, bills > 2 ? 700 : 150);
+  },
   // The second statement looks like a read.
   functions: () =>
     atomicIfFixed(async (query) => {
@@ -179,6 +187,7 @@ function poll() {
 }
 
 if (WORKER) poll();
+if (POLLS) setInterval(() => sql('SELECT count(*) FROM jobs').catch(ignore), 50);
 http
   .createServer(async (request, response) => {
     const { pathname, searchParams } = new URL(request.url, 'http://shop');

@@ -1,7 +1,7 @@
 // On real processes, an alarm counts only if it recurs from a clean start.
 
 import { describe, expect, it } from 'vitest';
-import { insert, type Script, search } from './scripted-service.ts';
+import { insert, late, type Script, search, update } from './scripted-service.ts';
 
 const order = insert('orders', { item: 'tea' });
 const log = insert('log', { text: 'ordered' });
@@ -72,4 +72,24 @@ describe('a request that an undo cannot repeat', () => {
 it('does not pass if no fault has found its place', async () => {
   const script = { ...correct, missesAllFaults: true };
   expect((await search(script, { confirm: script })).doubts.join()).toContain('INSERT orders');
+});
+
+describe('a write that only some runs without faults have', () => {
+  const job = { ...insert('log', { id: '1' }), keyColumns: ['id'] };
+  const finish = update('log', 1, {}, { finished: 'yes' });
+
+  it.each([
+    ['is undecided if it finishes a job of the request', late(finish), [], 1],
+    ['passes if that table is ignored', late(finish), ['log'], 0],
+    ['passes if it precedes the response', finish, [], 0],
+    ['passes if it concerns another row', late(update('log', 2, {}, { seen: 'now' })), [], 0],
+  ])('%s', async (_, write, ignore, count) => {
+    const script: Script = {
+      first: (variant) => (variant ? [200, order, job, write] : [200, order, job]),
+      options: { ignore },
+    };
+    const { ids, doubts } = await search(script, { confirm: script });
+    expect(ids).toEqual([]);
+    expect(doubts).toEqual(Array(count).fill(expect.stringContaining('raise --settle')));
+  });
 });

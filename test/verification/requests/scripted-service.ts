@@ -61,6 +61,9 @@ export const update = (table: string, id: number, from: Row, to: Row): Write => 
   after: { id: String(id), ...to },
 });
 
+/** A write that follows the response. */
+export const late = (write: Write) => ({ ...write, isLate: true });
+
 const tables = ['orders', 'accounts', 'log'];
 const gapMs = 10_000;
 const call: Call = {
@@ -80,7 +83,8 @@ const toOutcome = (status: Step[0]) => ({
   excerpt: '',
   redirect: '',
 });
-const at = (atMs: number, writes: readonly Write[]) => writes.map((write) => ({ ...write, atMs }));
+const at = (atMs: number, writes: readonly Write[]) =>
+  writes.map((write) => ({ ...write, atMs: atMs + ('isLate' in write ? 100 : 0) }));
 
 function toRequest(method: string, batch: number, writes: readonly Write[]): PathRequest {
   const name = `${method} /orders`;
