@@ -29,7 +29,17 @@ export async function checkTrial(
     race: checkRace,
     fault: times > 1 ? checkRecovery : checkFault,
   };
-  return [await checks[kind](references, result)].flat();
+  return [await checks[kind](references, result), noteAssumedFailures(result)].flat();
+}
+
+/** If such a response is meant as a success, the retry that follows it hides a lost write. */
+function noteAssumedFailures({ plan, attempts }: TrialResult): readonly Verdict[] {
+  const { fields: usual = [] } = plan.experiment;
+  return attempts.flatMap(({ status, isSuccess, fields = [] }) =>
+    !isSuccess && Number(status) < 400 && replacesField(usual, fields)
+      ? { note: `status ${status} counts as a failure if the response has: ${fields.join(', ')}` }
+      : [],
+  );
 }
 
 /** Finds what is wrong with a run whatever its data is. */

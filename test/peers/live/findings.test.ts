@@ -110,6 +110,7 @@ describe.concurrent('a correct service', () => {
   it('passes with a cache, and with failures that have the status 200', async () => {
     const result = await search(posts('withdraw', 'labels', 'prices', 'tags', 'rpc'), { env });
     expect(result).toMatchObject({ verdict: 'valid' });
+    expect(result.notes).toContain('status 200 counts as a failure if the response has: id, error');
     for (const { faults } of result.requests) expect(faults).toBeGreaterThan(0);
   });
 
