@@ -27,13 +27,11 @@ const postgres = { setup };
 const programs = { api: { file: './app.mjs' } };
 const hosts = { 'api.stripe.com': stripe };
 
-await simulate({ postgres, programs, hosts, requests: true }, async ({ withoutFaults }) => {
+await simulate({ postgres, programs, hosts, requests: true }, async () => {
   const ann = await signUp('ann');
   const { id } = await ann('POST', 'organization/create', { name: 'Acme', slug: 'acme' });
   const member = { organizationId: id, email: 'bob@mail.test', role: 'member' };
-  const invitation = await ann('POST', 'organization/invite-member', member);
-  const bob = await withoutFaults(() => signUp('bob'));
-  await bob('POST', 'organization/accept-invitation', { invitationId: invitation.id });
+  await ann('POST', 'organization/invite-member', member);
   const session = await ann('POST', 'subscription/upgrade', { plan: 'pro' });
   await completeCheckout(`${origin}/api/auth/stripe/webhook`, session);
 });

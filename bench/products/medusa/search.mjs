@@ -5,6 +5,7 @@ import { simulate } from 'dsys/sim';
 import { clientOf } from '../client.mjs';
 
 process.env.MEDUSA_DISABLE_TELEMETRY = 'true';
+process.env.NODE_ENV = 'production';
 
 const postgres = {
   setup: () => execSync('npx medusa db:migrate --skip-scripts && npx medusa exec seed.cjs'),

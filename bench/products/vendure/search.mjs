@@ -21,7 +21,7 @@ await simulate({ postgres, programs, requests: true }, async ({ withoutFaults })
     await mutate('addItemToOrder(productVariantId: 1, quantity: 1)');
     await mutate(`setCustomerForOrder(input: ${ann})`);
     await mutate('setOrderShippingMethod(shippingMethodId: [1])');
+    await mutate('transitionOrderToState(state: "ArrangingPayment")');
   });
-  await mutate('transitionOrderToState(state: "ArrangingPayment")');
   await mutate('addPaymentToOrder(input: { method: "card", metadata: {} })');
 });
