@@ -1,7 +1,7 @@
 // Lessons and scenarios in the page: taken beside a live cluster, and as files to hand out.
 
 import { join } from 'node:path';
-import { pathToFileURL } from 'node:url';
+import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { Browser } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { launch } from '../../bench/lib/chromium.ts';
@@ -11,6 +11,7 @@ import { openPage } from './chromium.ts';
 let browser: Browser;
 let lab: Lab;
 const patient = { timeout: 60_000 };
+const picture = fileURLToPath(new URL('../../docs/images/lesson.png', import.meta.url));
 
 beforeAll(async () => {
   [browser, lab] = await Promise.all([launch(), Lab.open()]);
@@ -65,6 +66,7 @@ it('shows both sides of a split, is solved without a terminal, and leads to the 
       page.locator('.replicas').evaluate((list) => list.scrollHeight - list.clientHeight);
     await expect.poll(hidden, patient).toBe(0);
   }
+  if (process.env.DSYS_WRITE_DOCS === '1') await page.screenshot({ path: picture });
   expect(await page.locator('.cluster').innerText()).toMatch(
     /terms in the control group.*terms of partition \d/s,
   );
