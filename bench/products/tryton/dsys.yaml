@@ -27,5 +27,4 @@ services:
     command: trytond-worker -c {app1.dir}/trytond.conf -d postgres -n 1
 requests:
   command: sh happy-path.sh
-  # After a start, the worker needs several seconds for its first job.
-  settle: 12s
+  duration: 20m
