@@ -10,7 +10,8 @@ import { createPlace, listWords, posts, run, schema, search, shop, start } from 
 const redeem = `curl -fsS -X POST "$URL/redeem?code=$(curl -fsS "$URL/voucher" | cut -d '"' -f 4)"`;
 const worker = { env: { WORKER: '150' }, flags: ['--settle', '1s'] };
 
-describe.concurrent('a bug', () => {
+// With background work, a search waits in real time in every run.
+describe.concurrent('a bug', { timeout: 900_000 }, () => {
   it('has the same id as in the simulator', async () => {
     const routes = ['teams', 'withdraw', 'prices'];
     const { ids, code } = await search(posts(...routes));
