@@ -6,7 +6,7 @@ import { wallMs } from '../../foundation/real-time.ts';
 import { Activity } from '../../simulation/postgres/activity.ts';
 import type { Rows } from '../../simulation/postgres/own-sessions.ts';
 import { account } from '../../simulation/postgres/variables.ts';
-import { type Server, WriteLog } from '../../simulation/postgres/write-log.ts';
+import { createSlot, type Server, WriteLog } from '../../simulation/postgres/write-log.ts';
 import type { DatabaseEffects, TimedWrite } from '../../verification/requests/observations.ts';
 import { LiveSessions } from './sessions.ts';
 import { formatName, formatUndo, formatValue } from './undo.ts';
@@ -17,8 +17,11 @@ export interface DatabaseState {
   readonly sequences: ReadonlyMap<string, Rows>;
 }
 
-/** Statements about whole databases run in this one. */
-const control = 'template1';
+/**
+ * Statements about whole databases run in this one. A session in template1 would make every CREATE DATABASE
+ * of the setup or the application fail.
+ */
+const control = 'dsys_control';
 const versionMin = 15;
 const listDatabases = 'SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate';
 /** The log leaves out the catalog, and reading that after every run would take longer than the run. */
@@ -51,14 +54,18 @@ export class Database {
     return this.#log;
   }
 
-  async assertSupported(): Promise<void> {
-    const [[version = ''] = []] = await this.#sessions.run(control, 'SHOW server_version');
-    if (Number.parseInt(version, 10) >= versionMin) return;
-    throw new DsysError({
-      code: 'unsupported',
-      message: `--requests needs PostgreSQL ${versionMin} or newer, and this is ${version}`,
-      hint: 'put the bin directory of a newer one first on PATH',
-    });
+  /** Must be called first. Rejects if the server is too old. */
+  async open(): Promise<void> {
+    const [[version = ''] = []] = await this.#sessions.run(account, 'SHOW server_version');
+    if (Number.parseInt(version, 10) < versionMin)
+      throw new DsysError({
+        code: 'unsupported',
+        message: `--requests needs PostgreSQL ${versionMin} or newer, and this is ${version}`,
+        hint: 'put the bin directory of a newer one first on PATH',
+      });
+    // As a template, it is not in the list of the application's databases.
+    await this.#sessions.run(account, `CREATE DATABASE ${control} IS_TEMPLATE true`);
+    this.#sessions.close();
   }
 
   /** Makes the databases as they are the templates of all later runs. No application may be running. */
@@ -85,6 +92,8 @@ export class Database {
       await run(`CREATE DATABASE ${formatName(name)} TEMPLATE dsys_${at} STRATEGY FILE_COPY`);
       await run(copyProperties(`dsys_${at}`, name));
       await this.#sessions.run(name, 'LISTEN dsys_schema');
+      // `begin` does not wait for a slot, and autovacuum can have a transaction open at any time.
+      await this.#sessions.run(name, createSlot);
     }
     this.#activity = new Activity();
     this.#log = new WriteLog(this.#server, this.#sessions, this.#activity);

@@ -82,7 +82,7 @@ export class LiveService {
     await this.#listen();
     await startServer(cluster, databaseNode, limit);
     await waitForServers(cluster, [databaseNode], limit);
-    await database.assertSupported();
+    await database.open();
     await runSetup(cluster, serversOf(cluster).setup, limit);
     await this.restart();
     await this.#awaitFirstWrites(settleMs);

@@ -16,7 +16,7 @@ import { processorSecondsMax, type Refusal } from './refusals.ts';
 import { runInEachDatabase, runSetup, type Setup } from './setup.ts';
 import { Supervisor } from './supervisor.ts';
 import { account, port, socketName } from './variables.ts';
-import { createSlot } from './write-log.ts';
+import { createSlotIfIdle } from './write-log.ts';
 
 const folder = 'src/simulation/postgres';
 const lockstep: NativeCode = {
@@ -175,7 +175,7 @@ export class PostgresServer {
     const { socketDirectory } = directory;
     const target = { psql, directory: socketDirectory };
     const mainDatabase = await runSetup(this.#setup, target);
-    if (this.#logsRows) await runInEachDatabase([createSlot], target);
+    if (this.#logsRows) await runInEachDatabase([createSlotIfIdle], target);
     await supervisor.stop('shutDown');
     return { supervisor, mainDatabase, socketPath: join(socketDirectory, socketName) };
   }

@@ -41,8 +41,10 @@ const schemaTable = 'pg_catalog';
 const slot = `'dsys_' || left(md5(current_database()), 20)`;
 const hasSlot = `EXISTS (SELECT FROM pg_get_replication_slots() WHERE slot_name = ${slot})`;
 
+/** Waits until the open transactions of all databases have ended. */
+export const createSlot = `SELECT pg_create_logical_replication_slot(${slot}, 'test_decoding')`;
 /** The setup runs this too, because a slot cannot be created while a program keeps a transaction open. */
-export const createSlot = `SELECT pg_create_logical_replication_slot(${slot}, 'test_decoding')
+export const createSlotIfIdle = `${createSlot}
   WHERE NOT ${hasSlot} AND NOT EXISTS (SELECT FROM pg_lock_status() WHERE locktype = 'transactionid')`;
 
 const databases =
@@ -59,7 +61,7 @@ const beginning = {
   unlogged,
   lastSequence: 'SELECT coalesce(max(seqrelid), 0) FROM pg_sequence',
   logOldRows,
-  createSlot,
+  createSlotIfIdle,
   flush,
   skip: `SELECT pg_replication_slot_advance(${slot}, pg_current_wal_lsn()) WHERE ${hasSlot}`,
 };
@@ -212,6 +214,8 @@ export class WriteLog {
       identities: [...(isOutdated ? [] : (earlier?.identities ?? [])), ...(rows.logOldRows ?? [])],
       lastSequence: Number(rows.lastSequence?.[0]),
     });
+    // A database without a slot cannot be read yet, so `read` names it as new.
+    if (rows.skip?.length === 0) this.#databases.delete(name);
     return rows.databases?.flat() ?? [];
   }
 

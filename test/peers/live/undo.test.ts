@@ -1,7 +1,7 @@
 // The undo of a search on real processes puts back exactly what a database had, whatever its types and keys.
 
 import pg from 'pg';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { Database } from '../../../src/harness/requests/database.ts';
 import { startCluster, type TestCluster } from '../../../src/harness/testing/testing.ts';
 
@@ -34,9 +34,21 @@ const tables = ['"Odd one"."a""b"', 'keyless', 'parts', 'child'];
 let cluster: TestCluster;
 let database: Database;
 
-async function sql(text: string) {
-  const client = new pg.Client({ connectionString: String(cluster.url) });
+async function connect(name = 'postgres') {
+  const client = new pg.Client({ connectionString: String(new URL(name, String(cluster.url))) });
   await client.connect();
+  return client;
+}
+
+async function beginTransaction(name: string) {
+  const client = await connect(name);
+  onTestFinished(() => client.end());
+  await client.query('BEGIN; SELECT pg_current_xact_id()');
+  return client;
+}
+
+async function sql(text: string) {
+  const client = await connect();
   return [await client.query(text).finally(() => client.end())].flat().map(({ rows }) => rows);
 }
 
@@ -49,6 +61,7 @@ beforeAll(async () => {
   await cluster.restart('primary1');
   await sql(schema);
   database = new Database(Number(new URL(String(cluster.url)).port));
+  await database.open();
   await database.keepAsTemplates();
 });
 
@@ -94,4 +107,29 @@ it.each([
 it('gives a copy the settings of its template', async () => {
   await database.renew();
   expect(await sql('SHOW application_name')).toEqual([[{ application_name: 'kept' }]]);
+});
+
+it('reads a copy that was made during a transaction of the server, such as an ANALYZE', async () => {
+  const other = await beginTransaction('template1');
+  let isRenewed = false;
+  const renewed = database.renew().finally(() => {
+    isRenewed = true;
+  });
+  const blocked = `SELECT FROM pg_locks WHERE locktype = 'transactionid' AND NOT granted`;
+  while (!isRenewed && (await other.query(blocked)).rowCount === 0);
+  await other.query('COMMIT');
+  await renewed;
+  await sql('INSERT INTO keyless VALUES (7)');
+  expect((await database.read('the test')).writes).toMatchObject([{ after: { n: '7' } }]);
+});
+
+it('lets the application create a database, and names it while it cannot be read', async () => {
+  await database.renew();
+  const state = await database.getState();
+  await sql('CREATE DATABASE tenant');
+  const { exclusions } = await database.read('the test');
+  expect(exclusions).toContainEqual({ name: 'the new database tenant', reason: 'elsewhere' });
+  await beginTransaction('template1');
+  await database.restore(state);
+  expect((await database.read('the test')).exclusions).toEqual(exclusions);
 });
