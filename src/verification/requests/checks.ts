@@ -101,9 +101,10 @@ async function checkRace(
     );
   const match = await matchRace(references, result);
   if (match === null) return undecided;
+  const difference = findDifference(order.length === 1 ? 'overtaken' : 'race', result, match);
   // Both are reported, because an accepted difference must not hide two winners.
   const findings = [
-    findDifference(order.length === 1 ? 'overtaken' : 'race', result, match),
+    difference && { ...difference, unusualValue: await explainRaceByValue(references, result) },
     await checkWinners(references, result),
   ].filter((each) => each !== null);
   if (findings.length > 0) return findings;
@@ -114,6 +115,38 @@ async function checkRace(
   return formatStatuses(result) === usual
     ? null
     : { note: `a race gets ${formatStatuses(result)} instead of ${usual}` };
+}
+
+/** Returns an unusual value, if the data is right when the responses with such values are failures. */
+async function explainRaceByValue(
+  references: References,
+  result: TrialResult,
+): Promise<string | undefined> {
+  if (!references.survey.settings.real || references.target.requests.length > 1) return undefined;
+  const { attempts: usual } = await references.run(references.twice);
+  const values = result.attempts.map((attempt) => findUnusualValue(result, attempt, usual));
+  const value = values.find((each) => each !== undefined);
+  if (value === undefined) return undefined;
+  const isRequired = (at: number) => !!result.attempts[at]?.isSuccess && values[at] === undefined;
+  const serials = listSerialOrders(result.plan.experiment.order, isRequired);
+  const match = await references.match(effectOf(result), serials);
+  return match !== null && distanceOf(match) === 0 ? value : undefined;
+}
+
+/**
+ * A command has no `isSuccess`, so nobody has said whether `200 {"ok": false}` is a failure. Returns the path
+ * of an outer value that is fixed without faults, but here differs, also from those of `others`.
+ */
+function findUnusualValue(
+  { plan }: TrialResult,
+  { isSuccess, leaves }: Attempt,
+  others: readonly Attempt[] = [],
+): string | undefined {
+  const { expected } = plan.experiment;
+  if (!isSuccess || typeof expected !== 'object') return undefined;
+  return Object.keys(expected.leaves)
+    .filter((path) => /^(\.[^.]*)?$/.test(path) && path in leaves)
+    .find((path) => [expected, ...others].every((each) => each.leaves[path] !== leaves[path]));
 }
 
 /** Durations and small random numbers can be equal by chance, so that counts only if it recurs. */
@@ -198,6 +231,8 @@ async function checkFault(references: References, result: TrialResult): Promise<
   const finding = { ...describeWrongEffect(result, match), isRetryRefused };
   if (finding.kind === 'no-recovery' && (await hasSpentToken(references, result)))
     return { note: 'some retries are not checked, because its token seems to work only once' };
+  if (references.survey.settings.real && !isRetried && finding.kind !== 'wrong')
+    finding.unusualValue = findUnusualValue(result, attempts[0] as Attempt);
   return crashed.length === 0 ? finding : checkAgainstRestart(references, result, finding);
 }
 

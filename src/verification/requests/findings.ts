@@ -105,6 +105,8 @@ export interface Finding {
   /** The run without faults that comes closest, if the data differs. */
   readonly match?: Match;
   readonly isRetryRefused?: boolean;
+  /** Set if a response may report a failure despite its status. Its path, such as `.ok`, or empty. */
+  readonly unusualValue?: string | undefined;
   /** A longer `settleMs` that ends some of the differences, or all of them. */
   readonly wait?: { readonly settleMs: number; readonly isEnough: boolean };
 }

@@ -8,7 +8,7 @@ import { timeOf } from '../../foundation/faults/description.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { netChanges } from '../effects/changes.ts';
 import { matchesPattern } from '../effects/words.ts';
-import { accepts, type Cause, groupByCause } from './causes.ts';
+import { accepts, type Cause, groupByCause, identify } from './causes.ts';
 import { checkRun, checkTrial, isFinding, noteRefusal, type Verdict } from './checks.ts';
 import { Confirmation, type Judge } from './confirmation.ts';
 import { type Exclusion, Exclusions } from './exclusions.ts';
@@ -371,8 +371,9 @@ export class RequestSearch {
     return [...this.#accepted.keys()].some((id) => accepts(id, finding));
   }
 
-  #add({ row, findings }: Test, verdict: Verdict): void {
+  #add(test: Test, verdict: Verdict): void {
     if (verdict === null) return;
+    const { row, findings } = test;
     if ('note' in verdict) {
       row.notes = [...new Set([...row.notes, verdict.note])];
       if (verdict.isDoubt) this.doubts.push(verdict.note);
@@ -381,6 +382,10 @@ export class RequestSearch {
     const ids = [...this.#accepted].filter(([id]) => accepts(id, verdict));
     for (const [id, count] of ids) this.#accepted.set(id, count + 1);
     if (ids.length > 0) return;
+    if (verdict.unusualValue !== undefined) {
+      this.#add(test, doubtResponse(verdict, this.wording));
+      return;
+    }
     findings.push(verdict);
     this.#observer.onFinding?.(verdict);
   }
@@ -415,6 +420,15 @@ async function findFirstTime(references: References): Promise<FirstTime | null> 
     references.exclusions.add(all.map((name) => ({ name, reason: 'cached-read' })));
   if (table === undefined && reads.length === 0) return null;
   return { table, reads, usualShapes: new Set(once.calls.map(({ shape }) => shape)) };
+}
+
+/** Only the user knows whether the clients of the service take such a response for a failure. */
+function doubtResponse(finding: Finding, wording: Wording): Verdict {
+  const value = finding.unusualValue ? `the value of ${finding.unusualValue}` : 'the body';
+  const note =
+    `${formatFinding(finding, wording)}; but ${value} in its response differs from that without faults. ` +
+    `If that reports a failure, pass ${wording.formatAccept(identify([finding]))}; otherwise it is a bug`;
+  return { note, isDoubt: true };
 }
 
 /** Real processes send some statements only now and then, such as the check of an idle connection. */

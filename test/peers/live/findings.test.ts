@@ -115,6 +115,12 @@ describe.concurrent('a correct service', () => {
     for (const { faults } of result.requests) expect(faults).toBeGreaterThan(0);
   });
 
+  it('is UNKNOWN if only a value of its response reports a failure', async () => {
+    const { verdict, why } = await search(posts('flag'), { env });
+    expect(why).toContain("--accept 'POST /flag: no-effect: notes'");
+    expect(verdict).toBe('unknown');
+  });
+
   it.each(['form', 'csrf'])('passes with sessions in memory and the route %s', async (route) => {
     const session = `$(curl -fsS "$URL/login" | cut -d '"' -f 4)`;
     const { verdict, notes } = await search(

@@ -151,6 +151,11 @@ const routes = {
       () => ({ id: 1, result: null }),
       () => ({ id: 1, error: 'failed' }),
     ),
+  flag: () =>
+    sql(`INSERT INTO notes (text) VALUES ('flag')`).then(
+      () => ({ ok: true }),
+      () => ({ ok: false }),
+    ),
   async pay() {
     const socket = net.connect(...(OUTSIDE.startsWith('/') ? [OUTSIDE] : [OUTSIDE, '127.0.0.1']));
     await new Promise((resolve) => socket.on('error', ignore).on('close', resolve).resume());

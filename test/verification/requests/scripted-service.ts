@@ -16,8 +16,8 @@ import { formatSummary } from '../../../src/verification/requests/summary.ts';
 import type { Plan, Trial, TrialPlan, Variant } from '../../../src/verification/requests/trial.ts';
 import type { RequestsOptions } from '../../../src/verification/requests/types.ts';
 
-/** The status of an attempt, and its writes. */
-export type Step = readonly [status: Attempt['status'], ...writes: Write[]];
+/** The status of an attempt, or the values of a response with the status 200. Then its writes. */
+export type Step = readonly [response: Attempt['status'] | Attempt['leaves'], ...writes: Write[]];
 
 export interface Script {
   /** The request without faults, and its repetition. By default, that is refused and writes nothing. */
@@ -77,7 +77,7 @@ const call: Call = {
   confirmation: null,
 };
 
-const toOutcome = (status: Step[0]) => ({
+const toOutcome = (status: Attempt['status']) => ({
   status,
   isSuccess: Number(status) < 400,
   excerpt: '',
@@ -122,9 +122,9 @@ function observe(script: Script, trial: Trial): TrialObservations {
   return {
     location: null,
     beganMs: 0,
-    attempts: steps.map(([status], number) => ({
-      ...toOutcome(status),
-      leaves: {},
+    attempts: steps.map(([response], number) => ({
+      ...toOutcome(typeof response === 'object' ? 200 : response),
+      leaves: typeof response === 'object' ? response : {},
       label: 'POST /orders',
       writtenMs: sentMs(number),
       sentMs: sentMs(number),
