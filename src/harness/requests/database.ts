@@ -12,6 +12,8 @@ import { LiveSessions } from './sessions.ts';
 import { formatName, formatUndo, formatValue } from './undo.ts';
 
 export interface DatabaseState {
+  /** The names of the databases, including those that the application has created. */
+  readonly names: readonly string[];
   readonly writes: readonly TimedWrite[];
   /** The positions of the sequences in each database, which are beyond all ids in the writes. */
   readonly sequences: ReadonlyMap<string, Rows>;
@@ -23,7 +25,8 @@ export interface DatabaseState {
  */
 const control = 'dsys_control';
 const versionMin = 15;
-const listDatabases = 'SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate';
+const listDatabases =
+  'SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY 1';
 /** The log leaves out the catalog, and reading that after every run would take longer than the run. */
 const notifyOfDefinitions = `CREATE FUNCTION pg_catalog.dsys_notify() RETURNS event_trigger
     LANGUAGE plpgsql AS 'BEGIN NOTIFY dsys_schema; END';
@@ -70,7 +73,7 @@ export class Database {
 
   /** Makes the databases as they are the templates of all later runs. No application may be running. */
   async keepAsTemplates(): Promise<void> {
-    this.#names = (await this.#sessions.run(control, listDatabases)).flat();
+    this.#names = await this.listNames();
     for (const name of this.#names) await this.#sessions.run(name, notifyOfDefinitions);
     this.#sessions.close();
     for (const [at, name] of this.#names.entries())
@@ -86,7 +89,7 @@ export class Database {
   async renew(): Promise<void> {
     this.#sessions.close();
     const run = (text: string) => this.#sessions.run(control, text);
-    for (const name of (await run(listDatabases)).flat())
+    for (const name of await this.listNames())
       await run(`DROP DATABASE ${formatName(name)} WITH (FORCE)`);
     for (const [at, name] of this.#names.entries()) {
       await run(`CREATE DATABASE ${formatName(name)} TEMPLATE dsys_${at} STRATEGY FILE_COPY`);
@@ -113,19 +116,25 @@ export class Database {
     return { ...effects, writes };
   }
 
+  async listNames(): Promise<readonly string[]> {
+    return (await this.#sessions.run(control, listDatabases)).flat();
+  }
+
   /** The state as of the latest `read`. */
   async getState(): Promise<DatabaseState> {
     const sequences = new Map<string, Rows>();
     for (const name of this.#names)
       sequences.set(name, await this.#sessions.run(name, listSequences));
-    return { writes: this.#writes, sequences };
+    return { names: await this.listNames(), writes: this.#writes, sequences };
   }
 
   /**
    * Returns false if that is not possible, and rejects if PostgreSQL refuses it. Sequences are never moved
    * back, because a service may have cached their values, or something about the ids of undone rows.
    */
-  async restore({ writes, sequences }: DatabaseState): Promise<boolean> {
+  async restore({ names, writes, sequences }: DatabaseState): Promise<boolean> {
+    // The log does not show that a database was created or dropped.
+    if (String(await this.listNames()) !== String(names)) return false;
     await this.read('background work');
     const common = writes.findIndex((write, at) => write !== this.#writes[at]);
     const listFrom = (all: readonly TimedWrite[]) =>

@@ -41,8 +41,9 @@ export interface PathSettings {
 interface Recorded {
   readonly seen: PathRequest;
   readonly request: SendableRequest;
-  /** The files before it, and its times of day. */
+  /** The files and the names of the databases before it, and its times of day. */
   readonly files: readonly Snapshot[];
+  readonly names: readonly string[];
   readonly sentMs: number;
   endedMs: number;
   /** The names of the queries of the service's tables that have come while it ran. */
@@ -61,7 +62,7 @@ export class Recording {
   readonly #known: readonly PathRequest[];
   readonly #all: Recorded[] = [];
   readonly #counts = new Map<string, number>();
-  #state: DatabaseState = { writes: [], sequences: new Map() };
+  #state: DatabaseState = { names: [], writes: [], sequences: new Map() };
 
   /** `known` are the requests of the survey, whose ids the same requests get here. */
   constructor(service: LiveService, settings: PathSettings, known: readonly PathRequest[]) {
@@ -121,13 +122,15 @@ export class Recording {
   /** Returns the state in which a trial begins. A request that it moves has not been sent in that state. */
   findState({ at, moved, order }: Trial): ServiceState {
     const ids = [at, ...order.filter((id) => id !== moved)];
-    const { sentMs, files } = this.#all.find(({ seen }) => ids.includes(seen.id)) as Recorded;
+    const { sentMs, files, names } = this.#all.find(({ seen }) =>
+      ids.includes(seen.id),
+    ) as Recorded;
     const movedMs = (moved && this.find(moved)?.sentMs) || sentMs;
     const writes = [
       ...this.#listWrites(0, Math.min(movedMs, sentMs)),
       ...this.#listWrites(this.#findNextMs(movedMs), sentMs),
     ];
-    return { ...this.#state, writes, files };
+    return { ...this.#state, writes, files, names };
   }
 
   #onMessage(message: Message): null {
@@ -162,7 +165,7 @@ export class Recording {
   }
 
   async #forwardAll(waiting: HeldRequest[], hasEnded: () => boolean, wanted?: readonly string[]) {
-    const { traffic, limit } = this.#service;
+    const { database, traffic, limit } = this.#service;
     const running = new Set<Promise<unknown>>();
     while (this.failure === null) {
       const hasNews = () =>
@@ -176,7 +179,8 @@ export class Recording {
       const releaseMs = wallMs() + holdMsMax;
       await traffic.waitFor(() => running.size === 0, holdMsMax);
       await traffic.settle({ ...leastPatience, awaitsPolls: true }, releaseMs - wallMs());
-      const batch = this.#register(waiting.splice(0));
+      const names = await database.listNames();
+      const batch = this.#register(waiting.splice(0), names);
       if (wanted?.every((id) => this.find(id))) return;
       for (const [held, recorded] of batch) {
         const ended = this.#forward(held, recorded).finally(() => running.delete(ended));
@@ -186,7 +190,10 @@ export class Recording {
   }
 
   /** Requests that are sent at once arrive in any order, so they are sorted before they get their ids. */
-  #register(batch: readonly HeldRequest[]): readonly (readonly [HeldRequest, Recorded])[] {
+  #register(
+    batch: readonly HeldRequest[],
+    names: readonly string[],
+  ): readonly (readonly [HeldRequest, Recorded])[] {
     const files = this.#service.applications.saveFiles();
     const sentMs = wallMs();
     const number = (this.#all.at(-1)?.seen.batch ?? -1) + 1;
@@ -199,7 +206,15 @@ export class Recording {
       const { request } = held;
       const described = describeRequest(request, '');
       const seen = { ...described, id: this.#identify(described), batch: number };
-      const recorded = { seen, request, files, sentMs, endedMs: sentMs, reads: new Set<string>() };
+      const recorded: Recorded = {
+        seen,
+        request,
+        files,
+        names,
+        sentMs,
+        endedMs: sentMs,
+        reads: new Set(),
+      };
       this.#all.push(recorded);
       return [held, recorded];
     });

@@ -97,6 +97,7 @@ it.each([
   'TRUNCATE keyless',
   'ALTER TABLE keyless ADD note text',
   'DO $$ BEGIN DROP TABLE child; END $$',
+  'CREATE DATABASE tenant',
 ])('says that it cannot undo %s', async (statement) => {
   await database.renew();
   const state = await database.getState();
@@ -125,11 +126,10 @@ it('reads a copy that was made during a transaction of the server, such as an AN
 
 it('lets the application create a database, and names it while it cannot be read', async () => {
   await database.renew();
-  const state = await database.getState();
   await sql('CREATE DATABASE tenant');
   const { exclusions } = await database.read('the test');
   expect(exclusions).toContainEqual({ name: 'the new database tenant', reason: 'elsewhere' });
   await beginTransaction('template1');
-  await database.restore(state);
+  expect(await database.restore(await database.getState())).toBe(true);
   expect((await database.read('the test')).exclusions).toEqual(exclusions);
 });
