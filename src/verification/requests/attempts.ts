@@ -84,13 +84,13 @@ export class Attempts {
 
   async #sendWithFault(fault: CallFault): Promise<void> {
     const { injector } = this.#host;
-    const { times = 1, gapMs } = this.#trial;
+    const { times = 1, gapMs, isAlwaysRetried } = this.#trial;
     const request = this.#requests[0] as SendableRequest;
     do {
       void injector.arm(fault);
       const attempt = await this.#send(request);
       this.all.push(attempt);
-      if (attempt.isSuccess || attempt.status === 'timeout') return;
+      if ((attempt.isSuccess && !isAlwaysRetried) || attempt.status === 'timeout') return;
       await this.#host.wait(experimentTuning.repeatMs);
     } while (this.all.length < times && !injector.isArmed && injector.crashed.length === 0);
     injector.disarm();

@@ -164,6 +164,7 @@ function rankOf({ kind }: Finding): number {
 function tablesOf({ kind, match, detail = '' }: Finding): readonly string[] {
   if (match !== undefined)
     return sortUnique(differencesIn(match.comparison).map(({ table }) => table));
+  if (kind === 'unusual-response') return [detail];
   // An error can contain generated values and line numbers.
   const error = detail.replaceAll(/[\w-]*\d[\w-]*/g, '*').replaceAll(/\s+/g, ' ');
   return kind === 'error' || kind === 'path' ? [error.trim()] : [];

@@ -1,12 +1,13 @@
 // Gives the verdict on one trial, by comparing it with runs of the same requests without faults.
 
 import { differencesIn } from '../effects/reference.ts';
-import type { Finding, Match, Serial } from './findings.ts';
+import { type Finding, leavesData, type Match, type Serial } from './findings.ts';
 import { replacesField } from './http-exchange.ts';
 import type { Attempt } from './observations.ts';
 import { distanceOf, effectOf, type References, type TrialResult } from './references.ts';
 import { formatOutcome, formatStatus, isServerFailure } from './survey.ts';
 import { trialTuning, variantTuning } from './tuning.ts';
+import { findUnusualValue } from './unusual-response.ts';
 
 /** A note is reported, but does not fail the test. With a doubt, the test does not pass either. */
 export type Verdict = Finding | { readonly note: string; readonly isDoubt?: boolean } | null;
@@ -104,7 +105,7 @@ async function checkRace(
   const difference = findDifference(order.length === 1 ? 'overtaken' : 'race', result, match);
   // Both are reported, because an accepted difference must not hide two winners.
   const findings = [
-    difference && { ...difference, unusualValue: await explainRaceByValue(references, result) },
+    difference && ((await explainRace(references, result)) ?? difference),
     await checkWinners(references, result),
   ].filter((each) => each !== null);
   if (findings.length > 0) return findings;
@@ -117,36 +118,19 @@ async function checkRace(
     : { note: `a race gets ${formatStatuses(result)} instead of ${usual}` };
 }
 
-/** Returns an unusual value, if the data is right when the responses with such values are failures. */
-async function explainRaceByValue(
-  references: References,
-  result: TrialResult,
-): Promise<string | undefined> {
-  if (!references.survey.settings.real || references.target.requests.length > 1) return undefined;
+/** Returns null unless the data is right when the responses with unusual values count as failures. */
+async function explainRace(references: References, result: TrialResult): Promise<Finding | null> {
+  const { plan, attempts } = result;
+  if (!references.survey.settings.real || references.target.requests.length > 1) return null;
   const { attempts: usual } = await references.run(references.twice);
-  const values = result.attempts.map((attempt) => findUnusualValue(result, attempt, usual));
-  const value = values.find((each) => each !== undefined);
-  if (value === undefined) return undefined;
-  const isRequired = (at: number) => !!result.attempts[at]?.isSuccess && values[at] === undefined;
-  const serials = listSerialOrders(result.plan.experiment.order, isRequired);
+  const values: (string | undefined)[] = [];
+  for (const attempt of attempts) values.push(await findUnusualValue(references, attempt, usual));
+  const detail = values.find((each) => each !== undefined);
+  if (detail === undefined) return null;
+  const isRequired = (at: number) => attempts[at]?.isSuccess === true && values[at] === undefined;
+  const serials = listSerialOrders(plan.experiment.order, isRequired);
   const match = await references.match(effectOf(result), serials);
-  return match !== null && distanceOf(match) === 0 ? value : undefined;
-}
-
-/**
- * A command has no `isSuccess`, so nobody has said whether `200 {"ok": false}` is a failure. Returns the path
- * of an outer value that is fixed without faults, but here differs, also from those of `others`.
- */
-function findUnusualValue(
-  { plan }: TrialResult,
-  { isSuccess, leaves }: Attempt,
-  others: readonly Attempt[] = [],
-): string | undefined {
-  const { expected } = plan.experiment;
-  if (!isSuccess || typeof expected !== 'object') return undefined;
-  return Object.keys(expected.leaves)
-    .filter((path) => /^(\.[^.]*)?$/.test(path) && path in leaves)
-    .find((path) => [expected, ...others].every((each) => each.leaves[path] !== leaves[path]));
+  return match && distanceOf(match) === 0 ? { kind: 'unusual-response', plan, detail } : null;
 }
 
 /** Durations and small random numbers can be equal by chance, so that counts only if it recurs. */
@@ -217,7 +201,10 @@ function formatStatuses(
  *
  * Two are allowed because a COMMIT whose response is lost has committed, and the client cannot know that.
  */
-async function checkFault(references: References, result: TrialResult): Promise<Verdict> {
+async function checkFault(
+  references: References,
+  result: TrialResult,
+): Promise<Verdict | Verdict[]> {
   const { plan, attempts, crashed } = result;
   const { once, twice } = references;
   const isRetried = attempts.length > 1;
@@ -231,9 +218,22 @@ async function checkFault(references: References, result: TrialResult): Promise<
   const finding = { ...describeWrongEffect(result, match), isRetryRefused };
   if (finding.kind === 'no-recovery' && (await hasSpentToken(references, result)))
     return { note: 'some retries are not checked, because its token seems to work only once' };
-  if (references.survey.settings.real && !isRetried && finding.kind !== 'wrong')
-    finding.unusualValue = findUnusualValue(result, attempts[0] as Attempt);
-  return crashed.length === 0 ? finding : checkAgainstRestart(references, result, finding);
+  if (crashed.length > 0) return checkAgainstRestart(references, result, finding);
+  if (isRetried || finding.kind === 'wrong') return finding;
+  const detail = await findUnusualValue(references, attempts[0] as Attempt);
+  if (detail === undefined) return finding;
+  return [
+    ...(await checkAsFailure(references, result)),
+    { kind: 'unusual-response', plan, detail },
+  ];
+}
+
+/** If an unusual response reports a failure, the client retries, and that must complete the request. */
+async function checkAsFailure(references: References, { plan }: TrialResult): Promise<Verdict[]> {
+  const experiment = { ...plan.experiment, isAlwaysRetried: true };
+  const result = await references.runTrial({ ...plan, experiment });
+  const failure = checkRun(result).find((each) => !leavesData(each));
+  return [failure ?? (await checkFault(references, result))].flat();
 }
 
 /** A recorded request cannot fetch a new CSRF token, as a browser would before it tries again. */

@@ -33,7 +33,7 @@ export class Confirmation {
     judge: Judge,
   ): Promise<readonly Verdict[]> {
     const isNew = (known: readonly Finding[]) => (alarm: Finding) =>
-      !this.#isAccepted(alarm) && !known.some((each) => standsFor(each, alarm));
+      !this.#isAccepted(alarm) && !known.some((each) => covers(each, alarm));
     const alarms = verdicts.filter(isFinding).filter(isNew(this.#findings));
     if (alarms.length === 0) return verdicts;
     if (!alarms.some(isNew(this.#alarms))) return [];
@@ -82,12 +82,6 @@ export class Confirmation {
     }
     return [describeDoubt(alarms, doubt)];
   }
-}
-
-/** A finding whose response may report a failure does not confirm one whose response is as usual. */
-function standsFor(known: Finding, alarm: Finding): boolean {
-  const isWeaker = known.unusualValue !== undefined && alarm.unusualValue === undefined;
-  return !isWeaker && covers(known, alarm);
 }
 
 function haveOneCause(one: Finding, other: Finding): boolean {

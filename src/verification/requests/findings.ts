@@ -71,6 +71,10 @@ const kinds = {
     text: 'makes a program fail',
     fix: "catch the error; the pools and clients of pg also need a listener for 'error'",
   },
+  'unusual-response': {
+    text: 'lacks an effect, and its response has an unusual value',
+    fix: 'report a failure with a status of 400 or above',
+  },
   'broken-path': {
     text: 'the path fails without faults',
     fix: 'correct the path or the service, and reset the variables of the test in the option setup',
@@ -105,8 +109,6 @@ export interface Finding {
   /** The run without faults that comes closest, if the data differs. */
   readonly match?: Match;
   readonly isRetryRefused?: boolean;
-  /** Set if a response may report a failure despite its status. Its path, such as `.ok`, or empty. */
-  readonly unusualValue?: string | undefined;
   /** A longer `settleMs` that ends some of the differences, or all of them. */
   readonly wait?: { readonly settleMs: number; readonly isEnough: boolean };
 }

@@ -8,7 +8,7 @@ import { timeOf } from '../../foundation/faults/description.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { netChanges } from '../effects/changes.ts';
 import { matchesPattern } from '../effects/words.ts';
-import { accepts, type Cause, groupByCause, identify } from './causes.ts';
+import { accepts, type Cause, groupByCause } from './causes.ts';
 import { checkRun, checkTrial, isFinding, noteRefusal, type Verdict } from './checks.ts';
 import { Confirmation, type Judge } from './confirmation.ts';
 import { type Exclusion, Exclusions } from './exclusions.ts';
@@ -29,6 +29,7 @@ import { Arranger, listTargets, type Target } from './targets.ts';
 import type { Runner, Trial, TrialPlan } from './trial.ts';
 import { experimentTuning } from './tuning.ts';
 import type { AcceptedFinding, NotCompared, RequestResult } from './types.ts';
+import { formatDoubt } from './unusual-response.ts';
 import type { Wording } from './wording.ts';
 
 type Row = { -readonly [Field in keyof RequestResult]: RequestResult[Field] };
@@ -382,8 +383,8 @@ export class RequestSearch {
     const ids = [...this.#accepted].filter(([id]) => accepts(id, verdict));
     for (const [id, count] of ids) this.#accepted.set(id, count + 1);
     if (ids.length > 0) return;
-    if (verdict.unusualValue !== undefined) {
-      this.#add(test, doubtResponse(verdict, this.wording));
+    if (verdict.kind === 'unusual-response') {
+      this.#add(test, { note: formatDoubt(verdict, this.wording), isDoubt: true });
       return;
     }
     findings.push(verdict);
@@ -420,15 +421,6 @@ async function findFirstTime(references: References): Promise<FirstTime | null> 
     references.exclusions.add(all.map((name) => ({ name, reason: 'cached-read' })));
   if (table === undefined && reads.length === 0) return null;
   return { table, reads, usualShapes: new Set(once.calls.map(({ shape }) => shape)) };
-}
-
-/** Only the user knows whether the clients of the service take such a response for a failure. */
-function doubtResponse(finding: Finding, wording: Wording): Verdict {
-  const value = finding.unusualValue ? `the value of ${finding.unusualValue}` : 'the body';
-  const note =
-    `${formatFinding(finding, wording)}; but ${value} in its response differs from that without faults. ` +
-    `If that reports a failure, pass ${wording.formatAccept(identify([finding]))}; otherwise it is a bug`;
-  return { note, isDoubt: true };
 }
 
 /** Real processes send some statements only now and then, such as the check of an idle connection. */

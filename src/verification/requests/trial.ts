@@ -58,6 +58,8 @@ export interface Trial extends Arrangement {
   readonly gapMs: number;
   /** How many attempts get the fault. Default: 1. */
   readonly times?: number;
+  /** If true, the request is retried even if it seems to have succeeded. */
+  readonly isAlwaysRetried?: boolean;
   /** Replaces the option. */
   readonly settleMs?: number;
   /** The runner adds this for `moved`, from an undisturbed run with the same random numbers. */

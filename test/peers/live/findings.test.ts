@@ -117,8 +117,14 @@ describe.concurrent('a correct service', () => {
 
   it('is UNKNOWN if only a value of its response reports a failure', async () => {
     const { verdict, why } = await search(posts('flag'), { env });
-    expect(why).toContain("--accept 'POST /flag: no-effect: notes'");
+    expect(why).toContain("--accept 'POST /flag: unusual-response: ok'");
     expect(verdict).toBe('unknown');
+  });
+
+  it('creates its database in every run, and the report names that', async () => {
+    const { verdict, excluded } = await search(posts('tenant'), { env });
+    expect(excluded.join()).toContain('the new database tenant');
+    expect(verdict).toBe('valid');
   });
 
   it.each(['form', 'csrf'])('passes with sessions in memory and the route %s', async (route) => {

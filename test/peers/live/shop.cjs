@@ -156,6 +156,11 @@ const routes = {
       () => ({ ok: true }),
       () => ({ ok: false }),
     ),
+  async tenant() {
+    if (!(await sql(`SELECT FROM pg_database WHERE datname = 'tenant'`)))
+      await sql('CREATE DATABASE tenant');
+    await sql(`INSERT INTO notes (text) VALUES ('tenant')`);
+  },
   async pay() {
     const socket = net.connect(...(OUTSIDE.startsWith('/') ? [OUTSIDE] : [OUTSIDE, '127.0.0.1']));
     await new Promise((resolve) => socket.on('error', ignore).on('close', resolve).resume());

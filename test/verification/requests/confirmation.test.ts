@@ -1,9 +1,6 @@
 // On real processes, an alarm counts only if it recurs from a clean start.
 
 import { describe, expect, it } from 'vitest';
-import { Confirmation } from '../../../src/verification/requests/confirmation.ts';
-import type { Finding } from '../../../src/verification/requests/findings.ts';
-import type { References, TrialResult } from '../../../src/verification/requests/references.ts';
 import { insert, late, type Script, type Step, search, update } from './scripted-service.ts';
 
 const order = insert('orders', { item: 'tea' });
@@ -57,50 +54,57 @@ describe('an alarm', () => {
 });
 
 describe('a response with the status 200', () => {
-  const usual = { '.ok': 'true', '.order.items': '1' };
+  const usual = { '.ok': 'true', '.errors': '[]', '.order.items': '1' };
   const failed = { ...usual, '.ok': 'false' };
   const first: Step = [usual, order, log];
   const script: Script = { first, second: first };
   const searchReal = (each: Script) => search(each, { confirm: each });
+  const options = { accept: ['POST /orders: unusual-response: ok'] };
+  const withReceipt: Script['first'] = (variant) => [
+    { '.text': `Paid, receipt ${variant?.number ?? 0}` },
+    order,
+  ];
 
-  it.each<[string, Partial<Script>]>([
-    ['no-effect: log, orders', { fault: [[failed]] }],
-    ['lost: log', { fault: [[failed, order]] }],
-    ['race: log, orders', { race: [first, [failed]] }],
-  ])('is undecided if an outer value may report the failure: %s', async (rest, runs) => {
-    const id = `POST /orders: ${rest}`;
+  it.each<[string, string, Partial<Script>]>([
+    ['no effect', 'ok', { fault: [[failed]] }],
+    ['half of its effect', 'ok', { fault: [[failed, order]], retry: [usual, log] }],
+    ['a race', 'ok', { race: [first, [failed]] }],
+    ['a list', 'errors', { fault: [[{ '.ok': 'true', '.errors.0': 'down' }]] }],
+    ['a new field', 'error', { fault: [[{ ...usual, '.error': 'down' }]] }],
+    ['a generated part', 'text', { first: withReceipt, fault: [[{ '.text': 'Not paid' }]] }],
+    ['plain text', 'body', { first: [{ '': 'OK' }, order], fault: [[{ '': 'ERROR' }]] }],
+  ])('is undecided if a value may report a failure: %s', async (_, name, runs) => {
+    const id = `POST /orders: unusual-response: ${name}`;
     const { ids, doubts } = await searchReal({ ...script, ...runs });
     expect(ids).toEqual([]);
-    expect(doubts[0]).toContain('the value of .ok in its response');
     expect(doubts[0]).toContain(`--accept '${id}'`);
     const accepted = await searchReal({ ...script, ...runs, options: { accept: [id] } });
     expect([accepted.ids, accepted.doubts]).toEqual([[], []]);
     // The simulator has `isSuccess` for such a response.
-    expect((await search({ ...script, ...runs })).ids).toEqual([id]);
+    expect((await search({ ...script, ...runs })).ids).toHaveLength(1);
   });
 
   it.each<[string, Partial<Script>]>([
     ['is as usual', { fault: [[usual]] }],
     ['only lacks a value', { fault: [[{ '.order.items': '1' }]] }],
-    ['differs only in an inner value', { fault: [[{ ...usual, '.order.items': '0' }, order]] }],
+    ['differs only in a nested value', { fault: [[{ ...usual, '.order.items': '0' }, order]] }],
+    [
+      'differs only in a generated part',
+      { first: withReceipt, fault: [[{ '.text': 'Paid, receipt 9' }]] },
+    ],
     ['comes with other data', { fault: [[failed, order, order, log]] }],
     ['comes with a race that a failure does not explain', { race: [first, [failed, order]] }],
     ['has the value of a repetition', { second: [failed, order, log], race: [first, [failed]] }],
   ])('fails if it %s', async (_, runs) => {
-    const { ids, doubts } = await searchReal({ ...script, ...runs });
+    const { ids, doubts } = await searchReal({ ...script, ...runs, options });
     expect([ids.length, doubts]).toEqual([1, []]);
   });
 
-  it('does not confirm an alarm whose response is as usual', async () => {
-    const plan = { experiment: { kind: 'fault', name: 'POST /orders', order: [] }, faults: [] };
-    const alarm = { kind: 'no-effect', plan } as unknown as Finding;
-    const unusual = { ...alarm, unusualValue: '.ok' };
-    const result = { plan } as unknown as TrialResult;
-    const references = { learn() {}, createPlan() {}, runTrial: () => result };
-    const confirmation = new Confirmation(references as unknown as References, () => false);
-    const judge = async () => [unusual];
-    await confirmation.review(result, [unusual], judge);
-    expect(await confirmation.review(result, [alarm], judge)).toEqual([unusual]);
+  it('does not excuse a request that its retry leaves half done', async () => {
+    const runs: Partial<Script> = { fault: [[failed, order]], retry: [usual], options };
+    expect((await searchReal({ ...script, ...runs })).ids).toEqual([
+      'POST /orders: half-done: log',
+    ]);
   });
 });
 

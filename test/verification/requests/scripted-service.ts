@@ -27,6 +27,8 @@ export interface Script {
   readonly fault?: readonly Step[];
   readonly race?: readonly Step[];
   readonly raceInVariant?: readonly Step[];
+  /** The retry of a success after a reset. By default, it is as the request without faults. */
+  readonly retry?: Step;
   /** The attempts when the reset is repeated. */
   readonly repeatedFault?: readonly Step[];
   /** What else the runs with one reset observe. */
@@ -111,6 +113,7 @@ function listSteps(script: Script, trial: Trial) {
     typeof step === 'function' ? step(variant) : step,
   );
   if (kind === 'race') return (variant && script.raceInVariant) ?? script.race ?? usual;
+  if (trial.isAlwaysRetried) return [...(script.fault ?? []), script.retry ?? (usual[0] as Step)];
   if (kind === 'fault')
     return (times > 1 ? script.repeatedFault : script.fault) ?? usual.slice(0, 1);
   return restarts && script.restarted ? [script.restarted] : usual.slice(0, order.length);
