@@ -72,7 +72,7 @@ const kinds = {
     fix: "catch the error; the pools and clients of pg also need a listener for 'error'",
   },
   'unusual-response': {
-    text: 'lacks an effect, and its response has an unusual value',
+    text: 'lacks an effect, and this part of its response is unusual',
     fix: 'report a failure with a status of 400 or above',
   },
   'broken-path': {
