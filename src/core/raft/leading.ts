@@ -169,6 +169,9 @@ function onAppended(
 ): void {
   // Ignore a response about an index beyond the end of our log. We never sent it, so the sender is faulty.
   if (answer.index > state.log.lastIndex) return;
+  // Everything that a member is sent reaches up to the entry that added it. A success before that entry comes
+  // from an earlier replica on its node, which may have been dropped since.
+  if (answer.success && answer.index < state.configurations.memberSince(progress.node)) return;
   progress.applied = Math.max(progress.applied, answer.appliedIndex);
   if (answer.success) onMatched(state, leadership, progress, answer.index);
   else onRefused(state, leadership, progress, answer);

@@ -116,6 +116,17 @@ describe('a new member', () => {
     expect(cluster.view('x').start.index).toBeGreaterThanOrEqual(configurationIndex);
   });
 
+  test('catches up despite a late acknowledgment from its earlier replica', () => {
+    const cluster = joined();
+    cluster.filter = ({ to }) => to !== 'x';
+    change(cluster, [learner('x')]);
+    const { configurationIndex } = cluster.view('a');
+    cluster.inject('x', 'a', appended(1, configurationIndex - 1));
+    cluster.filter = () => true;
+    cluster.tick(30);
+    expect(cluster.view('x').lastIndex).toBe(configurationIndex);
+  });
+
   test('does not receive a snapshot from before it was a member, even if one is being sent', () => {
     const cluster = joined();
     cluster.filter = ({ from, message }) => !(from === 'v' && message.kind === 'snapshot-ack');
