@@ -169,8 +169,8 @@ function onAppended(
 ): void {
   // Ignore a response about an index beyond the end of our log. We never sent it, so the sender is faulty.
   if (answer.index > state.log.lastIndex) return;
-  // Everything that a member is sent reaches up to the entry that added it. A success before that entry comes
-  // from an earlier replica on its node, which may have been dropped since.
+  // Every append to a member ends at or after the entry that added it, so an acknowledgment of less is from
+  // an earlier membership. The node may have dropped that log since, and `match` can never decrease.
   if (answer.success && answer.index < state.configurations.memberSince(progress.node)) return;
   progress.applied = Math.max(progress.applied, answer.appliedIndex);
   if (answer.success) onMatched(state, leadership, progress, answer.index);
