@@ -145,6 +145,7 @@ async function matchRace(references: References, result: TrialResult): Promise<M
     const usual = (await references.runVariant(match.serial, number)).plan.experiment.variant;
     const variant = { ...usual, number, delayMs: trialTuning.earlyRetryMs };
     const again = await references.runTrial({ faults, experiment: { ...experiment, variant } });
+    if (again.hasMissedFault) continue;
     const { comparison } = await references.compare(effectOf(again), match.serial, {
       isThorough: true,
       relations: ['distinct'],
@@ -232,6 +233,10 @@ async function checkFault(
 async function checkAsFailure(references: References, { plan }: TrialResult): Promise<Verdict[]> {
   const experiment = { ...plan.experiment, isAlwaysRetried: true };
   const result = await references.runTrial({ ...plan, experiment });
+  if (result.hasMissedFault) {
+    const why = 'the statement that was to get the fault did not recur';
+    return [{ note: `a retry of ${experiment.name} is not checked: ${why}`, isDoubt: true }];
+  }
   const failure = checkRun(result).find((each) => !leavesData(each));
   return [failure ?? (await checkFault(references, result))].flat();
 }

@@ -106,6 +106,16 @@ describe('a response with the status 200', () => {
       'POST /orders: half-done: log',
     ]);
   });
+
+  it('does not pass if the run with its retry misses the fault', async () => {
+    const { ids, doubts } = await searchReal({
+      ...script,
+      fault: [[failed]],
+      missesFault: ({ isAlwaysRetried }) => isAlwaysRetried === true,
+      options,
+    });
+    expect([ids, doubts]).toEqual([[], [expect.stringContaining('retry of POST /orders')]]);
+  });
 });
 
 describe('a request that an undo cannot repeat', () => {
@@ -125,7 +135,7 @@ describe('a request that an undo cannot repeat', () => {
 });
 
 it('does not pass if no fault has found its place', async () => {
-  const script = { ...correct, missesAllFaults: true };
+  const script = { ...correct, missesFault: () => true };
   expect((await search(script, { confirm: script })).doubts.join()).toContain('INSERT orders');
 });
 

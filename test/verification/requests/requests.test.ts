@@ -194,6 +194,15 @@ describe('a repeated value in a race', () => {
     const raceInVariant = [invoice('d'), invoice('e')];
     expect((await search({ ...script, raceInVariant })).ids).toEqual([]);
   });
+
+  it('is not taken for chance because a repetition misses its hold', async () => {
+    const { ids } = await search({
+      ...script,
+      raceInVariant: [invoice('d'), invoice('e')],
+      missesFault: ({ variant }) => variant !== undefined,
+    });
+    expect(ids).toEqual(['POST /orders: race: orders.number']);
+  });
 });
 
 describe('accept', () => {

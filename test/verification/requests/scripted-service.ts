@@ -43,9 +43,9 @@ export interface Script {
   readonly probe?: readonly Write[];
   /** If true, the database has a table whose name differs in each variant. */
   readonly hasGeneratedTable?: boolean;
-  /** As on real processes: no trial can be run, or no fault finds its place. */
+  /** As on real processes: no trial can be run, or the statement that is to get a fault is not sent. */
   readonly isRepeatable?: boolean;
-  readonly missesAllFaults?: boolean;
+  readonly missesFault?: (trial: Trial) => boolean;
   readonly options?: RequestsOptions;
 }
 
@@ -158,7 +158,7 @@ function run(script: Script, { experiment, faults }: Plan): PathRun {
     requests: [toRequest('POST', 0, writes), toRequest('GET', 1, script.read ?? [])],
     trial: trial && {
       ...observe(script, trial),
-      hasMissedFault: script.missesAllFaults === true && faults.length > 0,
+      hasMissedFault: faults.length > 0 && script.missesFault?.(trial) === true,
       ...others,
     },
     idle: experiment === 'survey' ? { ...idle, writes: at(0, script.idle ?? []) } : null,
