@@ -120,6 +120,10 @@ export class Database {
     return (await this.#sessions.run(control, listDatabases)).flat();
   }
 
+  hasNewDatabase({ names }: DatabaseState): boolean {
+    return names.some((name) => !this.#names.includes(name));
+  }
+
   /** The state as of the latest `read`. */
   async getState(): Promise<DatabaseState> {
     const sequences = new Map<string, Rows>();

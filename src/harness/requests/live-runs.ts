@@ -188,6 +188,9 @@ export class LiveRuns implements RealRunners {
     if (!listIds(plan.experiment).every((id) => recording.find(id)))
       return describeAbsence(recording);
     const state = recording.findState(plan.experiment);
+    // The survey has no log of a database that the path creates, so its writes there cannot be undone.
+    if (recording === this.#surveyed && service.database.hasNewDatabase(state))
+      return { ...noRun, failure: 'an earlier request creates a database' };
     const isRunning = this.#current === recording && service.applications.missing === undefined;
     this.#current = null;
     if (!isRunning) await service.applications.kill();

@@ -72,6 +72,21 @@ describe.concurrent('a bug', { timeout: 900_000 }, () => {
     expect(notes).toContain('an undo cannot repeat it, so each run restarts the service');
   });
 
+  it('is found by the retry of a response that is accepted as a failure', async () => {
+    const flags = ['--accept', 'POST /flaggedTeams: unusual-response: ok'];
+    const { failures } = await search(posts('flaggedTeams'), { flags });
+    // A crash finds the same bug, but without a response.
+    expect(failures).toMatchObject([
+      { id: 'POST /flaggedTeams: half-done: members', faults: ['reset'] },
+    ]);
+  });
+
+  it('is found in a database that an earlier request has created', async () => {
+    const flags = ['--except', 'POST /newTenant'];
+    const { ids } = await search(posts('newTenant', 'tenantTeams'), { flags });
+    expect(ids).toEqual(['POST /tenantTeams: half-done: tenant.members']);
+  });
+
   it('is found in a race with a refused request', async () => {
     const path = `${posts('seats?user=ann')} && curl -sS -X POST "$URL/seats?user=bob"`;
     expect((await search(path)).ids).toEqual(['POST /seats + POST /seats: two-winners']);

@@ -20,6 +20,7 @@ const sqlOn =
   async (text, ...values) =>
     (await client.query(text, values)).rows[0];
 const sql = sqlOn(pool);
+const inTenant = sqlOn(new Pool({ database: 'tenant' }).on('error', ignore));
 
 async function transaction(work) {
   const client = await pool.connect();
@@ -156,10 +157,25 @@ const routes = {
       () => ({ ok: true }),
       () => ({ ok: false }),
     ),
+  flaggedTeams: () =>
+    createTeam('acme').then(
+      () => ({ ok: true }),
+      () => ({ ok: false }),
+    ),
   async tenant() {
     if (!(await sql(`SELECT FROM pg_database WHERE datname = 'tenant'`)))
       await sql('CREATE DATABASE tenant');
     await sql(`INSERT INTO notes (text) VALUES ('tenant')`);
+  },
+  async newTenant() {
+    await sql('CREATE DATABASE tenant');
+    await inTenant('CREATE TABLE teams (name text PRIMARY KEY)');
+    await inTenant('CREATE TABLE members (team text)');
+  },
+  async tenantTeams() {
+    if (await inTenant(`INSERT INTO teams VALUES ('acme') ON CONFLICT DO NOTHING RETURNING 1`))
+      await inTenant(`INSERT INTO members VALUES ('acme')`);
+    await sql(`UPDATE accounts SET owner = 'acme'`);
   },
   async pay() {
     const socket = net.connect(...(OUTSIDE.startsWith('/') ? [OUTSIDE] : [OUTSIDE, '127.0.0.1']));
