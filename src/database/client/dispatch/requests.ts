@@ -207,7 +207,7 @@ export function checkKey(key: string): void {
     throw invalid(`the key has ${bytes} bytes; at most ${limits.keyBytesMax} are allowed`);
 }
 
-/** Returns the value as bytes. */
+/** Returns a copy as bytes, because the caller may reuse its buffer before the write is sent. */
 export function checkValue(value: string | Uint8Array): Uint8Array {
   const bytes = typeof value === 'string' ? encoder.encode(value) : value;
   if (!(bytes instanceof Uint8Array))
@@ -216,7 +216,7 @@ export function checkValue(value: string | Uint8Array): Uint8Array {
     throw invalid(
       `the value has ${bytes.length} bytes; at most ${limits.valueBytesMax} are allowed`,
     );
-  return bytes;
+  return bytes === value ? new Uint8Array(bytes) : bytes;
 }
 
 function checkConsistency({ consistency = 'quorum' }: ReadOptions): Consistency {

@@ -135,9 +135,7 @@ export class Attempt implements Transaction {
     try {
       this.#checkCall('put', [key, value, options], options);
       const { ttlMs } = options;
-      const checked = checkValue(value);
-      // The write is sent only at the commit, and the caller may reuse its buffer before that.
-      const bytes = checked === value ? new Uint8Array(checked) : checked;
+      const bytes = checkValue(value);
       const isKept = ttlMs === 'keep';
       const ttl = isKept ? this.#ttlOf(key) : checkTtl(ttlMs === undefined ? {} : { ttlMs });
       this.#addCondition(key, options);

@@ -33,6 +33,15 @@ describe.each([
       expect(await textOf(db, 'k')).toBe('aa');
     }));
 
+  it('copies the buffer of a plain put and of a batch too', () =>
+    withDb(async (db) => {
+      const value = Buffer.from('aa');
+      const writes = [db.put('k', value), db.batch([{ put: 'l', value }])];
+      value.fill('b');
+      await Promise.all(writes);
+      expect([await textOf(db, 'k'), await textOf(db, 'l')]).toEqual(['aa', 'aa']);
+    }));
+
   it.each<[string, string, Work]>([
     ['an incr', 'n was written after the callback had returned', (tx) => tx.incr('n')],
     [
