@@ -185,6 +185,13 @@ describe.each(['dsys', 'etcd'] as const)('%s', (engine) => {
       outcome: 'failed',
     });
     expect((await other.get('a', { fence: next, ...patient })).text).toBe('second');
+    const scan = (fence: typeof lock) =>
+      db
+        .scan({ fence, ...patient })
+        [Symbol.asyncIterator]()
+        .next();
+    expect((await scan(next)).value).toMatchObject({ key: 'a' });
+    expect((await failure(scan(lock))).code).toBe('fenced');
     await next.release();
   });
 

@@ -93,6 +93,11 @@ export class KeyOperations {
       rangeEnd: endOfPrefix(prefix),
     };
     const { kvs, more } = textKeysOf(await this.#page(call, range, limit));
+    if (call.fence) {
+      // A token is never issued twice, so a lock that is still held was also held while the page was read.
+      const done = await new EtcdTransaction(this.#servers, call).commit();
+      if (done.why !== null) throw refusedBy(call, done);
+    }
     const entries = await Promise.all(
       kvs
         .filter(({ key }) => !isReserved(key))
