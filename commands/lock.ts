@@ -10,7 +10,8 @@ export default class Lock extends DsysCommand<typeof Lock> {
   static override description =
     'The command gets DSYS_LOCK_NAME and DSYS_LOCK_TOKEN. If the lock is lost, it ' +
     'is stopped with everything that it has started. ' +
-    'Writes with --fence "$DSYS_LOCK_NAME:$DSYS_LOCK_TOKEN" are refused once another client has the lock.';
+    'Pass --fence "$DSYS_LOCK_NAME:$DSYS_LOCK_TOKEN" to all reads and writes: they are refused ' +
+    'once a later holder has used the key.';
   static override group = 'data';
   static override args = {
     name: Args.string({ name: 'NAME', required: true, ignoreStdin: true, description: 'the lock' }),

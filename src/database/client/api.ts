@@ -51,7 +51,7 @@ export interface ReadOptions {
   readonly timeoutMs?: number;
   /** Sends the request only to this node, which forwards it if necessary. */
   readonly via?: string;
-  /** A lock that the caller holds. Fails with `fenced` if another client has held it since. */
+  /** A lock that the caller holds. Fails with `fenced` once a later holder has used the key. */
   readonly fence?: Fence;
   /** Ends the operation early, with the error `interrupted` or `outcome-unknown`. */
   readonly signal?: AbortSignal;
@@ -194,8 +194,8 @@ export interface Lock extends Fence, AsyncDisposable {
   /** The name under which other clients see this holder. */
   readonly holder: string;
   /**
-   * Aborted when the lock may have been lost. Another client gets it only later, and writes with
-   * `fence` are refused from then on.
+   * Aborted when the lock may have been lost. Another client gets it only later. Once that client
+   * has used a key with its own `fence`, operations on the key with this one are refused.
    */
   readonly lost: AbortSignal;
   /** Rejects with `lock-lost` if the lock was not held until now. */

@@ -69,7 +69,7 @@ export const ifVersionFlag = {
 
 export const fenceFlag = {
   fence: Flags.custom<Fence>({
-    description: 'a lock that you hold; fails if another client has held it since',
+    description: 'a lock that you hold; fails once a later holder has used the key',
     helpValue: 'NAME:TOKEN',
     parse: async (text) => parseFence(text),
   })(),
