@@ -1,4 +1,4 @@
-// A replacement can lose its own disk before it has all its replicas.
+// Replacements that cannot finish: the new disk is lost too, or the replicas have no other copy.
 
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -22,4 +22,17 @@ it('replaces a node whose join is unfinished and whose disk is lost', async () =
   await lab.succeed(['replace', 'node3', '--timeout', '200s']);
   const read = await lab.succeed(['get', 'key', '--consistency', 'all', '--timeout', '200s']);
   expect(read.stdout).toContain('value');
+});
+
+it('does not begin to replace a node whose replicas cannot be copied', async () => {
+  const lab = await Lab.open();
+  onTestFinished(() => lab.close());
+  expect((await lab.up('--partitions', '16', '--replication', '1')).code).toBe(0);
+  await lab.succeed(['kill', 'node3']);
+  const { code, stderr } = await lab.run(['replace', 'node3', '--timeout', '2s']);
+  expect(stderr).toMatch(/partitions are unavailable.*dsys start node3/s);
+  expect(code).toBe(3);
+  await lab.succeed(['start', 'node3']);
+  await lab.succeed(['wait', '--for', 'converged', '--timeout', '200s']);
+  expect(lab.pids()).toHaveLength(3);
 });

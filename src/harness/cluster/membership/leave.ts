@@ -25,8 +25,14 @@ import { assertPortsFree } from '../ports/port-blocks.ts';
 import { liveProcess, signalProcess, waitForCondition } from '../processes/node-process.ts';
 import { recordedProcess } from '../processes/processes.ts';
 import { assertRepairable, probeCluster } from '../status/probe.ts';
+import { recoverySteps } from '../status/recovery.ts';
 import type { ClusterReport } from '../status/report.ts';
-import { type WaitLimit, type WaitProgress, waitUntil } from '../wait-until.ts';
+import {
+  assertNotInterrupted,
+  type WaitLimit,
+  type WaitProgress,
+  waitUntil,
+} from '../wait-until.ts';
 import {
   admit,
   draftReplacement,
@@ -303,11 +309,12 @@ function lastMember(cluster: Cluster, node: string): DsysError {
   });
 }
 
-function unavailable({ data }: ClusterReport, node: string): DsysError {
+function unavailable(report: ClusterReport, node: string): DsysError {
+  const { data } = report;
   return new DsysError({
     code: 'unavailable',
     message: `${data.unavailable} partitions are unavailable, so their replicas cannot be moved`,
-    hint: advice`start the nodes that are down: ${dsys`start all`}`,
+    hint: recoverySteps(report)[0] ?? advice`see ${dsys`status`}`,
     details: { node, unavailable: data.unavailable },
   });
 }
@@ -389,6 +396,7 @@ export async function replaceNode(
     const joined = await withConnection(cluster, async (db) => {
       const lost = { cluster, db, node, how: 'lost', force: true, limit, progress } as const;
       if (!isBegun) {
+        await awaitLeaders(lost);
         await removeOld(lost);
         await rescueWrites(cluster, node, progress.warn);
       }
@@ -406,6 +414,16 @@ export async function replaceNode(
   } finally {
     release();
   }
+}
+
+/** A removal cannot be undone, so it begins only when every partition has a leader that can complete it. */
+async function awaitLeaders({ cluster, db, node, limit }: DepartRequest): Promise<void> {
+  const ask = async () => (await probeCluster(cluster, db)).data.unavailable === 0 || null;
+  const timeoutMs = Math.min(limit.timeoutMs, seenGoneMs);
+  if (await waitUntil({ ...limit, ask, everyMs: seenPollMs, timeoutMs })) return;
+  assertNotInterrupted(limit);
+  const report = await probeCluster(cluster, db);
+  if (report.data.unavailable > 0) throw unavailable(report, node);
 }
 
 /** Retries, because the control group refuses to give up a node that it still considers alive. */
