@@ -62,6 +62,13 @@ test('a snapshot brings back settings and all keys, in a cluster of its own', as
   expect(restored.stdout).toContain('Versions and lock tokens start again');
 });
 
+test('a restore that cannot start says that the old cluster is gone', async () => {
+  await lab.run(['down']);
+  const restore = ['snapshot', 'restore', 'prepared', '--yes', '--timeout'];
+  expect((await lab.run([...restore, '1ms'])).stderr).toContain('the old cluster lab was deleted');
+  await lab.succeed([...restore, '3m']);
+});
+
 test('--bump-versions continues above every version and token, however often it is restored', async () => {
   const patient = { timeoutMs: 120_000 };
   let highest = 0;

@@ -219,7 +219,8 @@ export async function restoreSnapshot(
     const versionsAbove = bumpsVersions ? versionAboveAllEarlier() : 0;
     const prepare = (cluster: Cluster) => startLogsAfter(cluster, versionsAbove);
     const options: UpOptions = { wait: 'ready', limit, basePort: chosenPort };
-    if (clusterNames().includes(name)) {
+    const isReplaced = clusterNames().includes(name);
+    if (isReplaced) {
       // Check the settings before deleting anything: they may conflict, or need an etcd that is not
       // installed.
       await planCreate(name, settings, options);
@@ -230,7 +231,13 @@ export async function restoreSnapshot(
       return planCreate(name, { ...settings, ...(same && { basePort: same }) }, options);
     };
     const creating = bumpsVersions ? { ...options, prepare } : options;
-    await executePlan(await again(), { options: creating, progress, again });
+    try {
+      await executePlan(await again(), { options: creating, progress, again });
+    } catch (cause) {
+      if (!isReplaced || !(cause instanceof DsysError)) throw cause;
+      const state = `the old cluster ${name} was deleted; the snapshot is unchanged`;
+      throw cause.with({ message: `${cause.message}\n${state}` });
+    }
     const cluster = readCluster(paths);
     try {
       progress.begin('writing the keys');
