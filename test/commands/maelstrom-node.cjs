@@ -40,7 +40,8 @@ const respond = {
   generate: () => ({ id: [self, ++ids] }),
   broadcast: ({ message }) => spread(message),
   read: () => ({
-    [variant === 'wrong-name' ? 'value' : 'messages']: [...seen],
+    [variant === 'wrong-name' ? 'value' : 'messages']:
+      variant === 'invents' && ++polls === 2 ? [-1] : [...seen],
     ...(variant === 'extra-field' && { note: 'hello' }),
   }),
   send({ key, msg }) {

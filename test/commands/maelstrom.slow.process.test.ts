@@ -97,6 +97,11 @@ test('a list under a wrong name is a wrong form, and an extra field a warning', 
   expect((await lab.run(['check', run])).stdout).toContain('"note", which Maelstrom would refuse');
 });
 
+test('a number that nobody has sent is a violation, even if the final reads lack it', async () => {
+  const line = `-w broadcast --node-count 1 --time-limit 5 --bin ${bin} invents`;
+  expect((await simulated(line)).why).toContain('returned -1, which was never added');
+});
+
 test('a lost broadcast is told with its name and its line', async () => {
   const line = `broadcast --node-count 3 --simulate --seed 1 --seeds 9 --faults split -- node ${bin}`;
   const { why, failures } = await dsys(line);

@@ -120,6 +120,8 @@ function growingSet(
 ): MaelstromWorkload {
   const list: Field = { name: words.read, shape: 'a list', fits: isList, empty: [] };
   const added: { readonly element: number; readonly at: number; missedMs: number }[] = [];
+  const sent = new Set<Json>();
+  let hasInvented = false;
   const read = async (client: ProgramClient): Promise<readonly Json[]> => {
     const began = nowMs();
     const found = new Set((await client.ask({ type: 'read' }, list)) as readonly Json[]);
@@ -128,12 +130,19 @@ function growingSet(
     return [...found];
   };
   const add = async (client: ProgramClient, element: number): Promise<Json> => {
+    sent.add(element);
     await client.ask({ type: words.type, [words.field]: element });
     added.push({ element, at: nowMs(), missedMs: 0 });
     return element;
   };
   // Record only the count, or the history would grow quadratically with the elements of every read.
-  const count = async (client: ProgramClient) => ({ elements: (await read(client)).length });
+  // The checker needs the elements only of the first read that has one which nobody has sent.
+  const count = async (client: ProgramClient): Promise<Json> => {
+    const found = await read(client);
+    if (hasInvented || found.every((each) => sent.has(each))) return { elements: found.length };
+    hasInvented = true;
+    return found;
+  };
   return {
     format: 'events',
     model: 'converging-set',

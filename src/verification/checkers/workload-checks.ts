@@ -4,7 +4,7 @@
 import type { Operation } from './history/history.ts';
 import { canonical, isList, isMap, type Json, type JsonMap, show } from './history/json.ts';
 import { type Anomaly, type CheckerResult, resultOf, unknownResult } from './result.ts';
-import { additiveResult, checkSetRead } from './set.ts';
+import { additiveResult, checkSetRead, findUnexpected, indexAdds, setReadOf } from './set.ts';
 
 // Checks a counter: the value of a read must lie between the lowest and the highest value that the
 // concurrent additions allow.
@@ -15,7 +15,7 @@ export function checkCounter(operations: readonly Operation[]): CheckerResult {
   if (reads.length === 0)
     return unknownResult(about, 'no read completed, so there is nothing to check');
   const adds = operations.filter(({ f, outcome }) => f === 'add' && outcome !== 'fail');
-  const anomalies = reads.flatMap((read) => checkBounds(read, adds));
+  const anomalies = reads.flatMap((read) => checkBounds(read, boundsOf(read, adds)));
   return additiveResult(about, anomalies, { reads, adds });
 }
 
@@ -27,7 +27,12 @@ export function isOnlyStale(operations: readonly Operation[]): boolean {
     .every((read) => Number(read.output) <= boundsOf(read, adds).most);
 }
 
-function boundsOf(read: Operation, adds: readonly Operation[]) {
+interface Bounds {
+  readonly least: number;
+  readonly most: number;
+}
+
+function boundsOf(read: Operation, adds: readonly Operation[]): Bounds {
   let least = 0;
   let most = 0;
   for (const add of adds) {
@@ -40,8 +45,7 @@ function boundsOf(read: Operation, adds: readonly Operation[]) {
   return { least, most };
 }
 
-function checkBounds(read: Operation, adds: readonly Operation[]): readonly Anomaly[] {
-  const { least, most } = boundsOf(read, adds);
+function checkBounds(read: Operation, { least, most }: Bounds): readonly Anomaly[] {
   const value = Number(read.output);
   if (value >= least && value <= most) return [];
   const bounds = `it must lie between ${least} and ${most}`;
@@ -50,15 +54,15 @@ function checkBounds(read: Operation, adds: readonly Operation[]): readonly Anom
 }
 
 // Checks counters and sets that only have to converge, such as CRDTs. Reads may return old values
-// until the test has ended and all replicas should be equal. Only the reads after that count, which
-// Jepsen and Maelstrom mark with `:final? true`.
+// until the test has ended and all replicas should be equal. Jepsen and Maelstrom mark the reads after
+// that with `:final? true`. An earlier read is wrong only if no delay can explain it.
 
 export function checkConvergingCounter(operations: readonly Operation[]): CheckerResult {
-  return checkConverged('converging-counter', operations, checkSum);
+  return checkConverged('converging-counter', operations, checkSum, findInventedSums);
 }
 
 export function checkConvergingSet(operations: readonly Operation[]): CheckerResult {
-  return checkConverged('converging-set', operations, checkSetRead);
+  return checkConverged('converging-set', operations, checkSetRead, findInventedElements);
 }
 
 type CheckRead = (read: Operation, adds: readonly Operation[]) => readonly Anomaly[];
@@ -67,16 +71,38 @@ function checkConverged(
   model: string,
   operations: readonly Operation[],
   check: CheckRead,
+  checkEarlier: (reads: readonly Operation[], adds: readonly Operation[]) => readonly Anomaly[],
 ): CheckerResult {
   const about = { model, operations: operations.length };
-  const reads = operations.filter(
-    ({ f, outcome, isFinal }) => f === 'read' && outcome === 'ok' && isFinal === true,
-  );
+  const all = operations.filter(({ f, outcome }) => f === 'read' && outcome === 'ok');
+  const reads = all.filter(({ isFinal }) => isFinal);
+  const earlier = all.filter(({ isFinal }) => !isFinal);
   if (reads.length === 0)
     return unknownResult(about, 'no completed read is marked as final (:final? true)');
   const adds = operations.filter(({ f }) => f === 'add');
-  const anomalies = reads.flatMap((read) => check(read, adds));
+  const anomalies = [...reads.flatMap((read) => check(read, adds)), ...checkEarlier(earlier, adds)];
   return additiveResult(about, anomalies, { reads, adds });
+}
+
+/** A stale read may lack any of the additions that began before it returned. */
+function findInventedSums(reads: readonly Operation[], adds: readonly Operation[]) {
+  const possible = adds.filter(({ outcome }) => outcome !== 'fail');
+  const timeOf = (each: Operation) => (each.f === 'add' ? each.call : Number(each.return));
+  const bounds = { least: 0, most: 0 };
+  for (const each of [...possible, ...reads].sort((a, b) => timeOf(a) - timeOf(b))) {
+    if (each.f === 'add') {
+      bounds[Number(each.input) < 0 ? 'least' : 'most'] += Number(each.input);
+      continue;
+    }
+    const anomalies = checkBounds(each, bounds);
+    if (anomalies.length > 0) return anomalies;
+  }
+  return [];
+}
+
+function findInventedElements(reads: readonly Operation[], adds: readonly Operation[]) {
+  const index = indexAdds(adds);
+  return reads.flatMap((read) => findUnexpected(setReadOf(read), index));
 }
 
 export function checkSum(read: Operation, adds: readonly Operation[]): readonly Anomaly[] {

@@ -19,8 +19,22 @@ const read = (call: number, output: Json, isFinal = true): Operation => ({
 describe('a counter that converges', () => {
   const adds = [add(0, 1, 5), add(2, null, 3), add(3, null, -2)];
 
-  it('may return anything before the final reads', () => {
-    expect(checkConvergingCounter([...adds, read(4, 99, false), read(6, 5)]).verdict).toBe('valid');
+  it.each([
+    [0, 'valid'],
+    [-2, 'valid'],
+    [8, 'valid'],
+    [-3, 'invalid'],
+    [9, 'invalid'],
+  ])('may be stale before the final reads, but not invented: %i is %s', (value, verdict) => {
+    const operations = [...adds, read(4, value, false), add(6, 7, 10), read(8, 15)];
+    expect(checkConvergingCounter(operations).verdict).toBe(verdict);
+  });
+
+  it('may return an addition that begins during a slow read', () => {
+    const slow = operation(0, 6, { f: 'read', output: 5 });
+    const check = (early: number) =>
+      checkConvergingCounter([slow, read(1, early, false), add(3, 4, 5), read(8, 5)]).verdict;
+    expect([check(0), check(5)]).toEqual(['valid', 'invalid']);
   });
 
   it('has all acknowledged additions in the end, and any of the unknown ones', () => {
@@ -49,5 +63,10 @@ describe('a set that converges', () => {
     expect(check(read(6, [1]), read(8, [1, 2]))).toBe('invalid');
     expect(check(read(6, [1, 2, 4]))).toBe('invalid');
     expect(check(read(6, null))).toBe('invalid');
+  });
+
+  it('has no invented element in an earlier read', () => {
+    const { anomalies } = checkConvergingSet([add(0, 1, 1), read(2, [7], false), read(4, [1])]);
+    expect(anomalies).toMatchObject([{ name: 'unexpected-element' }]);
   });
 });
