@@ -4,7 +4,7 @@
 import { covers, groupByCause, identify } from './causes.ts';
 import { isFinding, undecided, type Verdict } from './checks.ts';
 import type { Finding } from './findings.ts';
-import type { References, TrialResult } from './references.ts';
+import { differsOnlyInValues, type References, type TrialResult } from './references.ts';
 import { isUndecided } from './survey.ts';
 import { trialTuning } from './tuning.ts';
 
@@ -56,6 +56,7 @@ export class Confirmation {
     if (experiment.kind !== 'serial' || experiment.order.length > 1) await references.learn();
     let previous = alarms;
     let doubt = '';
+    let failures = 0;
     for (let runs = 0; runs < trialTuning.cleanRunsMax; runs++) {
       const result = await references.runTrial(references.createPlan(experiment, faults));
       doubt = 'its fault finds no place after a clean start';
@@ -66,7 +67,9 @@ export class Confirmation {
       const findings = verdicts.filter(isFinding);
       doubt = 'clean starts do not agree on it';
       if (verdicts.includes(undecided)) continue;
-      if (findings.some((one) => previous.some((other) => haveOneCause(one, other)))) {
+      if (findings.length > 0) failures += 1;
+      const recurs = findings.some((one) => previous.some((other) => haveOneCause(one, other)));
+      if (recurs && (failures === trialTuning.cleanRunsMax || !findings.every(mayBeRandom))) {
         this.#findings.push(...findings);
         this.#alarms.push(...alarms);
         return verdicts;
@@ -82,6 +85,14 @@ export class Confirmation {
     }
     return [describeDoubt(alarms, doubt)];
   }
+}
+
+/**
+ * A service that chooses a value at random can make its usual choice in all runs without faults, and a rare
+ * one in the alarm and in one clean run. A fault or a hold that causes the value does so in every run.
+ */
+function mayBeRandom({ plan, match }: Finding): boolean {
+  return plan.faults.length > 0 && match !== undefined && differsOnlyInValues(match.comparison);
 }
 
 function haveOneCause(one: Finding, other: Finding): boolean {

@@ -403,11 +403,10 @@ function isSameRefusal(
   return one?.isSuccess === false && one.status === other.status;
 }
 
-function differsOnlyInValues({ missing, extra }: Comparison): boolean {
+export function differsOnlyInValues({ missing, extra }: Comparison): boolean {
   return missing.map(subjectOf).sort().join() === extra.map(subjectOf).sort().join();
 }
 
-/** The times count from the start of the run, like those of attempts. */
 /**
  * A later write to a row of the request, such as the end of its job, is the request's own work. If another
  * run lacks it, the reference would also accept a run that loses that work.
@@ -423,6 +422,7 @@ function findUnfinished(run: TrialResult, { masks }: Reference): readonly Exclus
     .map(({ table }) => ({ name: table, reason: 'unfinished' }));
 }
 
+/** The times count from the start of the run, like those of attempts. */
 function writesBetween(
   { writes, beganMs }: TrialResult,
   fromMs: number,

@@ -39,6 +39,21 @@ describe('an alarm', () => {
     expect(doubts.join()).toContain('clean starts do not agree');
   });
 
+  it.each([
+    ['coffee coffee coffee', 1, 0],
+    ['coffee tea tea', 0, 1],
+    ['coffee tea coffee', 0, 1],
+    ['coffee coffee tea', 0, 1],
+  ])('about a value fails only if every clean start has it: %s', async (text, ...counts) => {
+    const items = text.split(' ');
+    const storing = (item = 'coffee'): Step[] => [[200, insert('orders', { item }), log]];
+    const get = () => storing(items.shift());
+    const confirm = Object.defineProperty({ ...correct }, 'fault', { get });
+    const { ids, doubts } = await search({ ...correct, fault: storing() }, { confirm });
+    const disagreements = doubts.filter((each) => each.includes('clean starts do not agree'));
+    expect([ids.length, disagreements.length]).toEqual(counts);
+  });
+
   it('is undecided if a longer wait ends it', async () => {
     const confirm: Script = { ...losing, afterLongerWait: [[200, order, log]] };
     const { ids, doubts } = await search(losing, { confirm });
