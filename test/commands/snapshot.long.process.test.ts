@@ -2,9 +2,11 @@
 
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { afterAll, beforeAll, expect, test, vi } from 'vitest';
 import { connect } from '../../src/database/client/connect.ts';
 import { groupOfKey } from '../../src/foundation/wire/key-hash.ts';
+import { planRestore, restoreSnapshot } from '../../src/harness/cluster/data/snapshot.ts';
+import { assertNotInterrupted, noProgress } from '../../src/harness/cluster/wait-until.ts';
 import { Lab } from './lab.ts';
 
 let lab: Lab;
@@ -64,9 +66,15 @@ test('a snapshot brings back settings and all keys, in a cluster of its own', as
 
 test('a restore that cannot start says that the old cluster is gone', async () => {
   await lab.run(['down']);
-  const restore = ['snapshot', 'restore', 'prepared', '--yes', '--timeout'];
-  expect((await lab.run([...restore, '1ms'])).stderr).toContain('the old cluster lab was deleted');
-  await lab.succeed([...restore, '3m']);
+  vi.stubEnv('DSYS_HOME', lab.home);
+  const plan = await planRestore('prepared', { name: undefined, bumpsVersions: false });
+  // The first step of the start fails.
+  const done = () => assertNotInterrupted({ signal: AbortSignal.abort() });
+  const options = { limit: { timeoutMs: 180_000 }, basePort: undefined };
+  await expect(
+    restoreSnapshot(plan, { ...options, progress: { ...noProgress, done } }),
+  ).rejects.toThrow('the old cluster lab was deleted');
+  await lab.succeed(['snapshot', 'restore', 'prepared', '--timeout', '3m']);
 });
 
 test('--bump-versions continues above every version and token, however often it is restored', async () => {
