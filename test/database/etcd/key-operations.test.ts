@@ -32,7 +32,7 @@ test('locks of other programs whose names are not text do not hide the cluster',
   const { db, first } = await startFakes(1);
   const key = Buffer.concat([Buffer.from('_dsys/locks/'), binary]);
   first.range = RangeResponse.fromPartial({ kvs: [{ key }] });
-  expect((await db.control()).locks).toEqual([]);
+  expect((await db.control({ timeoutMs: 200_000 })).locks).toEqual([]);
 });
 
 test('without a leader, `one` also reads values that expire', async () => {
@@ -62,7 +62,7 @@ test('a transaction that is too large for etcd says what etcd counts', async () 
 test('a user who may not count the keys still sees the servers', async () => {
   const { db, first } = await startFakes(1);
   first.on('range', 'permission denied');
-  const [response] = await db.status();
+  const [response] = await db.status({ timeoutMs: 200_000 });
   expect(response).toMatchObject({ ok: true, answer: { hidesKeys: true } });
 });
 

@@ -1,6 +1,6 @@
 // Changes of the members while a client is connected.
 
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { features, type Member } from '../../../../src/core/model/control-row.ts';
 import { logIndex, nodeId, storageId } from '../../../../src/core/model/ids.ts';
 import type { Result } from '../../../../src/core/model/operation.ts';
@@ -16,6 +16,7 @@ beforeEach(async () => {
   newcomer = await new FakeNode('node4', () => written('node4')).start();
 });
 afterEach(async () => {
+  vi.restoreAllMocks();
   await cluster.close();
   await newcomer.stop();
 });
@@ -32,6 +33,8 @@ function tell(control: () => Result): void {
 }
 
 test('a redirect to an unknown member costs one query', async () => {
+  // If time passes, the client may try another node before the query has returned.
+  vi.spyOn(performance, 'now').mockReturnValue(performance.now());
   const [node1] = cluster.nodes;
   const everybody = [...cluster.nodes, newcomer];
   await cluster.db.get(keyIn(1, 3));
@@ -198,7 +201,7 @@ test('a node that has not learned of the feature level yet is asked again', asyn
 });
 
 test('a node that misses a majority of former members does not fail the call', async () => {
-  const [node1] = cluster.nodes;
+  const [node1, , node3] = cluster.nodes;
   const replicas = ['node1', 'left1', 'left2'];
   const groups = [0, 1, 2, 3].map(() => ({ replicas: replicas.map(nodeId), leader: null }));
   const topology = { members: [memberOf(node1)], partitions: 3, groups };
@@ -206,6 +209,9 @@ test('a node that misses a majority of former members does not fail the call', a
     operation.kind === 'topology'
       ? { kind: 'topology', topology }
       : refused({ reason: 'unavailable', replicas, reachable: ['node1'] });
-  await cluster.db.topology();
-  expect((await cluster.db.put(keyIn(2, 3), 'x')).via).toBe('node2');
+  // The client also tries node3 if node2 is slow.
+  node3.script = () => refused({ reason: 'not-leader', leader: 'node2' });
+  const patient = { timeoutMs: 200_000 };
+  await cluster.db.topology(patient);
+  expect((await cluster.db.put(keyIn(2, 3), 'x', patient)).via).toBe('node2');
 });

@@ -1,6 +1,6 @@
 // The client of a PBFT cluster. Of four nodes, one may lie.
 
-import { afterEach, beforeEach, expect, test } from 'vitest';
+import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { curveKeyPair } from 'zeromq';
 import { type NodeId, nodeId } from '../../../../src/core/model/ids.ts';
 import type { Db } from '../../../../src/database/client/api.ts';
@@ -22,6 +22,7 @@ beforeEach(async () => {
   db = await open();
 });
 afterEach(async () => {
+  vi.restoreAllMocks();
   await db.close();
   await Promise.all(nodes.map((node) => node.stop()));
 });
@@ -41,6 +42,16 @@ function play(...scripts: Script[]): void {
   for (const [at, node] of nodes.entries()) node.script = scripts[at] ?? (() => null);
 }
 
+/** Stops the clock until the client has so many responses, and then moves it to the deadline. */
+function timeoutAfter(responses: number) {
+  const timeoutMs = 150;
+  const startMs = Math.ceil(performance.now());
+  const { calls } = vi.spyOn(ReplyQuorum.prototype, 'add').mock;
+  const now = () => startMs + (calls.length < responses ? 0 : timeoutMs);
+  vi.spyOn(performance, 'now').mockImplementation(now);
+  return { timeoutMs };
+}
+
 const says =
   (text: string): Script =>
   (_, { name }) =>
@@ -54,7 +65,7 @@ test('a result counts when two nodes have given it', async () => {
 
 test('a single node is not believed', async () => {
   play(says('v'));
-  await expect(db.get('k', { timeoutMs: 150 })).rejects.toMatchObject({
+  await expect(db.get('k', timeoutAfter(1))).rejects.toMatchObject({
     code: 'timeout',
     outcome: 'failed',
     message: 'get: only 1 of 4 nodes answered in 150 ms (key "k")',
@@ -66,7 +77,7 @@ test('a node that repeats its response counts once', async () => {
     node.answer([request, request], read(node.name, 'v'));
     return read(node.name, 'v');
   });
-  await expect(db.get('k', { timeoutMs: 150 })).rejects.toMatchObject({ code: 'timeout' });
+  await expect(db.get('k', timeoutAfter(1))).rejects.toMatchObject({ code: 'timeout' });
 });
 
 test('a node that lies is outvoted', async () => {
@@ -87,7 +98,7 @@ test('a read is repeated when all nodes contradict each other', async () => {
 
 test('an error names the node that contradicts the others', async () => {
   play(says('a'), says('b'));
-  await expect(db.get('k', { timeoutMs: 150 })).rejects.toMatchObject({
+  await expect(db.get('k', timeoutAfter(2))).rejects.toMatchObject({
     message:
       'get: only 2 of 4 nodes answered in 150 ms; node1 and node2 gave different responses (key "k")',
   });
@@ -119,7 +130,7 @@ test('the acknowledgments of a write are the nodes that gave the result', async 
 
 test('a write without enough answers has an unknown outcome', async () => {
   play(writes);
-  await expect(db.put('k', 'v', { timeoutMs: 150 })).rejects.toMatchObject({
+  await expect(db.put('k', 'v', timeoutAfter(1))).rejects.toMatchObject({
     code: 'outcome-unknown',
     message:
       'put was sent, but only 1 of 4 nodes answered in 150 ms: it may still take effect (key "k")',
