@@ -16,8 +16,9 @@ import {
 } from '../../../foundation/wire/json-file.ts';
 import { memberNames } from '../machines/initial-cluster.ts';
 import { type Failure, type InvariantName, invariantNames } from '../outcome.ts';
+import { smallLimits } from './generate-bounds.ts';
 import { classOf, kindsOf, operationKinds } from './generate-operations.ts';
-import { deadNodeTimeoutMs, smallClockErrors, smallLimits } from './generate-plan.ts';
+import { deadNodeTimeoutMs, smallClockErrors } from './generate-plan.ts';
 import type {
   Clocks,
   DiskDelay,
