@@ -9,9 +9,11 @@ import { type Dealer, newPeerSocket, socketEnd } from './zeromq.ts';
 
 /**
  * How long to wait before connecting again after a peer has rejected this node, which ZeroMQ does not retry
- * by itself. A peer rejects a new member until it has learned of it.
+ * by itself. A peer rejects a new member until it has learned of it, which is usually soon, so the delay
+ * starts short and doubles.
  */
-const reconnectMs = 1000;
+const reconnectMsMin = 50;
+const reconnectMsMax = 1000;
 
 interface PeerLinkEvents {
   onConnected(): void;
@@ -29,6 +31,7 @@ export class PeerLink {
   #connected = false;
   #writing = false;
   #reconnect: NodeJS.Timeout | null = null;
+  #reconnectMs = reconnectMsMin;
 
   constructor(options: { socket: Dealer; address: string; events: PeerLinkEvents }) {
     this.#socket = options.socket;
@@ -116,9 +119,10 @@ export class PeerLink {
     this.#events.onDrop('unauthorized', `${this.#address}: ${why}`);
     this.#reconnect ??= setTimeout(() => {
       this.#reconnect = null;
+      this.#reconnectMs = Math.min(2 * this.#reconnectMs, reconnectMsMax);
       this.#socket.disconnect(this.#address);
       this.#connect();
-    }, reconnectMs);
+    }, this.#reconnectMs);
   }
 
   /**
