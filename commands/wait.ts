@@ -4,7 +4,7 @@ import { openCluster } from '../src/harness/cluster/cluster.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
-import { durationText } from '../src/ui/terminal/text.ts';
+import { count, durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 10_000;
 
@@ -15,7 +15,8 @@ export default class Wait extends DsysCommand<typeof Wait> {
     ...clusterFlag,
     for: Flags.option({ options: ['leader', 'all-up', 'converged'] as const })({
       required: true,
-      description: 'leader: every partition has one; converged: all replicas are equal',
+      description:
+        'leader: every partition has one; converged: the replicas on running nodes are equal',
     }),
     timeout: timeFlag({ description: 'how long to wait (default 10s)' }),
   };
@@ -27,10 +28,16 @@ export default class Wait extends DsysCommand<typeof Wait> {
   async execute({ flags }: Input<typeof Wait>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);
     const { waitForGoal } = await import('../src/harness/inspection/goals.ts');
-    const elapsedMs = await waitForGoal(cluster, flags.for, flags.timeout ?? defaultTimeoutMs);
+    const { for: goal, timeout = defaultTimeoutMs } = flags;
+    const { elapsedMs, leftOut } = await waitForGoal(cluster, goal, timeout, { mayLeaveOut: true });
+    const omissions = [
+      ...(leftOut?.nodes ?? []).map(({ name, state }) => `${name} (${state})`),
+      ...(leftOut?.moves ? [`the blocked moves of ${count(leftOut.moves, 'group')}`] : []),
+    ];
+    const except = leftOut === null ? '' : `; left out: ${omissions.join(', ')}`;
     return {
-      json: { for: flags.for, reached: true, elapsedMs: Math.round(elapsedMs) },
-      text: () => [`${flags.for} after ${durationText(elapsedMs)}`],
+      json: { for: goal, reached: true, elapsedMs: Math.round(elapsedMs), leftOut },
+      text: () => [`${goal} after ${durationText(elapsedMs)}${except}`],
       names: [],
     };
   }

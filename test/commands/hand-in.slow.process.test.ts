@@ -11,7 +11,6 @@ import { newKeyPair } from '../../src/database/client/platform/real-platform.ts'
 import { clusterPaths } from '../../src/foundation/home/home.ts';
 import { readCluster } from '../../src/harness/cluster/cluster.ts';
 import { withConnection } from '../../src/harness/cluster/connection.ts';
-import { waitForControl } from '../../src/harness/cluster/membership/pending-moves.ts';
 import { waitUntil } from '../../src/harness/cluster/wait-until.ts';
 import { Lab } from './lab.ts';
 
@@ -106,7 +105,8 @@ function addRemovals(count: number): Promise<void> {
       const { publicKey } = await newKeyPair();
       await db.join({ ...lost, node, publicKey, storageId: storageId(randomUUID()) }, limit);
       await db.leave(node, { how: 'leaving', force: true, ...limit });
-      await waitForControl(db, limit, ({ row }) => row.removed.at(-1)?.node === node);
+      const ask = async () => (await db.control(limit)).row.removed.at(-1)?.node === node || null;
+      await waitUntil({ ...limit, everyMs: 50, ask });
     }
   });
 }

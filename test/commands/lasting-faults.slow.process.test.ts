@@ -60,7 +60,11 @@ describe('a Raft cluster', () => {
   it('names the fault in the errors of commands and of the library', async () => {
     await succeed('clients refuse node1');
     const blame = 'f1 (clients refuse node1) may be the cause; end it: dsys heal f1';
-    for (const line of ['get kept --via node1', 'leave node1', 'wait --for all-up --timeout 1ms']) {
+    for (const line of [
+      'get kept --via node1',
+      'rolling-restart',
+      'wait --for all-up --timeout 1ms',
+    ]) {
       const { json } = await lab.json(line.split(' '));
       expect(json.at('error', 'hint')).toContain(blame);
       expect(json.at('error', 'hint')).not.toContain('dsys start');

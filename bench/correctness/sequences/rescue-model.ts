@@ -51,8 +51,8 @@ function mustSurvive(write: Ran, key: string, { history, intact, report }: Rescu
   return !excused.includes(groupOfKey(key, partitions)) && report.damage.length === 0;
 }
 
-function isConverged({ words, exitCode }: Ran): boolean {
-  return words.includes('converged') && exitCode === exitCodes.done;
+function isConverged({ words, exitCode, output }: Ran): boolean {
+  return words.includes('converged') && exitCode === exitCodes.done && !output.includes('left out');
 }
 
 export function changesMembers({ words }: Ran): boolean {

@@ -95,7 +95,7 @@ export function nodeSteps(
   return [...processSteps(facts, intact), ...replacementSteps(diskLoss)];
 }
 
-export function processSteps(
+function processSteps(
   facts: Pick<ClusterFacts, 'nodes' | 'name'>,
   among: readonly string[],
 ): Advice[] {

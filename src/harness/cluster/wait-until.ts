@@ -1,6 +1,6 @@
 // How commands wait: polling with a timeout, and reports of their progress.
 
-import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { type Advice, advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { monotonicMs, setImmediate, setTimeout } from '../../foundation/real-time.ts';
 
 export function pause(ms: number): Promise<void> {
@@ -26,6 +26,22 @@ export async function waitUntil<Result>(options: {
   }
 }
 
+/** Ctrl-C is noticed only between queries, so they must not take much longer than this. */
+const queryMsMax = 8000;
+
+/**
+ * Returns a function that gives the timeout for the next query of a wait. With a fixed timeout, every
+ * response of a slow node would be discarded. This one grows with the time that has passed, so a node that
+ * never responds delays a short wait only briefly.
+ */
+export function growingTimeout(firstMs: number, waitMs: number): () => number {
+  const startedAt = monotonicMs();
+  return () => {
+    const elapsedMs = monotonicMs() - startedAt;
+    return Math.ceil(Math.max(firstMs, Math.min(elapsedMs, waitMs - elapsedMs, queryMsMax)));
+  };
+}
+
 /** Lets pending events run first: signals, input, the spinner's next frame. */
 export function yieldToEventLoop(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve));
@@ -46,6 +62,21 @@ export function notReady(limit: WaitLimit, missing: readonly string[], details =
     hint: advice`allow more time (--timeout 60s); ${dsys`doctor`} checks this machine`,
     libraryWording: { hint: advice`raise timeoutMs; ${dsys`doctor`} checks this machine` },
     details: { missing, ...details },
+  });
+}
+
+/** The error for a wait that timed out or was interrupted while the cluster continues the work. */
+export function waitFailed(limit: WaitLimit, state: { message: string; hint: Advice }): DsysError {
+  if (limit.signal?.aborted)
+    return new DsysError({
+      code: 'interrupted',
+      message: `interrupted; ${state.message}`,
+      hint: state.hint,
+    });
+  return new DsysError({
+    code: 'not-ready',
+    message: `${state.message} after ${limit.timeoutMs / 1000} s`,
+    hint: state.hint,
   });
 }
 

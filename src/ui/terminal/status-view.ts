@@ -136,11 +136,11 @@ const silentPhi = 8;
  * the best-connected voter.
  */
 function connectedVoters({ consensus, membership }: ClusterReport): number {
-  const { leader, voters, cutOff, nodes } = consensus.control;
+  const { leader, voters, usable, nodes } = consensus.control;
+  if (leader !== null) return usable.length;
   const answering = nodes
     .filter(({ name, role }) => role !== null && voters.includes(name))
     .map(({ name }) => name);
-  if (leader !== null) return answering.filter((name) => !cutOff.includes(name)).length;
   // Check the failure detector as well as the connection, because a fault may drop all messages on an open
   // connection. A missing report counts as healthy: etcd gives none, and no node reports on itself.
   const hears = (observer: string, peer: string): boolean =>

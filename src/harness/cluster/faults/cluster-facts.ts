@@ -3,13 +3,7 @@
 
 import { can } from '../../../database/client/capabilities.ts';
 import { type ClusterFacts, type ProcessState, symptomOf } from '../../../database/faults/blame.ts';
-import {
-  diagnose,
-  healAdvice,
-  inOrder,
-  nodeSteps,
-  processSteps,
-} from '../../../database/faults/diagnosis.ts';
+import { diagnose, healAdvice, inOrder, nodeSteps } from '../../../database/faults/diagnosis.ts';
 import { readDiskLoss } from '../../../database/faults/lost-disks.ts';
 import { type Advice, advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
@@ -63,15 +57,6 @@ export function adviceWithoutFlags(cluster: Cluster, error: DsysError): Advice {
   const ids = facts.faults.map(({ id }) => id);
   const steps = [...(ids.length === 0 ? [] : [healAdvice(ids, facts)]), ...nodeSteps(facts)];
   return steps.length === 0 ? advice`see ${dsys`status`}` : inOrder(steps);
-}
-
-/** The hint for an unfinished move of replicas. Waiting alone may not help while other nodes are down. */
-export function keepWaitingAdvice(cluster: Cluster, command: Advice, leaving = ''): Advice {
-  const facts = clusterFacts(cluster);
-  const needed = cluster.nodes.filter(
-    (node) => node !== leaving && !facts.diskLoss?.lost.includes(node),
-  );
-  return inOrder([...processSteps(facts, needed), advice`keep waiting: ${command}`]);
 }
 
 export async function withDiagnosis<Result>(

@@ -9,7 +9,7 @@ import type { Cluster } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
 import { recordEvent } from '../events.ts';
 import { diagnosed } from '../faults/cluster-facts.ts';
-import { groupViews, waitFailed } from '../membership/pending-moves.ts';
+import { groupViews } from '../membership/pending-moves.ts';
 import { storeManagerOf } from '../nodes/store-nodes.ts';
 import { liveProcess, stopNode } from '../processes/node-process.ts';
 import { probeCluster } from '../status/probe.ts';
@@ -18,6 +18,7 @@ import {
   assertNotInterrupted,
   type WaitLimit,
   type WaitProgress,
+  waitFailed,
   waitUntil,
 } from '../wait-until.ts';
 import { bringUp } from './start.ts';

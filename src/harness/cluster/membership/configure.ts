@@ -7,15 +7,9 @@ import { monotonicMs } from '../../../foundation/real-time.ts';
 import { type Cluster, changeCluster, kindOf } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
 import { recordEvent } from '../events.ts';
-import { keepWaitingAdvice } from '../faults/cluster-facts.ts';
 import type { WaitLimit, WaitProgress } from '../wait-until.ts';
-import {
-  isAllInPlace,
-  movesOf,
-  readPlacement,
-  waitFailed,
-  waitForPlacement,
-} from './pending-moves.ts';
+import { waitToBegin, waitToEnd } from './change-wait.ts';
+import { movesOf, unfinishedMoves } from './pending-moves.ts';
 
 interface ConfigureRequest {
   readonly replication: number | undefined;
@@ -48,7 +42,7 @@ export async function configureCluster(
   expectCapability(kindOf(cluster), 'members');
   const { replication, deadNodeTimeoutMs, wait, limit } = request;
   return withConnection(cluster, async (db) => {
-    const before = await readPlacement(db);
+    const before = await waitToBegin({ cluster, db, limit }, () => null);
     const requested = {
       ...(replication === undefined ? {} : { replicationFactor: replication }),
       ...(deadNodeTimeoutMs === undefined ? {} : { deadNodeTimeoutMs }),
@@ -62,17 +56,15 @@ export async function configureCluster(
       });
       recordEvent(cluster.paths, { kind: 'configure', detail: requested });
     }
-    const state = await waitForPlacement(db, limit, ({ index: seen, row, views }) => {
-      if (seen < index) return false;
+    const again = dsys`wait --for converged`;
+    const state = await waitToEnd({ cluster, db, limit, again }, ({ index: seen, row, views }) => {
       const { replicas, remaining } = movesOf(row, views);
-      if (hasChanges) progress.count('replicas in place', replicas - remaining, replicas);
-      return !hasChanges || wait === 'none' || isAllInPlace(row, views);
+      if (hasChanges && seen >= index)
+        progress.count('replicas in place', replicas - remaining, replicas);
+      const needs = hasChanges && wait === 'ready' ? unfinishedMoves(row, views) : [];
+      if (seen >= index && needs.length === 0) return null;
+      return { text: 'the settings are applied, but not all replicas have moved', needs };
     });
-    if (state === null)
-      throw waitFailed(limit, {
-        message: 'the settings are applied, but replicas are still moving',
-        hint: keepWaitingAdvice(cluster, dsys`wait --for converged --timeout 5m`),
-      });
     const previous = settingsOf(before.row.settings);
     const current = settingsOf(state.row.settings);
     return {

@@ -22,7 +22,7 @@ import {
   writeFileDurably,
   writeFileWhole,
 } from '../../../foundation/atomic-files.ts';
-import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { advice, type Command, DsysError, dsys } from '../../../foundation/errors.ts';
 import { type ClusterPaths, nodePaths } from '../../../foundation/home/home.ts';
 import { monotonicMs, wallMs } from '../../../foundation/real-time.ts';
 import { type ClusterFile, withMember } from '../../../foundation/wire/cluster-file.ts';
@@ -43,7 +43,6 @@ import {
 } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
 import { recordEvent } from '../events.ts';
-import { keepWaitingAdvice } from '../faults/cluster-facts.ts';
 import { isTargetWord } from '../faults/target.ts';
 import { bringUp } from '../lifecycle/start.ts';
 import { isMemberLocked, lockMember, withMembersLock } from '../lock-files.ts';
@@ -58,14 +57,15 @@ import {
 import { liveProcess } from '../processes/node-process.ts';
 import { assertRepairable } from '../status/probe.ts';
 import { type WaitLimit, type WaitProgress, waitUntil } from '../wait-until.ts';
+import { findBlockers, otherMembers, predictPlacement } from './blockers.ts';
 import {
-  isInPlace,
-  type NodeMoves,
-  nodeMoves,
-  waitFailed,
-  waitForControl,
-  waitForPlacement,
-} from './pending-moves.ts';
+  type ClusterState,
+  type PendingWork,
+  unavailableGroups,
+  waitToBegin,
+  waitToEnd,
+} from './change-wait.ts';
+import { groupsToJoin, type NodeMoves, nodeMoves } from './pending-moves.ts';
 
 interface JoinOptions {
   readonly name: string | null;
@@ -107,7 +107,7 @@ export async function joinNode(
   const draft = await draftJoin(cluster.paths, options.name, options.zone);
   try {
     const joined = await withConnection(cluster, (db) =>
-      admit({ cluster, db, draft, ...options, progress }),
+      admit({ cluster, db, draft, ...options, progress, again: dsys`join ${draft.name}` }),
     );
     return { ...joined, durationMs: Math.round(monotonicMs() - startedAt) };
   } finally {
@@ -122,6 +122,8 @@ interface Admission {
   readonly wait: 'ready' | 'none';
   readonly limit: WaitLimit;
   readonly progress: WaitProgress;
+  /** The command that continues after an error. */
+  readonly again: Command;
 }
 
 type Change = (file: ClusterFile, member: Member) => ClusterFile;
@@ -151,7 +153,7 @@ export async function admit(
     markJoined(cluster.paths, name);
     return { ...facts, moved: 0, total: 0, epoch: null };
   }
-  const { moves, epoch } = await waitInPlace({ ...admission, cluster }, db);
+  const { moves, epoch } = await waitInPlace({ ...admission, cluster });
   markJoined(cluster.paths, name);
   await waitForRefutation(db, name, admission.limit);
   const { moved, total } = moves;
@@ -187,51 +189,62 @@ function isListed({ members }: ClusterFile, { node, storageId }: Member): boolea
  * deleted. If this resumes an interrupted join and the control group has removed the member in the meantime,
  * it throws an error that says so.
  */
-async function requestJoin({ cluster, db, draft, limit }: Admission): Promise<void> {
+async function requestJoin(admission: Admission): Promise<void> {
+  const { cluster, db, draft, limit, wait } = admission;
+  const isMember = cluster.nodes.includes(draft.name);
   try {
+    if (wait === 'ready' && !isMember)
+      await waitToBegin(admission, (state) => obstacleToJoin(state, draft.member));
     await db.join(draft.member, { timeoutMs: Math.min(limit.timeoutMs, startLimitMs) });
   } catch (cause) {
     const failed = cause instanceof DsysError && cause.outcome === 'failed';
-    const isMember = cluster.nodes.includes(draft.name);
     if (failed && draft.isNew && !isMember) removeNode(cluster.paths, draft.name);
     if (draft.isNew || !(cause instanceof DsysError) || cause.code !== 'already-exists')
       throw cause;
     // `already-exists` may mean that the member was added and then removed. Poll for that removal for a
     // moment, because the node that we ask may not have applied it yet.
-    const state = await waitForControl(db, { ...limit, timeoutMs: removalSeenMs }, ({ row }) =>
-      isGivenUp(row, draft.member),
-    );
-    throw state === null ? cause : removedWhileJoining(cluster, draft.name, state.row, cause.code);
+    const ask = async (): Promise<ControlRow | null> => {
+      const { row } = await db.control({ timeoutMs: removalSeenMs });
+      return isGivenUp(row, draft.member) ? row : null;
+    };
+    const row = await waitUntil({ ...limit, timeoutMs: removalSeenMs, everyMs: statusMs, ask });
+    throw row === null ? cause : removedWhileJoining(cluster, draft.name, row, cause.code);
   }
 }
 
-async function waitInPlace(
-  { cluster, draft, limit, progress }: Admission,
-  db: Db,
-): Promise<{ readonly moves: NodeMoves; readonly epoch: number }> {
+function obstacleToJoin(state: ClusterState, member: Member): PendingWork | null {
+  const { row, report, lastingEffects } = state;
+  const { node } = member;
+  if (report.data.unavailable + lastingEffects.length === 0) return unavailableGroups(state, node);
+  const placement = predictPlacement(row, [...otherMembers(row, node), member]);
+  const needs = placement.flatMap((nodes, group) =>
+    nodes.includes(node) ? { group, receivers: [node] } : [],
+  );
+  const isBlocked = findBlockers(state, needs).length > 0;
+  return (
+    unavailableGroups(state, node, (id) => needs.some(({ group }) => group === id)) ??
+    (isBlocked ? { text: `${node} could not get its replicas`, needs } : null)
+  );
+}
+
+async function waitInPlace(admission: Admission): Promise<{ moves: NodeMoves; epoch: number }> {
+  const { cluster, draft, progress } = admission;
   const { name } = draft;
-  let moves: NodeMoves = { node: name, moved: 0, total: 0 };
   let reported = -1;
-  const state = await waitForPlacement(db, limit, ({ row, views }) => {
+  const { row, views } = await waitToEnd(admission, ({ row, views }) => {
     if (isGivenUp(row, draft.member)) throw removedWhileJoining(cluster, name, row);
-    moves = nodeMoves(row, views, name);
+    const moves = nodeMoves(row, views, name);
     const { moved, total } = moves;
     progress.count(`replicas moved to ${name}`, moved, total);
     const quarter = Math.floor((4 * moved) / Math.max(1, total));
     if (quarter > reported)
       recordEvent(cluster.paths, { kind: 'moves', node: name, detail: moves });
     reported = Math.max(reported, quarter);
-    return isInPlace(row, views, name);
+    const needs = groupsToJoin(row, views, name).map((group) => ({ group, receivers: [name] }));
+    if (needs.length === 0) return null;
+    return { text: `${name} has ${moved} of its ${total} replicas`, needs };
   });
-  if (state !== null) return { moves, epoch: state.row.epoch };
-  const { moved, total } = moves;
-  throw waitFailed(limit, {
-    message: `${name} has ${moved} of its ${total} replicas, and the move continues`,
-    hint: keepWaitingAdvice(
-      cluster,
-      advice`${dsys`join ${name} --timeout 5m`}, or ${dsys`wait --for converged`}`,
-    ),
-  });
+  return { moves: nodeMoves(row, views, name), epoch: row.epoch };
 }
 
 function isGivenUp({ removed }: ControlRow, { storageId }: Member): boolean {

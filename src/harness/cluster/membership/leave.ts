@@ -3,19 +3,18 @@
 // removal that could lose data is refused. `--force` accepts the risk and keeps the directory.
 // Writes at consistency `one` that only this disk has are recovered first.
 
-import type { ControlRow, Member } from '../../../core/model/control-row.ts';
+import type { ControlRow, Departure, Member } from '../../../core/model/control-row.ts';
 import { nodeId } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
-import type { ControlState, Db } from '../../../database/client/api.ts';
 import { expectCapability } from '../../../database/client/capabilities.ts';
+import { healAdvice } from '../../../database/faults/diagnosis.ts';
 import { readDiskLoss } from '../../../database/faults/lost-disks.ts';
-import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { advice, type Command, DsysError, dsys } from '../../../foundation/errors.ts';
 import { monotonicMs, wallMs } from '../../../foundation/real-time.ts';
 import { withMember, withoutMember } from '../../../foundation/wire/cluster-file.ts';
 import { type Cluster, changeCluster, kindOf, readCluster } from '../cluster.ts';
 import { withConnection, withRunningNodes } from '../connection.ts';
 import { recordEvent } from '../events.ts';
-import { keepWaitingAdvice } from '../faults/cluster-facts.ts';
 import { endFaultsOf } from '../faults/faults.ts';
 import { type SelectedMember, selectMember } from '../faults/target.ts';
 import { portsOf } from '../lifecycle/start.ts';
@@ -24,15 +23,18 @@ import { storeManagerOf } from '../nodes/store-nodes.ts';
 import { assertPortsFree } from '../ports/port-blocks.ts';
 import { liveProcess, signalProcess, waitForCondition } from '../processes/node-process.ts';
 import { recordedProcess } from '../processes/processes.ts';
-import { assertRepairable, probeCluster } from '../status/probe.ts';
-import { recoverySteps } from '../status/recovery.ts';
-import type { ClusterReport } from '../status/report.ts';
+import { assertRepairable } from '../status/probe.ts';
+import { canReplicate, diskProblem } from '../status/reachability.ts';
+import type { WaitLimit, WaitProgress } from '../wait-until.ts';
+import { findBlockers, otherMembers, predictPlacement } from './blockers.ts';
 import {
-  assertNotInterrupted,
-  type WaitLimit,
-  type WaitProgress,
-  waitUntil,
-} from '../wait-until.ts';
+  type ChangeContext,
+  type ClusterState,
+  type PendingWork,
+  unavailableGroups,
+  waitToBegin,
+  waitToEnd,
+} from './change-wait.ts';
 import {
   admit,
   draftReplacement,
@@ -43,7 +45,7 @@ import {
   removeNode,
   setAside,
 } from './join.ts';
-import { isOutdated, waitFailed, waitForControl } from './pending-moves.ts';
+import { departureNeeds } from './pending-moves.ts';
 import { readWrites, sendRecovered } from './removed-node-writes.ts';
 
 interface LeaveOptions {
@@ -67,13 +69,6 @@ interface LeaveResult extends SelectedMember {
 /** How long to wait for a removed node to exit, which it does by itself once it learns of its removal. */
 const endsByItselfMs = 5000;
 const killLimitMs = 5000;
-const controlMs = 2000;
-/**
- * How long to wait for missing leaders and replicas. This is longer than a leadership transfer, and enough
- * for most replicas to catch up after a restart.
- */
-const settleMs = 5000;
-const pollMs = 100;
 
 export async function leaveCluster(
   cluster: Cluster,
@@ -95,8 +90,11 @@ export async function leaveCluster(
   try {
     await assertRepairable(cluster, `remove ${node}`);
     const left = await withConnection(cluster, async (db) => {
-      const how = await howToLeave(cluster, db, { node, force });
-      const done = await depart({ ...options, cluster, db, node, how, progress });
+      const again = force ? dsys`leave ${node} --force` : dsys`leave ${node}`;
+      const request = { ...options, cluster, db, node, progress, again };
+      const { row } = await waitToBegin(request, (state) => obstacleToLeave(request, state));
+      const how = howToLeave(request, row);
+      const done = await depart(request, how, row);
       await ensureStopped(cluster, node);
       const recover = force ? tryToRecoverWrites : rescueWrites;
       const isSaved = await recover(cluster, node, progress.warn);
@@ -114,69 +112,48 @@ export async function leaveCluster(
   }
 }
 
-interface DepartRequest {
-  readonly cluster: Cluster;
-  readonly db: Db;
+interface DepartRequest extends ChangeContext {
   readonly node: string;
-  readonly how: 'leaving' | 'lost';
   readonly force: boolean;
-  readonly limit: WaitLimit;
   readonly progress: WaitProgress;
+  /** The command that continues after an error. */
+  readonly again: Command;
 }
 
-/** Removes the node from the cluster; resolves immediately if it is no longer a member. */
+/** Removes the node from the cluster; resolves immediately if it is not a member in `before`. */
 async function depart(
   request: DepartRequest,
+  how: LeaveResult['how'],
+  before: ControlRow,
 ): Promise<{ readonly moved: number; readonly epoch: number }> {
-  const { cluster, db, node, how, force, limit, progress } = request;
+  const { cluster, db, node, force, limit, progress } = request;
   const storage = storageOf(cluster, node);
-  const first = await readControl(cluster, db);
-  if (!isMember(first.row, node, storage)) return { moved: 0, epoch: first.row.epoch };
+  if (!isMember(before, node, storage)) return { moved: 0, epoch: before.epoch };
   progress.begin(`removing ${node} from the cluster`);
   const expected = storage === null ? {} : { storageId: storage };
   await db.leave(node, { how, force, ...expected, timeoutMs: Math.min(limit.timeoutMs, 30_000) });
   recordEvent(cluster.paths, { kind: 'leave', node, detail: { how, force } });
-  let total = 0;
-  let left = 0;
-  const watch = new ProcessWatch(cluster, node);
-  const state = await waitForControl(db, limit, ({ row }) => {
-    const departure = row.departures.find((one) => one.node === node);
-    left = departure?.groups.length ?? 0;
-    total = Math.max(total, left);
-    progress.count(`groups moved away from ${node}`, total - left, total);
-    if (how === 'leaving' && departure !== undefined) watch.assertAlive();
-    return !isMember(row, node, storage) && !isOutdated(row, cluster.file);
+  const total = (departureOf(before, node)?.groups ?? before.placement).length;
+  const { row } = await waitToEnd(request, ({ row, views }) => {
+    if (!isMember(row, node, storage)) return null;
+    const departure = departureOf(row, node);
+    const moved = total - (departure?.groups.length ?? total);
+    progress.count(`groups moved away from ${node}`, moved, total);
+    const needs = departure === undefined ? [] : departureNeeds(row.placement, views, departure);
+    const pending = { text: `${moved} of ${total} groups have moved away from ${node}`, needs };
+    if (departure?.how !== 'leaving' || isRunning(cluster, node)) return pending;
+    return {
+      ...pending,
+      error: { code: 'not-running', details: { node } },
+      alternative: advice`or give up the data that only ${node} has: ${dsys`leave ${node} --force`}`,
+    };
   });
-  if (state !== null) {
-    progress.done(`${node} is no longer a member; ${total} groups moved`);
-    return { moved: total, epoch: state.row.epoch };
-  }
-  throw waitFailed(limit, {
-    message: `${total - left} of ${total} groups have moved away from ${node}, and the move continues`,
-    hint: keepWaitingAdvice(
-      cluster,
-      advice`${dsys`leave ${node} --timeout 5m`}; ${dsys`status`} shows the progress`,
-      node,
-    ),
-  });
+  progress.done(`${node} is no longer a member; ${total} groups moved`);
+  return { moved: total, epoch: row.epoch };
 }
 
-/**
- * Reads the control group's state, waiting until it is current. A node that is missing from an outdated
- * member list must not be taken for removed.
- */
-async function readControl(cluster: Cluster, db: Db): Promise<ControlState> {
-  const ask = async (): Promise<ControlState | null> => {
-    const state = await db.control({ timeoutMs: controlMs });
-    return isOutdated(state.row, cluster.file) ? null : state;
-  };
-  const current = await waitUntil({ ask, everyMs: pollMs, timeoutMs: controlMs });
-  if (current !== null) return current;
-  throw new DsysError({
-    code: 'unavailable',
-    message: 'the nodes that respond missed the last change of the members',
-    hint: advice`start the nodes that are down: ${dsys`start all`}`,
-  });
+function departureOf({ departures }: ControlRow, node: string): Departure | undefined {
+  return departures.find((departure) => departure.node === node);
 }
 
 /** A node with the same name but another storage is a different member. */
@@ -190,46 +167,63 @@ function storageOf({ file }: Cluster, node: string): string | null {
   return file.members.find((member) => member.node === node)?.storageId ?? null;
 }
 
-async function howToLeave(
-  cluster: Cluster,
-  db: Db,
-  { node, force }: { readonly node: string; readonly force: boolean },
-): Promise<'leaving' | 'lost'> {
-  const { row } = await readControl(cluster, db);
-  const running = isRunning(cluster, node);
-  // The node has been removed, or is being removed: this command continues an earlier one.
-  if (!isMember(row, node, storageOf(cluster, node))) return running ? 'leaving' : 'lost';
-  const begun = row.departures.find((departure) => departure.node === node);
+function howToLeave({ cluster, node, force }: DepartRequest, row: ControlRow): LeaveResult['how'] {
+  const begun = departureOf(row, node);
   if (begun !== undefined && !force) return begun.how;
-  const leaving = new Set<string>(row.departures.map((departure) => departure.node));
-  const staying = row.members.filter((member) => member.node !== node && !leaving.has(member.node));
-  if (staying.length === 0) throw lastMember(cluster, node);
-  const report = await reportWhenSettled(cluster, db);
-  if (!running && !force) throw notRunning(cluster, node);
-  if (report.data.unavailable > 0) throw unavailable(report, node);
-  if (!force && report.data.underReplicated > 0) throw underReplicated(report, node);
-  const { replicationFactor } = row.settings;
-  if (!force && staying.length < replicationFactor)
-    throw tooFew({ node, staying: staying.length, replicationFactor });
-  return running ? 'leaving' : 'lost';
+  return isRunning(cluster, node) ? 'leaving' : 'lost';
 }
 
 /**
- * Returns the cluster's report, after waiting a moment for missing leaders and replicas. While all nodes run,
- * these are usually temporary (a leadership transfer, or a replica that is catching up), and no reason to
- * refuse a removal.
+ * A removal cannot be undone, so it begins only if it can end. Returns what must change first, and throws
+ * if waiting cannot help.
  */
-async function reportWhenSettled(cluster: Cluster, db: Db): Promise<ClusterReport> {
-  const probe = () => probeCluster(cluster, db);
-  const isWhole = ({ data }: ClusterReport) => data.unavailable + data.underReplicated === 0;
-  let report = await probe();
-  const ask = async (): Promise<true | null> => {
-    if (isWhole(report) || !cluster.nodes.every((node) => isRunning(cluster, node))) return true;
-    report = await probe();
-    return null;
+function obstacleToLeave(request: DepartRequest, state: ClusterState): PendingWork | null {
+  const { cluster, node, force } = request;
+  const { row } = state;
+  // The node has been removed, or is being removed: this command continues an earlier one.
+  if (!isMember(row, node, storageOf(cluster, node))) return null;
+  if (departureOf(row, node) !== undefined && !force)
+    return unavailableGroups(state, node, () => false);
+  const staying = otherMembers(row, node).length;
+  if (staying === 0) throw lastMember(cluster, node);
+  if (!force && !isRunning(cluster, node)) throw notRunning(cluster, node);
+  const unavailable = unavailableGroups(state, node);
+  if (unavailable !== null) return unavailable;
+  const blocked = isRunning(cluster, node) ? blockedHandover(state, node) : null;
+  if (force) return blocked;
+  const lacking = missingCopies(state, node);
+  const { replicationFactor } = row.settings;
+  if (staying < replicationFactor && findBlockers(state, lacking?.needs ?? []).length === 0)
+    throw tooFew({ node, staying, replicationFactor });
+  if (lacking === null || blocked !== null) return lacking ?? blocked;
+  return { ...lacking, alternative: advice`or accept the risk: ${dsys`leave ${node} --force`}` };
+}
+
+function blockedHandover(state: ClusterState, node: string): PendingWork | null {
+  const { row, views } = state;
+  const placement = predictPlacement(row, otherMembers(row, node));
+  const needs = views.flatMap(({ voters }, group) =>
+    voters.includes(node)
+      ? departureNeeds(placement, views, { node, how: 'leaving', groups: [group] })
+      : [],
+  );
+  if (findBlockers(state, needs).length === 0) return null;
+  return { text: `${node} cannot hand its replicas over`, needs };
+}
+
+function missingCopies({ row, report }: ClusterState, node: string): PendingWork | null {
+  const needs = report.consensus.partitions.flatMap(({ id: group, replicas, copies, unseen }) => {
+    const wanted = row.placement[group] ?? [];
+    // A node that does not respond to clients still gets every write from its leaders.
+    return copies + unseen >= wanted.length ? [] : { group, receivers: [...replicas, ...wanted] };
+  });
+  if (needs.length === 0) return null;
+  const details = { node, reason: 'under-replicated', underReplicated: needs.length };
+  return {
+    text: `${needs.length} partitions are under-replicated, and ${node} may have one of their last copies`,
+    needs,
+    error: { code: 'member-needed', details },
   };
-  await waitUntil({ ask, everyMs: pollMs, timeoutMs: settleMs });
-  return report;
 }
 
 function isRunning({ paths }: Cluster, node: string): boolean {
@@ -239,7 +233,9 @@ function isRunning({ paths }: Cluster, node: string): boolean {
 
 async function ensureStopped({ paths }: Cluster, node: string): Promise<void> {
   const record = liveProcess(paths, node);
-  if (record === null || (await waitForCondition(record, 'gone', endsByItselfMs))) return;
+  if (record === null) return;
+  const isPaused = recordedProcess(record).condition === 'paused';
+  if (!isPaused && (await waitForCondition(record, 'gone', endsByItselfMs))) return;
   signalProcess(record, 'SIGKILL');
   await waitForCondition(record, 'gone', killLimitMs);
 }
@@ -255,42 +251,15 @@ async function forget(cluster: Cluster, node: string, keep: boolean): Promise<st
   return kept;
 }
 
-/** Detects that a node exited while it was moving its data, rather than because it was removed. */
-class ProcessWatch {
-  readonly #cluster: Cluster;
-  readonly #node: string;
-  #goneSince: number | null = null;
-
-  constructor(cluster: Cluster, node: string) {
-    this.#cluster = cluster;
-    this.#node = node;
-  }
-
-  assertAlive(): void {
-    const isAlive = liveProcess(this.#cluster.paths, this.#node) !== null;
-    const now = monotonicMs();
-    this.#goneSince = isAlive ? null : (this.#goneSince ?? now);
-    if (this.#goneSince === null || now - this.#goneSince < endsByItselfMs) return;
-    const node = this.#node;
-    throw new DsysError({
-      code: 'not-running',
-      message: `${node} exited while its data was moving`,
-      hint: [
-        advice`start it to continue: ${dsys`start ${node}`}`,
-        advice`; or give up the data that only it has: ${dsys`leave ${node} --force`}`,
-      ],
-      details: { node },
-    });
-  }
-}
-
 function notRunning({ paths }: Cluster, node: string): DsysError {
   const isPaused = liveProcess(paths, node) !== null;
   return new DsysError({
     code: 'not-running',
     message: `${node} is ${isPaused ? 'paused' : 'not running'}, so its data cannot be moved and may be lost`,
     hint: [
-      advice`start it: ${dsys`start ${node}`}; if its disk is lost: ${dsys`replace ${node}`}`,
+      isPaused
+        ? advice`resume it: ${dsys`resume ${node}`}`
+        : advice`start it: ${dsys`start ${node}`}; if its disk is lost: ${dsys`replace ${node}`}`,
       advice`; or give up its data: ${dsys`leave ${node} --force`}`,
     ],
     details: { node, reason: 'not-running' },
@@ -306,31 +275,6 @@ function lastMember(cluster: Cluster, node: string): DsysError {
       advice`to delete the cluster with its data: ${dsys`rm ${cluster.paths.name}`}`,
     ],
     details: { node, reason: 'last-member' },
-  });
-}
-
-function unavailable(report: ClusterReport, node: string): DsysError {
-  const { data } = report;
-  return new DsysError({
-    code: 'unavailable',
-    message: `${data.unavailable} partitions are unavailable, so their replicas cannot be moved`,
-    hint: recoverySteps(report)[0] ?? advice`see ${dsys`status`}`,
-    details: { node, unavailable: data.unavailable },
-  });
-}
-
-function underReplicated({ data }: ClusterReport, node: string): DsysError {
-  return new DsysError({
-    code: 'member-needed',
-    message:
-      `${data.underReplicated} partitions are under-replicated, ` +
-      `and ${node} may have one of their last copies`,
-    hint: [
-      advice`start the nodes that are down: ${dsys`start all`}`,
-      advice`; wait until all copies are back: ${dsys`wait --for converged`}; `,
-      'or accept the risk: --force',
-    ],
-    details: { node, reason: 'under-replicated', underReplicated: data.underReplicated },
   });
 }
 
@@ -362,10 +306,6 @@ interface ReplaceResult extends JoinResult, SelectedMember {
   readonly replaced: string;
 }
 
-/** How long to wait for the other nodes to notice that a killed node is gone. */
-const seenGoneMs = 10_000;
-const seenPollMs = 200;
-
 export async function replaceNode(
   cluster: Cluster,
   { node: word, seed, limit }: ReplaceOptions,
@@ -394,16 +334,27 @@ export async function replaceNode(
     const isBegun = isListed();
     if (!isBegun) await assertReplaceable(cluster, node);
     const joined = await withConnection(cluster, async (db) => {
-      const lost = { cluster, db, node, how: 'lost', force: true, limit, progress } as const;
+      const request = {
+        cluster,
+        db,
+        node,
+        force: true,
+        limit,
+        progress,
+        again: dsys`replace ${node}`,
+      };
       if (!isBegun) {
-        await awaitLeaders(lost);
-        await removeOld(lost);
+        const { row } = await waitToBegin(request, (state) => {
+          assertCanRejoin(state, node);
+          return unavailableGroups(state, node);
+        });
+        await depart(request, 'lost', row);
         await rescueWrites(cluster, node, progress.warn);
       }
       const draft = await draftReplacement(cluster, old, release);
       // The callback below swaps the members in cluster.json. `admit` calls it only after the control group
       // has committed the new member.
-      const admission = { cluster, db, draft, wait: 'ready', limit, progress } as const;
+      const admission = { ...request, draft, wait: 'ready' } as const;
       const removed = { node: nodeId(node), at: new Date(wallMs()).toISOString() };
       return admit(admission, (file, member) => withMember(withoutMember(file, removed), member));
     });
@@ -416,31 +367,21 @@ export async function replaceNode(
   }
 }
 
-/** A removal cannot be undone, so it begins only when every partition has a leader that can complete it. */
-async function awaitLeaders({ cluster, db, node, limit }: DepartRequest): Promise<void> {
-  const ask = async () => (await probeCluster(cluster, db)).data.unavailable === 0 || null;
-  const timeoutMs = Math.min(limit.timeoutMs, seenGoneMs);
-  if (await waitUntil({ ...limit, ask, everyMs: seenPollMs, timeoutMs })) return;
-  assertNotInterrupted(limit);
-  const report = await probeCluster(cluster, db);
-  if (report.data.unavailable > 0) throw unavailable(report, node);
-}
-
-/** Retries, because the control group refuses to give up a node that it still considers alive. */
-async function removeOld(request: DepartRequest): Promise<void> {
-  let refused: unknown = null;
-  const ask = async (): Promise<true | null> => {
-    try {
-      await depart(request);
-      return true;
-    } catch (cause) {
-      if (!(cause instanceof DsysError) || cause.code !== 'member-needed') throw cause;
-      refused = cause;
-      return null;
-    }
-  };
-  const done = await waitUntil({ ask, everyMs: seenPollMs, timeoutMs: seenGoneMs });
-  if (done === null) throw refused;
+/** Faults belong to the name of a node, so they would also affect its replacement. */
+function assertCanRejoin({ row, report, lastingEffects }: ClusterState, node: string): void {
+  const disk = diskProblem(lastingEffects, node);
+  const others = otherMembers(row, node);
+  const isCutOff =
+    others.length > 0 && !others.some((other) => canReplicate(lastingEffects, other.node, node));
+  if (disk === null && !isCutOff) return;
+  const reason = disk === null ? 'cuts it off from the other nodes' : `makes its disk ${disk}`;
+  const faults = report.faults.map(({ id }) => id);
+  throw new DsysError({
+    code: 'unavailable',
+    message: `a new ${node} could not get its replicas, because a fault ${reason}`,
+    hint: healAdvice(faults, {}),
+    details: { node, faults },
+  });
 }
 
 async function assertReplaceable(cluster: Cluster, node: string): Promise<void> {

@@ -5,11 +5,7 @@ import { liarsMax } from '../../../core/model/configuration.ts';
 import type { ControlRow } from '../../../core/model/control-row.ts';
 import { limits } from '../../../core/model/limits.ts';
 import type { GroupStatus, NodeStatus } from '../../../core/model/status.ts';
-import type { ControlState, Db } from '../../../database/client/api.ts';
-import { type Advice, DsysError } from '../../../foundation/errors.ts';
-import { monotonicMs } from '../../../foundation/real-time.ts';
 import type { ClusterFile } from '../../../foundation/wire/cluster-file.ts';
-import { type WaitLimit, waitUntil } from '../wait-until.ts';
 
 export interface NodeMoves {
   readonly node: string;
@@ -83,15 +79,18 @@ export function nodeMoves(row: ControlRow, views: readonly GroupView[], node: st
   return { node, moved: moved.length, total: wanted.length };
 }
 
-/** True if every partition assigned to the node has exactly its desired voters. */
-export function isInPlace(row: ControlRow, views: readonly GroupView[], node: string): boolean {
-  return (
-    hasJoinedControl(row, views[0], node) &&
-    row.placement.every((nodes, group) => {
-      if (group === 0 || !(nodes as readonly string[]).includes(node)) return true;
-      return isSettled(views[group], nodes);
-    })
-  );
+/**
+ * The groups in which a new node has not taken over its vote yet. Other moves in the same groups do not
+ * count, because they may wait for a node that is down.
+ */
+export function groupsToJoin(row: ControlRow, views: readonly GroupView[], node: string): number[] {
+  return row.placement.flatMap((nodes: readonly string[], group) => {
+    const view = views[group];
+    if (group === 0) return hasJoinedControl(row, view, node) ? [] : group;
+    const hasJoined =
+      view?.leader && view.voters.includes(node) && view.voters.length <= nodes.length;
+    return hasJoined || !nodes.includes(node) ? [] : group;
+  });
 }
 
 /**
@@ -107,19 +106,54 @@ function hasJoinedControl(row: ControlRow, control: GroupView | undefined, node:
   return !isDue && control.learners.includes(node);
 }
 
+/** A group that must commit, and the nodes that it needs for a change, besides a majority. */
+export interface Need {
+  readonly group: number;
+  /** These nodes must store a replica. */
+  readonly receivers?: readonly string[];
+  /** This node must hand its replica over. */
+  readonly leaver?: string;
+}
+
 /**
- * Every partition has its desired voters, every member takes part in the control group, and no
- * removal is in progress. Promotion to voter of the control group happens later and moves no data,
- * so it does not count.
+ * What is needed until every partition has its desired voters, every member takes part in the control
+ * group, and no removal is in progress. Promotion to voter of the control group moves no data, so it does
+ * not count.
  */
-export function isAllInPlace(row: ControlRow, views: readonly GroupView[]): boolean {
-  const control = views[0];
-  const hearing = [...(control?.voters ?? []), ...(control?.learners ?? [])];
-  return (
-    row.departures.length === 0 &&
-    row.members.every(({ node }) => hearing.includes(node)) &&
-    row.placement.every((nodes, group) => group === 0 || isSettled(views[group], nodes))
-  );
+export function unfinishedMoves(row: ControlRow, views: readonly GroupView[]): Need[] {
+  const hearing = [...(views[0]?.voters ?? []), ...(views[0]?.learners ?? [])];
+  const outside = row.members.map(({ node }) => node).filter((node) => !hearing.includes(node));
+  return [
+    ...(outside.length === 0 ? [] : [{ group: 0, receivers: outside }]),
+    ...row.placement.flatMap((nodes, group) =>
+      group === 0 || isSettled(views[group], nodes)
+        ? []
+        : { group, receivers: missingVoters(nodes, views[group]) },
+    ),
+    ...row.departures.flatMap((departure) => departureNeeds(row.placement, views, departure)),
+  ];
+}
+
+/** A lost node is removed at once. A leaving node keeps each vote until another node takes it over. */
+export function departureNeeds(
+  placement: ControlRow['placement'],
+  views: readonly GroupView[],
+  { node, how, groups }: Omit<Departing, 'groups'> & { readonly groups: readonly number[] },
+): Need[] {
+  // The control group releases a member last.
+  const partitions = groups.filter((group) => group > 0);
+  return (partitions.length > 0 ? partitions : [0]).map((group) => {
+    if (how === 'lost') return { group };
+    const view = views[group];
+    const receivers = view?.voters.includes(node)
+      ? missingVoters(placement[group] ?? [], view)
+      : [];
+    return group === 0 ? { group, receivers } : { group, receivers, leaver: node };
+  });
+}
+
+function missingVoters(wanted: readonly string[], view: GroupView | undefined): string[] {
+  return wanted.filter((node) => !view?.voters.includes(node));
 }
 
 function isSettled(view: GroupView | undefined, nodes: readonly string[]): boolean {
@@ -157,81 +191,6 @@ function isJoining(
 
 function sum(numbers: readonly number[]): number {
   return numbers.reduce((total, number) => total + number, 0);
-}
-
-// Reads the state of the placement from the nodes, and waits for a condition on it.
-
-interface PlacementState {
-  /** Index of the control group's log at which `row` was read. */
-  readonly index: number;
-  readonly row: ControlRow;
-  readonly views: readonly GroupView[];
-}
-
-/** The timeout of each query. It is long because nodes respond more slowly while they move data. */
-const deadlineMs = 500;
-/** The poll interval is long, because every poll asks every node about every group while they move data. */
-const pollMs = 200;
-/** How long to wait if no node responds at all. This is much longer than an election. */
-const silentMsMax = 15_000;
-
-export async function readPlacement(db: Db): Promise<PlacementState> {
-  // Read the members first, so that new ones are asked too.
-  const { index, row } = await db.control({ timeoutMs: deadlineMs });
-  const answers = await db.status({ timeoutMs: deadlineMs });
-  const statuses = answers.flatMap((answer) => (answer.ok ? [answer.answer] : []));
-  return { index, row, views: groupViews(statuses, row.placement.length) };
-}
-
-/** Polls until `isDone`; null on timeout. Rejects if no node responds for a long time. */
-export function waitForPlacement(
-  db: Db,
-  limit: WaitLimit,
-  isDone: (look: PlacementState) => boolean,
-): Promise<PlacementState | null> {
-  return waitForState(() => readPlacement(db), limit, isDone);
-}
-
-/** Like `waitForPlacement`, but reads only the control group. */
-export function waitForControl(
-  db: Db,
-  limit: WaitLimit,
-  isDone: (state: ControlState) => boolean,
-): Promise<ControlState | null> {
-  return waitForState(() => db.control({ timeoutMs: deadlineMs }), limit, isDone);
-}
-
-async function waitForState<Look>(
-  readState: () => Promise<Look>,
-  limit: WaitLimit,
-  isDone: (look: Look) => boolean,
-): Promise<Look | null> {
-  let seenAt = monotonicMs();
-  const ask = async (): Promise<Look | null> => {
-    const look = await readState().catch((cause: unknown) => {
-      if (!(cause instanceof DsysError) || monotonicMs() - seenAt > silentMsMax) throw cause;
-      return null;
-    });
-    if (look === null) return null;
-    seenAt = monotonicMs();
-    return isDone(look) ? look : null;
-  };
-  return waitUntil({ ...limit, everyMs: pollMs, ask });
-}
-
-/** The error for a wait that timed out or was interrupted while the cluster continues the work. */
-export function waitFailed(limit: WaitLimit, state: { message: string; hint: Advice }): DsysError {
-  if (limit.signal?.aborted)
-    return new DsysError({
-      code: 'interrupted',
-      message: `interrupted; ${state.message}`,
-      hint: state.hint,
-    });
-  return new DsysError({
-    code: 'not-ready',
-    message: `${state.message} after ${limit.timeoutMs / 1000} s`,
-    hint: state.hint,
-  });
 }
 
 // Combines the nodes' reports about one Raft group: the highest term counts, and only a node that reports

@@ -21,7 +21,13 @@ import { ownPorts } from '../processes/proxy-process.ts';
 import { exitReason, readableLines, reasonLines } from '../status/failed-operations.ts';
 import { probeCluster } from '../status/probe.ts';
 import type { ClusterReport } from '../status/report.ts';
-import { assertNotInterrupted, notReady, type WaitLimit, waitUntil } from '../wait-until.ts';
+import {
+  assertNotInterrupted,
+  growingTimeout,
+  notReady,
+  type WaitLimit,
+  waitUntil,
+} from '../wait-until.ts';
 import type { StartedNode } from './node-manager.ts';
 
 const pollMs = 10;
@@ -85,11 +91,12 @@ export async function waitForLeaders(
   const isSevere = hasSevereFaults(cluster);
   // A node that exited because a fault filled its disk stays down, even if that fault has since expired.
   const hasLostNode = () => started.some((node) => hasExitedForFullDisk(cluster, node));
+  const queryMs = growingTimeout(responseMs, (shortLimit ?? limit).timeoutMs);
   let answers: readonly NodeStatus[] = [];
   let missing: string[] = [];
   const ask = async (): Promise<true | null> => {
     assertAlive(cluster, started);
-    answers = await liveStatuses(cluster, db);
+    answers = await liveStatuses(cluster, db, queryMs());
     missing = readiness.missing(answers, removedAtStart(cluster, started));
     if (hasLostNode() && shortLimit === null) return true;
     // During a severe fault, wait only until every group has a leader.
@@ -171,6 +178,7 @@ export async function waitUntilResponding(
   timeoutMs: number,
 ): Promise<void> {
   const db = await connectTo(cluster);
+  const queryMs = growingTimeout(responseMs, timeoutMs);
   const answered = new Set<string>();
   const silentNodes = (): string[] => {
     const hidden = nodesWithoutClients(cluster);
@@ -182,7 +190,7 @@ export async function waitUntilResponding(
   try {
     const ask = async (): Promise<true | null> => {
       assertAlive(cluster, started);
-      for (const status of await liveStatuses(cluster, db)) answered.add(status.node);
+      for (const status of await liveStatuses(cluster, db, queryMs())) answered.add(status.node);
       return silentNodes().length === 0 || null;
     };
     if ((await waitUntil({ ask, everyMs: pollMs, timeoutMs })) !== null) return;
@@ -251,8 +259,8 @@ export class Readiness {
 
 const responseMs = 100;
 
-async function liveStatuses(cluster: Cluster, db: Db): Promise<NodeStatus[]> {
-  const answers = await db.status({ timeoutMs: responseMs + clientDelayMs(cluster) });
+async function liveStatuses(cluster: Cluster, db: Db, queryMs: number): Promise<NodeStatus[]> {
+  const answers = await db.status({ timeoutMs: queryMs + clientDelayMs(cluster) });
   return answers.flatMap((answer) => (answer.ok ? [answer.answer] : []));
 }
 

@@ -1,5 +1,6 @@
 // Queries all nodes of a cluster in parallel and checks their processes. Nothing is cached.
 
+import type { ControlRow } from '../../../core/model/control-row.ts';
 import type { NodeStatus } from '../../../core/model/status.ts';
 import type { ControlState, Db, NodeAnswer } from '../../../database/client/api.ts';
 import { can } from '../../../database/client/capabilities.ts';
@@ -24,7 +25,9 @@ import { withRunningNodes } from '../connection.ts';
 import { areCut, networkMark } from '../faults/fault-effects.ts';
 import { faultWarnings, warningMark } from '../faults/fault-warnings.ts';
 import { activeFaults, faultReport, faultsIfReadable } from '../faults/faults.ts';
-import { isOutdated } from '../membership/pending-moves.ts';
+import { clientDelayMs } from '../faults/start-limits.ts';
+import type { BlockerFacts } from '../membership/blockers.ts';
+import { groupViews, isOutdated } from '../membership/pending-moves.ts';
 import { bugOf } from '../processes/known-bugs.ts';
 import { lastLines } from '../processes/logs.ts';
 import { liveProcess } from '../processes/node-process.ts';
@@ -40,12 +43,12 @@ import { gatewayReport } from '../processes/redis-gateway.ts';
 import { errorLines, exitOf, outputOf } from '../processes/server-exit.ts';
 import { upstreamOf } from '../services/layout.ts';
 import { exitReason, readableLines, reasonLines } from './failed-operations.ts';
+import { isDoubted } from './reachability.ts';
 import { withDiskLoss } from './recovery.ts';
 import {
   type ClusterReport,
   type CrashReport,
   clusterReport,
-  isDoubted,
   type NodeReport,
   type NodeState,
   nodeState,
@@ -66,17 +69,60 @@ export function probeStore(cluster: Cluster): Promise<ClusterReport> {
 }
 
 export async function probeCluster(cluster: Cluster, db: Db): Promise<ClusterReport> {
-  const [answers, control] = await Promise.all([
-    askNodes(cluster, db, firstTryMs),
-    askControl(cluster, db, firstTryMs),
-  ]);
+  const { answers, control } = await askCluster(cluster, db, retryMs);
+  return reportFrom(cluster, answers, control);
+}
+
+export interface Observation extends BlockerFacts {
+  readonly report: ClusterReport;
+  /** The index of the control group's log at which `row` was read. */
+  readonly index: number;
+}
+
+/** Returns the report, and what is needed to follow moves. `slowMs` is the timeout for slow nodes. */
+export async function observeCluster(
+  cluster: Cluster,
+  db: Db,
+  slowMs: number,
+): Promise<Observation> {
+  const { answers, control } = await askCluster(cluster, db, slowMs);
+  const report = reportFrom(cluster, answers, control);
+  const groups = [report.consensus.control, ...report.consensus.partitions];
+  const views = groupViews([...answers.values()], groups.length);
+  return {
+    report,
+    index: control?.index ?? 0,
+    row: currentRow(cluster, control),
+    views: views.map((view, group) => ({ ...view, leader: groups[group]?.leader ?? null })),
+    lastingEffects: faultsIfReadable(cluster).flatMap(({ effect, expires }) =>
+      expires === null ? effect : [],
+    ),
+  };
+}
+
+async function askCluster(
+  cluster: Cluster,
+  db: Db,
+  slowMs: number,
+): Promise<{ answers: ReadonlyMap<string, NodeStatus>; control: ControlState | null }> {
+  const delayMs = clientDelayMs(cluster);
+  const ask = (ms: number) =>
+    Promise.all([askNodes(cluster, db, ms + delayMs), askControl(cluster, db, ms + delayMs)]);
+  const [answers, control] = await ask(firstTryMs);
   if (silentNodes(cluster, answers).length === 0 && (control !== null || answers.size === 0))
-    return reportFrom(cluster, answers, control);
-  const [later, laterControl] = await Promise.all([
-    askNodes(cluster, db, retryMs),
-    control ?? askControl(cluster, db, retryMs),
-  ]);
-  return reportFrom(cluster, new Map([...answers, ...later]), laterControl);
+    return { answers, control };
+  // Ask for the control group's state again too, because the only quick node may be one that is cut off.
+  const [later, laterControl] = await ask(slowMs);
+  return { answers: new Map([...answers, ...later]), control: laterControl ?? control };
+}
+
+/**
+ * Ignores the control group's state if it is older than cluster.json. That cannot be determined for etcd,
+ * whose member ids differ from those in cluster.json.
+ */
+function currentRow({ file }: Cluster, control: ControlState | null): ControlRow | null {
+  if (control === null) return null;
+  return file.etcd === undefined && isOutdated(control.row, file) ? null : control.row;
 }
 
 /** Refuses a change of the members that could never finish. `change` completes "cannot". */
@@ -194,16 +240,12 @@ function reportFrom(
     }),
     ...(etcd && { endpoints: members.map(({ addresses }) => endpointOf(addresses.client)) }),
   };
-  // Ignore the control group's state if it is older than cluster.json. That cannot be determined for etcd,
-  // whose member ids differ from those in cluster.json.
-  const isOld = control !== null && etcd === undefined && isOutdated(control.row, cluster.file);
-  const row = isOld ? null : (control?.row ?? null);
   const report = clusterReport({
     cluster: facts,
     algorithm: consensusOf(cluster),
     nodes,
     answers: [...answers.values()],
-    control: row,
+    control: currentRow(cluster, control),
     locks: control?.locks ?? [],
     faults: faults.map(faultReport),
     faultsProblem: problem,
@@ -212,6 +254,7 @@ function reportFrom(
     // For etcd, `control` comes from a read that needs a quorum, so having it proves that there is one.
     hasQuorum: etcd !== undefined && control !== null,
     areCut: etcd && ((one, other) => areCut(effects, one, other)),
+    raftEffects: etcd || consensusOf(cluster) !== 'raft' ? undefined : effects,
     redis: gatewayReport(cluster.paths),
   });
   return withDiskLoss(report, readDiskLoss(cluster.paths, cluster.file), [...answers.values()]);

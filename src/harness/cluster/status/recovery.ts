@@ -38,6 +38,12 @@ export function recoverySteps(report: ClusterReport): readonly Advice[] {
     ...membership.unlisted.map(
       (node) => advice`${node} has not finished joining; continue with: ${dsys`join ${node}`}`,
     ),
+    ...membership.departures
+      .filter(({ node, how }) => how === 'leaving' && nodes.has(node))
+      .map(
+        ({ node }) =>
+          advice`${node} has not finished leaving; continue with: ${dsys`leave ${node}`}`,
+      ),
     ...membership.removed.map(removedAdvice),
   ];
   const isExplained = steps.length > 0 || report.nodes.some(({ crash }) => crash !== null);

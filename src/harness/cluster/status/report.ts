@@ -1,10 +1,9 @@
 // Builds the output of `dsys status --json` from the nodes' responses. Schema 1: fields may be added, but
-// not renamed or removed. Only a node that reports itself as leader is shown as one.
+// not renamed or removed.
 
 import { assert } from '../../../core/model/assert.ts';
 import { type ConsensusName, liarsMax, quorumOf } from '../../../core/model/configuration.ts';
 import type { ControlRow } from '../../../core/model/control-row.ts';
-import { limits } from '../../../core/model/limits.ts';
 import type {
   BeliefState,
   GroupStatus,
@@ -25,7 +24,6 @@ import {
   movesOf,
   type NodeMoves,
   reached,
-  withNamedLeader,
 } from '../membership/pending-moves.ts';
 import type {
   ExitRecord,
@@ -34,6 +32,12 @@ import type {
   ProcessCondition,
 } from '../processes/processes.ts';
 import { type Balance, balanceOf, type NodeShare, sharesOf } from './balance.ts';
+import {
+  cutOffFrom,
+  type ReachabilityFacts,
+  usableVoters,
+  withSilentLeader,
+} from './reachability.ts';
 
 export interface NodeReport {
   readonly name: string;
@@ -100,6 +104,8 @@ interface PartitionReport {
   readonly available: boolean;
   /** The number of voters that respond, reach the leader and are up to date. */
   readonly copies: number;
+  /** The number of voters that work with the group, but do not respond to clients. */
+  readonly unseen: number;
   /** The largest lag of a replica that responds, or null if none responds. */
   readonly lag: number | null;
   /** A replica with that lag. */
@@ -157,6 +163,8 @@ export interface ClusterReport {
       readonly learners: readonly string[];
       /** Nodes that respond, but are cut off from the leader. */
       readonly cutOff: readonly string[];
+      /** The voters that can store the leader's entries. */
+      readonly usable: readonly string[];
       readonly nodes: readonly ControlNodeReport[];
     };
     readonly partitions: readonly PartitionReport[];
@@ -204,13 +212,11 @@ interface MembershipChanges {
   readonly removed: readonly string[];
 }
 
-interface ReportInput {
+interface ReportInput extends ReachabilityFacts {
   readonly cluster: Omit<ClusterReport['cluster'], 'epoch'>;
   /** Default: raft. */
   readonly algorithm?: ConsensusName;
   readonly nodes: readonly NodeReport[];
-  /** The statuses of the nodes that responded. */
-  readonly answers: readonly NodeStatus[];
   /** State of the control group, if a node reported it. */
   readonly control?: ControlRow | null;
   readonly locks?: readonly LockInfo[];
@@ -218,12 +224,6 @@ interface ReportInput {
   readonly aheadMs?: number;
   readonly faultsProblem?: string | null;
   readonly warnings?: readonly FaultWarning[];
-  /**
-   * True if a quorum is known to have just responded, even if this machine cannot reach all of its members.
-   */
-  readonly hasQuorum?: boolean;
-  /** For nodes that do not report their connections: whether a fault separates the two. */
-  readonly areCut?: ((one: string, other: string) => boolean) | undefined;
   readonly redis?: GatewayReport | null;
 }
 
@@ -235,23 +235,17 @@ export function clusterReport(input: ReportInput): ClusterReport {
   const cluster = withSettings(input.cluster, row);
   const names = nodes.map((node) => node.name);
   const reported = groupViews(answers, cluster.partitions + 1);
-  const views = hasQuorum ? reported.map((view) => withSilentLeader(view, nodes)) : reported;
+  const views = reported.map((view) => withSilentLeader(view, input));
   const control = views[0];
   const partitions = views.slice(1);
   assert(control !== undefined, 'every cluster has a control group');
-  const live = new Set(answers.map((answer) => answer.node as string));
-  /** The replicas that the leader of the group can use. */
-  const connected = ({ voters, leader }: GroupView): readonly string[] => {
-    const cutOff = cutOffFrom(leader, input);
-    return voters.filter((voter) => live.has(voter) && !cutOff.includes(voter));
-  };
   const copies = (view: GroupView): number =>
-    connected(view).filter((node) => isUpToDate(view, node)).length;
+    usableVoters(view, input).filter((node) => isUpToDate(view, node)).length;
   const moves = row === null ? null : movesOf(row, views);
-  /** A group is available if it has a leader and a quorum of its voters responds. */
+  /** A group is available if it has a leader and a quorum of its voters can store entries. */
   const isAvailable = (view: GroupView): boolean =>
     view.leader !== null &&
-    (hasQuorum || connected(view).length >= quorumOf(algorithm, view.voters.length));
+    (hasQuorum || usableVoters(view, input).length >= quorumOf(algorithm, view.voters.length));
   return {
     cluster,
     nodes,
@@ -259,10 +253,13 @@ export function clusterReport(input: ReportInput): ClusterReport {
       algorithm,
       pbft: pbftReport(answers, { view: control.term, nodes: names.length }),
       quorum: quorumOf(algorithm, control.voters.length || names.length),
-      control: controlReport(control, names, cutOffFrom(control.leader, input)),
-      partitions: partitions.map((view, index) =>
-        partitionReport(view, index + 1, isAvailable(view), copies(view)),
-      ),
+      control: controlReport(control, names, input),
+      partitions: partitions.map((view, index) => ({
+        ...partitionReport(view, index + 1, isAvailable(view), copies(view)),
+        unseen: usableVoters(view, input).filter(
+          (voter) => !answers.some(({ node }) => node === voter),
+        ).length,
+      })),
     },
     data: dataReport({ partitions, answers, copies, cluster, names, moves, isAvailable }),
     membership: { ...membershipReport(answers), ...membershipChanges(names, row, moves) },
@@ -274,14 +271,6 @@ export function clusterReport(input: ReportInput): ClusterReport {
     warnings: input.warnings ?? [],
     redis: input.redis ?? null,
   };
-}
-
-/** Followers name a leader until they elect the next one, so they are believed only if its process runs. */
-function withSilentLeader(view: GroupView, nodes: readonly NodeReport[]): GroupView {
-  const named = withNamedLeader(view);
-  const down: readonly NodeState[] = ['paused', 'stopped', 'killed', 'crashed'];
-  const isDown = nodes.some(({ name, state }) => name === named.leader && down.includes(state));
-  return isDown ? view : named;
 }
 
 function pbftReport(
@@ -330,12 +319,14 @@ function membershipChanges(
 function controlReport(
   view: GroupView,
   names: readonly string[],
-  cutOff: readonly string[],
+  facts: ReachabilityFacts,
 ): ClusterReport['consensus']['control'] {
   const { leader, term, commitIndex, learners } = view;
   const voters = view.voters.length > 0 ? view.voters : names;
   const nodes = names.map((name) => controlNode(name, view));
-  return { leader, term, commitIndex, voters, learners, cutOff, nodes };
+  const cutOff = cutOffFrom(leader, facts);
+  const usable = usableVoters(view, facts);
+  return { leader, term, commitIndex, voters, learners, cutOff, usable, nodes };
 }
 
 function controlNode(name: string, view: GroupView): ControlNodeReport {
@@ -353,7 +344,7 @@ function partitionReport(
   id: number,
   available: boolean,
   copies: number,
-): PartitionReport {
+): Omit<PartitionReport, 'unseen'> {
   const { leader, term, commitIndex } = view;
   const replicas = replicasOf(view);
   const [last] = replicas
@@ -512,30 +503,6 @@ function membershipReport(answers: readonly NodeStatus[]): MembershipReport {
     disputed: disputedIn(beliefs),
     localHealth: Object.fromEntries(answers.map(({ node, localHealth }) => [node, localHealth])),
   };
-}
-
-/** True if the observer is disconnected from the peer, or suspects it. */
-export function isDoubted({ connected, belief }: PeerStatus): boolean {
-  return !connected || belief === 'suspect' || belief === 'dead';
-}
-
-/** Returns the nodes that respond to us, but cannot exchange messages with `node` in some direction. */
-function cutOffFrom(node: string | null, { answers, areCut }: ReportInput): readonly string[] {
-  const own = answers.find((answer) => answer.node === node);
-  if (own === undefined) return [];
-  return answers
-    .filter((other) => misses(own, other) || misses(other, own) || areCut?.(own.node, other.node))
-    .map((other) => other.node);
-}
-
-/**
- * Is the observer cut off from the node? A suspicion alone does not count: it may be an outdated rumor
- * about a node that has just returned or been replaced.
- */
-function misses(observer: NodeStatus, { node }: NodeStatus): boolean {
-  const peer = observer.peers.find((each) => each.node === node);
-  if (peer === undefined || !isDoubted(peer)) return false;
-  return !peer.connected || peer.silentMs >= limits.silenceTicks * limits.tickMs;
 }
 
 function square<Value>(

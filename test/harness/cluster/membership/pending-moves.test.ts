@@ -5,10 +5,10 @@ import { describe, expect, it } from 'vitest';
 import { groupId } from '../../../../src/core/model/ids.ts';
 import {
   type GroupView,
-  isAllInPlace,
-  isInPlace,
+  groupsToJoin,
   movesOf,
   nodeMoves,
+  unfinishedMoves,
 } from '../../../../src/harness/cluster/membership/pending-moves.ts';
 import { balanceOf, sharesOf } from '../../../../src/harness/cluster/status/balance.ts';
 import { controlRow } from '../status/report-facts.ts';
@@ -18,6 +18,10 @@ function view(voters: readonly string[], changes: Partial<GroupView> = {}): Grou
   const facts = { leader, term: 1, commitIndex: 10, learners: [], keys: 5, reports: new Map() };
   return { ...facts, voters, ...changes };
 }
+
+const isInPlace = (...args: Parameters<typeof groupsToJoin>) => groupsToJoin(...args).length === 0;
+const isAllInPlace = (...args: Parameters<typeof unfinishedMoves>) =>
+  unfinishedMoves(...args).length === 0;
 
 const three = ['node1', 'node2', 'node3'];
 const four = [...three, 'node4'];
@@ -51,6 +55,15 @@ describe('a node that joins', () => {
     expect(isInPlace(row, [control, joint, ...settled], 'node4')).toBe(false);
     expect(isAllInPlace(row, [view(three), ...settled, view(three)])).toBe(false);
     expect(isAllInPlace(row, [view(four), ...settled, view(three)])).toBe(true);
+  });
+
+  it('has finished although the move of another node in the same group has not', () => {
+    const placement = [three, ['node1', 'node4', 'node5']];
+    const both = controlRow({ members: [...four, 'node5'], placement });
+    const control = view(three, { learners: ['node4', 'node5'] });
+    const views = [control, view(['node1', 'node2', 'node5'], { learners: ['node4'] })];
+    expect(groupsToJoin(both, views, 'node5')).toEqual([]);
+    expect(groupsToJoin(both, views, 'node4')).toEqual([1]);
   });
 
   it('that replaces a voter of the control group has finished when it votes there', () => {

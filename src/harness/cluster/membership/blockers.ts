@@ -1,0 +1,108 @@
+// Finds what keeps a change of the members from ending. A blocker stays until the user acts: it is a node
+// that is down, or a fault without a duration. An election or a slow copy is not a blocker.
+
+import { majority } from '../../../core/model/configuration.ts';
+import type { ControlRow, Member } from '../../../core/model/control-row.ts';
+import { planPlacement } from '../../../core/placement/planner.ts';
+import type { LiveEffect } from '../../../foundation/faults/kinds.ts';
+import { hashText as hash } from '../../../foundation/wire/key-hash.ts';
+import {
+  canReplicate,
+  diskProblem,
+  isDown,
+  type ReachabilityFacts,
+} from '../status/reachability.ts';
+import type { GroupView, Need } from './pending-moves.ts';
+
+export interface Blocker {
+  readonly node: string;
+  /** Such as `node2 is paused`. */
+  readonly text: string;
+}
+
+export interface BlockerFacts {
+  readonly report: Pick<ReachabilityFacts, 'nodes'>;
+  readonly views: readonly GroupView[];
+  /** Null if no node has reported the current members. */
+  readonly row: ControlRow | null;
+  /** The faults that do not end by themselves. */
+  readonly lastingEffects: readonly LiveEffect[];
+}
+
+/** Returns at most one blocker for each node. */
+export function findBlockers(facts: BlockerFacts, needs: readonly Need[]): Blocker[] {
+  const all =
+    facts.row === null
+      ? blockersOfQueries(facts)
+      : [{ group: 0 }, ...needs].flatMap((need) => blockersOfGroup(facts, need));
+  return [...new Map(all.map((blocker) => [blocker.node, blocker])).values()];
+}
+
+/** The members stay unknown if none of the nodes that have not responded ever will. */
+function blockersOfQueries(facts: BlockerFacts): Blocker[] {
+  const silent = facts.report.nodes.filter(({ state }) => state !== 'up' && state !== 'suspect');
+  const blockers = silent.flatMap(({ name: node }) => {
+    const isHidden = facts.lastingEffects.some(
+      (each) =>
+        each.kind === 'clients' && each.node === node && each.how !== 'slow' && each.first === null,
+    );
+    const text = `${node} does not respond to clients`;
+    return processBlocker(facts, node) ?? (isHidden ? { node, text } : []);
+  });
+  return blockers.length === silent.length ? blockers : [];
+}
+
+function blockersOfGroup(facts: BlockerFacts, { group, receivers = [], leaver }: Need): Blocker[] {
+  const view = facts.views[group];
+  if (view === undefined) return [];
+  const voters = view.voters.length > 0 ? view.voters : (facts.row?.placement[group] ?? []);
+  const blockersAmong = (nodes: readonly string[], leader: string): Blocker[] =>
+    nodes.flatMap((node) => linkBlocker(facts, leader, node) ?? diskBlocker(facts, node) ?? []);
+  // Without a leader, assume that the voter with the best connections will be elected.
+  const [leader = ''] = (view.leader === null ? [...voters] : [view.leader]).sort(
+    (a, b) => blockersAmong(voters, a).length - blockersAmong(voters, b).length,
+  );
+  const lacking = blockersAmong(voters, leader);
+  if (voters.length - lacking.length < majority(voters.length)) return lacking;
+  const withoutSnapshots = receivers
+    .filter((node) => view.learners.includes(node))
+    .filter((node) => !canReplicate(facts.lastingEffects, leader, node, 'snapshots'))
+    .map((node) => ({ node, text: `${node} gets no snapshots from ${leader}` }));
+  const ofLeaver = leaver === undefined ? null : linkBlocker(facts, leader, leaver);
+  return [
+    ...withoutSnapshots,
+    ...blockersAmong(receivers, leader),
+    ...(ofLeaver ? [ofLeaver] : []),
+  ];
+}
+
+function processBlocker({ report }: BlockerFacts, node: string): Blocker | null {
+  const state = report.nodes.find(({ name }) => name === node)?.state;
+  if (state === undefined || !isDown(state)) return null;
+  return { node, text: `${node} is ${state === 'paused' ? state : 'not running'}` };
+}
+
+function linkBlocker(facts: BlockerFacts, leader: string, node: string): Blocker | null {
+  const down = processBlocker(facts, node);
+  if (down !== null || canReplicate(facts.lastingEffects, leader, node)) return down;
+  return { node, text: `${leader} cannot replicate to ${node}` };
+}
+
+function diskBlocker({ lastingEffects }: BlockerFacts, node: string): Blocker | null {
+  const problem = diskProblem(lastingEffects, node);
+  return problem === null ? null : { node, text: `the disk of ${node} is ${problem}` };
+}
+
+/** The members that are not leaving, without `node`. */
+export function otherMembers({ members, departures }: ControlRow, node: string): Member[] {
+  const leaving = [node, ...departures.map((departure) => departure.node)];
+  return members.filter((member) => !leaving.includes(member.node));
+}
+
+/** The placement that the control group will choose for these members. */
+export function predictPlacement(
+  row: ControlRow,
+  members: readonly Member[],
+): ControlRow['placement'] {
+  return planPlacement({ ...row.settings, current: row.placement, members, hash });
+}

@@ -1,0 +1,53 @@
+// Tests what blocks a change of the members, and what does not.
+
+import { expect, it } from 'vitest';
+import { nodeId } from '../../../../src/core/model/ids.ts';
+import type { LiveEffect } from '../../../../src/foundation/faults/kinds.ts';
+import { findBlockers } from '../../../../src/harness/cluster/membership/blockers.ts';
+import { groupViews, type Need } from '../../../../src/harness/cluster/membership/pending-moves.ts';
+import type { NodeState } from '../../../../src/harness/cluster/status/report.ts';
+import { controlRow, names, nodeReport, status } from '../status/report-facts.ts';
+
+const members = [...names, 'node4'];
+const toNode4 = { group: 1, receivers: ['node4'] };
+const isolate = (node: string): LiveEffect => ({
+  kind: 'isolate',
+  node: nodeId(node),
+  breaks: false,
+});
+
+function blockers(
+  need: Need,
+  states: Record<string, NodeState>,
+  lastingEffects: LiveEffect[] = [],
+  leads = [0, 1],
+): string[] {
+  const nodes = members.map((name) => nodeReport(name, { state: states[name] ?? 'up' }));
+  const row = controlRow({ members, placement: [names, names] });
+  const views = groupViews([status('node1', leads)], 2);
+  return findBlockers({ report: { nodes }, row, views, lastingEffects }, [need]).map(
+    ({ text }) => text,
+  );
+}
+
+it('a move is not blocked by a minority, or by a node that does not respond to clients', () => {
+  expect(blockers(toNode4, { node2: 'killed', node3: 'unreachable' })).toEqual([]);
+});
+
+it('a move is not blocked by an election that a majority can win', () => {
+  expect(blockers(toNode4, {}, [isolate('node1')], [])).toEqual([]);
+});
+
+it('a move is blocked without a majority', () => {
+  expect(blockers(toNode4, { node2: 'paused' }, [isolate('node3')])).toEqual([
+    'node2 is paused',
+    'node1 cannot replicate to node3',
+  ]);
+});
+
+it('a move is blocked by the nodes that take part in it', () => {
+  expect(blockers(toNode4, { node4: 'crashed' })).toEqual(['node4 is not running']);
+  expect(blockers({ group: 1, leaver: 'node2' }, { node2: 'paused' })).toEqual(['node2 is paused']);
+  const full = { kind: 'disk-full', node: nodeId('node4') } as const;
+  expect(blockers(toNode4, {}, [full])).toEqual(['the disk of node4 is full']);
+});
