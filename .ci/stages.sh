@@ -32,6 +32,7 @@ examples     nightly  the manual's examples, with several test runners
 archive      nightly  the archive for classrooms, without npm and network
 recipes      nightly  every recipe, with all anomalies and controls
 load         nightly  failover, recovery, resizing and restarts under load
+lasting-faults nightly every verb during every lasting fault, on 3 and 5 nodes
 STAGES
 }
 
@@ -39,7 +40,7 @@ STAGES
 start_stage() {
   stage=$1 work=$2 root=$PWD
   # Node.js reads these certificates at every start, and only npm needs them.
-  [[ ! $stage =~ ^(page|more-pages|postgres|live|launcher|mutants|recipe|torture)$ ]] || unset NODE_EXTRA_CA_CERTS
+  [[ ! $stage =~ ^(page|more-pages|postgres|live|launcher|mutants|recipe|torture|lasting-faults)$ ]] || unset NODE_EXTRA_CA_CERTS
   "stage_${stage//-/_}"
 }
 
@@ -232,6 +233,13 @@ stage_torture() {
   seed=$(.ci/simulate --print-seed)
   bench correctness/torture --seconds 30 --seed "${CI_SEED:-1}"
   bench correctness/command-sequences --rounds 3 --jobs 3 --seed "$seed"
+  bench correctness/lasting-faults --jobs 2 \
+    --only isolate/leader/3,disk-stalled/leader/3,clients-refuse/leader/3,slow/all/3
+}
+
+stage_lasting_faults() {
+  need ip
+  bench correctness/lasting-faults --jobs 3
 }
 
 stage_slow() {
@@ -336,5 +344,6 @@ stage_load() {
   bench database/redis --rounds 400
   bench harness/proxy --rounds 2 --seconds 0.1
   bench database/elastic
+  bench database/resize --keys 1 --rounds 1
   bench database/rolling
 }

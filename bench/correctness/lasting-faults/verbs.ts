@@ -1,0 +1,199 @@
+// The columns of the table. A verb throws unless it succeeds, or is refused for a reason that follows from
+// the injected fault. Operations use a client that was connected before the fault; commands connect anew.
+
+import assert from 'node:assert/strict';
+import type { Changes } from '../../../src/database/client/api.ts';
+import { DsysError } from '../../../src/foundation/errors.ts';
+import type { ClusterReport } from '../../../src/harness/cluster/status/report.ts';
+import { waitUntil } from '../../../src/harness/cluster/wait-until.ts';
+import type { BenchCluster } from '../../lib/cluster.ts';
+import type { LastingFault, Victim } from './faults.ts';
+
+export interface RowContext extends Victim {
+  readonly cluster: BenchCluster;
+  readonly fault: LastingFault;
+  /** Returns a key with this prefix, in the partition of `key`. */
+  readonly keyFor: (prefix: string) => string;
+  /** A watch of the prefix `watched`, which began before the fault. */
+  readonly changes: Changes;
+}
+
+/** Resolves to `refused` after a correct refusal. */
+export type Verb = (row: RowContext) => Promise<unknown>;
+
+/** These keys have the value `stored` before the fault begins. */
+export const storedKeys = Array.from({ length: 20 }, (_, number) => `stored:${number}`);
+
+const timeoutMs = 15_000;
+const patient = ['--timeout', '40s'];
+/** A refusal must come long before the timeout, even on a busy machine. */
+const refusalMsMax = 12_000;
+
+const lacksReplica = ({ fault }: RowContext) => fault.harm === 'down' || fault.harm === 'useless';
+
+function atEachLevel(
+  name: string,
+  run: (
+    row: RowContext,
+    options: { consistency: 'one' | 'quorum' | 'all'; timeoutMs: number },
+  ) => Promise<unknown>,
+): Record<string, Verb> {
+  return {
+    [`${name} one`]: (row) => run(row, { consistency: 'one', timeoutMs }),
+    [`${name} quorum`]: (row) => run(row, { consistency: 'quorum', timeoutMs }),
+    [`${name} all`]: async (row) => {
+      try {
+        return await run(row, {
+          consistency: 'all',
+          timeoutMs: lacksReplica(row) ? 2000 : timeoutMs,
+        });
+      } catch (error) {
+        const isRefusal =
+          error instanceof DsysError && ['unavailable', 'not-at-all'].includes(error.code);
+        if (isRefusal && lacksReplica(row)) return 'refused';
+        throw error;
+      }
+    },
+  };
+}
+
+async function expectChange({ db }: RowContext, changes: Changes, key: string): Promise<void> {
+  await changes.ready;
+  await db.put(key, 'changed', { timeoutMs });
+  assert.equal((await changes.next()).value?.key, key);
+}
+
+/** These run at the same time. */
+export const operations: Readonly<Record<string, Verb>> = {
+  ...atEachLevel('put', ({ db, keyFor }, options) =>
+    db.put(keyFor(options.consistency), 'x', options),
+  ),
+  ...atEachLevel('get', async ({ db, keyFor }, options) =>
+    assert.equal((await db.get(keyFor('read'), options)).text, 'stored'),
+  ),
+  del: async ({ db, keyFor }) => {
+    await db.del(keyFor('deleted'), { timeoutMs });
+    assert.equal((await db.get(keyFor('deleted'), { timeoutMs })).found, false);
+  },
+  incr: async ({ db, keyFor }) =>
+    assert.equal((await db.incr(keyFor('counter'), 1, { timeoutMs })).value, 1),
+  scan: async ({ db }) => {
+    const keys: string[] = [];
+    for await (const { key } of db.scan({ prefix: 'stored:', timeoutMs })) keys.push(key);
+    assert.deepEqual(keys, [...storedKeys].sort());
+  },
+  txn: async ({ db, keyFor }) => {
+    const keys = [keyFor('txn'), 'txn:a', 'txn:b', 'txn:c'];
+    await db.transaction((tx) => Promise.all(keys.map((key) => tx.incr(key))), { timeoutMs });
+    const values = await Promise.all(keys.map((key) => db.get(key, { timeoutMs })));
+    assert(values.every(({ text }) => text === '1'));
+  },
+  'old watch': (row) => expectChange(row, row.changes, row.keyFor('watched')),
+  'new watch': (row) => expectChange(row, row.db.watch({ prefix: 'new' }), row.keyFor('new')),
+  lock: async ({ db }) => (await db.lock('lock', { waitMs: timeoutMs })).release(),
+  elect: async ({ db }) => (await db.elect('election', 'me', { waitMs: timeoutMs })).resign(),
+  expiry: async ({ db, keyFor }) => {
+    await db.put(keyFor('ttl'), 'x', { ttlMs: 300, timeoutMs });
+    const ask = async () => !(await db.get(keyFor('ttl'), { timeoutMs })).found || null;
+    assert(await waitUntil({ ask, everyMs: 100, timeoutMs }), 'the value did not expire');
+  },
+};
+
+/** These also run at the same time, after all writes. */
+export const queries: Readonly<Record<string, Verb>> = {
+  'dsys get': ({ cluster, keyFor }) => cluster.dsys('get', keyFor('read'), ...patient),
+  'snapshot save': ({ cluster }) => cluster.dsys('snapshot', 'save', 'saved'),
+  'wait leader, status': async (row) => {
+    await row.cluster.dsys('wait', '--for', 'leader', ...patient);
+    const { data } = await readStatus(row);
+    assert.equal(data.unavailable, 0, 'status calls partitions unavailable');
+    assert(!lacksReplica(row) || data.underReplicated > 0, 'status counts a useless replica');
+  },
+  'wait all-up': (row) =>
+    row.fault.harm === 'none'
+      ? row.cluster.dsys('wait', '--for', 'all-up', ...patient)
+      : mayBeRefused(row, ['wait', '--for', 'all-up', '--timeout', '1s'], 'not-ready'),
+  'wait converged': async (row) => {
+    const { cluster, fault, node } = row;
+    if (fault.harm === 'useless')
+      return mayBeRefused(row, ['wait', '--for', 'converged', '--timeout', '1s'], 'not-ready');
+    const result = await cluster.dsys('wait', '--for', 'converged', ...patient);
+    const { leftOut } = result as { leftOut: { nodes: { name: string }[] } | null };
+    return assert.deepEqual(
+      leftOut?.nodes.map(({ name }) => name) ?? [],
+      fault.harm === 'none' ? [] : [node],
+    );
+  },
+};
+
+/** These run one after the other. */
+export const changesOfMembers: Readonly<Record<string, Verb>> = {
+  join: async (row) => {
+    await row.cluster.dsys('join', 'extra', ...patient);
+    assert(shareAPartition(await readStatus(row), ['extra']), 'the new node has no replica');
+  },
+  leave: async (row) => {
+    const report = await readStatus(row);
+    const other = otherNode(row, report);
+    if (lacksReplica(row) && shareAPartition(report, [row.node]))
+      return mayBeRefused(row, ['leave', other, ...patient], 'member-needed');
+    return row.cluster.dsys('leave', other, ...patient);
+  },
+  replace: async (row) => {
+    const { cluster } = row;
+    const report = await readStatus(row);
+    const other = otherNode(row, report);
+    await cluster.dsys('kill', other);
+    if (!lacksReplica(row) || !shareAPartition(report, [row.node, other]))
+      return cluster.dsys('replace', other, ...patient);
+    // A partition has now lost two of its three replicas.
+    assert.equal(await mayBeRefused(row, ['replace', other, ...patient], 'unavailable'), 'refused');
+    await cluster.start(other);
+    return 'refused';
+  },
+  'remove the faulty node': async (row) => {
+    const { cluster, fault, node } = row;
+    if (['kill', 'stop'].includes(fault.name)) return cluster.dsys('replace', node, ...patient);
+    // A node that cannot hand its data over has to be given up.
+    if (fault.harm === 'useless') await cluster.dsys('kill', node);
+    return cluster.dsys('leave', node, '--force', ...patient);
+  },
+  'scan afterwards': async (row) => operations.scan?.(row),
+};
+
+function readStatus({ cluster }: RowContext): Promise<ClusterReport> {
+  return cluster.dsys('status') as Promise<ClusterReport>;
+}
+
+function otherNode({ node }: RowContext, { nodes }: ClusterReport): string {
+  return nodes.find(({ name }) => name !== node && name !== 'extra')?.name ?? '';
+}
+
+function shareAPartition({ consensus }: ClusterReport, nodes: readonly string[]): boolean {
+  return consensus.partitions.some(({ replicas }) =>
+    nodes.every((node) => replicas.includes(node)),
+  );
+}
+
+/** A refusal must have this code, come early, and name the faulty node or its fault. */
+async function mayBeRefused(
+  { cluster, fault, node }: RowContext,
+  [command = '', ...rest]: readonly string[],
+  code: string,
+): Promise<'ok' | 'refused'> {
+  const begin = performance.now();
+  const { exitCode, output } = await cluster.attempt(command, ...rest);
+  if (exitCode === 0) return 'ok';
+  const { error } = output as {
+    error: { code: string; details: { nodes?: string[]; faults?: string[] } };
+  };
+  const shown = JSON.stringify(error);
+  const { nodes = [], faults = [] } = error.details;
+  assert(error.code === code, shown);
+  assert(
+    fault.harm === 'down' ? nodes.includes(node) : faults.includes('f1'),
+    `wrong cause: ${shown}`,
+  );
+  assert(performance.now() - begin < refusalMsMax, `late refusal: ${shown}`);
+  return 'refused';
+}
