@@ -1,8 +1,9 @@
 // `npm run bench -- rolling`: runs `dsys rolling-restart` on five nodes under load with consistency
 // `quorum`. No operation may fail within its timeout, which includes retries. Goal: p99 of the
-// latency under 1 s.
+// latency under 1 s. With `--program`, that build starts the cluster and provides the client, so the
+// restart is an upgrade to this build.
 
-import { BenchCluster } from '../lib/cluster.ts';
+import { BenchCluster, loadBuild } from '../lib/cluster.ts';
 import { PartitionLoad, percentile } from '../lib/partition-load.ts';
 import { runProgram } from '../lib/runner.ts';
 
@@ -11,11 +12,12 @@ const p99MsMax = 1000;
 
 await runProgram({
   defaults: { seconds: 1, rounds: 1, seed: 'rolling', nodes: 5 },
-  async run({ nodes }, { cleanup }) {
+  async run({ nodes, program }, { cleanup }) {
     const cluster = await BenchCluster.prepare(nodes);
     cleanup(() => cluster.close());
-    await cluster.up();
-    const db = await cluster.connect();
+    const before = program === undefined ? cluster : cluster.withBuild(await loadBuild(program));
+    await before.up();
+    const db = await before.connect();
     cleanup(() => db.close());
     const load = new PartitionLoad(db, partitions);
     load.start();
@@ -26,6 +28,8 @@ await runProgram({
     };
     await load.stop();
     await load.verify();
+    await cluster.dsys('wait', '--for', 'all-up', '--timeout', '1m');
+    await cluster.dsys('wait', '--for', 'converged', '--timeout', '1m');
     const latencies = load.takeLatencies();
     const p99 = percentile(latencies, 0.99);
     const maxMs = Math.max(0, ...latencies);

@@ -83,6 +83,16 @@ export class BenchCluster {
     return started.map(({ pid }) => pid);
   }
 
+  /** The same cluster, controlled by another build. */
+  withBuild(build: Build): BenchCluster {
+    return new BenchCluster({
+      home: this.home,
+      basePort: this.#basePort,
+      nodes: this.#nodes,
+      build,
+    });
+  }
+
   connect(): Promise<Db> {
     return this.#build.connect({ cluster: name, home: this.home });
   }
