@@ -1,6 +1,6 @@
 // Checks that a cluster keeps working while a fault lasts. Each row of the table starts a cluster, injects
 // one fault, never heals it, and runs every verb. Rows have names like `isolate/leader/3`, and `--only`
-// selects those whose names contain one of its words.
+// selects them by parts of their names, as in `--only isolate,follower/5`.
 
 import assert from 'node:assert/strict';
 import { tmpdir } from 'node:os';
@@ -93,8 +93,11 @@ async function runRow(cluster: BenchCluster, row: Row): Promise<Cell[]> {
   const runAll = (verbs: Readonly<Record<string, Verb>>, msMax: number) =>
     Promise.all(Object.entries(verbs).map((verb) => runCell(context, verb, msMax)));
   const effect = async () => assert(await row.fault.isInEffect(context), 'the fault has no effect');
+  // A write at `one` is never sent twice, so the client must first notice a node that has gone silent.
+  const failover = () => db.put(context.key, 'x', { timeoutMs: operationMsMax });
   const cells = [
     ...(await runAll({ effect }, operationMsMax)),
+    ...(await runAll({ failover }, operationMsMax)),
     ...(await runAll(operations, operationMsMax)),
     ...(await runAll(queries, commandMsMax)),
   ];
