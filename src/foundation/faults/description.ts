@@ -17,7 +17,7 @@ import {
  */
 export function describeFault(fault: Fault): string {
   const ticks = durationOf(fault);
-  const duration = ticks > 0 ? `, ${timeOf(ticks * limits.tickMs)}` : '';
+  const duration = ticks > 0 && Number.isFinite(ticks) ? `, ${timeOf(ticks * limits.tickMs)}` : '';
   return `${describeEffect(fault)}${duration}`;
 }
 

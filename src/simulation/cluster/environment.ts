@@ -34,6 +34,7 @@ export class Environment {
   readonly machines: Machines;
   readonly schedule: Schedule;
   readonly operator: Operator;
+  readonly quorumGuard: QuorumGuard;
   readonly nemesis: TickNemesis;
   readonly clients: SimulatedClients;
   readonly #bootstrap: Bootstrap;
@@ -55,9 +56,10 @@ export class Environment {
       keepsDeadFrames: true,
     });
     const quorumGuard = new QuorumGuard(bootstrap);
-    const elastic = isElastic(plan.faults);
+    const elastic = isElastic(plan);
+    this.quorumGuard = quorumGuard;
     this.observer = combine<Observer>(
-      elastic ? [...observers, quorumGuard] : observers,
+      elastic || plan.lasting ? [...observers, quorumGuard] : observers,
       observerHooks,
     );
     this.network = network;

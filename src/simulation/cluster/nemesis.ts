@@ -13,6 +13,7 @@ import {
 } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
 import type { Random } from '../../core/model/random.ts';
+import type { Effect, LossRule } from '../../foundation/faults/fault.ts';
 import {
   durationOf,
   type Fault,
@@ -52,7 +53,7 @@ interface Active {
    * fault ends.
    */
   readonly machine: Machine | null;
-  readonly endsAt: number;
+  endsAt: number;
 }
 
 export class TickNemesis {
@@ -64,6 +65,8 @@ export class TickNemesis {
   #effects: readonly NetworkEffect[] = [];
   /** The faults of a scenario. */
   #scripted: readonly NetworkEffect[] = [];
+  /** Higher than the ids of generated faults. */
+  #lastingId = 2_000_000;
 
   constructor(options: NemesisOptions) {
     this.#options = options;
@@ -120,13 +123,37 @@ export class TickNemesis {
 
   /** Ends all faults, cancels those to come, and starts every process that can start. */
   endAll(): Promise<void> | null {
-    this.#waiting.length = 0;
     this.#scripted = [];
     this.#changeNetwork();
-    for (const active of [...this.#active]) this.#end(active);
     this.#options.conditions.recovery();
+    return this.keepOnly(() => false);
+  }
+
+  /** As `endAll`, but the faults that `stays` accepts last until then, and so does the usual loss of frames. */
+  keepOnly(stays: (fault: Fault) => boolean): Promise<void> | null {
+    this.#waiting.length = 0;
+    for (const active of [...this.#active]) {
+      const { fault } = active.planned;
+      // Clocks are corrected below, which would undo a skew.
+      if (fault.kind !== 'skew' && stays(fault)) active.endsAt = Number.POSITIVE_INFINITY;
+      else this.#end(active);
+    }
     for (const machine of this.#options.machines.all) this.#nodeFaults.recover(machine);
     return this.#nodeFaults.takeWork();
+  }
+
+  /** Starts a change of the cluster, or a fault that lasts until `endAll`. */
+  startLasting(effect: Exclude<Effect, LossRule>): void {
+    const instant = { ...effect, at: tick(0) } as Fault;
+    const fault = isMembershipFault(instant)
+      ? instant
+      : { ...instant, for: Number.POSITIVE_INFINITY };
+    this.#lastingId += 1;
+    this.#begin({ id: this.#lastingId, turn: 0, fault }, 0);
+  }
+
+  get active(): readonly Fault[] {
+    return this.#active.map(({ planned }) => planned.fault);
   }
 
   #begin(planned: ScheduledFault, now: number): void {
@@ -177,7 +204,7 @@ export class TickNemesis {
   }
 
   #changeNetwork(): void {
-    const planned = this.#active.map((active) => active.planned.fault).filter(isNetworkEffect);
+    const planned = this.active.filter(isNetworkEffect);
     this.#effects = [...planned, ...this.#scripted];
     for (const machine of this.#options.machines.all) machine.changeNetwork();
   }
@@ -324,6 +351,7 @@ class NodeFaults {
         return;
       case 'disk-slow':
         machine.disk.slowedTicks -= fault.delayMs / limits.tickMs;
+        if (fault.for === Number.POSITIVE_INFINITY) machine.disk.makeWritesDue();
         return;
       case 'clock-jump':
         return;
@@ -357,12 +385,10 @@ class NodeFaults {
     return this.takeWork();
   }
 
-  /**
-   * Resets the machine's clock and starts its process if possible, at the beginning of the recovery phase.
-   */
+  /** Corrects the machine's clock, and starts its process unless a fault keeps it down. */
   recover(machine: Machine): void {
     machine.clock.reset();
-    this.#work.push(machine.start());
+    if (!this.#holds.get(machine)) this.#work.push(machine.start());
   }
 }
 

@@ -56,6 +56,7 @@ export const invariantNames = [
   'convergence',
   'expectation',
   'progress',
+  'lasting-progress',
   'assertion',
 ] as const;
 export type InvariantName = (typeof invariantNames)[number];

@@ -9,6 +9,8 @@ import { seededRandom } from '../../core/model/random.ts';
 import { type CheckContext, type Checks, createChecks, createPbftChecks } from './checks/checks.ts';
 import { type LastLevel, Workload } from './clients/workload.ts';
 import { Environment } from './environment.ts';
+import { LastingPhase } from './lasting/lasting.ts';
+import { Transfers } from './lasting/transfers.ts';
 import type { Observer } from './observers/observers.ts';
 import { Trace } from './observers/trace.ts';
 import { type Failure, type FailureScope, type Outcome, Violation } from './outcome.ts';
@@ -33,7 +35,8 @@ export async function simulate(plan: Plan, options: SimulateOptions = {}): Promi
   const random = seededRandom(`${plan.seed}/run`);
   const trace = new Trace({ now: () => environment.now, write: options.trace });
   const { checks = plan.pbft === undefined ? createChecks(plan) : createPbftChecks() } = options;
-  const observers = [trace, ...(options.observers ?? []), ...checks.observers];
+  const transfers = new Transfers();
+  const observers = [trace, ...(options.observers ?? []), ...checks.observers, transfers];
   const environment: Environment = new Environment({
     plan,
     random: random.stream('world'),
@@ -45,7 +48,9 @@ export async function simulate(plan: Plan, options: SimulateOptions = {}): Promi
     random: random.stream('workload'),
     mayReadLast: (level) => simulation.mayReadLast(level),
   });
+  const lasting = new LastingPhase(environment, plan, random.stream('lasting'), transfers);
   const simulation: ClusterSimulation = new ClusterSimulation({
+    lasting,
     environment,
     ticks: plan.ticks,
     workload,
@@ -54,43 +59,36 @@ export async function simulate(plan: Plan, options: SimulateOptions = {}): Promi
     script: options.script,
   });
   const failure = await simulation.run();
-  return createOutcome({ plan, simulation, environment, failure, trace, checks, workload });
-}
 
-function createOutcome(parts: {
-  readonly plan: Plan;
-  readonly simulation: ClusterSimulation;
-  readonly environment: Environment;
-  readonly failure: Outcome['failure'];
-  readonly trace: Trace;
-  readonly checks: Checks;
-  readonly workload: Workload;
-}): Outcome {
-  const { plan, simulation, environment, failure, trace, checks, workload } = parts;
   return {
     seed: plan.seed,
     ticks: simulation.now,
     failure,
     failureScope: simulation.failureScope,
-    coverage: { ...checks.coverage(), ...environment.clients.usage.toCoverage() },
+    coverage: {
+      ...checks.coverage(),
+      ...lasting.counts.toCoverage(),
+      ...environment.clients.usage.toCoverage(),
+    },
     traceHash: trace.hash,
     history: workload.history(),
   };
 }
 
-// Runs a simulation tick by tick: first with the faults of the plan, then a recovery phase in which
-// everything must complete.
+// Runs a simulation tick by tick: first with faults that come and go, then with faults that last, and then
+// without any, until everything is complete.
 
 /** Half a minute. If no operation completes in this time, none ever will. */
 const recoveryTicksMax = 3000;
 /** The same limit for runs that change the members. It is longer because partitions move one at a time. */
 const elasticRecoveryTicksMax = 6000;
-/** How often the state is checked in the recovery phase, in ticks. */
+/** How often the state is checked after the first phase, in ticks. */
 const checkTicks = 10;
 /** How often `yieldToEventLoop` is called, in ticks. */
 const yieldTicks = 50;
 
 interface RunOptions {
+  readonly lasting?: LastingPhase;
   readonly environment: Environment;
   readonly ticks: number;
   readonly workload: Workload;
@@ -135,6 +133,7 @@ export class ClusterSimulation {
       await this.#environment.start();
       const isOver = this.#startScript();
       while (this.#now < this.#options.ticks && !isOver()) await this.#tick();
+      await this.#options.lasting?.run(() => this.#advance());
       await this.#recovery();
       return null;
     } catch (error) {
@@ -162,7 +161,7 @@ export class ClusterSimulation {
   }
 
   async #recovery(): Promise<void> {
-    const { workload, checks, ticks } = this.#options;
+    const { workload, checks } = this.#options;
     await this.#environment.recovery();
     workload.onRecovery();
     const { isElastic } = this.#environment.operator;
@@ -170,7 +169,7 @@ export class ClusterSimulation {
     const recoveryMax = isElastic ? elasticRecoveryTicksMax : recoveryTicksMax;
     let open: string | null = 'not checked yet';
     let operations = Number.POSITIVE_INFINITY;
-    let progressAt = Math.min(ticks, this.#now);
+    let progressAt = this.#now;
     while (open !== null) {
       // Restart the timeout whenever an operation completes. A client with a long queue may need more time
       // than the timeout to finish, although the cluster works.
@@ -179,13 +178,17 @@ export class ClusterSimulation {
       operations = length;
       if (this.#now >= progressAt + recoveryMax)
         throw new Violation('progress', open, this.#stalled());
-      for (let i = 0; i < checkTicks; i++) await this.#tick();
+      await this.#advance();
       const work = this.#openChanges() ?? checks.openWork(this.#context);
       const running = this.#openOperations();
       this.#wasComplete ||= running === null && work === null;
       open = running ?? work ?? (workload.isDone ? null : 'last reads are missing');
     }
     checks.checkEnd(this.#context);
+  }
+
+  async #advance(): Promise<void> {
+    for (let i = 0; i < checkTicks; i++) await this.#tick();
   }
 
   async #tick(): Promise<void> {
@@ -222,7 +225,8 @@ export class ClusterSimulation {
 function describeFailure(error: unknown, now: number): Failure {
   if (error instanceof Violation) {
     const { invariant, message } = error;
-    const kind = invariant === 'progress' ? 'liveness' : 'correctness';
+    const kind =
+      invariant === 'progress' || invariant === 'lasting-progress' ? 'liveness' : 'correctness';
     return { kind, invariant, message, tick: now };
   }
   const message = error instanceof Error ? (error.stack ?? error.message) : String(error);

@@ -22,7 +22,7 @@ import { desiredConfiguration, newestRow } from '../checks/placement.ts';
 import { memberOf, type SimulatedClusterFile } from '../machines/initial-cluster.ts';
 import type { Machine, Machines } from '../machines/machine.ts';
 import { DefaultMap, type MachineView, type Observer } from '../observers/observers.ts';
-import type { ScheduledFault } from '../plans/plan.ts';
+import type { Plan } from '../plans/plan.ts';
 import type { EventLoop } from './clients.ts';
 
 /** Name of the member that is added when all the others are leaving. */
@@ -203,7 +203,8 @@ export class Operator {
 }
 
 /** Does the plan change the members or the settings of the cluster? */
-export function isElastic(faults: readonly ScheduledFault[]): boolean {
+export function isElastic({ faults, lasting }: Plan): boolean {
+  if (lasting && (lasting.changeBefore !== 'none' || lasting.changeAfter !== 'none')) return true;
   return faults.some(({ fault }) => isMembershipFault(fault));
 }
 
@@ -368,15 +369,19 @@ export class QuorumGuard implements Observer {
   /** Would every group keep a majority without the disk of `node`? */
   mayLose(node: NodeId, machines: Machines): boolean {
     const isIntact = (voter: NodeId) => voter !== node && machines.of(voter)?.diskSurvived === true;
-    for (let number = 0; number <= this.#partitions; number++) {
-      for (const { voters, votersOutgoing } of this.#inUse(groupId(number), machines)) {
-        for (const set of [voters, votersOutgoing]) {
-          if (!set.includes(node)) continue;
-          if (set.filter(isIntact).length < majority(set.length)) return false;
-        }
-      }
-    }
-    return true;
+    return this.votingSets(machines).every(
+      (set) => !set.includes(node) || set.filter(isIntact).length >= majority(set.length),
+    );
+  }
+
+  /** The sets of voters, in all groups, that must keep a majority. */
+  votingSets(machines: Machines): readonly (readonly NodeId[])[] {
+    return Array.from({ length: this.#partitions + 1 }, (_, group) =>
+      this.#inUse(groupId(group), machines),
+    )
+      .flat()
+      .flatMap(({ voters, votersOutgoing }) => [voters, votersOutgoing])
+      .filter((set) => set.length > 0);
   }
 
   /**

@@ -82,6 +82,9 @@ export class Workload {
       this.#planned.pop();
       this.#clients[next.client - 1]?.add(next);
     }
+    // While the faults last, queued operations wait. The small limits of a plan would otherwise let them
+    // crowd out the requests whose time is checked.
+    if (now > this.#options.plan.ticks && !this.#isRecovering) return;
     for (const client of this.#clients) client.onTick(now);
     if (!this.#isRecovering || !this.#isPlanDone) return;
     const due = this.#levels.filter((level) => this.#options.mayReadLast(level));

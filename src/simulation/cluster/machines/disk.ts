@@ -243,6 +243,12 @@ export class SimulatedDisk {
     lane.push({ number: this.#numbers, dueTick, write });
   }
 
+  /** Ends the delay of the writes in progress, so that a run need not wait for a disk that had stalled. */
+  makeWritesDue(): void {
+    for (const lane of ['log', 'state'] as const)
+      this.#lanes[lane] = this.#lanes[lane].map((each) => ({ ...each, dueTick: this.#now }));
+  }
+
   #dueLane(): DiskLane | null {
     const log = this.#isDue('log');
     const state = this.#isDue('state');

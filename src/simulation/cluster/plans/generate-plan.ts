@@ -10,6 +10,7 @@ import type { PbftBounds } from '../../../core/pbft/contract.ts';
 import { corruptions } from '../../../foundation/faults/fault.ts';
 import { memberNames, namesOf } from '../machines/initial-cluster.ts';
 import { generateBounds } from './generate-bounds.ts';
+import { generateLasting } from './generate-lasting.ts';
 import { classOf, generateOperations } from './generate-operations.ts';
 import type {
   Clocks,
@@ -97,6 +98,7 @@ export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan
       ...membership,
     ]),
     operations: generateOperations({ random: random.stream('operations'), members, ticks }),
+    lasting: generateLasting(random.stream('lasting'), options.members !== 'fixed'),
   };
 }
 

@@ -28,6 +28,7 @@ import type {
   PlannedOperation,
   ScheduledFault,
 } from './plan.ts';
+import { lastingChanges, lastingKinds, lastingTargets } from './plan.ts';
 
 export interface PlanFile {
   readonly schema: 1;
@@ -81,6 +82,7 @@ export const nodesRange = { min: 2, max: 9 } as const;
 export const ticksRange = { min: 1, max: 10_000_000 } as const;
 const partitionsMax = 64;
 const delayTicksMax = 1000;
+const lastingDelayMsMax = 10_000;
 const lazyMax = 0.95;
 const turnsMax = 1000;
 const boundsMax = 2 ** 40;
@@ -108,6 +110,7 @@ const planFields: readonly (keyof Plan)[] = [
   'mix',
   'faults',
   'operations',
+  'lasting',
 ];
 
 /** Throws `config-invalid`, which names the field, what was expected and what was found. */
@@ -135,7 +138,29 @@ function readPlan(field: JsonField): Plan {
     mix: readMix(field.at('mix')),
     faults: readFaults(field.at('faults'), { members, ticks }),
     operations: readOperations(field.at('operations'), { members, ticks }),
+    ...readLasting(field.at('lasting')),
   };
+}
+
+function readLasting(field: JsonField): Pick<Plan, 'lasting'> {
+  if (field.value === undefined) return {};
+  field.only(['keepsFaults', 'delayMs', 'diskMs', 'changeBefore', 'changeAfter', 'faults']);
+  const keeps = field.at('keepsFaults');
+  const lasting = {
+    keepsFaults: typeof keeps.value === 'boolean' ? keeps.value : keeps.refuse('true or false'),
+    delayMs: field.at('delayMs').whole(0, lastingDelayMsMax),
+    diskMs: field.at('diskMs').whole(0, lastingDelayMsMax),
+    changeBefore: readWord(field.at('changeBefore'), lastingChanges),
+    faults: field
+      .at('faults')
+      .list()
+      .map((item) => ({
+        kind: readWord(item.only(['kind', 'target']).at('kind'), lastingKinds),
+        target: readWord(item.at('target'), lastingTargets),
+      })),
+    changeAfter: readWord(field.at('changeAfter'), lastingChanges),
+  };
+  return { lasting };
 }
 
 /** Older files do not have this field; leaders were always spread then. */

@@ -15,7 +15,7 @@ export interface Plan {
   readonly schema: 1;
   readonly seed: string;
   readonly nodes: number;
-  /** Duration of the faults. Afterwards everything must complete. */
+  /** The duration of the first phase, in which faults come and go. */
   readonly ticks: number;
   readonly partitions: number;
   readonly replicationFactor: number;
@@ -39,6 +39,46 @@ export interface Plan {
   readonly mix: Readonly<Partial<Record<FaultKind, number>>>;
   readonly faults: readonly ScheduledFault[];
   readonly operations: readonly PlannedOperation[];
+  /** Without it, all faults end after `ticks`. */
+  readonly lasting?: LastingPlan;
+}
+
+/** The phase in which faults do not end. Its nodes are chosen when it runs, because roles change. */
+export interface LastingPlan {
+  /** If true, the active faults stay, as far as they leave a healthy majority. */
+  readonly keepsFaults: boolean;
+  /** A delay on all links, and one on all disks. */
+  readonly delayMs: number;
+  readonly diskMs: number;
+  /** The changes of the cluster that begin shortly before and after the new faults. */
+  readonly changeBefore: LastingChange;
+  readonly changeAfter: LastingChange;
+  readonly faults: readonly LastingFault[];
+}
+
+export const lastingChanges = ['none', 'join', 'leave', 'replace'] as const;
+export type LastingChange = (typeof lastingChanges)[number];
+
+export const lastingKinds = [
+  'kill',
+  'power-cut',
+  'pause',
+  'isolate',
+  'partition',
+  'slow',
+  'flaky',
+  'drop',
+  'clients',
+  'skew',
+  'disk-slow',
+  'disk-full',
+] as const;
+/** `changing` is the node of `changeBefore`. */
+export const lastingTargets = ['leader', 'changing', 'any'] as const;
+
+export interface LastingFault {
+  readonly kind: (typeof lastingKinds)[number];
+  readonly target: (typeof lastingTargets)[number];
 }
 
 /** The network without faults. */

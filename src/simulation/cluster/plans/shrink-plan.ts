@@ -27,7 +27,14 @@ const nodesMin = 3;
 
 /** Returns the smallest plan that was found to fail. */
 export async function shrinkPlan(plan: Plan, options: ShrinkOptions<Plan>): Promise<Shrunk<Plan>> {
-  const reducers = [lessTime, fewerNodes, fewerFaults<Plan>, fewerOperations, simplerEnvironment];
+  const reducers = [
+    simplerLasting,
+    lessTime,
+    fewerNodes,
+    fewerFaults<Plan>,
+    fewerOperations,
+    simplerEnvironment,
+  ];
   const shrunk = await shrink(plan, reducers, options);
   return shrunk.plan === plan ? shrunk : { ...shrunk, plan: withMixOfFaults(shrunk.plan) };
 }
@@ -58,6 +65,24 @@ async function lessTime(shrinker: Shrinker<Plan>): Promise<void> {
     if (shorter < 1 || shorter === ticks) return;
     if (!(await shrinker.try(withTicks(shrinker.plan, shorter)))) part *= 2;
   }
+}
+
+async function simplerLasting(shrinker: Shrinker<Plan>): Promise<void> {
+  const { lasting, ...without } = shrinker.plan;
+  if (lasting === undefined || (await shrinker.try(without))) return;
+  const tryWith = (change: object) =>
+    shrinker.try({ ...without, lasting: { ...lasting, ...shrinker.plan.lasting, ...change } });
+  const plain = {
+    keepsFaults: false,
+    delayMs: 0,
+    diskMs: 0,
+    changeBefore: 'none',
+    changeAfter: 'none',
+  };
+  for (const name of Object.keys(plain) as (keyof typeof plain)[]) {
+    if (lasting[name] !== plain[name]) await tryWith({ [name]: plain[name] });
+  }
+  await minimize(lasting.faults, (faults) => tryWith({ faults }));
 }
 
 async function fewerNodes(shrinker: Shrinker<Plan>): Promise<void> {

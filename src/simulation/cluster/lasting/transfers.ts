@@ -1,0 +1,60 @@
+// Observes the transfers of leaderships and snapshots. Needless ones only slow a cluster down, so the bounds
+// on requests would not reveal them.
+
+import type { Ready } from '../../../core/contract.ts';
+import type { GroupId, NodeId } from '../../../core/model/ids.ts';
+import { limits } from '../../../core/model/limits.ts';
+import type { MachineView, Observer } from '../observers/observers.ts';
+import { Violation } from '../outcome.ts';
+
+/** A disk that is this much slower than the others must not lead. */
+const stalledMs = 2 * limits.electionTicksMax * limits.tickMs;
+/** Longer than a leader waits before it returns a group to its preferred node. */
+const returnMs = 5000;
+
+export class Transfers implements Observer {
+  /** By `group receiver chunk`. A snapshot that starts again and again therefore adds nothing. */
+  readonly #chunks = new Set<string>();
+  /** The nodes whose disks have stalled, with the groups that they have handed over since. */
+  readonly #stalled = new Map<NodeId, Set<GroupId>>();
+
+  /** The number of different snapshot chunks that were sent. */
+  get chunks(): number {
+    return this.#chunks.size;
+  }
+
+  /** How much longer the phase must last to see whether a leadership returns. */
+  get observationMs(): number {
+    return [...this.#stalled.values()].some(({ size }) => size > 0) ? returnMs : 0;
+  }
+
+  /** Called when a demand begins while there is no other one. */
+  forgetChunks(): void {
+    this.#chunks.clear();
+  }
+
+  onSlowDisk(node: NodeId, delayMs: number): void {
+    if (delayMs >= stalledMs) this.#stalled.set(node, new Set());
+  }
+
+  onEnd({ name }: MachineView): void {
+    this.#stalled.delete(name);
+  }
+
+  onRecovery(): void {
+    this.#stalled.clear();
+  }
+
+  onReady({ name }: MachineView, { messages }: Ready): void {
+    for (const { to, message: envelope } of messages) {
+      if (envelope.kind !== 'group') continue;
+      const { group, message } = envelope;
+      if (message.kind === 'install-snapshot') this.#chunks.add(`${group} ${to} ${message.chunk}`);
+      if (message.kind !== 'timeout-now') continue;
+      this.#stalled.get(name)?.add(group);
+      if (!this.#stalled.get(to)?.has(group)) continue;
+      const facts = `group ${group}: ${name} returned the leadership to ${to}, whose disk is still stalled`;
+      throw new Violation('lasting-progress', facts, { group });
+    }
+  }
+}

@@ -1,0 +1,83 @@
+// Generates the middle phase of a run, in which the faults do not end (lasting/lasting.ts).
+
+import { type NodeId, tick } from '../../../core/model/ids.ts';
+import { limits } from '../../../core/model/limits.ts';
+import { pick, type Random } from '../../../core/model/random.ts';
+import type { Fault, MessageKind } from '../../../foundation/faults/fault.ts';
+import { generateFault } from '../../../verification/faults/fault-details.ts';
+import { type LastingFault, type LastingPlan, lastingKinds } from './plan.ts';
+
+/** A group continues if a faulty node loses all messages of one of these kinds, even its leader. */
+export const toleratedDrops: readonly MessageKind[] = [
+  'append',
+  'appended',
+  'heartbeat',
+  'heartbeat-ack',
+  'request-vote',
+  'vote',
+  'timeout-now',
+];
+
+export function generateLasting(random: Random, mayChangeMembers: boolean): LastingPlan {
+  const generateMs = (share: number, usualMax: number, rareMax: number) =>
+    random.chance(share)
+      ? wholeTicks(random.between(30, random.chance(0.7) ? usualMax : rareMax))
+      : 0;
+  const delayMs = generateMs(0.35, 120, 400);
+  const diskMs = delayMs > 0 ? 0 : generateMs(0.15, 200, 1000);
+  const change = pick(random, ['none', 'none', 'join', 'leave'] as const);
+  const changeAfter = pick(random, ['none', 'none', 'join', 'join', 'leave', 'replace'] as const);
+  const faults = Array.from({ length: pick(random, [0, 1, 1, 1, 2, 2]) }, (): LastingFault => {
+    const isChanging = change !== 'none' && random.chance(0.5);
+    const frequent = isChanging ? 'kill' : 'disk-slow';
+    return {
+      kind: random.chance(isChanging ? 0.5 : 0.2) ? frequent : pick(random, lastingKinds),
+      target: isChanging ? 'changing' : pick(random, ['leader', 'leader', 'any'] as const),
+    };
+  });
+  return {
+    keepsFaults: random.chance(0.4),
+    delayMs,
+    diskMs,
+    changeBefore: mayChangeMembers ? change : 'none',
+    faults,
+    changeAfter: mayChangeMembers ? changeAfter : 'none',
+  };
+}
+
+/** The details of a fault, once its node is known. Delays are much longer than those of faults that end. */
+export function generateLastingFault(
+  random: Random,
+  kind: LastingFault['kind'],
+  { node, members }: { readonly node: NodeId; readonly members: readonly NodeId[] },
+): Fault {
+  const fault = generateFault(random, { kind, at: tick(0), members, victims: [node] });
+  const delayMs = random.chance(0.5) ? wholeTicks(random.between(100, 3000)) : 60_000;
+  switch (fault.kind) {
+    case 'slow':
+    case 'disk-slow':
+      return { ...fault, delayMs };
+    case 'drop':
+      return { ...fault, message: pick(random, toleratedDrops) };
+    case 'partition': {
+      // The node either cannot send, or cannot receive.
+      if (random.chance(0.5)) return { ...fault, oneWay: true };
+      const from = members.filter((each) => each !== node);
+      return {
+        kind: 'flaky',
+        at: fault.at,
+        for: fault.for,
+        from,
+        to: [node],
+        oneWay: true,
+        share: 1,
+      };
+    }
+    default:
+      return fault;
+  }
+}
+
+function wholeTicks(ms: number): number {
+  return ms - (ms % limits.tickMs);
+}
