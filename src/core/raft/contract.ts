@@ -209,6 +209,8 @@ export interface MemberProgress {
   readonly standing: Standing;
   /** True when the member keeps up with the log, so that a learner may become a voter. */
   readonly caughtUp: boolean;
+  /** True if it was quick with the latest entries. In an idle group, even a slow member catches up. */
+  readonly prompt: boolean;
   /**
    * How the leader sends the log to the member (progress.ts); `replicate` for the leader itself.
    */

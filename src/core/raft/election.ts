@@ -22,8 +22,8 @@ import {
 import { limits } from '../model/limits.ts';
 import type { CampaignReason, RaftMessage, RequestVote, Vote, VoteRule } from './contract.ts';
 import { type Leadership, type RaftState, ReadQueue } from './group-state.ts';
-import { Progress } from './progress.ts';
-import { leaveQuiet, wake } from './replication.ts';
+import { Lag, Progress } from './progress.ts';
+import { leaveQuiet, restartQuorumCheck, wake } from './replication.ts';
 
 /**
  * Asks the voters whether this node could win an election. Does nothing on leaders and learners.
@@ -33,7 +33,7 @@ export function startPreVote(state: RaftState, reason: CampaignReason): void {
   reportCampaign(state, reason, true);
   becomePreCandidate(state);
   for (const voter of state.configurations.voters()) askForVote(state, voter, false);
-  tally(state);
+  tallyPreVotes(state);
 }
 
 /**
@@ -46,7 +46,8 @@ export function startFirstElection(state: RaftState): void {
 }
 
 export function onElectionTimeout(state: RaftState): void {
-  if (mayCampaign(state)) startPreVote(state, reasonOfTimeout(state));
+  if (mayCampaign(state) && state.now >= state.abstainsUntil)
+    startPreVote(state, reasonOfTimeout(state));
   else {
     state.leader = null;
     state.timer.restart();
@@ -70,7 +71,8 @@ function startElection(state: RaftState, reason: CampaignReason): void {
 /** Repeats the vote request to a voter that has just connected and has not answered yet. */
 function askAgainForVote(state: RaftState, voter: NodeId): void {
   if (state.role !== 'pre-candidate' && state.role !== 'candidate') return;
-  if (!state.configurations.isVoter(voter) || state.votes.has(voter)) return;
+  const votes = state.role === 'candidate' ? state.candidacy?.votes : state.preVotes;
+  if (!state.configurations.isVoter(voter) || votes?.has(voter)) return;
   askForVote(state, voter, false);
 }
 
@@ -145,7 +147,7 @@ function grantPreVote(state: RaftState, from: NodeId, request: RequestVote): voi
  * vote. So the node with the lower name goes first, unless `other` has already refused it.
  */
 function isMyTurn(state: RaftState, other: NodeId, request: RequestVote): boolean {
-  if (state.role !== 'pre-candidate' || state.votes.has(other)) return false;
+  if (state.role !== 'pre-candidate' || state.preVotes.has(other)) return false;
   return request.term === nextTerm(state) && compareIds(state.self, other) < 0;
 }
 
@@ -169,33 +171,43 @@ function compareLogs(state: RaftState, request: RequestVote): number {
   return byTerm !== 0 ? byTerm : request.lastIndex - state.log.lastIndex;
 }
 
+/**
+ * A vote counts even if the candidate has timed out and begun the next PreVote, which leaves its term and
+ * its log unchanged. Otherwise no election could end if a round trip took longer than the election timeout.
+ */
 export function countVote(state: RaftState, from: NodeId, vote: Vote): void {
-  if (state.role !== (vote.pre ? 'pre-candidate' : 'candidate')) return;
+  const votes = vote.pre ? state.preVotes : state.candidacy?.votes;
+  if (votes === undefined || (vote.pre && state.role !== 'pre-candidate')) return;
   if (vote.granted && vote.term !== (vote.pre ? nextTerm(state) : state.term)) return;
-  if (vote.granted || !state.votes.has(from)) state.votes.set(from, vote.granted);
-  tally(state);
+  if (vote.granted || !votes.has(from)) votes.set(from, vote.granted);
+  if (vote.pre) tallyPreVotes(state);
+  else tallyVotes(state, votes);
 }
 
 /** Called when data became durable: this node's vote for itself counts only then. */
 export function countOwnVote(state: RaftState): void {
-  if (state.role !== 'candidate' || !state.persistence.isTermDurable) return;
-  state.votes.set(state.self, true);
-  tally(state);
+  if (state.candidacy === null || !state.persistence.isTermDurable) return;
+  tallyVotes(state, state.candidacy.votes.set(state.self, true));
 }
 
-function tally(state: RaftState): void {
-  const candidate = state.role === 'candidate';
-  const { votes, down } = state;
+function tallyPreVotes(state: RaftState): void {
+  const result = jointVote(state.configurations.votingSets, (voter) => state.preVotes.get(voter));
+  if (result === 'won') startElection(state, 'pre-vote-won');
+  else if (result === 'lost') becomeFollower(state, state.term, null);
+}
+
+function tallyVotes(state: RaftState, votes: ReadonlyMap<NodeId, boolean>): void {
   const result = jointVote(state.configurations.votingSets, (voter) => {
-    return votes.get(voter) ?? (candidate && down.has(voter) ? false : undefined);
+    return votes.get(voter) ?? (state.down.has(voter) ? false : undefined);
   });
-  if (result === 'won') {
-    if (candidate) becomeLeader(state);
-    else startElection(state, 'pre-vote-won');
-  } else if (result === 'lost') {
+  if (result === 'won') becomeLeader(state);
+  else if (result === 'lost' && state.role === 'candidate') {
+    const ticks = Math.min(electionTicksOf(state), 4 * limits.electionTicksMax);
     becomeFollower(state, state.term, null);
-    // This node had won the PreVote, so it lost by a split vote. Retry soon, after a random delay.
-    if (candidate) state.timer.hurry(2 * limits.fastCampaignTicksMax);
+    // This node had won the PreVote, so it lost by a split vote. The random delay before the next attempt
+    // must be about as long as an election.
+    if (ticks < limits.electionTicksMin) state.timer.hurry(2 * limits.fastCampaignTicksMax);
+    else state.timer.postpone(0, 3 * ticks);
   }
 }
 
@@ -221,8 +233,12 @@ function reportVerdict(state: RaftState, from: NodeId, request: RequestVote, rul
 }
 
 function reportVictory(state: RaftState): void {
-  const votes = state.configurations.voters().filter((voter) => state.votes.get(voter));
+  const votes = state.configurations.voters().filter((voter) => state.candidacy?.votes.get(voter));
   state.outbox.report({ kind: 'victory', term: state.term, votes });
+}
+
+function electionTicksOf({ now, candidacy }: RaftState): number {
+  return now - (candidacy?.startedAt ?? now);
 }
 
 function nextTerm(state: RaftState): Term {
@@ -323,6 +339,7 @@ function admitOlder(state: RaftState, from: NodeId, message: RaftMessage): boole
 /** Follows the sender, which is the leader of our term. */
 export function followLeader(state: RaftState, from: NodeId): void {
   assert(state.leadership === null, () => `two leaders in term ${state.term}`);
+  state.abstainsUntil = 0;
   if (state.leader === from) state.timer.leaderHeard();
   else {
     assert(state.leader === null, () => `two leaders in term ${state.term}`);
@@ -343,6 +360,7 @@ export function becomeFollower(state: RaftState, term: Term, leader: NodeId | nu
     state.persistence.hardStateChanged();
   }
   endLeadership(state);
+  state.candidacy = null;
   state.role = state.isVoter ? 'follower' : 'learner';
   restart(state, leader);
 }
@@ -351,12 +369,13 @@ export function becomeFollower(state: RaftState, term: Term, leader: NodeId | nu
 function becomePreCandidate(state: RaftState): void {
   state.role = 'pre-candidate';
   restart(state, null);
-  state.votes.set(state.self, true);
+  state.preVotes.set(state.self, true);
 }
 
 /** The node's vote for itself counts once it is durable (countOwnVote). */
 function becomeCandidate(state: RaftState): void {
   state.role = 'candidate';
+  state.candidacy = { startedAt: state.now, votes: new Map() };
   state.term = toTerm(state.term + 1);
   state.votedFor = state.self;
   state.persistence.hardStateChanged();
@@ -372,7 +391,13 @@ function becomeLeader(state: RaftState): void {
   restart(state, state.self);
   state.role = 'leader';
   state.leadership = newLeadership(state);
-  appendAsLeader(state, state.leadership, { payload: { kind: 'noop' }, size: noopBytes });
+  state.candidacy = null;
+  restartQuorumCheck(state, state.leadership);
+  appendNoop(state, state.leadership);
+}
+
+export function appendNoop(state: RaftState, leadership: Leadership): void {
+  appendAsLeader(state, leadership, { payload: { kind: 'noop' }, size: noopBytes });
 }
 
 /** Appends an entry to the leader's own log. It is sent when the output is taken. */
@@ -391,7 +416,7 @@ export function appendAsLeader(
 
 function restart(state: RaftState, leader: NodeId | null): void {
   state.leader = leader;
-  state.votes.clear();
+  state.preVotes.clear();
   state.timer.restart();
   state.quiet = false;
   state.leaseWaived = false;
@@ -409,6 +434,9 @@ function newLeadership(state: RaftState): Leadership {
     progress: progressOfReceivers(state, new Map(), state.log.lastIndex + 1),
     reads: new ReadQueue(state.bounds.readRoundsInFlightMax),
     heartbeatElapsed: 0,
+    electionTicks: electionTicksOf(state),
+    diskLag: new Lag(),
+    commitLag: new Lag(),
     uncommittedBytes: uncommittedBytes(state),
     appendsDue: true,
     dueIndex: state.log.lastIndex,

@@ -9,7 +9,7 @@ import { limits } from '../model/limits.ts';
 import type { Random } from '../model/random.ts';
 import type { RaftBounds, RaftMessage, RaftOptions, Role } from './contract.ts';
 import { Configurations, Log, Persistence, RaftOutbox } from './log.ts';
-import type { LateMembers, Progress } from './progress.ts';
+import type { Lag, LateMembers, Progress } from './progress.ts';
 
 /** State that exists only while this node leads. */
 export interface Leadership {
@@ -17,6 +17,11 @@ export interface Leadership {
   progress: ReadonlyMap<NodeId, Progress>;
   readonly reads: ReadQueue;
   heartbeatElapsed: number;
+  /** How long the votes for this leader took. On a slow network, its other responses take as long. */
+  readonly electionTicks: number;
+  /** How far the own disk is behind the commit index, and the reverse (stalls.ts). */
+  readonly diskLag: Lag;
+  readonly commitLag: Lag;
   /** Size of the entries after the commit index. */
   uncommittedBytes: number;
   /** True when appends may have to be sent with the next output. */
@@ -51,7 +56,7 @@ export class RaftState {
   readonly timer: ElectionTimer;
   /** Peers that are not connected. */
   readonly down = new Set<NodeId>();
-  readonly votes = new Map<NodeId, boolean>();
+  readonly preVotes = new Map<NodeId, boolean>();
 
   role: Role;
   term: Term;
@@ -71,6 +76,12 @@ export class RaftState {
   leaseWaived = false;
   /** This follower reports to the leader as soon as it has applied this index; 0 if no report is due. */
   reportAppliedAt = 0;
+  /** The election of the current term, while this node may still win it.  */
+  candidacy: { readonly startedAt: number; readonly votes: Map<NodeId, boolean> } | null = null;
+  /** A leader that has stalled starts no election before this time, so that another node wins. */
+  abstainsUntil = 0;
+  /** The entry that this node's disk was late with when it gave up its leadership, or 0. */
+  stalledIndex = 0;
   nextReadTicket = 1;
   leadership: Leadership | null = null;
   incoming: IncomingSnapshot | null = null;
@@ -188,6 +199,7 @@ export interface ReadRound {
   /** The commit index when the round began. Includes every write that was acknowledged before. */
   readonly index: LogIndex;
   readonly tickets: readonly number[];
+  readonly begunAt: number;
 }
 
 /**
@@ -215,6 +227,10 @@ export class ReadQueue {
     return this.#rounds.length > 0 ? this.#newest : 0;
   }
 
+  get oldestBegunAt(): number | undefined {
+    return this.#rounds[0]?.begunAt;
+  }
+
   get canBegin(): boolean {
     return this.#waiting.length > 0 && this.#rounds.length < this.#roundsMax;
   }
@@ -225,9 +241,9 @@ export class ReadQueue {
   }
 
   /** Starts a round with all waiting reads. */
-  begin(index: LogIndex): void {
+  begin(index: LogIndex, now: number): void {
     this.#newest++;
-    this.#rounds.push({ round: this.#newest, index, tickets: this.#waiting });
+    this.#rounds.push({ round: this.#newest, index, tickets: this.#waiting, begunAt: now });
     this.#waiting = [];
   }
 
@@ -256,6 +272,7 @@ class ElectionTimer {
   #deadline: number;
   /** True if the deadline was moved. The leader's next message then resets it to a new random timeout. */
   #moved = false;
+  #heldTicks = 0;
 
   constructor(random: Random) {
     this.#random = random;
@@ -271,8 +288,17 @@ class ElectionTimer {
     return Math.max(1, this.#deadline - this.#elapsed);
   }
 
+  /** Called instead of `tick` while this node's vote is being written, because it cannot be sent before. */
+  hold(ticks: number): void {
+    this.#heldTicks += ticks;
+  }
+
   /** Returns true when the timeout has passed. */
   tick(ticks: number): boolean {
+    // With slow disks, the timeouts must differ by more than a write takes, or every vote would be split.
+    const writeTicks = Math.min(this.#heldTicks, 2 * limits.electionTicksMax);
+    if (writeTicks > limits.lateTicksMax) this.postpone(writeTicks, 6 * writeTicks);
+    this.#heldTicks = 0;
     this.#elapsed += ticks;
     return this.#elapsed >= this.#deadline;
   }
@@ -299,9 +325,9 @@ class ElectionTimer {
     this.#moved = true;
   }
 
-  /** Does not fire for the next `ticksMin` to 2 × `ticksMin` ticks. */
-  postpone(ticksMin: number): void {
-    const later = this.#elapsed + this.#random.between(ticksMin, 2 * ticksMin);
+  /** Does not fire for the next `ticksMin` to `ticksMax` ticks. */
+  postpone(ticksMin: number, ticksMax = 2 * ticksMin): void {
+    const later = this.#elapsed + this.#random.between(ticksMin, ticksMax);
     this.#deadline = Math.max(this.#deadline, later);
     this.#moved = true;
   }

@@ -8,7 +8,7 @@ import type { Appended, HeartbeatAck, SnapshotAck } from './contract.ts';
 import { becomeFollower, continueTransfer, endLateTransfer } from './election.ts';
 import type { Leadership, RaftState } from './group-state.ts';
 import type { Progress } from './progress.ts';
-import { continueChange, observeCatchUp, observeCatchUps } from './reconfiguration.ts';
+import { continueChange, observeCatchUp, observeCatchUps, stepDown } from './reconfiguration.ts';
 import {
   confirmReads,
   findLateMembers,
@@ -21,6 +21,7 @@ import {
   sendDueHeartbeats,
   wake,
 } from './replication.ts';
+import { isStalled } from './stalls.ts';
 
 /**
  * What a leader does periodically: check that a quorum still answers (CheckQuorum; thesis, section
@@ -32,6 +33,12 @@ export function tickLeader(state: RaftState, leadership: Leadership, ticks: numb
   leadership.heartbeatElapsed = 0;
   if (!hearsQuorum(state, leadership)) {
     becomeFollower(state, state.term, null);
+    return;
+  }
+  if (isStalled(state, leadership)) {
+    // This node may have the longest log, and would then win the next election too.
+    state.abstainsUntil = state.now + 4 * limits.electionTicksMax;
+    stepDown(state, leadership);
     return;
   }
   endLateTransfer(state, leadership);

@@ -21,6 +21,8 @@ export interface SnapshotTransfer {
    * an earlier chunk.
    */
   resent: boolean;
+  /** How long to wait for an acknowledgment. It follows the time that the earlier chunks took. */
+  resendTicks: number;
 }
 
 export class Progress {
@@ -188,18 +190,23 @@ export class Progress {
 }
 
 /**
- * A learner catches up in rounds, each of which ends when it has all entries that existed at the round's
- * start (thesis, section 4.2.1). It has caught up if a round takes less than `quickTicks`, and has fallen
- * behind if one takes more than `slowTicks`. The gap between the two keeps the status from flickering.
+ * A member catches up in rounds, each of which ends when it has all entries that were committed at the
+ * round's start (after the thesis, section 4.2.1). It is thus compared with the majority, so a network that
+ * is slow for everyone does not count against it. It has caught up if a round takes less than `quickTicks`,
+ * and has fallen behind if one takes more than `slowTicks`. The gap keeps the status from flickering.
  */
 const quickTicks = limits.electionTicksMin;
 const slowTicks = limits.electionTicksMax;
+/** A single voter commits without the network, so its learners get this much more time for the round trip. */
+const aloneTicks = 3 * limits.electionTicksMax;
 
 export class CatchUp {
-  /** The end of the log when the round began; null between rounds. */
+  /** The commit index when the round began; null between rounds. */
   #target: number | null;
   #startedAt: number;
   #isCaughtUp = false;
+  #isPrompt = false;
+  #match = 0;
 
   /** The first round ends at `target`. */
   constructor({ target, now }: { readonly target: number; readonly now: number }) {
@@ -211,24 +218,49 @@ export class CatchUp {
     return this.#isCaughtUp;
   }
 
+  /** As `isCaughtUp`, but it does not become true merely because no more entries were written. */
+  get isPrompt(): boolean {
+    return this.#isPrompt;
+  }
+
   /** Called after every acknowledgment and with every heartbeat. */
   observe(seen: {
     readonly match: number;
-    readonly lastIndex: number;
+    readonly commitIndex: number;
     readonly now: number;
+    /** True if the leader is the only voter. */
+    readonly isAlone?: boolean;
   }): void {
-    const { match, lastIndex, now } = seen;
-    const ticks = now - this.#startedAt;
-    if (this.#target !== null && match >= this.#target) {
+    const { match, commitIndex, now, isAlone } = seen;
+    const ticks = now - this.#startedAt - (isAlone ? aloneTicks : 0);
+    if (this.#target === null) this.#isPrompt ||= match > this.#match;
+    else if (match >= this.#target || ticks > slowTicks) {
       this.#isCaughtUp = ticks <= quickTicks;
-      this.#target = null;
-    } else if (this.#target !== null && ticks > slowTicks) this.#isCaughtUp = false;
+      this.#isPrompt = this.#isCaughtUp;
+      if (match >= this.#target) this.#target = null;
+    }
+    this.#match = match;
     if (this.#target !== null) return;
-    if (match >= lastIndex) this.#isCaughtUp = true;
+    if (match >= commitIndex) this.#isCaughtUp = true;
     else {
-      this.#target = lastIndex;
+      this.#target = commitIndex;
       this.#startedAt = now;
     }
+  }
+}
+
+/** Measures how long one index takes to reach a value that another one had. */
+export class Lag {
+  #target = 0;
+  #since = 0;
+
+  /** Returns for how many ticks `index` has been short of its target. The next target is `other`. */
+  measure(index: number, other: number, now: number): number {
+    if (index >= this.#target) {
+      this.#target = other;
+      this.#since = now;
+    }
+    return now - this.#since;
   }
 }
 

@@ -27,6 +27,7 @@ import {
   admit,
   answerVoteRequest,
   appendAsLeader,
+  appendNoop,
   becomeFollower,
   beginTransfer,
   countOwnVote,
@@ -79,6 +80,11 @@ export class Raft {
     return leadership === null
       ? Math.min(limits.heartbeatTicks, timer.remaining)
       : limits.heartbeatTicks;
+  }
+
+  /** True from when this node gives up its leadership because of its disk, until that write completes. */
+  get isDiskStalled(): boolean {
+    return this.#state.persistence.persistedIndex < this.#state.stalledIndex;
   }
 
   get role(): Role {
@@ -141,6 +147,7 @@ export class Raft {
     if (state.quiet) return;
     state.now += ticks;
     if (state.leadership !== null) tickLeader(state, state.leadership, ticks);
+    else if (!state.persistence.isTermDurable) state.timer.hold(ticks);
     else if (state.timer.tick(ticks)) onElectionTimeout(state);
   }
 
@@ -231,6 +238,14 @@ export class Raft {
   transferLeadership(to: NodeId): boolean {
     const { leadership } = this.#state;
     return leadership !== null && beginTransfer(this.#state, leadership, to);
+  }
+
+  /** Appends an empty entry, whose acknowledgments show which members are `prompt` now. */
+  probeMembers(): void {
+    const { leadership } = this.#state;
+    if (leadership === null || leadership.transfer !== null) return;
+    leaveQuiet(this.#state);
+    appendNoop(this.#state, leadership);
   }
 
   /** Makes the next appends send the whole log to all members, not only to a majority. */
@@ -342,6 +357,7 @@ export class Raft {
       learner: !state.configurations.isVoter(progress.node),
       standing: state.configurations.standingOf(progress.node),
       caughtUp: progress.isActive(state.now) && isCaughtUp(state, progress),
+      prompt: progress.isActive(state.now) && progress.catchUp.isPrompt,
       mode: progress.mode,
       nextIndex: logIndex(progress.nextIndex),
       inFlight: progress.inFlight,
@@ -355,6 +371,7 @@ export class Raft {
       learner: !state.isVoter,
       standing: state.configurations.standingOf(state.self),
       caughtUp: true,
+      prompt: true,
       mode: 'replicate',
       nextIndex: logIndex(state.persistence.persistedIndex + 1),
       inFlight: 0,

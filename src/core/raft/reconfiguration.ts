@@ -61,7 +61,8 @@ export function observeCatchUps(state: RaftState, leadership: Leadership): void 
 }
 
 export function observeCatchUp(state: RaftState, { catchUp, match }: Progress): void {
-  catchUp.observe({ match, lastIndex: state.log.lastIndex, now: state.now });
+  const isAlone = state.configurations.current.voters.length === 1;
+  catchUp.observe({ match, commitIndex: state.commitIndex, now: state.now, isAlone });
 }
 
 /**
@@ -112,7 +113,7 @@ function isTransferring(state: RaftState, leadership: Leadership): boolean {
  * Steps down and tells a successor to start an election at once, so that the group does not wait for a
  * timeout.
  */
-function stepDown(state: RaftState, leadership: Leadership): void {
+export function stepDown(state: RaftState, leadership: Leadership): void {
   broadcastCommit(state, leadership);
   const successor = successorOf(state, leadership);
   leadership.transfer = null;
@@ -204,8 +205,8 @@ function refusePromotion(
     return { kind: 'not-a-learner', node };
   }
   const { lastIndex } = state.log;
-  const { catchUp, match } = progress;
-  catchUp.observe({ match, lastIndex, now: state.now });
+  const { match } = progress;
+  observeCatchUp(state, progress);
   const active = isAnswering(state, progress);
   if (active && isCaughtUp(state, progress)) return null;
   return { kind: 'not-caught-up', node, entriesBehind: lastIndex - match, active };

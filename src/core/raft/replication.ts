@@ -140,8 +140,9 @@ export function sendCommit(state: RaftState, progress: Progress): void {
   if (!progress.cut && progress.mode === 'replicate') sendAppend(state, progress, 0);
 }
 
-/** A chunk is repeated after two heartbeats without a response. */
-const resendTicks = 2 * limits.heartbeatTicks;
+/** The range of the timeout after which a chunk is repeated. It doubles with each repetition. */
+const resendTicksMin = 2 * limits.heartbeatTicks;
+const resendTicksMax = 2 * limits.electionTicksMax;
 
 /**
  * Starts sending a snapshot to a member that cannot be sent entries (see `firstSendable`). Does nothing while
@@ -157,6 +158,7 @@ function beginSnapshot(state: RaftState, leadership: Leadership, progress: Progr
     chunk: 0,
     sentAt: state.now,
     resent: false,
+    resendTicks: limits.electionTicksMin,
   });
   sendChunk(state, leadership, progress);
 }
@@ -199,7 +201,7 @@ export function onSnapshotAck(
   const { transfer } = progress;
   if (transfer === null || transfer.index !== ack.index) return null;
   if (ack.nextChunk >= transfer.chunks) return logIndex(transfer.index);
-  if (!moveTo(transfer, ack.nextChunk)) return null;
+  if (!moveTo(transfer, ack.nextChunk, state.now)) return null;
   sendChunk(state, leadership, progress);
   return null;
 }
@@ -209,8 +211,12 @@ export function onSnapshotAck(
  * request for an earlier chunk is usually a delayed acknowledgment. It counts only after the current chunk
  * had to be resent, because the member may then have restarted and lost its chunks.
  */
-function moveTo(transfer: SnapshotTransfer, nextChunk: number): boolean {
-  if (nextChunk <= transfer.chunk && !transfer.resent) return false;
+function moveTo(transfer: SnapshotTransfer, nextChunk: number, now: number): boolean {
+  if (nextChunk === transfer.chunk || (nextChunk < transfer.chunk && !transfer.resent))
+    return false;
+  // After a repetition, it is not known which copy was acknowledged (Karn's algorithm).
+  if (!transfer.resent)
+    transfer.resendTicks = Math.max(resendTicksMin, 2 * (now - transfer.sentAt));
   transfer.chunk = nextChunk;
   transfer.resent = false;
   return true;
@@ -220,9 +226,10 @@ function moveTo(transfer: SnapshotTransfer, nextChunk: number): boolean {
 export function resendChunks(state: RaftState, leadership: Leadership): void {
   for (const progress of leadership.progress.values()) {
     const { transfer } = progress;
-    if (transfer === null || state.now - transfer.sentAt < resendTicks) continue;
+    if (transfer === null || state.now - transfer.sentAt < transfer.resendTicks) continue;
     if (progress.isActive(state.now)) {
       transfer.resent = true;
+      transfer.resendTicks = Math.min(resendTicksMax, 2 * transfer.resendTicks);
       sendChunk(state, leadership, progress);
     } else progress.becomeProbe();
   }
@@ -290,8 +297,16 @@ export function leaveQuiet(state: RaftState): void {
   state.quiet = false;
   if (state.leadership === null) return;
   state.leadership.heartbeatElapsed = 0;
-  for (const progress of state.leadership.progress.values()) {
-    if (!progress.cut) progress.heardAt = state.now;
+  restartQuorumCheck(state, state.leadership);
+}
+
+/** The first responses take a round trip, so CheckQuorum allows for the one of the election, up to this. */
+const roundTripTicksMax = 50;
+
+export function restartQuorumCheck(state: RaftState, leadership: Leadership): void {
+  const expectedAt = state.now + Math.min(leadership.electionTicks, roundTripTicksMax);
+  for (const progress of leadership.progress.values()) {
+    if (!progress.cut) progress.heardAt = expectedAt;
   }
 }
 
@@ -345,7 +360,7 @@ function sendHeartbeat(
  */
 export function beginReadRound(state: RaftState, leadership: Leadership): void {
   if (!leadership.reads.canBegin || !state.hasCommittedInTerm) return;
-  leadership.reads.begin(state.commitIndex);
+  leadership.reads.begin(state.commitIndex, state.now);
   broadcastHeartbeat(state, leadership, false);
   confirmReads(state, leadership);
 }

@@ -1,6 +1,7 @@
 // Which node leads which group. A new cluster gets its leaders at once, because their nodes start
 // campaigns without waiting for a timeout. Later a leadership is transferred to the preferred leader once
-// that node has been stable for a while, and all of them are transferred before a planned stop.
+// that node has been stable for a while, and all of them are transferred before a planned stop, or when
+// the disk has stalled.
 //
 //   together   the leader of the control group leads every partition that it holds, and as few other nodes
 //              as possible lead the rest (placement/planner.ts)
@@ -9,7 +10,7 @@
 import { compareIds, controlGroup, type NodeId, type Term } from '../model/ids.ts';
 import { leadingOrder } from '../placement/planner.ts';
 import type { PlacementTable } from '../placement/ring.ts';
-import type { Role } from '../raft/contract.ts';
+import type { MemberProgress, Role } from '../raft/contract.ts';
 import type { Outbox } from './durability.ts';
 import { hasQuorum, type Liveness } from './liveness.ts';
 import type { Replica, Replicas } from './replica.ts';
@@ -19,6 +20,16 @@ const stableTicks = 300;
 /** How often leaderships are checked for a transfer, and how many are transferred at a time. */
 const transferTicks = 50;
 const transfersMax = 8;
+/** A transfer that fails interrupts the writes, so the wait for the next one grows, up to a minute. */
+const backoffFactor = 4;
+const backoffTicksMax = 6000;
+
+/** The last attempt to return a group to its preferred leader. */
+interface Attempt {
+  readonly to: NodeId;
+  readonly at: number;
+  readonly backoffTicks: number;
+}
 
 interface Observed {
   readonly role: Role;
@@ -42,6 +53,9 @@ export class PreferredLeaders {
   readonly #toCampaign: Set<Replica>;
   /** When this node last took over a leadership from each peer. Such a peer may be shutting down. */
   readonly #tookOverAt = new Map<NodeId, number>();
+  readonly #attempts = new WeakMap<Replica, Attempt>();
+  /** True if a replica has given up its leadership because of the disk since the last tick. */
+  #isDiskStalled = false;
   /** In ticks. */
   #now = 0;
   #sinceTransfers = 0;
@@ -98,6 +112,7 @@ export class PreferredLeaders {
       if (lastLeader !== null) this.#tookOverAt.set(lastLeader, this.#now);
     } else if (before?.role === 'leader' && role !== 'leader') {
       outbox.event('leader-stepped-down', replica.group, { node: self, term, leader });
+      this.#isDiskStalled ||= replica.raft.isDiskStalled;
     }
   }
 
@@ -110,8 +125,10 @@ export class PreferredLeaders {
     this.#now += ticks;
     if (this.#toCampaign.size > 0) this.campaign();
     this.#sinceTransfers += ticks;
-    if (this.#draining) this.#transferAll();
+    // All groups share the disk. Otherwise the first write to each of them would have to find that out.
+    if (this.#draining || this.#isDiskStalled) this.#transferAll();
     else if (this.#sinceTransfers >= transferTicks) this.#transferToPreferred();
+    this.#isDiskStalled = false;
   }
 
   get #isTogether(): boolean {
@@ -147,22 +164,39 @@ export class PreferredLeaders {
     let transfers = 0;
     for (const replica of this.#options.replicas.all) {
       const preferred = this.#betterLeaderOf(replica);
-      if (preferred === null || !replica.raft.transferLeadership(preferred)) continue;
+      if (preferred === null || !this.#beginAttempt(replica, preferred.node)) continue;
+      // A node whose disk or network is slow catches up too, so it first has to be quick with a new entry.
+      if (preferred.prompt) replica.raft.transferLeadership(preferred.node);
+      else replica.raft.probeMembers();
       replica.touch();
       transfers += 1;
       if (transfers === transfersMax) return;
     }
   }
 
-  /** The preferred leader of a group that is led here, if it could take over at once. */
-  #betterLeaderOf(replica: Replica): NodeId | null {
+  /** Returns false if the last attempt was too recent, unless the node has reconnected since. */
+  #beginAttempt(replica: Replica, to: NodeId): boolean {
+    const last = this.#attempts.get(replica);
+    const age = this.#now - (last?.at ?? 0);
+    const isRepeated =
+      last?.to === to && age < Math.min(this.#options.liveness.wellTicks(to), 2 * backoffTicksMax);
+    if (isRepeated && age < last.backoffTicks) return false;
+    const backoffTicks = isRepeated
+      ? Math.min(backoffTicksMax, backoffFactor * last.backoffTicks)
+      : transferTicks;
+    this.#attempts.set(replica, { to, at: this.#now, backoffTicks });
+    return true;
+  }
+
+  /** The preferred leader of a group that is led here, if it has caught up. */
+  #betterLeaderOf(replica: Replica): MemberProgress | null {
     if (!replica.raft.isLeader) return null;
     const preferred = this.#preferredLeaderOf(replica);
     if (preferred === null || preferred === this.#options.self) return null;
     if (!replica.raft.configuration.voters.includes(preferred)) return null;
     if (!this.#isStable(preferred)) return null;
     const progress = replica.raft.progressOf().find(({ node }) => node === preferred);
-    return progress?.caughtUp ? preferred : null;
+    return progress?.caughtUp ? progress : null;
   }
 
   #isStable(node: NodeId): boolean {
@@ -194,7 +228,8 @@ export class PreferredLeaders {
       .sort((a, b) => b.matchIndex - a.matchIndex);
     const { commitIndex } = replica.raft.view();
     const upToDate = others.filter(({ matchIndex }) => matchIndex >= commitIndex);
-    const preferred = this.#isTogether ? this.#firstOf(upToDate.map(({ node }) => node)) : null;
-    return preferred ?? others[0]?.node ?? null;
+    const prompt = upToDate.filter((member) => member.prompt);
+    const best = (prompt.length > 0 ? prompt : upToDate).map(({ node }) => node);
+    return (this.#isTogether ? this.#firstOf(best) : best[0]) ?? others[0]?.node ?? null;
   }
 }

@@ -289,7 +289,7 @@ export const deviations: Readonly<Record<string, readonly Deviation[]>> = {
       line: 163,
       text: 'status 1',
       why: 'own',
-      instead: ['tick-heartbeat 1', 'tick-heartbeat 1', 'stabilize', 'status 1'],
+      instead: [...Array(6).fill('tick-heartbeat 1'), 'stabilize', 'status 1'],
       differences: [
         '+ switches 3 voters=(1 2 3)',
         '- 3: StateReplicate match=11 next=13 inflight=1',
