@@ -94,7 +94,7 @@ export interface AddressBook {
 export interface AskStanding {
   readonly kind: 'ask-standing';
   readonly group: GroupId;
-  /** Unique for the sender's process. Only the response to the last question counts. */
+  /** Unique for the sender's process. A repetition has the same number. */
   readonly question: number;
 }
 

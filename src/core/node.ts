@@ -245,7 +245,7 @@ export class Node {
   /** How many ticks the host may wait before the next one, if there is no other input. */
   get restingTicks(): number {
     const { calls, saver, transactions, liveness } = this.#parts;
-    if (transactions.isBusy || this.#router.draining) return 1;
+    if (transactions.isBusy || this.#rebalancer.isBusy || this.#router.draining) return 1;
     const isBusy = calls.open > 0 || saver.pending || this.#awake.size > 0;
     const longest = isBusy ? limits.heartbeatTicks : liveness.heartbeats.aliveTicks;
     let ticks = Math.min(longest, this.#detector.restingTicks, calls.restingTicks);
@@ -298,11 +298,13 @@ export class Node {
 
   #processOutput(replica: Replica): void {
     if (replica.dropped) return;
+    const { configuration } = replica.point;
     for (;;) {
       const output = replica.raft.takeOutput();
       if (output === null) break;
       this.#applier.carryOut(replica, output);
     }
+    if (replica.point.configuration !== configuration) this.#rebalancer.onStep();
     if (replica.hasLeftGroup || !replica.raft.isLeader) this.#onFollowing(replica);
     this.#leadership.observe(replica);
     const { isQuiet, restingTicks } = replica.raft;
@@ -314,7 +316,8 @@ export class Node {
 
   /** Ends the work that this node did as the group's leader. */
   #onFollowing(replica: Replica): void {
-    const { calls, turns, transactions } = this.#parts;
+    const { calls, turns, transactions, watches } = this.#parts;
+    watches.onFollowing(replica);
     if (replica.dropped || replica.hasLeftGroup) calls.onRemoved(replica);
     else calls.onFollowing(replica);
     turns.onFollowing(replica);
@@ -363,6 +366,7 @@ export class Node {
     this.#rebalancer.tick(observedTicks);
     this.#announcements.tick(ticks);
     this.#parts.saver.tick(ticks);
+    this.#parts.durability.tick(observedTicks);
     this.#sendHeartbeats(ticks);
     this.#sleepTicks = this.#parts.liveness.heartbeats.aliveTicks;
   }

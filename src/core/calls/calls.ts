@@ -150,7 +150,7 @@ const endings: { readonly [Each in Event]: Ending } = {
       message: 'the transaction was not decided in time',
     },
   },
-  change: { left: 'none' },
+  change: {},
   holder: {
     notLeading: { reason: 'not-leader', message: 'this node no longer leads the control group' },
   },
@@ -384,6 +384,7 @@ export class Calls {
       // in the write queue. Its wait may never end, and would otherwise block the writes of other groups.
       if (notLeading === undefined) end(each);
       else this.refuse(each.call, replica, notLeading);
+      if (raftEvents.has(each.wait.for)) this.#shorten(each.call);
     }
   }
 
@@ -495,6 +496,18 @@ export class Calls {
       call.deadline = tick(call.deadline + ticks - 1);
       this.#schedule(call);
     }
+  }
+
+  /**
+   * A former leader usually learns the outcome of its calls right after the election. If it is cut off or
+   * its disk has stalled, it never does, and the clients have to ask the new leader.
+   */
+  #shorten(call: Call): void {
+    const deadline = tick(this.#now + limits.electionTicksMin);
+    if (call.answered || call.deadline <= deadline) return;
+    this.#unschedule(call);
+    call.deadline = deadline;
+    this.#schedule(call);
   }
 
   #schedule(call: Call): void {

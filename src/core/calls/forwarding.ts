@@ -15,12 +15,16 @@ import { type Call, type Calls, isChange, isDecidedByLog } from './calls.ts';
 
 /** How long to wait before looking for the leader again. */
 const retryTicks = 5;
+/** A request at `quorum` waits this long for a leader. Another node may know one, so the client is told. */
+const leaderlessTicksMax = 40;
 /** Request ids per incarnation: a node never uses an id twice, not even after a restart. */
 const idsPerIncarnation = 2 ** 32;
 
 interface Forwarded {
   readonly call: Call;
   readonly route: Route;
+  /** When the call began, or last had a leader. */
+  ledAt: number;
   /** The request ids of the attempts. Each has its own, so that a response can be matched to its attempt. */
   readonly ids: number[];
   /** The attempt that is waited for; null while no leader is known. */
@@ -56,7 +60,15 @@ export class Forwarding {
   }
 
   start(call: Call, route: Route): void {
-    const forwarded: Forwarded = { call, route, ids: [], current: null, followed: false };
+    const ledAt = this.#options.calls.now;
+    const forwarded: Forwarded = {
+      call,
+      route,
+      ledAt,
+      ids: [],
+      current: null,
+      followed: false,
+    };
     this.#forwarded.add(forwarded);
     const atDeadline = () => this.#timeOut(forwarded);
     this.#options.calls.wait(call, { for: 'answer', replica: null, atDeadline });
@@ -100,7 +112,11 @@ export class Forwarding {
     for (const forwarded of [...this.#forwarded]) {
       forwarded.followed = false;
       const { leader } = forwarded.route;
-      if (leader !== forwarded.current?.target) this.#send(forwarded, leader);
+      const { now } = this.#options.calls;
+      if (leader !== null && forwarded.current !== null) forwarded.ledAt = now;
+      const isLate = now - forwarded.ledAt >= leaderlessTicksMax;
+      if (isLate && forwarded.call.request.consistency === 'quorum') this.#timeOut(forwarded);
+      else if (leader !== forwarded.current?.target) this.#send(forwarded, leader);
     }
   }
 
@@ -133,7 +149,9 @@ export class Forwarding {
     forwarded.ids.push(id);
     forwarded.current = { id, target: leader };
     call.unresolved += 1;
-    const timeoutMs = Math.max(1, call.deadline - calls.now) * limits.tickMs;
+    // The leader responds to a poll at its deadline, which must leave time for the way back.
+    const share = ['watch', 'observe'].includes(call.request.operation.kind) ? 0.5 : 1;
+    const timeoutMs = Math.max(1, call.deadline - calls.now) * limits.tickMs * share;
     const request: Request = { ...call.request, id, timeoutMs, forward: false };
     outbox.send(leader, { kind: 'forward', request });
   }

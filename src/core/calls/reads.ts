@@ -264,9 +264,12 @@ interface WatchRequest {
 }
 
 /**
- * Serves the watch requests of clients, on any replica of the partition. A request is answered as soon as
- * there is a change after the index that the client has seen. If nothing changes, it gets an empty response
- * shortly before its timeout, which tells the client the replica's current index.
+ * Serves the watch requests of clients. A request is answered as soon as there is a change after the index
+ * that the client has seen. If nothing changes, it gets an empty response shortly before its timeout, which
+ * tells the client the replica's current index.
+ *
+ * Clients ask the leader, because a leader that falls behind is replaced, and a follower is not. With
+ * consistency `one` they ask any replica, for changes that the leader no longer has.
  */
 export class Watches {
   readonly #calls: Calls;
@@ -293,6 +296,11 @@ export class Watches {
     } else this.#check(request, after);
   }
 
+  /** Releases the watchers that a replica cannot serve because it does not lead. */
+  onFollowing(replica: Replica): void {
+    this.#calls.wake(replica, 'change', undefined);
+  }
+
   /** Looks for changes after the index `checked`. Up to that index, no change matches the watch. */
   #check(request: WatchRequest, checked: LogIndex): void {
     const { call, replica, partition, operation } = request;
@@ -305,14 +313,23 @@ export class Watches {
     const { what, text } = operation;
     const bytesMax = this.#bytesMax;
     const found = partition.changes.find({ what, text, after: checked, upTo, bytesMax });
-    if (found.changes.length > 0) this.#calls.answer(call, { kind: 'changes', ...found });
-    else {
-      this.#calls.wait(call, {
-        for: 'change',
-        replica,
-        next: () => this.#check(request, upTo),
-        atDeadline: () => this.#calls.answer(call, { kind: 'changes', upTo, changes: [] }),
-      });
+    const answer = () => this.#calls.answer(call, { kind: 'changes', ...found });
+    if (found.changes.length > 0) answer();
+    else if (mayKeepWatcher(request)) {
+      const next = () => this.#check(request, upTo);
+      this.#calls.wait(call, { for: 'change', replica, next, atDeadline: answer });
+    } else if (upTo !== operation.after) {
+      // The next replica may have begun with a snapshot, so the client needs to know how far nothing changed.
+      answer();
+    } else {
+      const message = `this node does not lead ${nameOf(replica)}`;
+      this.#calls.refuse(call, replica, { reason: 'not-leader', message });
     }
   }
+}
+
+function mayKeepWatcher({ call, replica }: WatchRequest): boolean {
+  const { isLeader, leader } = replica.raft;
+  if (replica.dropped || replica.hasLeftGroup) return false;
+  return call.request.consistency === 'one' ? leader !== null : isLeader;
 }

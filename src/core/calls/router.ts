@@ -2,7 +2,7 @@
 // for, or else the leader of the group.
 //
 //   status, topology and the other queries      this node, always
-//   get, scan, put and delete at `one`, watch   any replica of the partition
+//   get, scan, put, delete and watch at `one`   any replica of the partition
 //   everything else                             the leader of the partition or of the control group
 
 import { assert } from '../model/assert.ts';
@@ -25,7 +25,8 @@ import {
 } from '../model/operation.ts';
 import { type GroupPart, partBytes } from '../model/transaction.ts';
 import type { Hash } from '../placement/ring.ts';
-import { type Liveness, nameOfGroup } from '../replicas/liveness.ts';
+import type { Durability } from '../replicas/durability.ts';
+import { hasQuorum, type Liveness, nameOfGroup } from '../replicas/liveness.ts';
 import type { Replica, Replicas } from '../replicas/replica.ts';
 import type { Administration, Leases } from './administration.ts';
 import type { Call, Caller, Calls } from './calls.ts';
@@ -53,6 +54,7 @@ interface RouterOptions {
   readonly transactions: TransactionCalls;
   readonly leases: Leases;
   readonly watches: Watches;
+  readonly durability: Pick<Durability, 'isSlow'>;
   readonly bounds: Pick<Bounds, 'pendingRequestsMax'>;
 }
 
@@ -86,9 +88,7 @@ export class Router {
     }
     const group = this.#groupOf(operation);
     const replica = replicas.get(group);
-    const isAtOne =
-      operation.kind === 'watch' ||
-      (call.request.consistency === 'one' && isOf(operation, 'read', 'write'));
+    const isAtOne = call.request.consistency === 'one' && isOf(operation, 'read', 'write', 'watch');
     // A replica that is still catching up has old state, or none.
     const { self } = liveness;
     const isUseless =
@@ -98,9 +98,20 @@ export class Router {
       return;
     }
     replica.touch();
-    if (isAtOne) this.#executeAtOne(call, replica, operation as KeyOperation | WatchOperation);
+    if (isAtOne && !this.#isTooSlowFor(call, replica))
+      this.#executeAtOne(call, replica, operation as KeyOperation | WatchOperation);
     else if (replica.raft.isLeader) this.#executeAsLeader(call, replica, operation);
     else this.#passOn(call, new Route(group, replicas, replica));
+  }
+
+  /**
+   * A write at `one` is never sent twice, so a follower with a slow disk sends it to the leader instead of
+   * letting it time out. A client that has chosen this node with `via` gets what it has asked for.
+   */
+  #isTooSlowFor({ request }: Call, replica: Replica): boolean {
+    const { durability, liveness } = this.#options;
+    if (!durability.isSlow || request.forward || replica.raft.isLeader) return false;
+    return isOf(request.operation, 'write') && hasQuorum(replica, liveness);
   }
 
   /** Forwards the call if the client wants that, or tells the client which node to ask. */
@@ -133,7 +144,8 @@ export class Router {
       const read = { call, replica, partition: replica.machine.partition, operation };
       if (operation.kind === 'get' && operation.turn) turns.start(read, operation.key);
       else reads.start(read);
-    } else if (session === null || isOf(operation, 'watch')) return;
+    } else if (isOf(operation, 'watch')) this.#executeAtOne(call, replica, operation);
+    else if (session === null) return;
     else if (isOf(operation, 'write')) writes.start({ call, replica, operation, session });
     else transactions.start({ call, replica, parts: operation.parts, session });
   }

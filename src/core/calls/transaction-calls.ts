@@ -15,6 +15,7 @@ import type { OpenTransaction } from '../model/status.ts';
 import { because, type GroupPart, partBytes, transactionName } from '../model/transaction.ts';
 import { desiredRow } from '../placement/partition-table.ts';
 import type { Outbox } from '../replicas/durability.ts';
+import { type Liveness, reachesMajority } from '../replicas/liveness.ts';
 import type { Replica, Replicas } from '../replicas/replica.ts';
 import { Coordinator, Participant, type TransactionMessage } from '../transactions/coordinator.ts';
 import type { Call, Calls } from './calls.ts';
@@ -35,6 +36,7 @@ interface TransactionCallsOptions {
   readonly time: ClusterTime;
   readonly calls: Calls;
   readonly writes: Writes;
+  readonly liveness: Liveness;
 }
 
 /** A partition that this node leads. */
@@ -48,8 +50,8 @@ interface Led {
 export class TransactionCalls {
   readonly #options: TransactionCallsOptions;
   readonly #led = new Map<Replica, Led>();
-  /** A counter for trying the replicas of a partition in turn when its leader is not known here. */
-  #turn = 0;
+  /** Counters for trying the replicas of a partition in turn when its leader is not known here. */
+  readonly #turns = new Map<GroupId, number>();
 
   constructor(options: TransactionCallsOptions) {
     this.#options = options;
@@ -258,6 +260,7 @@ export class TransactionCalls {
         this.#proposeOnce(led, { kind: 'abort', txn, why, hlc: this.#options.clock.now() }),
       forget: (txns) => this.#propose(replica, { kind: 'forget', txns }),
       isLocked: (part) => partition.transactions.obstacleTo(part)?.reason === 'locked',
+      isReachable: (group) => reachesMajority(this.#holdersOf(group), this.#options.liveness),
     });
     const led: Led = {
       replica,
@@ -287,11 +290,16 @@ export class TransactionCalls {
     }
   }
 
-  /** Picks a node that holds the partition. Each call picks the next one, because any of them may be down. */
+  /** Picks a reachable node that holds the partition, in turn, because any of them may know no leader. */
   #holderOf(group: GroupId): NodeId | null {
+    const holders = this.#holdersOf(group).filter((node) => this.#options.liveness.reachable(node));
+    const turn = this.#turns.get(group) ?? 0;
+    this.#turns.set(group, turn + 1);
+    return holders[turn % Math.max(1, holders.length)] ?? null;
+  }
+
+  #holdersOf(group: GroupId): readonly NodeId[] {
     const row = this.#options.replicas.controlRow;
-    const holders = row === null ? [] : desiredRow(row, group).voters;
-    this.#turn += 1;
-    return holders[this.#turn % Math.max(1, holders.length)] ?? null;
+    return row === null ? [] : desiredRow(row, group).voters;
   }
 }

@@ -165,8 +165,10 @@ export const limits = {
   preparedBytesMax: 16 << 20,
   /** The maximum number of committed transactions per group that other groups have yet to carry out. */
   decidedMax: 4096,
-  /** A coordinator aborts a transaction after this time. */
+  /** A coordinator aborts a transaction after this time if it cannot reach one of the partitions. */
   transactionTicks: 50,
+  /** It aborts any transaction after this time. */
+  transactionTicksMax: 400,
   /** How often a coordinator repeats its messages. */
   transactionRepeatTicks: 10,
   /** A partition that has voted asks for the outcome after this time. */
@@ -202,12 +204,10 @@ export const limits = {
   clockAheadMsMax: 500,
   /** How far a client's clock may be ahead. */
   issuedAheadMsMax: 30 * 24 * 60 * 60 * 1000,
-  /** The maximum number of replicas that one node copies to new members at the same time. */
-  movesMax: 4,
-  /** The total size of the partitions that are copied at the same time. One copy is always allowed. */
-  moveBytesMax: 16 << 20,
-  /** A new member must have been reachable for this long to vote in the control group. */
-  stableTicks: 1000,
+  /** The maximum number of replicas that one node copies to another at the same time. */
+  movesMax: 64,
+  /** The total size of those replicas. One copy is always allowed. */
+  moveBytesMax: 4 << 20,
 
   /** The number of points that each node has on the consistent-hash ring. */
   virtualNodes: 150,
@@ -268,7 +268,6 @@ export type Bounds = Pick<
   | 'stateRowsMax'
   | 'movesMax'
   | 'moveBytesMax'
-  | 'stableTicks'
 >;
 
 /**

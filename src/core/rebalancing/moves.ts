@@ -13,6 +13,7 @@ import {
   type Configuration,
   epochOf,
   type MemberChange,
+  majority,
   membersOf,
 } from '../model/configuration.ts';
 import type { ControlRow, Departure, Member } from '../model/control-row.ts';
@@ -22,18 +23,18 @@ import { type DesiredRow, desiredRow } from '../placement/partition-table.ts';
 import type { Outbox } from '../replicas/durability.ts';
 import type { Detector, Liveness } from '../replicas/liveness.ts';
 import type { Replica, Replicas } from '../replicas/replica.ts';
-import { isSettled } from './releases.ts';
+import { isSettled, proposeRelease } from './releases.ts';
 
-/** How often the leader checks whether a step is done. */
-const checkTicks = 5;
-/** How often it checks when every group is in place. */
+/** How often the leader checks its groups when all are in place. Otherwise it does so at every tick. */
 const idleCheckTicks = 50;
+/** Copying a key takes about as long as copying this many bytes of a value. */
+const keyCostBytes = 256;
 
 export interface MovesOptions {
   readonly self: NodeId;
   readonly replicas: Replicas;
   readonly liveness: Liveness;
-  readonly bounds: Pick<Bounds, 'movesMax' | 'moveBytesMax' | 'stableTicks'>;
+  readonly bounds: Pick<Bounds, 'movesMax' | 'moveBytesMax'>;
 }
 
 export class Moves {
@@ -46,40 +47,22 @@ export class Moves {
     this.#options = options;
   }
 
-  tick(ticks: number): void {
+  /** `isBusy`: a change is in progress, so this node may have just become the leader of a moving group. */
+  tick(ticks: number, isBusy: boolean): void {
     this.#sinceCheck += ticks;
-    if (this.#sinceCheck < checkTicks) return;
     const row = this.#options.replicas.controlRow;
-    const rests = row !== null && row === this.#settledBy;
+    const rests = !isBusy && row === this.#settledBy;
     if (row === null || (rests && this.#sinceCheck < idleCheckTicks)) return;
     this.#sinceCheck = 0;
     const leads = this.#options.replicas.all.filter(({ raft }) => raft.isLeader);
     const settled = leads.filter(isSettled);
-    const budget = this.#budgetLeft(row, settled);
-    const moving = settled.filter((replica) => this.#advance(replica, row, budget));
+    const copies = copiesInProgress(row, leads);
+    const moving = settled.filter((replica) => this.#advance(replica, row, copies));
     this.#settledBy = moving.length === 0 && settled.length === leads.length ? row : null;
   }
 
-  /**
-   * How many more replicas and bytes may be copied now. Copies in progress are the expensive part of a
-   * move.
-   */
-  #budgetLeft(row: ControlRow, leading: readonly Replica[]): Budget {
-    const { movesMax, moveBytesMax } = this.#options.bounds;
-    const budget: Budget = { moves: movesMax, bytes: moveBytesMax };
-    for (const replica of leading) {
-      const { learners } = replica.raft.configuration;
-      const wanted = desiredRow(row, replica.group).voters;
-      if (replica.group === controlGroup || !learners.some((node) => wanted.includes(node))) {
-        continue;
-      }
-      spend(budget, replica);
-    }
-    return budget;
-  }
-
   /** Takes the next step of a group's move. Returns false if the group is already in place for this row. */
-  #advance(replica: Replica, row: ControlRow, budget: Budget): boolean {
+  #advance(replica: Replica, row: ControlRow, copies: Copies): boolean {
     const { configuration } = replica.raft;
     // Wait if the group was configured from a newer placement than this node knows, so as not to undo that.
     if (replica.group !== controlGroup && epochOf(configuration) > row.epoch) return true;
@@ -91,7 +74,7 @@ export class Moves {
       return true;
     }
     const changes =
-      this.#additions(replica, wanted, budget) ?? this.#exchange(replica, wanted, row);
+      this.#additions(replica, wanted, copies) ?? this.#exchange(replica, wanted, row);
     if (changes.length > 0) this.#proposeChanges(replica, changes, row);
     return true;
   }
@@ -99,75 +82,54 @@ export class Moves {
   #proposeChanges(replica: Replica, changes: readonly MemberChange[], { epoch }: ControlRow): void {
     replica.touch();
     replica.raft.proposeConfiguration(changes, epoch);
+    replica.raft.includeAll();
   }
 
   /** Adds one missing member as a learner; null when none can be added now. */
-  #additions(replica: Replica, wanted: DesiredRow, budget: Budget): MemberChange[] | null {
-    const { liveness } = this.#options;
+  #additions(replica: Replica, wanted: DesiredRow, copies: Copies): MemberChange[] | null {
+    const { liveness, bounds } = this.#options;
     const here = membersOf(replica.raft.configuration);
     const isMissing = (node: NodeId) => !here.includes(node) && liveness.reachable(node);
-    const missing = [...wanted.voters, ...wanted.learners].find(isMissing);
+    const hasRoom = (node: NodeId) => {
+      const { count = 0, bytes = 0 } = copies.get(node) ?? {};
+      return (
+        replica.group === controlGroup || (count < bounds.movesMax && bytes < bounds.moveBytesMax)
+      );
+    };
+    const missing = membersOfRow(wanted).filter(isMissing).find(hasRoom);
     if (missing === undefined) return null;
-    if (replica.group !== controlGroup) {
-      if (budget.moves <= 0 || budget.bytes <= 0) return null;
-      spend(budget, replica);
-    }
+    addCopy(copies, missing, replica);
     return [{ node: missing, to: 'learner' }];
   }
 
   /** Promotes learners that have caught up, and removes as many voters as are then too many. */
   #exchange(replica: Replica, wanted: DesiredRow, row: ControlRow): MemberChange[] {
     const { voters, learners } = replica.raft.configuration;
-    const ready = this.#readyOf(replica, wanted, row);
-    const promoted = ready.filter((node) => learners.includes(node));
+    const ready = replica.raft.progressOf().flatMap(({ node, caughtUp }) => (caughtUp ? node : []));
+    const promoted = ready.filter(
+      (node) => learners.includes(node) && wanted.voters.includes(node),
+    );
     const unwanted = voters.filter((node) => !wanted.voters.includes(node));
     const lost = unwanted.filter((node) => isLost(row, node));
     const living = unwanted.filter((node) => !lost.includes(node));
     const kept = voters.length - unwanted.length + promoted.length;
     const spare = Math.max(0, kept + living.length - wanted.voters.length);
-    // If this node, the leader, must go too, remove it last. It transfers its leadership first.
-    const { self } = this.#options;
-    const inOrder = [...living].sort((a, b) => Number(a === self) - Number(b === self));
+    // Voters that are behind go first, because the majority should not depend on them. If this node, the
+    // leader, must go too, it goes last.
+    const rankOf = (node: NodeId) =>
+      Number(ready.includes(node)) + Number(node === this.#options.self);
+    const inOrder = [...living].sort((a, b) => rankOf(a) - rankOf(b));
+    const leaving = [...lost, ...inOrder.slice(0, spare)];
+    const staying = [...voters, ...promoted].filter((node) => !leaving.includes(node));
+    // A voter whose disk has stalled still answers heartbeats, but the group could commit nothing with it.
+    const keepsMajority =
+      staying.filter((node) => ready.includes(node)).length >= majority(staying.length);
     const unwantedLearners = learners.filter((node) => !membersOfRow(wanted).includes(node));
     return [
       ...promoted.map((node) => ({ node, to: 'voter' }) as const),
-      ...[...lost, ...inOrder.slice(0, spare)].map((node) => removalOf(node, wanted)),
+      ...(keepsMajority ? leaving : lost).map((node) => removalOf(node, wanted)),
       ...unwantedLearners.map((node) => ({ node, to: 'removed' }) as const),
     ];
-  }
-
-  #readyOf(replica: Replica, wanted: DesiredRow, row: ControlRow): readonly NodeId[] {
-    const ready = replica.raft
-      .progressOf()
-      .filter(({ node, caughtUp }) => caughtUp && wanted.voters.includes(node))
-      .map(({ node }) => node);
-    if (replica.group !== controlGroup) return ready;
-    const { voters } = replica.raft.configuration;
-    const isGoing = (node: NodeId) => !wanted.voters.includes(node) && !isLost(row, node);
-    return this.#stableOf(ready, voters, voters.some(isGoing));
-  }
-
-  /**
-   * Selects which of the `ready` nodes may vote in the control group now. A new voter must have been
-   * reachable for a while, or the majority would depend on a node that comes and goes.
-   *
-   * One node may skip this wait if the number of voters is even and no live voter is leaving (`someGo`).
-   * Going from 2 to 3 voters, for example, does not raise the majority.
-   */
-  #stableOf(
-    ready: readonly NodeId[],
-    voters: readonly NodeId[],
-    someGo: boolean,
-  ): readonly NodeId[] {
-    const { liveness, bounds } = this.#options;
-    const { stableTicks } = bounds;
-    const stable = ready.filter(
-      (node) => voters.includes(node) || liveness.wellTicks(node) >= stableTicks,
-    );
-    const next = ready.find((node) => !stable.includes(node));
-    const isNew = stable.some((node) => !voters.includes(node));
-    if (next === undefined || someGo || isNew || voters.length % 2 === 1) return stable;
-    return [...stable, next];
   }
 }
 
@@ -177,7 +139,7 @@ function releaseLost(replica: Replica, row: ControlRow): boolean {
   const { departed } = replica.machine.partition;
   for (const node of departed) {
     const isMember = row.members.some((member) => member.node === node);
-    if (!isMember || isLost(row, node)) replica.propose({ kind: 'owner-released', node });
+    if (!isMember || isLost(row, node)) proposeRelease(replica, node);
   }
   return departed.length > 0;
 }
@@ -194,14 +156,27 @@ function isReportDue({ group, raft }: Replica, { departures }: ControlRow): bool
   );
 }
 
-interface Budget {
-  moves: number;
-  bytes: number;
+/**
+ * The copies in progress, which are the expensive part of a move. They are limited for each receiver
+ * separately, so that one that is dead or slow holds up no other.
+ */
+type Copies = Map<NodeId, { readonly count: number; readonly bytes: number }>;
+
+function copiesInProgress(row: ControlRow, leading: readonly Replica[]): Copies {
+  const copies: Copies = new Map();
+  for (const replica of leading) {
+    const { voters } = desiredRow(row, replica.group);
+    for (const node of replica.raft.configuration.learners)
+      if (voters.includes(node)) addCopy(copies, node, replica);
+  }
+  return copies;
 }
 
-function spend(budget: Budget, replica: Replica): void {
-  budget.moves -= 1;
-  budget.bytes -= replica.machine.kind === 'data' ? replica.machine.partition.bytes : 0;
+function addCopy(copies: Copies, to: NodeId, { machine }: Replica): void {
+  if (machine.kind !== 'data') return;
+  const { count = 0, bytes = 0 } = copies.get(to) ?? {};
+  const size = machine.partition.bytes + machine.partition.keys * keyCostBytes;
+  copies.set(to, { count: count + 1, bytes: bytes + size });
 }
 
 function removalOf(node: NodeId, wanted: DesiredRow): MemberChange {
@@ -224,6 +199,7 @@ function isSameSet(some: readonly NodeId[], others: readonly NodeId[]): boolean 
   return some.length === others.length && some.every((node) => others.includes(node));
 }
 
+/** How often a report is repeated. A new one is sent at once. */
 const reportTicks = 20;
 
 interface DeparturesOptions {
@@ -242,6 +218,8 @@ interface DeparturesOptions {
  */
 export class Departures {
   readonly #options: DeparturesOptions;
+  /** The groups of the last report, by the epoch of the departure. */
+  readonly #reported = new Map<number, string>();
   #sinceReported = 0;
 
   constructor(options: DeparturesOptions) {
@@ -250,8 +228,10 @@ export class Departures {
 
   tick(ticks: number): void {
     this.#sinceReported += ticks;
-    if (this.#sinceReported < reportTicks) return;
-    this.#sinceReported = 0;
+    if (this.#sinceReported >= reportTicks) {
+      this.#sinceReported = 0;
+      this.#reported.clear();
+    }
     const { controlRow, all } = this.#options.replicas;
     if (controlRow === null || controlRow.departures.length === 0) return;
     const leading = all.filter(isSettled);
@@ -275,7 +255,8 @@ export class Departures {
     const groups = leading
       .filter((replica) => hasReleased(replica, departure))
       .map(({ group }) => group);
-    if (groups.length === 0) return;
+    if (groups.length === 0 || this.#reported.get(epoch) === groups.join()) return;
+    this.#reported.set(epoch, groups.join());
     const report = { kind: 'report-released', node, groups, epoch } as const;
     const { self, replicas, outbox } = this.#options;
     const leader = replicas.control?.raft.leader ?? null;
@@ -295,7 +276,7 @@ function isLast(groups: readonly GroupId[]): boolean {
   return groups.every((group) => group === controlGroup);
 }
 
-/** How often the tasks are checked, and thus how long a proposal may take before it is repeated. */
+/** How often the tasks are checked, unless the control row has changed. */
 const controlCheckTicks = 20;
 
 interface ControlLeaderTasksOptions {
@@ -314,6 +295,7 @@ export class ControlLeaderTasks {
   readonly #options: ControlLeaderTasksOptions;
   /** How long each member has been dead, as observed by this leader. */
   #deadFor: ReadonlyMap<StorageId, number> = new Map();
+  #checkedRow: ControlRow | null = null;
   #sinceCheck = 0;
 
   constructor(options: ControlLeaderTasksOptions) {
@@ -322,10 +304,11 @@ export class ControlLeaderTasks {
 
   tick(ticks: number): void {
     this.#sinceCheck += ticks;
-    if (this.#sinceCheck < controlCheckTicks) return;
+    const { control, controlRow } = this.#options.replicas;
+    if (this.#sinceCheck < controlCheckTicks && controlRow === this.#checkedRow) return;
     const passed = this.#sinceCheck;
     this.#sinceCheck = 0;
-    const { control, controlRow } = this.#options.replicas;
+    this.#checkedRow = controlRow;
     if (controlRow === null || !control?.raft.isLeader) {
       this.#deadFor = new Map();
       return;
@@ -357,14 +340,18 @@ export class ControlLeaderTasks {
   }
 
   /** The member that has been dead for longest, if enough others are alive to hold its copies. */
-  #lost({ members, departures, settings }: ControlRow): readonly MembershipCommand[] {
+  #lost(row: ControlRow): readonly MembershipCommand[] {
+    const { members, departures, settings } = row;
     const { liveness } = this.#options;
     const departing = departures.map(({ node }) => node);
     const staying = members.filter(({ node }) => !departing.includes(node));
     const living = staying.filter(({ node }) => liveness.reachable(node));
     if (living.length < settings.replicationFactor) return [];
     const ticksMax = Math.ceil(settings.deadNodeTimeoutMs / limits.tickMs);
-    const dead = staying.filter((member) => this.#deadTicks(member) >= ticksMax);
+    // A member that dies while it leaves counts too, because it can no longer hand over its writes.
+    const dead = members.filter(
+      (member) => !isLost(row, member.node) && this.#deadTicks(member) >= ticksMax,
+    );
     const [longest] = dead.sort((a, b) => this.#deadTicks(b) - this.#deadTicks(a));
     if (longest === undefined) return [];
     const { node, storageId } = longest;

@@ -41,6 +41,9 @@ export type RebalancingMessage = Extract<
  */
 const leaderlessTicksMax = 4 * limits.electionTicksMax;
 
+/** After a step of a change, the next one is expected within this time. */
+const stepTicks = 20;
+
 export interface RebalancerOptions {
   readonly node: NodeOptions;
   readonly factory: ReplicaFactory;
@@ -70,6 +73,7 @@ export class Rebalancer {
   /** For each retired replica, the term of the leader that retired it. */
   readonly #retiredIn = new Map<Replica, NotAMember['term']>();
   #isRemoved = false;
+  #sinceStep = stepTicks;
   /** Ticks since this node last heard from a leader of the control group, or read the cluster file. */
   #leaderlessTicks = 0;
 
@@ -108,6 +112,16 @@ export class Rebalancer {
     return this.#isRemoved;
   }
 
+  /** True while a change advances. The node then takes every tick, so that no step waits for a timer. */
+  get isBusy(): boolean {
+    return this.#sinceStep < stepTicks;
+  }
+
+  /** Called when something has happened that may allow the next step of a change. */
+  onStep(): void {
+    this.#sinceStep = 0;
+  }
+
   /** True when takeAddressBook will return a change. */
   get hasNews(): boolean {
     return this.#addressBook.isNew;
@@ -136,11 +150,14 @@ export class Rebalancer {
     const leader = replicas.control?.raft.leader ?? null;
     const hearsLeader = leader !== null && liveness.reachable(leader);
     this.#leaderlessTicks = hearsLeader ? 0 : this.#leaderlessTicks + ticks;
+    const { isBusy } = this;
+    // Count only one tick, because the rest of a long sleep passed before the step.
+    this.#sinceStep += 1;
     this.#controlLeaderTasks.tick(ticks);
     if (!this.maySpeak) return;
-    this.#removalCheck.tick(ticks);
+    this.#removalCheck.tick(ticks, isBusy);
     this.#releases.tick(ticks);
-    this.#moves.tick(ticks);
+    this.#moves.tick(ticks, isBusy);
     this.#departures.tick(ticks);
   }
 
@@ -170,6 +187,7 @@ export class Rebalancer {
   }
 
   onPeerUp(peer: NodeId): void {
+    this.onStep();
     if (this.maySpeak) this.#options.outbox.send(peer, this.#addressBook.news);
   }
 
@@ -177,6 +195,8 @@ export class Rebalancer {
   onRow(row: ControlRow, index: LogIndex): void {
     this.#onMembers(this.#addressBook.onRow(row, index));
     const { replicas, outbox, liveness } = this.#options;
+    this.onStep();
+    replicas.control?.raft.broadcastCommit();
     if (!this.hasNews || !this.maySpeak || !replicas.control?.raft.isLeader) return;
     for (const peer of liveness.peers) outbox.send(peer, this.#addressBook.news);
   }
@@ -230,7 +250,7 @@ export class Rebalancer {
     const drop = factory.drop(replica, promiseOf(replica, this.#retiredIn.get(replica)));
     // Ask for the release only once the drop is durable. Before that, a crash would bring back the replica,
     // which could accept a write.
-    durability.addDrop(drop, () => this.#releases.onDropped(group));
+    durability.addDrop(drop, () => this.#releases.onDropped(group, replica.retiredTo));
     replica.dropped = true;
     replicas.remove(replica);
     this.#retiredIn.delete(replica);

@@ -72,8 +72,10 @@ export class Releases {
    * Called when a drop is durable, to start asking for the release, unless this node holds the group again
    * by now.
    */
-  onDropped(group: GroupId): void {
+  onDropped(group: GroupId, leader: NodeId | null = null): void {
     if (this.#options.replicas.get(group) !== undefined) return;
+    if (leader !== null)
+      this.#options.outbox.send(leader, { kind: 'ask-release', group, pending: [] });
     this.#unreleased.set(group, this.#unreleased.get(group) ?? 0);
   }
 
@@ -90,7 +92,7 @@ export class Releases {
     const { partition } = replica.machine;
     const merged = pending.filter((dot) => partition.hasMerged(dot));
     const released = pending.length === 0 && !partition.departed.includes(from);
-    if (pending.length === 0 && !released) replica.propose({ kind: 'owner-released', node: from });
+    if (pending.length === 0 && !released) proposeRelease(replica, from);
     outbox.send(from, { kind: 'released', group, merged, released });
   }
 
@@ -131,6 +133,11 @@ export class Releases {
   }
 }
 
+export function proposeRelease(replica: Replica, node: NodeId): void {
+  const name = `release ${node}`;
+  if (!replica.isProposed(name)) replica.propose({ kind: 'owner-released', node }, name);
+}
+
 /** How often a replica that may have been removed asks whether it is still a member. */
 const standingTicks = 20;
 /**
@@ -141,7 +148,7 @@ const leaderlessTicksMax = 4 * limits.electionTicksMax;
 
 interface Doubt {
   leaderlessTicks: number;
-  /** The number of the last question, or null if a leader has been heard since. */
+  /** The number of the open question, or null if a leader has been heard since. */
   question: number | null;
 }
 
@@ -170,7 +177,7 @@ export interface RemovalCheckOptions {
  *   in doubt ─► ask-standing ─► not-a-member ─► retired: accepts no writes, offers its journal
  *                                                  └─► dropped: data removed, term and vote kept
  *
- * The response must belong to the last question, and no leader may have been heard since then. So no entry
+ * A response counts only if no leader has been heard since its question was first asked. So no entry
  * that adds this node again can have been acknowledged here in between.
  */
 export class RemovalCheck {
@@ -185,11 +192,15 @@ export class RemovalCheck {
     this.#options = options;
   }
 
-  tick(ticks: number): void {
+  /** While a change is in progress (`isBusy`), a replica asks as soon as its own log has removed it. */
+  tick(ticks: number, isBusy: boolean): void {
     this.#sinceAsked += ticks;
-    if (this.#sinceAsked < standingTicks) return;
-    for (const replica of this.#options.replicas.all) this.#check(replica, this.#sinceAsked);
-    this.#sinceAsked = 0;
+    const isDue = this.#sinceAsked >= standingTicks;
+    for (const replica of this.#options.replicas.all) {
+      if (isDue) this.#check(replica, this.#sinceAsked);
+      else if (isBusy && this.#hasJustLeft(replica)) this.#check(replica, 0);
+    }
+    if (isDue) this.#sinceAsked = 0;
   }
 
   /**
@@ -274,10 +285,15 @@ export class RemovalCheck {
     doubt.leaderlessTicks = leader === null ? doubt.leaderlessTicks + ticks : 0;
     if (isLeader || (this.#isDesired(replica) && doubt.leaderlessTicks < leaderlessTicksMax))
       return;
-    doubt.question = this.#nextQuestion++;
+    // A repetition keeps its number, or no response would count on a slow network.
+    doubt.question ??= this.#nextQuestion++;
     const { group } = replica;
     const message = { kind: 'ask-standing', group, question: doubt.question } as const;
     for (const node of this.#whoMayLead(replica)) this.#options.outbox.send(node, message);
+  }
+
+  #hasJustLeft(replica: Replica): boolean {
+    return !replica.raft.isMember && (this.#doubts.get(replica)?.question ?? null) === null;
   }
 
   #isDesired({ group }: Replica): boolean {

@@ -13,6 +13,7 @@ import {
   type NodeId,
 } from '../model/ids.ts';
 import type { Bounds } from '../model/limits.ts';
+import { limits } from '../model/limits.ts';
 import type { Reply } from '../model/operation.ts';
 import type {
   GroupDrop,
@@ -37,9 +38,21 @@ interface Waiting {
 export class Durability {
   #open = newBatch(1);
   #waiting: Waiting = { number: 1, rafts: [], whenDurable: [] };
-  readonly #inFlight: Waiting[] = [];
+  readonly #inFlight: (Waiting & { readonly sealedAt: number })[] = [];
   readonly #dropping = new Set<GroupId>();
   #bytesSinceSync = 0;
+  #now = 0;
+  #lastWriteTicks = 0;
+
+  tick(ticks: number): void {
+    this.#now += ticks;
+  }
+
+  /** True if the last write took longer than an election timeout, or the current one has. */
+  get isSlow(): boolean {
+    const currentTicks = this.#now - (this.#inFlight[0]?.sealedAt ?? this.#now);
+    return Math.max(this.#lastWriteTicks, currentTicks) > limits.electionTicksMax;
+  }
 
   /** Number of the batch that is being filled. */
   get openNumber(): number {
@@ -106,7 +119,8 @@ export class Durability {
   seal(): PersistBatch | null {
     if (this.isEmpty) return null;
     const sealed = this.#open;
-    this.#inFlight.push(this.#waiting);
+    const { number, rafts, whenDurable } = this.#waiting;
+    this.#inFlight.push({ number, rafts, whenDurable, sealedAt: this.#now });
     this.#open = newBatch(sealed.number + 1);
     this.#waiting = { number: sealed.number + 1, rafts: [], whenDurable: [] };
     return sealed;
@@ -118,6 +132,7 @@ export class Durability {
     while (this.#inFlight[0] && this.#inFlight[0].number <= number) {
       const done = this.#inFlight.shift();
       assert(done !== undefined, 'a batch is in flight');
+      this.#lastWriteTicks = this.#now - done.sealedAt;
       for (const { replica, number: raftNumber } of done.rafts) {
         if (replica.dropped) continue;
         if (replica.installing === done.number) replica.onInstalled();

@@ -170,7 +170,7 @@ export function hasQuorum(replica: Replica, liveness: Liveness): boolean {
   return reachesMajority(voters, liveness) && reachesMajority(votersOutgoing, liveness);
 }
 
-function reachesMajority(voters: readonly NodeId[], liveness: Liveness): boolean {
+export function reachesMajority(voters: readonly NodeId[], liveness: Liveness): boolean {
   if (voters.length === 0) return true;
   let reachable = 0;
   for (const voter of voters) if (liveness.reachable(voter)) reachable += 1;

@@ -37,6 +37,8 @@ interface CoordinatorActions {
   forget(txns: readonly SessionRef[]): boolean;
   /** True if another transaction has locked keys of this part, which is in the coordinator's partition. */
   isLocked(part: Part): boolean;
+  /** True if a majority of the partition's replicas is reachable. */
+  isReachable(group: GroupId): boolean;
 }
 
 /** A transaction whose outcome is not applied yet. */
@@ -153,14 +155,24 @@ export class Coordinator {
   tick(ticks: number): void {
     this.#now += ticks;
     for (const open of [...this.#open.values()]) {
-      const isLate = this.#now - open.startedAt >= limits.transactionTicks;
-      if (isLate && !open.isProposed) open.why ??= because('timeout');
+      if (!open.isProposed && this.#isLate(open)) open.why ??= because('timeout');
       this.#advance(open);
     }
     for (const settled of this.#settled.values()) this.#sendOutcome(settled);
     if (this.#forgettable.length === 0 || this.#now < this.#forgetAt) return;
     this.#forgetAt = this.#now + limits.transactionRepeatTicks;
     if (this.#actions.forget(this.#forgettable)) this.#forgettable = [];
+  }
+
+  /**
+   * A transaction that cannot get its votes is aborted soon, because it locks keys. One whose votes are
+   * merely slow gets more time, because its next attempt would be just as slow.
+   */
+  #isLate({ startedAt, others, votes }: Open): boolean {
+    const ticks = this.#now - startedAt;
+    if (ticks < limits.transactionTicks) return false;
+    const canVote = ({ group }: GroupPart) => votes.has(group) || this.#actions.isReachable(group);
+    return ticks >= limits.transactionTicksMax || !others.every(canVote);
   }
 
   #advance(open: Open): void {

@@ -204,7 +204,8 @@ export class Database implements Db {
   }
 
   watch(options: WatchOptions = {}): Changes {
-    return new Watch(this.#requests, options);
+    // A watch reads as far ahead of its caller as a scan does.
+    return new Watch(this.#requests, options, this.#scanEntriesMax);
   }
 
   async conflicts(options: ConflictOptions = {}): Promise<Conflict[]> {

@@ -40,22 +40,18 @@ describe('a delay of the leader itself', () => {
   });
 });
 
-describe('a control group voter that has been healthy for only a moment', () => {
-  const names = ['node1', 'node2', 'node3', 'node4', 'node5'].map(nodeId);
-  /**
-   * Returns the voters that the leader proposes if there are four, of which some may be removed,
-   * and a fifth that has caught up.
-   */
-  function proposedFor(wanted: readonly NodeId[], wellTicks = 10): readonly NodeId[] {
+describe('the leader of a group that shrinks', () => {
+  const names = ['node1', 'node2', 'node3'].map(nodeId);
+  /** Returns the voters that are removed to reach `wanted`, while the nodes `behind` do not keep up. */
+  function removedFor(wanted: readonly string[], behind: readonly string[]): readonly NodeId[] {
     const proposed: { readonly node: NodeId; readonly to: string }[] = [];
-    const voters = names.slice(0, 4);
-    const learners = names.slice(4);
-    const configuration = { voters, votersOutgoing: [], learners, epoch: 1 };
+    const configuration = { voters: names, votersOutgoing: [], learners: [], epoch: 1 };
     const raft = {
       isLeader: true,
       configuration,
       view: () => ({ configuration, configurationIndex: 5 }),
-      progressOf: () => names.map((node) => ({ node, caughtUp: true })),
+      progressOf: () => names.map((node) => ({ node, caughtUp: !behind.includes(node) })),
+      includeAll: () => undefined,
       proposeConfiguration: (changes: typeof proposed) => {
         proposed.push(...changes);
         return { kind: 'proposed' };
@@ -68,18 +64,17 @@ describe('a control group voter that has been healthy for only a moment', () => 
     const moves = new Moves({
       self: names[0],
       replicas: { controlRow, all: [replica] },
-      liveness: { peers: names.slice(1), reachable: () => true, wellTicks: () => wellTicks },
-      bounds: { movesMax: 4, moveBytesMax: 1, stableTicks: 1000 },
+      liveness: { peers: names.slice(1), reachable: () => true },
+      bounds: { movesMax: 4, moveBytesMax: 1 },
     } as unknown as MovesOptions);
-    moves.tick(10);
-    return proposed.filter(({ to }) => to === 'voter').map(({ node }) => node);
+    moves.tick(10, false);
+    return proposed.filter(({ to }) => to !== 'voter').map(({ node }) => node);
   }
 
-  it('is added immediately to an even number, but does not replace others that are running', () => {
-    expect(proposedFor(names)).toEqual(['node5']);
-    const exchange = ['node1', 'node2', 'node5'].map(nodeId);
-    expect(proposedFor(exchange)).toEqual([]);
-    expect(proposedFor(exchange, 1000)).toEqual(['node5']);
+  it('does not make the majority depend on a voter that is behind', () => {
+    expect(removedFor(['node1', 'node2'], [])).toEqual(['node3']);
+    expect(removedFor(['node1', 'node2'], ['node2'])).toEqual([]);
+    expect(removedFor(['node1', 'node2'], ['node3'])).toEqual(['node3']);
   });
 });
 
@@ -97,7 +92,7 @@ describe('a leader whose member list is older than the placement in its log', ()
     const partition = { departed: [nodeId('node5')], bytes: 0 };
     const propose = (command: unknown) => proposed.push(command);
     const machine = { kind: 'data', partition };
-    const replica = { group: 1, appliedIndex: 6, raft, propose, machine };
+    const replica = { group: 1, appliedIndex: 6, raft, propose, isProposed: () => false, machine };
     const looks = (epoch: number): void => {
       const members = nodes.map((node) => ({ node }));
       const controlRow = { epoch, members, departures: [], placement: [[], nodes] };
@@ -105,9 +100,9 @@ describe('a leader whose member list is older than the placement in its log', ()
         self: nodes[0],
         replicas: { controlRow, all: [replica] },
         liveness: { peers: [], reachable: () => true },
-        bounds: { movesMax: 4, moveBytesMax: 1, stableTicks: 1 },
+        bounds: { movesMax: 4, moveBytesMax: 1 },
       } as unknown as MovesOptions);
-      moves.tick(10);
+      moves.tick(10, false);
     };
     looks(1);
     expect(proposed).toEqual([]);

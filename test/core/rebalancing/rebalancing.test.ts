@@ -5,18 +5,7 @@ import { featureLevelOfThisBuild } from '../../../src/core/model/control-row.ts'
 import { groupId, type NodeId, nodeId } from '../../../src/core/model/ids.ts';
 import type { Replica } from '../../../src/core/replicas/replica.ts';
 import { memberOf, put, World } from '../node/world.ts';
-import {
-  administer,
-  isSettled,
-  join,
-  ledWorld,
-  node1,
-  node2,
-  node3,
-  node4,
-  row,
-  shortStability,
-} from './world.ts';
+import { administer, isSettled, join, ledWorld, node1, node2, node3, node4, row } from './world.ts';
 
 describe('adding a member', () => {
   it('gives it a share of the replicas, and every key can still be read through it', () => {
@@ -154,10 +143,9 @@ describe('the voters of the control group', () => {
     const raft = led === null ? undefined : world.node(led).replica(groupId(0))?.raft;
     return raft?.configuration.votersOutgoing.length === 0 ? raft.configuration.voters.length : 0;
   };
-  const never = { bounds: { stableTicks: 1_000_000 } };
 
   it('are three again soon after a lost one is replaced, so that another one may fail', () => {
-    const world = ledWorld({ partitions: 4, ...never });
+    const world = ledWorld({ partitions: 4 });
     world.kill(node3);
     world.run(100);
     const lost = { kind: 'leave', node: node3, how: 'lost', force: false } as const;
@@ -172,15 +160,12 @@ describe('the voters of the control group', () => {
     expect(world.put(node1, 'k', 'v', { forward: true }).kind).toBe('written');
   });
 
-  it('include a new member only after it has been healthy for a while', () => {
-    const world = ledWorld({ nodes: 4, partitions: 4, ...never });
-    join(world, nodeId('node5'));
-    world.run(1000);
-    expect(row(world, node1).placement[0]).toHaveLength(5);
+  it('include a new member as soon as it has caught up', () => {
+    const world = ledWorld({ nodes: 4, partitions: 4 });
     expect(voters(world)).toBe(3);
-    const steady = ledWorld({ nodes: 4, partitions: 4 });
-    join(steady, nodeId('node5'));
-    steady.runUntil(() => voters(steady) === 5);
+    join(world, nodeId('node5'));
+    world.run(20);
+    expect(voters(world)).toBe(5);
   });
 });
 
@@ -207,7 +192,7 @@ describe('a member that is dead for too long', () => {
 
 describe('a new feature', () => {
   it('is used when every member has announced it, and not earlier', () => {
-    const world = new World({ featureLevel: 1, bounds: shortStability });
+    const world = new World({ featureLevel: 1 });
     world.cut(node1, node3);
     world.cut(node2, node3);
     world.run(300);

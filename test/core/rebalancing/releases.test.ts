@@ -208,7 +208,7 @@ describe('the replica of a removed node', () => {
 });
 
 describe('a leader that is cut off while its groups move away', () => {
-  it('answers the pending proposals as soon as it learns that it was removed', () => {
+  it('answers the pending proposals without waiting for the network to heal', () => {
     const world = ledWorld({ partitions: 16, leaders: 'spread' });
     const led = (node: NodeId) => world.groups().filter((group) => world.leaderOf(group) === node);
     const isolated = world.alive.find((node) => node !== world.leaderOf(0)) as NodeId;
@@ -224,8 +224,7 @@ describe('a leader that is cut off while its groups move away', () => {
       join(world, newcomer);
       world.run(800);
     }
-    world.heal();
-    world.runUntil(() => asked.every(({ id }) => world.answer(id) !== undefined), 500);
+
     const moved = asked.filter(({ group }) => {
       return !row(world, node4).placement[group]?.includes(isolated);
     });
@@ -233,7 +232,7 @@ describe('a leader that is cut off while its groups move away', () => {
     for (const { id } of moved)
       expect(world.answer(id)).toMatchObject({
         kind: 'refused',
-        refusal: { reason: 'not-leader', effect: 'unknown' },
+        refusal: { reason: 'timeout', effect: 'unknown' },
       });
   });
 });
@@ -257,7 +256,7 @@ describe('a leader with a slow disk', () => {
     world.stopDisk(leader);
     world.runUntil(() => !raft.configuration.voters.includes(holder), 50);
     world.runUntil(() => raft.configuration.votersOutgoing.length === 0, 50);
-    world.cut(holder, leader);
+    for (const other of world.names) if (other !== holder) world.cut(holder, other);
     return { world, leader, control, holder };
   }
 

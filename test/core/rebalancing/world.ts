@@ -13,11 +13,9 @@ export const [node1, node2, node3, node4] = ['node1', 'node2', 'node3', 'node4']
   NodeId,
   NodeId,
 ];
-/** Shortens the time for which a voter of the control group must be healthy. */
-export const shortStability = { stableTicks: 50 };
 
 export function ledWorld(options: WorldOptions = {}): World {
-  const world = new World({ bounds: shortStability, ...options });
+  const world = new World(options);
   world.runUntilLed();
   // All nodes are registered, and the leaders are in their places.
   world.run(100);

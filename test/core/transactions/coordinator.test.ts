@@ -40,6 +40,7 @@ beforeEach(() => {
     abort: (_, why) => proposes(`abort ${why.reason}`),
     forget: (txns) => proposes(`forget ${txns.length}`),
     isLocked: () => isLocked,
+    isReachable: (group) => group !== g2,
   });
 });
 
@@ -89,7 +90,15 @@ describe('a coordinator', () => {
     expect(coordinator.isIdle).toBe(true);
   });
 
-  it('repeats questions without a response, and gives up after half a second', () => {
+  it('waits longer for the vote of a partition that it can reach, but not forever', () => {
+    coordinator.begin(txn, parts(writing, g1, g3));
+    coordinator.tick(limits.transactionTicksMax - 1);
+    expect(take()).not.toContain('abort timeout');
+    coordinator.tick(1);
+    expect(take()).toEqual(['abort timeout']);
+  });
+
+  it('repeats questions to an unreachable partition, and gives up after half a second', () => {
     coordinator.begin(txn, parts(writing, g1, g2));
     take();
     for (let tick = 1; tick < limits.transactionTicks; tick++) coordinator.tick(1);

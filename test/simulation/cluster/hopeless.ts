@@ -27,8 +27,10 @@ const write = (id: number, at: number): PlannedOperation => ({
   timeoutTicks: 400,
 });
 
+const { lasting: _, ...generated } = generatePlan('hopeless', { nodes: 3, ticks: 300 });
+
 export const hopeless: Plan = {
-  ...generatePlan('hopeless', { nodes: 3, ticks: 300 }),
+  ...generated,
   partitions: 2,
   limits: {},
   network: { delayMin: 0, delayMax: 1, loss: 0, dup: 0, reorder: 0 },

@@ -13,8 +13,7 @@ const at = (number: number) => ({ at: tick(number) });
 
 async function play(faults: readonly Fault[], changes: Partial<Plan> = {}) {
   const diary = new Diary();
-  const limits = { stableTicks: 10 };
-  const plan = planWith(faults, { limits, partitions: 1, ...changes });
+  const plan = planWith(faults, { partitions: 1, ...changes });
   const outcome = await simulate(plan, { observers: [diary] });
   expect(outcome.failure).toBeNull();
   return { diary, coverage: outcome.coverage };

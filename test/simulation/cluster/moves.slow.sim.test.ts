@@ -22,7 +22,6 @@ const small = {
   logEntriesTrailing: 2,
   stateSaveTicks: 5,
   snapshotChunkBytes: 200,
-  stableTicks: 10,
 };
 
 const changes: readonly { readonly fault: Fault; readonly plan: Partial<Plan> }[] = [

@@ -79,7 +79,7 @@ export interface Call extends Omit<CallOptions, 'group' | 'signal'>, Settle {
   session: SessionRef | null;
   /** null while the call waits for a node or for its next attempt. */
   attempt: Attempt | null;
-  /** Earlier attempts at nodes that went silent. A late response to one of them is still accepted. */
+  /** Earlier attempts that have no response yet. A late response to one of them is still accepted. */
   readonly earlier: Attempt[];
   unresolved: number;
   /** The number of attempts so far. Each attempt prefers a different node. */

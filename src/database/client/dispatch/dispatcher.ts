@@ -8,6 +8,7 @@
 // Guarantees: a retried write carries the same session; a `one` write is never sent twice; a call
 // ends once.
 
+import { isDecidedByLog } from '../../../core/calls/calls.ts';
 import type { NodeId, Timestamp } from '../../../core/model/ids.ts';
 import type { Refusal, Request, Result } from '../../../core/model/operation.ts';
 import type { DsysError } from '../../../foundation/errors.ts';
@@ -39,6 +40,7 @@ import {
   expired,
   noNodeResponds,
   outcomeUnknown,
+  refused,
   tooManyCalls,
 } from './failures.ts';
 import { isPermanent, type Session } from './node-connection.ts';
@@ -55,10 +57,10 @@ const sweepMs = 10;
  */
 const responseMarginMs = 30;
 /**
- * The timeout of one attempt that a node forwards to the leader. It is short because that node may be waiting
- * for an election, in which case asking another node is faster.
+ * A forwarded request may get lost between the nodes, so it is sent again after this time, which doubles
+ * twice. The earlier attempts stay open, because the network may just be slow.
  */
-const forwardMsMax = 400;
+const forwardMs = 500;
 
 export interface DispatcherOptions extends PoolOptions, Pick<DiscoveryOptions, 'readNodes'> {
   readonly routing: RoutingTable;
@@ -188,8 +190,7 @@ export class Dispatcher implements Engine {
     const leader = this.#routing.leaderOf(call.group);
     const forward =
       call.via !== null || (isFirst && leader === null) || this.#isCutOff(call, node, leader);
-    const timeoutMs =
-      forward && consistency === 'quorum' ? Math.min(responseMs, forwardMsMax) : responseMs;
+
     const id = this.#nextRequestId;
     this.#nextRequestId += 1;
     const request = {
@@ -198,7 +199,7 @@ export class Dispatcher implements Engine {
       consistency,
       session,
       forward,
-      timeoutMs: Math.ceil(timeoutMs),
+      timeoutMs: Math.ceil(responseMs),
     };
     return call.fence === undefined ? request : { ...request, fence: call.fence };
   }
@@ -247,7 +248,11 @@ export class Dispatcher implements Engine {
     const isEarlier = call.attempt !== attempt;
     this.#learnFrom(call, from, refusal);
     if (isEarlier && refusal.effect === 'none' && isChange(call)) call.unresolved -= 1;
-    if (isEarlier) return;
+    if (isEarlier) {
+      call.earlier.splice(call.earlier.indexOf(attempt), 1);
+      if (isDecidedByLog(refusal.reason)) this.#reject(call, refused(call, refusal));
+      return;
+    }
     call.attempt = null;
     if (refusal.effect === 'unknown' && isChange(call)) call.unresolved += 1;
     call.lastRefusal = refusal;
@@ -344,6 +349,8 @@ export class Dispatcher implements Engine {
     for (const call of this.#calls) {
       if (now >= call.deadline) this.#expire(call);
       else if (isPausing(call) && now >= call.retryAt) this.#dispatch(call);
+      else if (call.attempt !== null && isForwardLate(call.attempt, now))
+        this.#sendAgain(call.attempt);
       else if (slow.size > 0) this.#avoidSlowNode(call, slow);
     }
   }
@@ -361,7 +368,12 @@ export class Dispatcher implements Engine {
     if (attempt === null || via !== null || !slow.has(attempt.connection.node)) return;
     if (attempt.sent && (!isRepeatable(call) || consistency === 'all')) return;
     const next = this.#choose(call);
-    if (next === null || slow.has(next)) return;
+    if (next !== null && !slow.has(next)) this.#sendAgain(attempt);
+  }
+
+  /** Makes another attempt. A response to this one is still accepted. */
+  #sendAgain(attempt: Attempt): void {
+    const { call } = attempt;
     if (attempt.sent) call.earlier.push(attempt);
     else attempt.connection.withdraw(attempt);
     if (attempt.sent && isChange(call)) call.unresolved += 1;
@@ -403,4 +415,9 @@ export class Dispatcher implements Engine {
 /** True if the call is waiting for its next attempt or for a node, rather than for a sequence number. */
 function isPausing(call: Call): boolean {
   return call.attempt === null && (call.session !== null || !isWrite(call));
+}
+
+function isForwardLate({ request, call, startedAt }: Attempt, now: number): boolean {
+  if (!request.forward || call.consistency !== 'quorum') return false;
+  return now - startedAt >= forwardMs * 2 ** Math.min(call.earlier.length, 2);
 }

@@ -36,6 +36,9 @@ interface RequestOptions extends ReadOptions {
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
+/** A node that does not respond delays the error for an unknown node or feature by at most this time. */
+const learnMsMax = 1000;
+
 const featureNames = {
   coordination: 'transactions, locks and expiring values',
   largeTransactions: `transactions of more than ${limits.smallTransactionKeysMax} keys`,
@@ -82,8 +85,10 @@ export class Requests {
   ): Promise<Success> {
     const { engine } = this;
     const { via } = options;
-    await engine.refreshNodes(checkTimeout(options, msDefault), 0);
-    if (engine.nodes.includes(nodeId(via))) return this.run(operation, options, msDefault);
+    const timeoutMs = checkTimeout(options, msDefault);
+    const isKnown = () => engine.nodes.includes(nodeId(via));
+    await engine.refreshNodes(timeoutMs, 0);
+    if (await this.#learnUntil(isKnown, timeoutMs)) return this.run(operation, options, msDefault);
     throw new DsysError({
       code: 'node-not-found',
       message: `the cluster has no node ${via}; its nodes are ${engine.nodes.join(', ')}`,
@@ -98,18 +103,37 @@ export class Requests {
   async #runWithFeature(call: CallOptions, feature: keyof typeof featureNames): Promise<Success> {
     this.engine.assertSupported?.(call);
     const { timeoutMs } = call;
-    const query = { consistency: 'one', group: null, via: null, timeoutMs } as const;
-    const answer = await this.engine.submit({ ...query, operation: { kind: 'control' } });
-    this.#featureLevel = Math.max(
-      this.#featureLevel,
-      expectKind(answer, 'control').row.featureLevel,
-    );
-    if (hasFeature(this.#featureLevel, feature)) return this.engine.submit(call);
+    await this.#askControl(null, timeoutMs);
+    if (await this.#learnUntil(() => hasFeature(this.#featureLevel, feature), timeoutMs))
+      return this.engine.submit(call);
     throw new DsysError({
       code: 'feature-missing',
       message: `some nodes run a version without ${featureNames[feature]}`,
       hint: 'wait until all nodes run the same version of dsys',
     });
+  }
+
+  /**
+   * Asks all nodes for the state of the control group, unless `isLearned` is already true. The node that was
+   * asked first may be cut off, and so be out of date.
+   */
+  async #learnUntil(isLearned: () => boolean, timeoutMs: number): Promise<boolean> {
+    if (isLearned()) return true;
+    const ask = async (node: NodeId) => {
+      await this.#askControl(node, Math.min(timeoutMs, learnMsMax));
+      return isLearned() || Promise.reject();
+    };
+    return Promise.any(this.engine.nodes.map(ask)).catch(() => false);
+  }
+
+  /** The engine learns the members from the response. */
+  async #askControl(via: NodeId | null, timeoutMs: number): Promise<void> {
+    const query = { consistency: 'one', group: null, via, timeoutMs } as const;
+    const answer = await this.engine.submit({ ...query, operation: { kind: 'control' } });
+    this.#featureLevel = Math.max(
+      this.#featureLevel,
+      expectKind(answer, 'control').row.featureLevel,
+    );
   }
 
   async topology(options: QueryOptions, msDefault: number): Promise<Topology> {

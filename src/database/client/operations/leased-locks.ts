@@ -165,7 +165,7 @@ class Lease {
   constructor(options: LeaseOptions) {
     this.#options = options;
     this.#trustedUntil = this.#endOf(options.sentAt);
-    this.#schedule();
+    this.#schedule(options.sentAt);
   }
 
   get id(): LogIndex {
@@ -193,9 +193,8 @@ class Lease {
     return sentAt + this.#options.ttlMs * trustedShare;
   }
 
-  #schedule(): void {
-    const { requests, ttlMs } = this.#options;
-    this.#renewAt(Math.min(leaseTime(requests) + ttlMs / renewalsPerTtl, this.#trustedUntil));
+  #schedule(lastSentAt: number): void {
+    this.#renewAt(Math.min(lastSentAt + this.#options.ttlMs / renewalsPerTtl, this.#trustedUntil));
   }
 
   #renewAt(dueMs: number): void {
@@ -216,9 +215,10 @@ class Lease {
       this.#lose();
       return;
     }
-    this.#schedule();
+    this.#schedule(sentAt);
     try {
-      await ask({ kind: 'lease-renew', lease: id }, ttlMs / renewalsPerTtl);
+      // The response counts even if it arrives after the next renewal was sent.
+      await ask({ kind: 'lease-renew', lease: id }, ttlMs * trustedShare);
       this.#trustedUntil = Math.max(this.#trustedUntil, this.#endOf(sentAt));
     } catch (error) {
       if (error instanceof DsysError && error.code === 'lock-lost') this.#lose();

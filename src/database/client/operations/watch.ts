@@ -1,5 +1,5 @@
 // Follows the changes of one or all partitions. Each partition is asked for what comes after the last index
-// that it has reported, at any replica, so nothing is missed when a node fails.
+// that it has reported, so nothing is missed when its leader changes.
 //
 //   one request per partition ─► pages ─► queue ─► the caller
 //                                         └─ full: the partitions wait
@@ -21,10 +21,9 @@ import {
 
 /** A node responds after at most this time, even if there are no changes. */
 const pollMs = 2000;
-/** How long the watch keeps retrying while no replica of a partition responds. */
+/** How long the watch keeps retrying while a partition has no leader that responds. */
 const silenceMsMax = 15_000;
 const retryMs = 50;
-const queueMax = 1024;
 
 /** A change, or only a notice that a partition's position has advanced. */
 interface Item {
@@ -42,6 +41,7 @@ export class Watch implements Changes {
   /** How far the caller has read in each partition, in the order of the partitions. */
   readonly #positions = new Map<GroupId, WatchPosition>();
   readonly #queue: Item[] = [];
+  readonly #queueMax: number;
   /** The next items to deliver, in reverse order, because removing the first item of a long array is slow. */
   #head: Item[] = [];
   /** Readers wait for new items, and writers wait for room in the queue. */
@@ -49,7 +49,8 @@ export class Watch implements Changes {
   #wakeWriters: (() => void)[] = [];
   #failure: unknown = null;
 
-  constructor(requests: Requests, options: WatchOptions) {
+  constructor(requests: Requests, options: WatchOptions, queueMax: number) {
+    this.#queueMax = queueMax;
     this.#requests = requests;
     this.#options = options;
     const { key, prefix, signal } = options;
@@ -78,7 +79,7 @@ export class Watch implements Changes {
         continue;
       }
       this.#positions.set(item.group, item.position);
-      if (this.#waiting < queueMax) for (const wake of this.#wakeWriters.splice(0)) wake();
+      if (this.#waiting < this.#queueMax) for (const wake of this.#wakeWriters.splice(0)) wake();
       if (item.change !== null)
         return { done: false, value: { ...item.change, cursor: this.cursor } };
     }
@@ -112,10 +113,10 @@ export class Watch implements Changes {
     // The cursor may point into the middle of a transaction. Then request the whole transaction again, and
     // skip the changes that were already delivered.
     let seen = logIndex(from.key === null ? from.index : from.index - 1);
-    let isFirst = true;
+
     while (!this.#abort.signal.aborted) {
       const { upTo, changes } = await this.#ask(group, seen);
-      const skipped = isFirst ? deliveredBefore(changes, from) : 0;
+      const skipped = deliveredBefore(changes, from);
       for (const [at, { key, value, version, txn }] of changes.entries()) {
         if (at < skipped) continue;
         const isLast = changes[at + 1]?.version.index !== version.index;
@@ -123,11 +124,12 @@ export class Watch implements Changes {
         const change = { key, ...ownValue(value), version, partition: group };
         this.#queue.push({ group, position, change: txn === null ? change : { ...change, txn } });
       }
-      isFirst = false;
+
       seen = upTo;
-      this.#queue.push({ group, position: after(upTo), change: null });
+      // A replica that is behind must not move the cursor back to before that transaction.
+      if (upTo >= from.index) this.#queue.push({ group, position: after(upTo), change: null });
       for (const wake of this.#wakeReaders.splice(0)) wake();
-      if (this.#waiting >= queueMax)
+      if (this.#waiting >= this.#queueMax)
         await new Promise<void>((resolve) => this.#wakeWriters.push(resolve));
     }
   }
@@ -144,8 +146,8 @@ export class Watch implements Changes {
         return await this.#request(operation, undefined);
       } catch (error) {
         if (!(error instanceof DsysError) || this.#abort.signal.aborted) throw error;
-        const other = error.code === 'compacted' ? await this.#askReplicas(operation) : null;
-        if (other === 'compacted') throw error;
+        const mayBeElsewhere = error.code === 'compacted' || error.code === 'unavailable';
+        const other = mayBeElsewhere ? await this.#askReplicas(operation) : null;
         if (other !== null) return other;
         const isTemporary = error.retryable || error.code === 'compacted';
         if (!isTemporary || platform.nowMs() - startedAt > silenceMsMax) throw error;
@@ -155,26 +157,27 @@ export class Watch implements Changes {
   }
 
   /**
-   * Asks each replica in turn: a replica keeps changes only since its last start, so another one may still
-   * have them. Returns null if some replica does not respond.
+   * Asks all replicas, if there is no leader or it lacks the changes: a replica keeps them only since its
+   * last start. Returns null if none has anything new, and throws `compacted` if all of them say so.
    */
-  async #askReplicas(operation: WatchOperation): Promise<ResultOf<'changes'> | 'compacted' | null> {
-    const { groups } = await this.#requests.topology({}, pollMs);
-    let isCertain = true;
-    for (const node of groups[operation.group]?.replicas ?? []) {
-      try {
-        return await this.#request(operation, node);
-      } catch (error) {
-        if (!(error instanceof DsysError)) throw error;
-        if (error.code !== 'compacted') isCertain = false;
-      }
-    }
-    return isCertain ? 'compacted' : null;
+  async #askReplicas(operation: WatchOperation): Promise<ResultOf<'changes'> | null> {
+    const topology = await this.#requests.topology({}, pollMs).catch(() => null);
+    const pages = (topology?.groups[operation.group]?.replicas ?? []).map(async (node) => {
+      const page = await this.#request(operation, node);
+      // Only the leader can tell that nothing has changed.
+      return page.upTo === operation.after ? Promise.reject(null) : page;
+    });
+    return Promise.any(pages).catch(({ errors }: AggregateError) => {
+      const isCompacted = (error: unknown) =>
+        error instanceof DsysError && error.code === 'compacted';
+      if (errors.length > 0 && errors.every(isCompacted)) throw errors[0];
+      return null;
+    });
   }
 
   async #request(operation: WatchOperation, via: string | undefined): Promise<ResultOf<'changes'>> {
     const { signal } = this.#abort;
-    const options = { consistency: 'one', signal, ...(via !== undefined && { via }) } as const;
+    const options = via === undefined ? { signal } : ({ signal, via, consistency: 'one' } as const);
     return expectKind(await this.#requests.run(operation, options, pollMs), 'changes');
   }
 

@@ -24,7 +24,6 @@ const alwaysSmall: readonly (keyof Bounds)[] = [
   'logEntriesTrailing',
   'stateSaveTicks',
   'snapshotChunkBytes',
-  'stableTicks',
 ];
 
 /** Every limit that a plan may change, with the range of its small values. */
@@ -62,5 +61,4 @@ export const smallLimits: Readonly<Record<keyof Bounds, Range>> = {
   stateRowsMax: [2, 200],
   movesMax: [1, 4],
   moveBytesMax: [1, 4000],
-  stableTicks: [5, 200],
 };

@@ -216,7 +216,8 @@ const isResolver = (text: string): boolean => text === 'lww';
 
 function readBounds(field: JsonField): Partial<Bounds> {
   const names = Object.keys(smallLimits) as (keyof Bounds)[];
-  field.only(names);
+  // Older files have `stableTicks`, a limit that no longer exists.
+  field.only([...names, 'stableTicks']);
   const drawn: Partial<Record<keyof Bounds, number>> = {};
   for (const name of names) {
     const bound = field.at(name);

@@ -21,7 +21,7 @@ function afterFaults(options: Parameters<typeof inCluster>[1], test: (db: Db) =>
       await sleep(7000 - now());
       await test(open());
     },
-    { ticks: 1210, limits: { scanEntriesMax: 2, stableTicks: 5 }, ...options },
+    { ticks: 1210, limits: { scanEntriesMax: 2 }, ...options },
   );
 }
 

@@ -1,0 +1,151 @@
+// Watches, locks and named nodes while a fault lasts, in situations that generated plans rarely reach.
+
+import { describe, expect, it } from 'vitest';
+import { type NodeId, nodeId, tick } from '../../../../src/core/model/ids.ts';
+import type { Fault } from '../../../../src/foundation/faults/fault.ts';
+import { node1, node2, node3 } from '../../../simulation/cluster/plans.ts';
+import { inCluster } from '../simulated.ts';
+
+const during = (from: number, to = 100_000) => ({ at: tick(from), for: to - from });
+const isolate = (node: NodeId, from: number, to?: number): Fault => ({
+  kind: 'isolate',
+  node,
+  breaks: false,
+  ...during(from, to),
+});
+const refuse = (node: NodeId, from: number, to?: number): Fault => ({
+  kind: 'clients',
+  node,
+  how: 'refuse',
+  delayMs: 0,
+  first: null,
+  ...during(from, to),
+});
+const slowAll = (delayMs: number): Fault => ({
+  kind: 'slow',
+  from: [node1, node2, node3],
+  to: [],
+  oneWay: false,
+  delayMs,
+  jitterMs: 0,
+  ...during(50),
+});
+
+describe('a watch', () => {
+  it('outlasts the move of an idle partition that has one copy', () =>
+    inCluster(
+      async (db, { sleep }) => {
+        const watch = db.watch({ key: 'k' });
+        await watch.ready;
+        await sleep(3000);
+        expect((await db.put('k', 'moved')).acks).toEqual(['node2']);
+        expect((await watch.next()).value?.text).toBe('moved');
+        await watch.return?.();
+      },
+      {
+        nodes: 1,
+        replicationFactor: 1,
+        partitions: 1,
+        ticks: 500,
+        faults: [
+          { kind: 'join', node: node2, zone: '', at: tick(120) },
+          { kind: 'leave', node: node1, force: false, at: tick(180) },
+        ],
+      },
+    ));
+
+  it('repeats no part of a transaction after a page that ended before it', () =>
+    inCluster(
+      async (db, { open, sleep }) => {
+        await sleep(1000);
+        const first = db.watch({ prefix: 'seat:' });
+        await first.ready;
+        await db.batch([1, 2, 3].map((seat) => ({ put: `seat:${seat}`, value: 'x' })));
+        const { value: seen } = await first.next();
+        await first.return?.();
+        await sleep(1500);
+        const second = open().watch({ prefix: 'seat:', from: seen?.cursor ?? '' });
+        expect([seen?.key, (await second.next()).value?.key]).toEqual(['seat:1', 'seat:2']);
+        await second.return?.();
+      },
+      {
+        partitions: 1,
+        ticks: 900,
+        faults: [
+          isolate(node1, 100, 800),
+          refuse(node1, 100, 300),
+          refuse(node2, 300, 800),
+          refuse(node3, 300, 800),
+        ],
+      },
+    ));
+
+  it('stays open for a client that cannot reach the leader', () =>
+    inCluster(
+      async (db, { sleep }) => {
+        const watch = db.watch({ key: 'k' });
+        await watch.ready;
+        await sleep(20_000);
+        await db.put('k', 'late');
+        expect((await watch.next()).value?.text).toBe('late');
+        await watch.return?.();
+      },
+      { partitions: 1, ticks: 2400, faults: [refuse(node1, 50), slowAll(50)] },
+    ));
+
+  it('delivers what the last replica has, and then fails instead of staying silent', () =>
+    inCluster(
+      async (db, { sleep }) => {
+        const first = db.watch({ key: 'k' });
+        await first.ready;
+        await first.return?.();
+        await db.put('k', 'old', { consistency: 'all' });
+        await sleep(2000);
+        const second = db.watch({ key: 'k', from: first.cursor });
+        expect((await second.next()).value?.text).toBe('old');
+        await expect(second.next()).rejects.toMatchObject({ code: 'unavailable' });
+      },
+      {
+        partitions: 1,
+        ticks: 2500,
+        faults: [node1, node2].map((node) => ({ kind: 'kill', node, ...during(200) })),
+      },
+    ));
+});
+
+it('a lock is kept although a renewal takes longer than the time between two', () =>
+  inCluster(
+    async (db, { sleep }) => {
+      const lock = await db.lock('job', { ttlMs: 1200 });
+      await sleep(5000);
+      expect(lock.lost.aborted).toBe(false);
+      await lock.release();
+    },
+    { partitions: 1, ticks: 1000, faults: [{ ...slowAll(220), at: tick(150) }] },
+  ));
+
+it('a new node can be named although the first node that the client asks is cut off', () =>
+  inCluster(
+    async (db, { sleep }) => {
+      await db.get('k');
+      await sleep(4000);
+      expect((await db.put('k', 'v', { via: 'node4' })).via).toBe('node4');
+    },
+    {
+      partitions: 1,
+      ticks: 700,
+      faults: [
+        isolate(node1, 120),
+        { kind: 'join', node: nodeId('node4'), zone: '', at: tick(250) },
+      ],
+    },
+  ));
+
+it('a failed condition is reported through a follower on a slow network', () =>
+  inCluster(
+    async (db) => {
+      const put = db.put('k', 'v', { via: 'node2', ifVersion: 99 });
+      await expect(put).rejects.toMatchObject({ code: 'condition-failed' });
+    },
+    { partitions: 1, ticks: 400, faults: [slowAll(260)] },
+  ));
