@@ -129,7 +129,7 @@ export class TickNemesis {
     return this.keepOnly(() => false);
   }
 
-  /** As `endAll`, but the faults that `stays` accepts last until then, and so does the usual loss of frames. */
+  /** As `endAll`, but the faults that `stays` accepts remain, and so does the usual loss of frames. */
   keepOnly(stays: (fault: Fault) => boolean): Promise<void> | null {
     this.#waiting.length = 0;
     for (const active of [...this.#active]) {

@@ -3,7 +3,6 @@
 // read followed by a write on the condition that the version is still the same.
 
 import type { VersionVector } from '../../../core/model/ids.ts';
-import { logIndex } from '../../../core/model/ids.ts';
 import type { Consistency } from '../../../core/model/operation.ts';
 import { pick, type Random } from '../../../core/model/random.ts';
 import type {
@@ -26,6 +25,7 @@ import {
 import type { PlannedOperation } from '../plans/plan.ts';
 import type { EventLoop } from './clients.ts';
 import type { ClientRecorder, Recorded, TransactionModel } from './recorder.ts';
+import { runWatch } from './watch-run.ts';
 
 /** Share of conditional writes that rely on an earlier read of the client. */
 const staleShare = 0.25;
@@ -243,13 +243,11 @@ function seenIn({ value, version, siblings }: ReadResult): Seen {
   return { text: textOf(value), texts, index, context: version?.vector ?? null };
 }
 
-// Runs the client operations that use locks and watches.
+// Runs the client operations that use locks.
 //
 // `guarded`: takes a lock, reads a counter and writes it back, one higher, both with the lock's fence. Some
 // holders disappear without releasing the lock, and write much later with their old token; so the counter
 // is right only if fences protect it.
-//
-// `watch`: follows the changes of a prefix for a while.
 
 /** Share of the lock holders that disappear without releasing the lock. */
 const vanishedShare = 0.3;
@@ -260,7 +258,6 @@ const absenceMsMax = 11_000;
 const holdMsUsual = 300;
 const holdMsMax = 12_000;
 const slowShare = 0.15;
-const watchMsMax = 6000;
 
 async function runGuarded(
   planned: PlannedOperation,
@@ -333,40 +330,6 @@ async function succeeds<Result>(
     }
     throw error;
   }
-}
-
-async function runWatch(planned: PlannedOperation, context: OperationContext): Promise<void> {
-  const { random } = context;
-  try {
-    const cursor = await follow(planned, context, {});
-    if (random.chance(0.7)) await follow(planned, context, { from: cursor });
-  } catch (error) {
-    // The changes may no longer be available, because the limits are small and nodes restart.
-    if (!(error instanceof DsysError)) throw error;
-  }
-}
-
-/** Watches for some time, or until some changes have arrived. Returns where to continue. */
-async function follow(
-  { key: prefix }: PlannedOperation,
-  { db, random, recorder, sleep, loop }: OperationContext,
-  start: { readonly from?: string },
-): Promise<string> {
-  const watch = db.watch({ prefix, ...start });
-  await watch.ready;
-  const from = watch.cursor;
-  const changes: { key: string; index: number; text: string | null }[] = [];
-  loop.start(async () => {
-    await sleep(random.between(100, watchMsMax));
-    await watch.return?.();
-  });
-  const most = random.chance(0.5) ? random.between(1, 10) : Number.POSITIVE_INFINITY;
-  for await (const { key, value, version } of watch) {
-    changes.push({ key, index: logIndex(version.index), text: textOf(value) });
-    if (changes.length >= most) break;
-  }
-  recorder.addWatch({ prefix, from, to: watch.cursor, changes });
-  return watch.cursor;
 }
 
 /** What a client remembers of a key that it has read. */

@@ -43,11 +43,8 @@ export class Health {
     return machine?.isMember === true && machine.state === 'up' && !this.isFaulty(node);
   }
 
-  /** True for a healthy node that is certain to remain a member. */
-  isSettled(node: NodeId): boolean {
-    const isChanging =
-      this.#environment.operator.open.length > 0 || this.#row?.departures.length !== 0;
-    return this.isHealthy(node) && !isChanging;
+  get isChanging(): boolean {
+    return this.#environment.operator.open.length > 0 || this.#row?.departures.length !== 0;
   }
 
   /** Marks the nodes of the fault as faulty. Returns false instead if too few would remain healthy. */

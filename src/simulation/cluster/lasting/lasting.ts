@@ -25,6 +25,10 @@ const pbftRequestBound: Bound = { timeouts: 100, roundTrips: 60 };
 /** Most of this is for a dead node, which must be suspected, declared dead, and then declared lost. */
 const changeBound: Bound = { timeouts: 60, roundTrips: 150 };
 const pollMs = 100;
+/** The errors that the small limits of a plan cause. The request is repeated within the same bound. */
+const repeatable: readonly string[] = ['session-expired', 'overloaded'];
+/** So is one that fails after this time, because the timeouts of locks and watches cannot be chosen. */
+const lockTicks = 500;
 
 /** Something that the phase is waiting for. */
 interface Demand {
@@ -64,14 +68,15 @@ export class LastingPhase {
     clients.onRecovery();
     await nemesis.keepOnly((fault) => lasting.keepsFaults && this.#admit(fault));
     const db = clients.open({ name: 'probe' });
+    const newDb = clients.open({ name: 'probe2' });
     const probes = new Probes({
       db,
+      newDb,
       partitions,
       isPbft: pbft !== undefined,
       demand: (what, request) => this.#demand(what, request),
       sleep: (ms) => clients.loop.sleep(ms),
       wallMs: clients.wallMs,
-      healthyNode: () => this.#pickNode((node) => this.#health.isSettled(node)),
     });
     clients.loop.start(() => this.#play(lasting, probes));
     while (!this.#isOver && this.#health.isPlacementHealthy) {
@@ -82,7 +87,7 @@ export class LastingPhase {
       this.#isOver ? 'lasting completed' : 'lasting ended without a healthy majority',
     );
     this.#isOver = true;
-    clients.loop.start(() => db.close());
+    for (const each of [db, newDb]) clients.loop.start(() => each.close());
   }
 
   async #play(lasting: LastingPlan, probes: Probes): Promise<void> {
@@ -93,9 +98,11 @@ export class LastingPhase {
       () => loop.sleep(this.#random.between(0, 600)),
       () => this.#slowDown(lasting),
       ...lasting.faults.map((fault) => () => this.#inject(fault)),
+      () => this.#limitRepetitions(lasting),
       () => this.#change(lasting.changeAfter),
       () => probes.run(),
-      () => this.#awaitChanges(),
+      () => this.#awaitChanges(probes),
+      () => this.#useSingleNodes(probes),
       () => loop.sleep(this.#transfers.observationMs),
     ];
     for (const step of steps) if (!this.#isOver) await step();
@@ -118,6 +125,11 @@ export class LastingPhase {
       nemesis.startLasting({ kind: 'slow', from, to: [], oneWay: false, delayMs, jitterMs: 0 });
     for (const node of diskMs > 0 ? this.#health.members : [])
       nemesis.startLasting({ kind: 'disk-slow', node, delayMs: diskMs });
+  }
+
+  #limitRepetitions({ delayMs }: LastingPlan): void {
+    const isLossless = this.#faults.length === 0 && this.#plan.network.loss === 0;
+    if (isLossless && delayMs > 0) this.#transfers.limitRepetitions();
   }
 
   #inject({ kind, target }: LastingFault): void {
@@ -164,10 +176,22 @@ export class LastingPhase {
     return nodes.length === 0 ? undefined : pick(this.#random, nodes);
   }
 
-  async #awaitChanges(): Promise<void> {
+  /** These requests depend on one node, which must therefore not be leaving. */
+  async #useSingleNodes(probes: Probes): Promise<void> {
+    const via = this.#pickNode((node) => this.#health.isHealthy(node));
+    if (this.#plan.pbft || via === undefined || this.#health.isChanging) return;
+    await probes.put({ via });
+    // A write at `one` is never repeated, so other faults can leave its outcome unknown.
+    const kinds = new Set(this.#faults.map(({ kind }) => kind));
+    if (kinds.size === 1 && kinds.has('disk-slow')) await probes.putAtOne();
+  }
+
+  /** Keeps writing meanwhile, because a new replica catches up more easily in an idle group. */
+  async #awaitChanges(probes: Probes): Promise<void> {
     const findOpen = () => this.#health.findOpenChange();
     const demand = this.#begin(() => `a change of the cluster (${findOpen()})`, changeBound);
-    while (!this.#isOver && findOpen() !== null) await this.#environment.clients.loop.sleep(pollMs);
+    while (!this.#isOver && findOpen() !== null)
+      await Promise.all([probes.put(), this.#environment.clients.loop.sleep(pollMs)]);
     this.#demands.delete(demand);
   }
 
@@ -180,13 +204,20 @@ export class LastingPhase {
 
   /** Returns false if the request has to be repeated. */
   async #attempt(what: string, request: () => Promise<unknown>): Promise<boolean> {
+    const startedAt = this.#environment.now;
     try {
       await request();
       this.counts.count('lasting request');
     } catch (error) {
       if (!(error instanceof DsysError)) throw error;
       if (this.#isOver || !this.#health.isPlacementHealthy) return false;
-      if (error.code === 'session-expired' || error.code === 'overloaded') return false;
+      // A faulty node can keep a cluster from being upgraded. The refusal says so at once.
+      if (error.code === 'feature-missing') return true;
+      if (
+        repeatable.includes(error.code) ||
+        (error.retryable && this.#environment.now - startedAt >= lockTicks)
+      )
+        return false;
       throw this.#violation(`${what} failed (${error.code}: ${error.message})`);
     }
     return true;

@@ -8,14 +8,14 @@ import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
 
 export interface ProbeContext {
   readonly db: Db;
+  /** A client that has not been used yet, and so knows no leaders, like that of a command. */
+  readonly newDb: Db;
   readonly partitions: number;
   readonly isPbft: boolean;
   /** Runs a request, and fails the run unless it succeeds within the bound. */
   readonly demand: (what: string, request: () => Promise<unknown>) => Promise<void>;
   readonly sleep: (ms: number) => Promise<void>;
   readonly wallMs: () => number;
-  /** A healthy node that remains a member. */
-  readonly healthyNode: () => NodeId | undefined;
 }
 
 /** Longer than any bound, so that a request that hangs is not hidden by a timeout and a retry. */
@@ -58,8 +58,23 @@ export class Probes {
       await Promise.all([this.#useKeys(), this.#lock(), this.#follow().then(() => this.#expire())]);
   }
 
+  put(options: { readonly via?: NodeId } = {}): Promise<void> {
+    const { db, demand } = this.#context;
+    const what = `put ${this.#watched}${options.via ? ` via ${options.via}` : ''}`;
+    return demand(what, () => db.put(this.#watched, '1', { ...patient, ...options }));
+  }
+
+  async putAtOne(): Promise<void> {
+    const { newDb, demand, sleep } = this.#context;
+    // A node knows that its disk is slow only once a write has waited for a while.
+    await sleep(1000);
+    await demand('a put at one', () =>
+      newDb.put(this.#watched, '1', { ...patient, consistency: 'one' }),
+    );
+  }
+
   async #useKeys(): Promise<void> {
-    const { db, demand, isPbft, healthyNode } = this.#context;
+    const { db, demand, isPbft } = this.#context;
     await Promise.all(
       this.#keys.map(async (key) => {
         await demand(`incr ${key}`, () => db.incr(key, 1, patient));
@@ -72,8 +87,6 @@ export class Probes {
     if (isPbft) return;
     const puts = this.#keys.map((key) => ({ put: key, value: '1' }));
     await demand('a transaction', () => db.batch(puts, patient));
-    const via = healthyNode();
-    if (via) await demand(`a put via ${via}`, () => db.put('x-via', '1', { ...patient, via }));
   }
 
   async #lock(): Promise<void> {
@@ -85,9 +98,8 @@ export class Probes {
   }
 
   async #follow(): Promise<void> {
-    const { db, demand } = this.#context;
-    await demand(`put ${this.#watched}`, () => db.put(this.#watched, '1', patient));
-    await demand(`the watch of ${this.#watched}`, async () => {
+    await this.put();
+    await this.#context.demand(`the watch of ${this.#watched}`, async () => {
       // Plans keep few changes, so the watch may fail for that reason. It must not stay silent.
       await this.#watch?.next().catch((error: unknown) => {
         if (!(error instanceof DsysError) || error.code !== 'compacted') throw error;

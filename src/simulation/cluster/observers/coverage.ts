@@ -21,11 +21,13 @@ import type {
 import { storageOf } from '../machines/initial-cluster.ts';
 import type { Coverage } from '../outcome.ts';
 import type { ScheduledFault } from '../plans/plan.ts';
+import { lastingKinds } from '../plans/plan.ts';
 import { DefaultMap, type EndReason, type MachineView, type Observer } from './observers.ts';
 
 /** Events that must happen at least once in a few hundred runs. */
 export const expectedCoverage: readonly string[] = [
   ...expectedUsage,
+  ...[...lastingKinds, 'join', 'leave', 'replace', 'completed'].map((kind) => `lasting ${kind}`),
   ...kindsIn('sim').map((kind) => `fault ${kind}`),
   ...[
     'alive',
@@ -76,6 +78,9 @@ export const expectedCoverage: readonly string[] = [
   'rare tombstone purged',
   'rare forwarded request',
   'rare leadership transfer',
+  'rare leadership transfer failed',
+  'rare snapshot meets a longer log',
+  'rare leader with a stalled disk',
   'rare committed, but not on all replicas',
   'rare learner added',
   'rare learner promoted',
@@ -127,6 +132,7 @@ export const expectedCoverage: readonly string[] = [
     'member-unknown',
     'member-needed',
     'feature-missing',
+    'compacted',
   ].map((reason) => `refusal ${reason}`),
 ];
 
@@ -163,6 +169,9 @@ const messageNames = new DefaultMap((kind: string) => `message ${kind}`);
 const raftNames = new DefaultMap((kind: string) => `raft ${kind}`);
 
 export class CoverageCounter extends FaultCounter implements Invariant {
+  /** For each group, the last term whose leader has asked another node to take over. */
+  readonly #transferredIn = new Map<GroupId, number>();
+
   onStartRefused({ refusal }: MachineView): void {
     this.counts.count('rare start refused');
     if (refusal !== null) this.counts.count(`start refused ${refusal}`);
@@ -183,15 +192,25 @@ export class CoverageCounter extends FaultCounter implements Invariant {
     }
   }
 
-  onInput(_machine: MachineView, input: Input): void {
+  onInput({ node }: MachineView, input: Input): void {
     if (input.kind !== 'message') return;
     const { message } = input;
+    if (message.kind === 'group' && message.message.kind === 'install-snapshot') {
+      const { commitIndex = 0, lastIndex = 0 } = node?.replica(message.group)?.raft.view() ?? {};
+      const { index } = message.message;
+      if (commitIndex < index && index < lastIndex)
+        this.counts.count('rare snapshot meets a longer log');
+    }
     if (message.kind === 'group') this.#countRaft(message.message);
     else this.counts.count(messageNames.get(message.kind));
     if (message.kind === 'forward') this.counts.count('rare forwarded request');
   }
 
-  onReady(_machine: MachineView, { persist, state, events }: Ready): void {
+  onReady(_machine: MachineView, { persist, state, events, messages }: Ready): void {
+    for (const { message } of messages) {
+      if (message.kind === 'group' && message.message.kind === 'timeout-now')
+        this.#transferredIn.set(message.group, message.message.term);
+    }
     if (persist !== null && persist.snapshots.length > 0) {
       this.counts.count('rare snapshot install', persist.snapshots.length);
     }
@@ -206,9 +225,17 @@ export class CoverageCounter extends FaultCounter implements Invariant {
     }
   }
 
-  onView(_machine: MachineView, _replica: ReplicaView, { before, now }: ReplicaChange): void {
+  onView({ node }: MachineView, { group }: ReplicaView, { before, now }: ReplicaChange): void {
     if (before === null) return;
+    // A leader accepts new entries only once it has canceled its transfer.
+    const hasProposed = now.role === 'leader' && now.lastIndex > before.lastIndex;
+    if (hasProposed && this.#transferredIn.get(group) === now.term) {
+      this.#transferredIn.delete(group);
+      this.counts.count('rare leadership transfer failed');
+    }
     if (before.role !== now.role) {
+      if (before.role === 'leader' && node?.replica(group)?.raft.isDiskStalled)
+        this.counts.count('rare leader with a stalled disk');
       if (now.role === 'leader') this.counts.count('rare leader change');
       if (before.role === 'candidate' && now.role !== 'leader') {
         this.counts.count('rare candidate not elected');

@@ -29,9 +29,9 @@ export function generateLasting(random: Random, mayChangeMembers: boolean): Last
   const changeAfter = pick(random, ['none', 'none', 'join', 'join', 'leave', 'replace'] as const);
   const faults = Array.from({ length: pick(random, [0, 1, 1, 1, 2, 2]) }, (): LastingFault => {
     const isChanging = change !== 'none' && random.chance(0.5);
-    const frequent = isChanging ? 'kill' : 'disk-slow';
+    const frequent = isChanging ? 'kill' : pick(random, ['disk-slow', 'isolate'] as const);
     return {
-      kind: random.chance(isChanging ? 0.5 : 0.2) ? frequent : pick(random, lastingKinds),
+      kind: random.chance(isChanging ? 0.6 : 0.35) ? frequent : pick(random, lastingKinds),
       target: isChanging ? 'changing' : pick(random, ['leader', 'leader', 'any'] as const),
     };
   });

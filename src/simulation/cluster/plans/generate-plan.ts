@@ -49,6 +49,11 @@ export const smallClockErrors: Clocks = { offMsMax: 25_000, clientsOffMs: [] };
 export const deadNodeTimeoutMs = 600_000;
 /** Half a minute of virtual time, which is enough for dozens of faults. */
 const ticksUsual = 3000;
+/** Some runs have the limits of a real cluster. A few also have its partitions, which makes ticks costly. */
+const realLimitsPercent = 10;
+const realPartitionsPercent = 2;
+const realPartitions = 64;
+const ticksWithAllPartitions = 500;
 
 export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan {
   const random = seededRandom(`${seed}/plan`);
@@ -57,7 +62,9 @@ export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan
   // stream, and so change the rest of the plan.
   const drawn = shape.chance(0.5) ? 3 : 5;
   const nodes = options.nodes ?? drawn;
-  const ticks = options.ticks ?? ticksUsual;
+  const settings = random.stream('settings').below(100);
+  const hasAllPartitions = settings < realPartitionsPercent;
+  const ticks = options.ticks ?? (hasAllPartitions ? ticksWithAllPartitions : ticksUsual);
   const replicationFactor = nodes >= 5 && shape.chance(0.4) ? 5 : Math.min(3, nodes);
   const members = memberNames(nodes);
   const mix = generateMix(random.stream('mix'));
@@ -82,12 +89,12 @@ export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan
     seed,
     nodes,
     ticks,
-    partitions: shape.between(1, 4),
+    partitions: hasAllPartitions ? realPartitions : shape.between(1, 4),
     replicationFactor,
     resolver: 'lww',
     leaders: random.stream('leaders').chance(0.7) ? 'together' : 'spread',
     ...generateSettings(random.stream('temper'), isElastic),
-    limits: generateBounds(random.stream('bounds')),
+    limits: settings < realLimitsPercent ? {} : generateBounds(random.stream('bounds')),
     network: generateNetwork(random.stream('network')),
     disk: generateDisk(random.stream('disk')),
     pace: generatePace(random.stream('pace')),

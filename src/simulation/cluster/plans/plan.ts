@@ -132,7 +132,7 @@ export type OperationKind =
   | 'scan'
   /** A transaction over several keys; see operation-run.ts. */
   | 'transaction'
-  /** An update under a lock, or a watch; see operation-run.ts. */
+  /** An update under a lock, or a watch; see operation-run.ts and watch-run.ts. */
   | 'guarded'
   | 'watch';
 

@@ -113,12 +113,17 @@ function generateKind(
   return found;
 }
 
-/** Returns further faults that start at the same time as `fault`, on other nodes. */
+/** Returns further faults that start at the same time as `fault`, mostly on other nodes. */
 function companions(
   random: Random,
   fault: BasicFault,
   members: readonly NodeId[],
 ): readonly BasicFault[] {
+  if (fault.kind === 'restart' && random.chance(0.3)) {
+    // The node cannot hand over its leaderships before it stops, nor get them back for a while.
+    const links = { from: [fault.node], to: [], oneWay: false };
+    return [{ kind: 'drop', message: 'timeout-now', at: fault.at, for: fault.for + 500, ...links }];
+  }
   switch (fault.kind) {
     case 'kill':
     case 'power-cut':
