@@ -10,6 +10,7 @@ import {
   canReplicate,
   diskProblem,
   isDown,
+  isHidden,
   type ReachabilityFacts,
 } from '../status/reachability.ts';
 import type { GroupView, Need } from './pending-moves.ts';
@@ -42,12 +43,10 @@ export function findBlockers(facts: BlockerFacts, needs: readonly Need[]): Block
 function blockersOfQueries(facts: BlockerFacts): Blocker[] {
   const silent = facts.report.nodes.filter(({ state }) => state !== 'up' && state !== 'suspect');
   const blockers = silent.flatMap(({ name: node }) => {
-    const isHidden = facts.lastingEffects.some(
-      (each) =>
-        each.kind === 'clients' && each.node === node && each.how !== 'slow' && each.first === null,
-    );
     const text = `${node} does not respond to clients`;
-    return processBlocker(facts, node) ?? (isHidden ? { node, text } : []);
+    return (
+      processBlocker(facts, node) ?? (isHidden(facts.lastingEffects, node) ? { node, text } : [])
+    );
   });
   return blockers.length === silent.length ? blockers : [];
 }

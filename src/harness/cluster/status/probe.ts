@@ -43,7 +43,7 @@ import { gatewayReport } from '../processes/redis-gateway.ts';
 import { errorLines, exitOf, outputOf } from '../processes/server-exit.ts';
 import { upstreamOf } from '../services/layout.ts';
 import { exitReason, readableLines, reasonLines } from './failed-operations.ts';
-import { isDoubted } from './reachability.ts';
+import { isDoubted, isHidden } from './reachability.ts';
 import { withDiskLoss } from './recovery.ts';
 import {
   type ClusterReport,
@@ -138,10 +138,14 @@ export async function assertRepairable(cluster: Cluster, change: string): Promis
   });
 }
 
-/** Returns the running nodes that did not respond. */
+/** Returns the running nodes that did not respond, but may if they get more time. */
 function silentNodes(cluster: Cluster, answers: ReadonlyMap<string, NodeStatus>): string[] {
+  const effects = faultsIfReadable(cluster).map(({ effect }) => effect);
   return cluster.nodes.filter(
-    (name) => !answers.has(name) && processState(cluster, name).condition === 'running',
+    (name) =>
+      !answers.has(name) &&
+      !isHidden(effects, name) &&
+      processState(cluster, name).condition === 'running',
   );
 }
 

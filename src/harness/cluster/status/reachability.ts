@@ -6,7 +6,7 @@ import { majority } from '../../../core/model/configuration.ts';
 import { nodeId } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
 import type { NodeStatus, PeerStatus } from '../../../core/model/status.ts';
-import type { MessageKind } from '../../../foundation/faults/fault.ts';
+import { isStreamEffect, type MessageKind } from '../../../foundation/faults/fault.ts';
 import { isNetworkEffect, type LiveEffect } from '../../../foundation/faults/kinds.ts';
 import { linkState } from '../../../foundation/faults/links.ts';
 import type { NodeCondition } from '../../../timeline/event.ts';
@@ -107,6 +107,19 @@ function misses(observer: NodeStatus, node: string): boolean {
   const peer = observer.peers.find((each) => each.node === node);
   if (peer === undefined || !isDoubted(peer)) return false;
   return !peer.connected || peer.silentMs >= silenceMs;
+}
+
+/** Do the faults keep the node from ever responding to a client? */
+export function isHidden(effects: readonly LiveEffect[], node: string): boolean {
+  return effects.some((effect) => {
+    if (effect.kind === 'corrupt') return effect.node === node && effect.how === 'silent';
+    if (effect.kind !== 'clients' || isStreamEffect(effect)) return false;
+    return (
+      effect.node === node &&
+      effect.first === null &&
+      ['refuse', 'reset', 'ignore', 'lose'].includes(effect.how)
+    );
+  });
 }
 
 export function diskProblem(
