@@ -180,18 +180,20 @@ describe.each(['dsys', 'etcd'] as const)('%s', (engine) => {
     const next = await waiting;
     expect(next.token).toBeGreaterThan(lock.token);
     await other.put('a', 'second', { fence: next, ...patient });
-    expect(await failure(db.put('a', 'late', { fence: lock, ...patient }))).toEqual({
+    // Unlike the lock object, its token reaches the servers.
+    const stale = { name: lock.name, token: lock.token };
+    expect(await failure(db.put('a', 'late', { fence: stale, ...patient }))).toEqual({
       code: 'fenced',
       outcome: 'failed',
     });
     expect((await other.get('a', { fence: next, ...patient })).text).toBe('second');
-    const scan = (fence: typeof lock) =>
+    const scan = (fence: typeof stale) =>
       db
         .scan({ fence, ...patient })
         [Symbol.asyncIterator]()
         .next();
     expect((await scan(next)).value).toMatchObject({ key: 'a' });
-    expect((await failure(scan(lock))).code).toBe('fenced');
+    expect((await failure(scan(stale))).code).toBe('fenced');
     await next.release();
   });
 

@@ -51,7 +51,10 @@ export interface ReadOptions {
   readonly timeoutMs?: number;
   /** Sends the request only to this node, which forwards it if necessary. */
   readonly via?: string;
-  /** A lock that the caller holds. Fails with `fenced` once a later holder has used the key. */
+  /**
+   * A lock that the caller holds. Fails with `fenced` if the `Lock` is known to be released or lost, or once
+   * a later holder has used the key.
+   */
   readonly fence?: Fence;
   /** Ends the operation early, with the error `interrupted` or `outcome-unknown`. */
   readonly signal?: AbortSignal;

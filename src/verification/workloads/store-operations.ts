@@ -135,8 +135,10 @@ function bank(db: Db): Operations['bank'] {
 async function incrementWithLock(db: Db, key: string, lock: string): Promise<void> {
   const held = await db.lock(lock, { ttlMs: 1000, waitMs: 2000 });
   try {
-    const { text } = await db.get(key, { fence: held });
-    await db.put(key, String(Number(text ?? 0) + 1), { fence: held });
+    // The client itself refuses a lock object that was lost. Pass only the token, to test the nodes.
+    const fence = { name: held.name, token: held.token };
+    const { text } = await db.get(key, { fence });
+    await db.put(key, String(Number(text ?? 0) + 1), { fence });
   } finally {
     // Ignore a failed release. If the lock was lost, the fence has protected the counter.
     await held.release().catch(() => undefined);

@@ -173,8 +173,22 @@ export class Requests {
   }
 }
 
-export function asFence({ name, token }: { name: string; token: number }): Fence {
-  return { name, token: logIndex(token) };
+/** For each lock object of this process, a function that tells whether the lock has ended, and how. */
+export const lockEndings = new WeakMap<object, () => 'released' | 'lost' | null>();
+
+/**
+ * Throws if the fence is a lock that is known to have ended. A partition would accept its token until the
+ * next holder has used that partition.
+ */
+export function asFence(fence: { name: string; token: number }): Fence {
+  const { name, token } = fence;
+  const ending = lockEndings.get(fence)?.() ?? null;
+  if (ending === null) return { name, token: logIndex(token) };
+  throw new DsysError({
+    code: 'fenced',
+    message: `the lock ${name} was ${ending}, so it cannot be used as a fence`,
+    hint: 'nothing was changed: take the lock again before you continue',
+  });
 }
 
 /** Values are bytes, and most of them are text. null when the bytes are not valid UTF-8. */
@@ -297,7 +311,7 @@ function checkFence({ fence, consistency }: ReadOptions): Fence | undefined {
     throw invalid(`the token of a lock must be a whole number from 1, not ${token}`);
   if (consistency === 'one')
     throw invalid('a fence needs quorum or all: a single node may not know the last holder');
-  return { name, token: logIndex(token) };
+  return asFence(fence);
 }
 
 export function checkLockName(name: string): void {

@@ -8,7 +8,13 @@ import type { LockOperation } from '../../../core/model/operation.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import type { Holder, LockOptions, Office, ReadOptions } from '../api.ts';
 import type { Success } from '../dispatch/call.ts';
-import { checkLockName, expectKind, invalid, type Requests } from '../dispatch/requests.ts';
+import {
+  checkLockName,
+  expectKind,
+  invalid,
+  lockEndings,
+  type Requests,
+} from '../dispatch/requests.ts';
 
 export const ttlMsDefault = 10_000;
 /** The client considers its lock lost after this share of the TTL has passed without a renewal. */
@@ -245,6 +251,10 @@ class HeldLock implements Office {
     this.holder = holder;
     this.token = token;
     this.#lease = lease;
+    lockEndings.set(this, () => {
+      if (lease.hasEnded) return 'released';
+      return lease.lost.aborted ? 'lost' : null;
+    });
   }
 
   get lease(): number {

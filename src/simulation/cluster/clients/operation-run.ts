@@ -296,7 +296,8 @@ async function increment(
   const { lock, timeoutMs, vanishes } = holder;
   const { id, client, key } = planned;
   const facts = { planned: id, client, key, consistency: 'quorum', tick: now() } as const;
-  const options = { fence: lock, timeoutMs };
+  // The client itself refuses a lock object that was lost. Pass only the token, so that the nodes are tested.
+  const options = { fence: { name: lock.name, token: lock.token }, timeoutMs };
   const read = recorder.begin({ ...facts, f: 'read', input: null });
   const got = await succeeds(recorder, read, () => db.get(key, options));
   const before = textOf(got.value);

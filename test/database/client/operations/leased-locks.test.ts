@@ -2,9 +2,21 @@
 
 import { describe, expect, it } from 'vitest';
 import { logIndex, tick } from '../../../../src/core/model/ids.ts';
-import type { Lock } from '../../../../src/database/client/api.ts';
+import type { Db, Fence, Lock, Transaction } from '../../../../src/database/client/api.ts';
 import { node1, node2, node3 } from '../../../simulation/cluster/plans.ts';
 import { inCluster } from '../simulated.ts';
+
+async function expectFenced(db: Db, fence: Fence): Promise<void> {
+  const tooLate = [
+    db.put('k', 'late', { fence }),
+    db.get('k', { fence }),
+    db.incr('k', 1, { fence }),
+    db.transaction((tx) => tx.put('k', 'late'), { fence }),
+    db.batch([{ put: 'k', value: 'late' }], { fence }),
+  ];
+  const fenced = { code: 'fenced', outcome: 'failed' };
+  await Promise.all(tooLate.map((late) => expect(late).rejects.toMatchObject(fenced)));
+}
 
 describe('a lock', () => {
   it('is held by one client at a time, in the order of asking', () =>
@@ -79,17 +91,27 @@ describe('a lock', () => {
       expect(lost.lost.aborted).toBe(true);
       await expect(lost.release()).rejects.toMatchObject({ code: 'lock-lost' });
       expect((await db.get('k', { fence: next })).found).toBe(false);
-      const tooLate = [
-        db.put('k', 'late', { fence: lost }),
-        db.get('k', { fence: lost }),
-        db.incr('k', 1, { fence: lost }),
-        db.transaction((tx) => tx.put('k', 'late'), { fence: lost }),
-        db.batch([{ put: 'k', value: 'late' }], { fence: lost }),
-      ];
-      const fenced = { code: 'fenced', outcome: 'failed' };
-      await Promise.all(tooLate.map((late) => expect(late).rejects.toMatchObject(fenced)));
+      // Unlike the lock object, its token reaches the nodes.
+      await expectFenced(db, { name: lost.name, token: lost.token });
       await db.put('k', 'mine', { fence: next });
       expect((await db.get('k')).text).toBe('mine');
+    }));
+
+  it('is refused as a fence once it is released or lost, even without a later holder', () =>
+    inCluster(async (db, { open, sleep }) => {
+      const released = await db.lock('released');
+      const releasing = async (tx: Transaction) => {
+        tx.put('k', 'late');
+        await released.release();
+      };
+      await expect(db.transaction(releasing, { fence: released })).rejects.toThrow('was released');
+      await expectFenced(db, released);
+      const gone = open('gone');
+      const lost = await gone.lock('lost', { ttlMs: 1000 });
+      await gone.close();
+      await sleep(1000);
+      await expectFenced(db, lost);
+      expect((await db.get('k')).found).toBe(false);
     }));
 
   it('is lost to its client before others can get it, when no node answers', () =>
