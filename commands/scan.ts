@@ -36,20 +36,36 @@ async function runScan(flags: ScanFlags, output: Output): Promise<CommandResult>
     entries.push({ key, ...jsonValue(value, text), version });
   };
   const print = (entry: Entry): void => output.line(output.quiet ? entry.key : entryLine(entry));
-  const durationMs = await scanAll(flags, output.json ? collect : print);
+  const { durationMs, undecided } = await scanAll(flags, output.json ? collect : print);
+  if (undecided.length > 0) output.note(describeUndecided(undecided.length));
   if (!output.json) return noOutput;
   const { consistency } = flags;
-  const json = { entries, count: entries.length, consistency, durationMs };
+  const warning = undecided.length === 0 ? {} : { undecidedPartitions: undecided };
+  const json = { entries, count: entries.length, consistency, durationMs, ...warning };
   return { json, text: () => [], names: [] };
 }
 
-async function scanAll(flags: ScanFlags, onEntry: (entry: Entry) => void): Promise<number> {
+async function scanAll(flags: ScanFlags, onEntry: (entry: Entry) => void) {
   const prefix = flags.prefix === undefined ? {} : { prefix: flags.prefix };
   const limit = flags.limit === undefined ? {} : { limit: flags.limit };
+  const undecided = new Set<number>();
+  const range = {
+    ...prefix,
+    ...limit,
+    onUndecided: (partition: number) => undecided.add(partition),
+  };
   const { durationMs } = await runOperation(flags, async (db, options) => {
-    for await (const entry of scanVisible(db, { ...options, ...prefix, ...limit })) onEntry(entry);
+    for await (const entry of scanVisible(db, { ...options, ...range })) onEntry(entry);
   });
-  return durationMs;
+  return { durationMs, undecided: [...undecided].sort((a, b) => a - b) };
+}
+
+function describeUndecided(count: number): string {
+  const partitions = count === 1 ? '1 partition' : `${count} partitions`;
+  return (
+    `warning: the last writes before a restart may be missing in ${partitions}; ` +
+    'scan again when a majority of the replicas is back'
+  );
 }
 
 function entryLine({ key, text, value }: Entry): string {

@@ -5,6 +5,7 @@
 //   get, scan, put, delete and watch at `one`   any replica of the partition
 //   everything else                             the leader of the partition or of the control group
 
+import { isInRange } from '../data/keys.ts';
 import { assert } from '../model/assert.ts';
 import { hasFeature } from '../model/control-row.ts';
 import { controlGroup, type GroupId, groupId } from '../model/ids.ts';
@@ -165,10 +166,19 @@ export class Router {
       return;
     }
     if (operation.kind === 'scan') {
-      calls.answer(call, { kind: 'scanned', ...journal.scan(operation, partition) });
+      const page = { kind: 'scanned', ...journal.scan(operation, partition) } as const;
+      const isUndecided = replica.isUndecided((key) => isInRange(key, operation));
+      calls.answer(call, isUndecided ? { ...page, isUndecided } : page);
       return;
     }
     assert(operation.kind === 'get', 'other reads at `one` are refused earlier');
+    const { key } = operation;
+    if (replica.isUndecided((each) => each === key) && !journal.hasOverwritten(key, partition)) {
+      const { self } = liveness;
+      const message = `${self} was restarted, and does not know whether the key's last write was committed`;
+      calls.refuse(call, replica, { reason: 'unavailable', message, missing: [self] });
+      return;
+    }
     calls.answer(
       call,
       readResult(journal.read(operation.key, partition), partition, liveness.self),

@@ -172,6 +172,15 @@ export class Journal {
     return overlay.item;
   }
 
+  /**
+   * True if `read` returns a write that this process has accepted, which is later than any write in the
+   * recovered log. Siblings and counters never qualify, because they also depend on earlier writes.
+   */
+  hasOverwritten(key: string, replica: MergedState): boolean {
+    const isOwn = this.read(key, replica)?.dot?.origin === this.#origin;
+    return isOwn && replica.resolver.policyOf(key) === 'lww';
+  }
+
   /** One page of the replica's keys, each as `read` returns it. */
   scan(range: ScanRange, replica: Partition): ScanPage {
     const keys = [...this.#byKey.keys()];

@@ -468,8 +468,7 @@ export function scanPage(
   pending?: PendingRows,
 ): ScanPage {
   const entriesMax = Math.max(1, Math.min(limit, bounds.scanEntriesMax));
-  const isInRange = (key: string) => key.startsWith(prefix) && (after === null || key > after);
-  const changed = pending?.keys.filter(isInRange).sort() ?? [];
+  const changed = pending?.keys.filter((key) => isInRange(key, { prefix, after })).sort() ?? [];
   const keys = source.items.sortedKeys();
   const first = firstPosition(keys, prefix, after);
   // Each unmerged write may delete a key, and one more key shows whether another page follows.
@@ -491,6 +490,10 @@ export function scanPage(
     entries.push(entry);
   }
   return { entries, next: null };
+}
+
+export function isInRange(key: string, { prefix, after }: Omit<ScanRange, 'limit'>): boolean {
+  return key.startsWith(prefix) && (after === null || key > after);
 }
 
 function firstPosition(keys: readonly string[], prefix: string, after: string | null): number {

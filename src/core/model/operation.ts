@@ -314,6 +314,8 @@ export type Result =
       readonly entries: readonly ScanEntry[];
       /** Pass as `after` to get the next page; null at the end. */
       readonly next: string | null;
+      /** At `one`: the range may lack writes from just before a restart (replicas/undecided-entries.ts). */
+      readonly isUndecided?: boolean;
     }
   | {
       readonly kind: 'conflicts';
@@ -365,7 +367,10 @@ export interface Records {
 export interface Refusal {
   readonly reason: /** Ask `leader`, or wait when it is null. Effect none. */
     | 'not-leader'
-    /** This node cannot reach a quorum of the partition. Effect none. */
+    /**
+     * This node cannot reach a quorum of the partition. Or, for a read at `one`, the replica in `missing`
+     * does not know whether a write of the key was committed. Effect none.
+     */
     | 'unavailable'
     /** A limit was exceeded (limits.ts); retry later. Effect none. */
     | 'overloaded'

@@ -163,8 +163,11 @@ const syncEveryBytes = 2 << 20;
  * After this long without new entries, the applied state is synced, so that a restart has no log to replay.
  */
 const restTicks = 100;
-/** A busy node skips up to this many saves in a row, which is about 5 seconds. */
-const skipsMax = 24;
+/**
+ * A busy node skips up to this many saves in a row, so it saves every 600 ms. The interval must be short,
+ * because after a crash the keys of unsaved writes cannot be read without a leader (undecided-entries.ts).
+ */
+const skipsMax = 2;
 /** The logs may grow to this multiple of their limit, so that a lagging member needs no snapshot. */
 const waitForMembersFactor = 4;
 

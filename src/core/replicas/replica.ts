@@ -19,6 +19,7 @@ import {
 } from '../model/ids.ts';
 import type { ProposeResult } from '../raft/contract.ts';
 import type { Raft } from '../raft/raft.ts';
+import { UndecidedEntries } from './undecided-entries.ts';
 
 export type StateMachine =
   | { readonly kind: 'data'; readonly partition: Partition; readonly journal: Journal }
@@ -29,6 +30,7 @@ export class Replica {
   readonly machine: StateMachine;
   readonly #onTouched: (replica: Replica) => void;
   #raft: Raft | null = null;
+  #undecided: UndecidedEntries | null = null;
   /** The named proposals that are not applied yet, in log order. */
   readonly #proposed = new Map<string, { readonly index: LogIndex; readonly term: Term }>();
   #point: AppliedPoint;
@@ -77,6 +79,9 @@ export class Replica {
   /** Called once, right after construction: the raft machine takes snapshots of this replica. */
   attach(raft: Raft): void {
     this.#raft = raft;
+    if (this.machine.kind !== 'data') return;
+    const entries = raft.entriesBetween(logIndex(this.appliedIndex + 1), raft.view().lastIndex);
+    if (entries.length > 0) this.#undecided = new UndecidedEntries(raft, entries, this.machine);
   }
 
   get raft(): Raft {
@@ -139,6 +144,11 @@ export class Replica {
     if (this.isCopy(self)) return true;
     const isWaiting = this.retiredTo === null && this.provenAt === null;
     return isWaiting && votersOf(this.#point.configuration).includes(self);
+  }
+
+  /** True if the state may lack a write of such a key that this replica had applied before its restart. */
+  isUndecided(matches: (key: string) => boolean): boolean {
+    return this.#undecided?.affect(matches, this.appliedIndex) ?? false;
   }
 
   /**

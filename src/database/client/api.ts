@@ -86,6 +86,11 @@ export interface ScanOptions extends ReadOptions {
   readonly after?: string;
   /** Maximum number of entries; default all. */
   readonly limit?: number;
+  /**
+   * At `one`: called once for each partition whose entries may lack the last writes before a restart,
+   * because its replica does not know yet whether they were committed.
+   */
+  readonly onUndecided?: (partition: number) => void;
 }
 
 export interface WriteResult {

@@ -165,7 +165,8 @@ export class Database implements Db {
     if (after !== null) checkKey(after);
     const partitions = await this.#requests.partitions();
     const pageEntriesMax = this.#scanEntriesMax;
-    const fetchPage = (query: PageQuery): Promise<Page> => this.#fetchPage(query, options);
+    const undecided = new Set<GroupId>();
+    const fetchPage = (query: PageQuery) => this.#fetchPage(query, options, undecided);
     const entries = mergePartitions({ partitions, after, limit, pageEntriesMax, fetchPage });
     for await (const entry of entries) {
       const { key, value, version } = entry;
@@ -334,11 +335,21 @@ export class Database implements Db {
     return { index: expectKind(result, 'administered').index };
   }
 
-  async #fetchPage({ group, after, limit }: PageQuery, options: ScanOptions): Promise<Page> {
+  /** `undecided` has the partitions that this scan has already reported. */
+  async #fetchPage(
+    { group, after, limit }: PageQuery,
+    options: ScanOptions,
+    undecided: Set<GroupId>,
+  ): Promise<Page> {
     const prefix = options.prefix ?? '';
     const operation: Operation = { kind: 'scan', group, prefix, after, limit };
     const msDefault = options.consistency === 'one' ? scanAtOneMs : readMs;
-    return expectKind(await this.#requests.run(operation, options, msDefault), 'scanned');
+    const page = expectKind(await this.#requests.run(operation, options, msDefault), 'scanned');
+    if (page.isUndecided && !undecided.has(group)) {
+      undecided.add(group);
+      options.onUndecided?.(group);
+    }
+    return page;
   }
 
   async #fetchConflicts(group: GroupId, options: ConflictOptions): Promise<Conflict[]> {

@@ -329,7 +329,10 @@ export const result = union<Result>({
       turn: optional(flag),
     },
   ],
-  scanned: [3, { entries: list(scanEntry, listMax), next: nullable(keyPrefix) }],
+  scanned: [
+    3,
+    { entries: list(scanEntry, listMax), next: nullable(keyPrefix), isUndecided: optional(flag) },
+  ],
   status: [4, { status: nodeStatus }],
   topology: [5, { topology }],
   hashes: [6, { hashes: list(replicaHash, groupsMax) }],

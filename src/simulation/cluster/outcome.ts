@@ -44,6 +44,7 @@ export const invariantNames = [
   'acknowledged-at-all',
   'acknowledged-replicas',
   'read-your-writes',
+  'all-then-one',
   'failed-without-effect',
   'transaction-outcome',
   'transaction-locks',

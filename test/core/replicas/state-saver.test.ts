@@ -40,8 +40,8 @@ test('a node with few writes saves every 200 ms', () => {
   expect(createSaver().run(80, (tick) => tick % 2)).toEqual([20, 40, 60, 80]);
 });
 
-test('a busy node saves every 5 s', () => {
-  expect(createSaver().run(1200, () => 4)).toEqual([500, 1000]);
+test('a busy node saves every 600 ms', () => {
+  expect(createSaver().run(150, () => 4)).toEqual([60, 120]);
 });
 
 test('a busy node saves as soon as a batch is full', () => {
@@ -49,12 +49,12 @@ test('a busy node saves as soon as a batch is full', () => {
 });
 
 test('a node saves soon after the writes have ended', () => {
-  expect(createSaver().run(100, (tick) => (tick <= 50 ? 100 : 0))).toEqual([80]);
+  expect(createSaver().run(100, (tick) => (tick <= 10 ? 100 : 0))).toEqual([40]);
 });
 
 test('a busy node does not put off a sync that was requested', () => {
   const { saver, run } = createSaver();
-  expect(run(50, () => 4)).toEqual([]);
+  expect(run(30, () => 4)).toEqual([]);
   saver.requestSync();
-  expect(run(50, () => 4)).toEqual([60]);
+  expect(run(50, () => 4)).toEqual([40]);
 });

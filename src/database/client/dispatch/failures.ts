@@ -61,6 +61,7 @@ function failureIn(call: Call, describe: (notation: Notation) => DsysErrorOption
 
 /** Too few replicas are reachable for the consistency level, as the node that refused sees it. */
 export function unavailable(call: Call, refusal: Refusal): DsysError {
+  if (isUndecidedRead(call, refusal)) return undecidedRead(call, refusal);
   const { replicas, reachable } = refusal;
   const needed = neededOf(call, replicas.length);
   const missing = replicas.find((node) => !reachable.includes(node)) ?? 'NODE';
@@ -89,6 +90,24 @@ export function unavailable(call: Call, refusal: Refusal): DsysError {
   }));
 }
 
+/** True if a restarted replica refused a read at `one`, because it needs a leader to know the key's value. */
+function isUndecidedRead({ consistency }: Call, { reason, missing }: Refusal): boolean {
+  return consistency === 'one' && reason === 'unavailable' && missing.length > 0;
+}
+
+function undecidedRead(call: Call, { message, replicas, reachable }: Refusal): DsysError {
+  const absent = replicas.find((node) => !reachable.includes(node));
+  return failureOf(call, {
+    code: 'unavailable',
+    message: `${verbOf(call)} needs a leader of ${partitionOf(call)}: ${message}`,
+    hint:
+      absent === undefined
+        ? advice`try again, or see ${dsys`status --view raft`}`
+        : advice`start a node (${dsys`start ${absent}`})`,
+    details: { needed: majority(replicas.length), replicas, reachable, partition: call.group },
+  });
+}
+
 function leaderless(call: Call, { message, replicas, reachable }: Refusal): DsysError {
   return failureOf(call, {
     code: 'unavailable',
@@ -105,6 +124,7 @@ export function expired(call: Call, faults: NodeFaults): DsysError {
     const reason = refusal?.reason === 'timeout' ? ` (${refusal.message})` : '';
     return outcomeUnknown(call, `no response arrived in ${timeoutOf(call)}${reason}`);
   }
+  if (refusal !== null && isUndecidedRead(call, refusal)) return undecidedRead(call, refusal);
   if (call.attempt?.sent !== true && refusal !== null) {
     if (lacksReplicas(call, refusal)) return unavailable(call, refusal);
     if (refusal.reason === 'not-leader') return leaderless(call, refusal);
@@ -299,7 +319,9 @@ function conditionOf({ operation }: Call, { version }: Refusal, notation: Notati
 }
 
 /** Does the node that refused reach fewer replicas than the consistency level needs? */
-export function lacksReplicas(call: Call, { replicas, reachable }: Refusal): boolean {
+export function lacksReplicas(call: Call, refusal: Refusal): boolean {
+  const { replicas, reachable } = refusal;
+  if (isUndecidedRead(call, refusal)) return reachable.length < majority(replicas.length);
   return replicas.length > 0 && reachable.length < neededOf(call, replicas.length);
 }
 

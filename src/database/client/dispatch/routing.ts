@@ -18,7 +18,7 @@ export type Reachability = 'up' | 'fresh' | 'slow' | 'down';
 const rank: Readonly<Record<Reachability, number>> = { up: 0, fresh: 1, slow: 2, down: 3 };
 
 type RouteRequest = Pick<Call, 'via' | 'group' | 'consistency' | 'tries' | 'refusedBy'> &
-  Partial<Pick<Call, 'outdated'>>;
+  Partial<Pick<Call, 'outdated' | 'lastRefusal'>>;
 
 interface Route {
   replicas: readonly NodeId[];
@@ -125,6 +125,11 @@ export class RoutingTable {
       (node) => node !== call.refusedBy && rankOf(node) <= rank.fresh,
     );
     const from = others.length > 0 ? others : candidates;
+    if (call.consistency === 'one' && call.lastRefusal?.reason === 'unavailable') {
+      // Perhaps only one replica can serve the key, so ask them all in turn, even those not connected yet.
+      const inOrder = from.sort(compareIds);
+      return inOrder.find((node) => node > (call.refusedBy ?? '')) ?? inOrder[0] ?? null;
+    }
     return from.sort((a, b) => rankOf(a) - rankOf(b))[0] ?? null;
   }
 

@@ -108,7 +108,15 @@ const dbSignatures: Signatures<DbMethod> = {
   get: { key, options: optionsOf<ReadOptions>(read) },
   del: { key, options: optionsOf<DeleteOptions>(write) },
   incr: { key, delta: optional(aNumber), options: optionsOf<ReadOptions>(read) },
-  scan: { options: optionsOf<ScanOptions>({ ...read, prefix: key, after: key, limit: aNumber }) },
+  scan: {
+    options: optionsOf<ScanOptions>({
+      ...read,
+      prefix: key,
+      after: key,
+      limit: aNumber,
+      onUndecided: aFunction,
+    }),
+  },
   transaction: { callback: aFunction, options: attempts },
   batch: { operations, options: attempts },
   lock: { name: aString, options: locking },

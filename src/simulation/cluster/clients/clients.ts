@@ -411,7 +411,7 @@ const options: { readonly [Name in Method]: Names<OptionsOf[Name]> } = {
   get: read,
   del: write,
   incr: read,
-  scan: { ...read, prefix: true, after: true, limit: true },
+  scan: { ...read, prefix: true, after: true, limit: true, onUndecided: true },
   transaction,
   batch: transaction,
   lock,

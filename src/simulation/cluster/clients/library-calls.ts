@@ -61,7 +61,8 @@ async function useKeys({ db, random }: LibraryContext, signal: AbortSignal): Pro
       () => db.incr('x-count', 1, common),
       () => db.conflicts({ ...common, key }),
       async () => {
-        for await (const _ of db.scan({ ...common, prefix: 'x', after: 'x1', limit: 5 }));
+        const range = { prefix: 'x', after: 'x1', limit: 5, onUndecided: () => undefined };
+        for await (const _ of db.scan({ ...common, ...range }));
       },
       () => changeTogether(db, lock, { signal, timeoutMs, attempts: 3 }),
     ];

@@ -9,6 +9,7 @@
 
 import type { GroupId } from '../../../core/model/ids.ts';
 import type { Plan } from '../plans/plan.ts';
+import { AllThenOne } from './all-then-one.ts';
 import { Commits } from './commits.ts';
 import { ConfigurationChanges, ConfigurationRules, VoterDisks } from './configurations.ts';
 import { Disks } from './disks.ts';
@@ -136,9 +137,7 @@ export function createInvariants(plan: Plan, others: OtherObservers): Invariants
     new ConfirmedReads(),
     new ReplicaDrops(configurations),
     new AcknowledgedChanges(commits),
-    new AppliedEverywhere(),
-    new AcknowledgedReplicas(disks),
-    new ReadYourWrites(disks),
+    ...levelRules(plan, disks, configurations),
     new ForeignFrames(),
     new RequestLimit(plan.limits),
     ...protocolRules(commits, configurations),
@@ -162,5 +161,19 @@ function protocolRules(commits: Commits, configurations: ConfigurationRules): re
     new GrantedVotes(configurations),
     new LeaderMessages(commits, configurations),
     new Acknowledgments(),
+  ];
+}
+
+/** Creates the invariants on what the levels `all` and `one` promise. */
+function levelRules(
+  plan: Plan,
+  disks: Disks,
+  configurations: ConfigurationRules,
+): readonly Invariant[] {
+  return [
+    new AppliedEverywhere(),
+    new AcknowledgedReplicas(disks),
+    new ReadYourWrites(disks),
+    new AllThenOne(configurations, plan.conflicts),
   ];
 }

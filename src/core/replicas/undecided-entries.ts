@@ -1,0 +1,73 @@
+// The undecided end of a recovered log: the entries after the saved state. The replica may have applied them
+// before its restart, and a write among them may have been acknowledged at `all`. They may also never have
+// been committed. Only a leader can tell, so until then a read at `one` can neither use nor ignore them.
+
+import type { Journal } from '../data/journal.ts';
+import type { Partition } from '../data/partition.ts';
+import type { Command } from '../model/command.ts';
+import type { Entry } from '../model/configuration.ts';
+import { dotKey } from '../model/records.ts';
+import { transactionName } from '../model/transaction.ts';
+import type { Raft } from '../raft/raft.ts';
+
+interface PartitionState {
+  readonly partition: Partition;
+  readonly journal: Journal;
+}
+
+/** An entry of the recovered log, and one of the keys that it may change. */
+type KeyChange = Pick<Entry, 'index' | 'term'> & { readonly key: string };
+
+export class UndecidedEntries {
+  readonly #log: Pick<Raft, 'termAt'>;
+  /** In log order. */
+  #changes: readonly KeyChange[];
+
+  /** `entries` follow the recovered `state`. */
+  constructor(log: Pick<Raft, 'termAt'>, entries: readonly Entry[], state: PartitionState) {
+    this.#log = log;
+    // A merge adds nothing that a read would miss while its write is still in this node's journal.
+    const pending = new Set(state.journal.pending().map(({ dot }) => dotKey(dot)));
+    this.#changes = entries.flatMap(({ index, term, payload }) => {
+      if (payload.kind !== 'command') return [];
+      const { command } = payload;
+      if (command.kind === 'merge' && pending.has(dotKey(command.write.dot))) return [];
+      return listWrites(command, state.partition).map(({ key }) => ({ index, term, key }));
+    });
+  }
+
+  /**
+   * True if an undecided entry may change a key that `matches`. An entry is decided once it is applied, or
+   * once a leader has removed it from the log.
+   */
+  affect(matches: (key: string) => boolean, appliedIndex: number): boolean {
+    const last = this.#changes.at(-1);
+    if (last === undefined) return false;
+    if (last.index <= appliedIndex) this.#changes = [];
+    return this.#changes.some(
+      ({ index, term, key }) =>
+        index > appliedIndex && matches(key) && this.#log.termAt(index) === term,
+    );
+  }
+}
+
+function listWrites(command: Command, partition: Partition): readonly { readonly key: string }[] {
+  switch (command.kind) {
+    case 'write':
+      return [command.operation];
+    case 'merge':
+      return [command.write];
+    case 'expire':
+      return [command];
+    case 'prepare':
+    case 'commit':
+      return command.part.writes;
+    case 'resolve':
+      // If the transaction is not in the saved state, its undecided `prepare` names the keys.
+      return (
+        partition.transactions.locks.table.get(transactionName(command.txn))?.part.writes ?? []
+      );
+    default:
+      return [];
+  }
+}
