@@ -4,7 +4,7 @@
 
 import type { HybridClock } from '../clocks/hlc.ts';
 import { type Journal, tentativeVersion } from '../data/journal.ts';
-import { parseDecimal } from '../data/merges.ts';
+import { countUnseenBytes, parseDecimal } from '../data/merges.ts';
 import type { Partition } from '../data/partition.ts';
 import { commandSize } from '../model/command.ts';
 import type { Dot, NodeId } from '../model/ids.ts';
@@ -37,7 +37,10 @@ export interface TentativeWritesOptions {
   readonly clock: HybridClock;
   readonly durability: Durability;
   readonly outbox: Outbox;
-  readonly bounds: Pick<Bounds, 'journalWritesMax' | 'journalBytesMax' | 'appendBytesMax'>;
+  readonly bounds: Pick<
+    Bounds,
+    'journalWritesMax' | 'journalBytesMax' | 'appendBytesMax' | 'siblingBytesMax'
+  >;
 }
 
 export class TentativeWrites {
@@ -172,7 +175,8 @@ export class TentativeWrites {
   }
 
   #refusalOf(request: TentativeRequest) {
-    const fault = faultOf(request);
+    const fault =
+      faultOf(request) ?? checkSiblingSize(request, this.#options.bounds.siblingBytesMax);
     if (fault !== null) return { reason: 'invalid', message: fault } as const;
     const { journalWritesMax, journalBytesMax } = this.#options.bounds;
     if (this.#writes < journalWritesMax && this.#bytes < journalBytesMax) return null;
@@ -191,6 +195,23 @@ function faultOf({ operation, partition, journal }: TentativeRequest): string | 
   }
   const value = journal.read(operation.key, partition)?.value ?? null;
   return value === null || parseDecimal(value) !== null ? null : 'the value is not a whole number';
+}
+
+/**
+ * Returns why the key has no room for another concurrent value, or null if it has. This is checked before the
+ * write is acknowledged, because a merge could make room only by discarding an acknowledged value.
+ */
+function checkSiblingSize(request: TentativeRequest, bytesMax: number): string | null {
+  const { operation, partition, journal } = request;
+  if (operation.kind !== 'put' || operation.context === null) return null;
+  const { key, value, context } = operation;
+  const row = partition.resolver.policyOf(key) === 'siblings' ? journal.read(key, partition) : null;
+  const bytes = value.length + (row === null ? 0 : countUnseenBytes(row, context));
+  if (bytes === value.length || bytes <= bytesMax) return null;
+  return (
+    `the concurrent values of the key would have ${bytes} bytes, but the maximum is ${bytesMax}; ` +
+    'read the key, and replace them with a write that passes its context'
+  );
 }
 
 function nameOf({ origin, counter }: Dot): string {

@@ -12,7 +12,7 @@ import {
 } from '../model/applied-state.ts';
 import { assert } from '../model/assert.ts';
 import { compareIds, type GroupId, type LogIndex, logIndex, type Timestamp } from '../model/ids.ts';
-import { type Bounds, utf8Length } from '../model/limits.ts';
+import { type Bounds, limits, utf8Length } from '../model/limits.ts';
 import type { ScanEntry, Stored, TentativeWrite, WriteOperation } from '../model/operation.ts';
 import { type ChangeMemory, Changes } from './changes.ts';
 import { ownBytes } from './hash.ts';
@@ -35,7 +35,7 @@ import { Tombstones } from './tombstones.ts';
 export interface KeysOptions {
   readonly group: GroupId;
   readonly resolver: Resolver;
-  readonly bounds: ConflictBounds & Pick<Bounds, 'vectorOriginsMax'>;
+  readonly bounds: ConflictBounds & Pick<Bounds, 'vectorOriginsMax' | 'unpackedMax'>;
   readonly changeMemory: ChangeMemory;
   /** Whether to pack rows, which saves memory with many keys but makes snapshots slower. Default true. */
   readonly packs?: boolean;
@@ -70,7 +70,9 @@ export class Keys {
 
   constructor(options: KeysOptions) {
     this.#options = options;
-    this.items = new Items(options);
+    this.items = new Items(
+      options.packs === false ? Number.POSITIVE_INFINITY : options.bounds.unpackedMax,
+    );
     this.conflicts = new Conflicts(options.bounds);
     this.merged = new MergedDots(options.bounds.vectorOriginsMax);
     this.changes = new Changes(options.changeMemory);
@@ -186,11 +188,6 @@ export function timeAfter(ttlMs: number, wallMs: number): number | null {
 
 /** The estimated size of a row that is not loaded. */
 const storedBytes = 256;
-/**
- * Up to this many rows of a partition stay unpacked, because overwriting a packed row makes a put about a
- * tenth slower. With 64 partitions, that is 16,384 rows and a few megabytes.
- */
-const unpackedMax = 256;
 
 /**
  * The keys of a partition, including tombstones. Rows are immutable and replaced as a whole, so a
@@ -208,10 +205,10 @@ export class Items implements LiveKeys {
   #liveCount = 0;
   #bytes = 0;
   #stored: StoredItems | null = null;
-  readonly #packs: boolean;
+  readonly #unpackedMax: number;
 
-  constructor({ packs = true }: { readonly packs?: boolean } = {}) {
-    this.#packs = packs;
+  constructor(unpackedMax: number = limits.unpackedMax) {
+    this.#unpackedMax = unpackedMax;
   }
 
   /** Including tombstones. */
@@ -317,7 +314,7 @@ export class Items implements LiveKeys {
   }
 
   #pack(key: string): void {
-    if (this.#packs && this.#rows.size > unpackedMax) this.#rows.pack(key);
+    if (this.#rows.size > this.#unpackedMax) this.#rows.pack(key);
   }
 
   #replace(before: ItemRow | null, after: ItemRow): void {

@@ -148,6 +148,8 @@ interface Contender {
 export interface Resolver {
   readonly name: Settings['resolver'];
   readonly policyOf: (key: string) => ConflictPolicy;
+  /** The number of concurrent values that the policy `siblings` keeps. */
+  readonly siblingsMax: number;
   /** True when `incoming` replaces `current`. */
   incomingWins(conflict: { readonly current: Contender; readonly incoming: Contender }): boolean;
   /** A comparator that sorts the latest write first. */
@@ -158,6 +160,7 @@ export interface Resolver {
 export const lastWriteWins: Resolver = {
   name: 'lww',
   policyOf: () => 'lww',
+  siblingsMax: limits.siblingsMax,
   incomingWins: ({ current, incoming }) => latestFirst(incoming, current) < 0,
   latestFirst,
 };
@@ -167,8 +170,11 @@ export const lastWriteWins: Resolver = {
  * policies for some keys. The decision may depend only on the two writes, because every replica makes it
  * independently.
  */
-export function resolverWith(rules: ConflictRules): Resolver {
-  return { ...lastWriteWins, policyOf: (key) => policyOf(rules, key) };
+export function resolverWith(
+  rules: ConflictRules,
+  siblingsMax: number = limits.siblingsMax,
+): Resolver {
+  return { ...lastWriteWins, siblingsMax, policyOf: (key) => policyOf(rules, key) };
 }
 
 function latestFirst(a: Contender, b: Contender): number {
@@ -201,8 +207,8 @@ function mergeSibling(question: MergeQuestion): MergeDecision {
   const set = current === null ? undefined : setOf(current);
   const merged = add(set, write.context, incoming);
   const live = values(merged).filter(isLive).sort(question.resolver.latestFirst);
-  const [first, ...others] = live.slice(0, limits.siblingsMax);
-  const dropped = live[limits.siblingsMax];
+  const [first, ...others] = live.slice(0, question.resolver.siblingsMax);
+  const dropped = live[question.resolver.siblingsMax];
   const { dot, hlc, value } = first ?? incoming.value;
   const version = { index: at.index, term: at.term, vector: context(merged), hlc };
   const item: KeyRow = { kind: 'item', key: write.key, value, version, dot };
@@ -211,6 +217,12 @@ function mergeSibling(question: MergeQuestion): MergeDecision {
     item: others.length > 0 ? { ...item, siblings: others } : item,
     conflict: dropped === undefined ? null : conflictWith(item, dropped),
   };
+}
+
+/** The size of the row's values that would stay as siblings of a write with this context. */
+export function countUnseenBytes(row: KeyRow, seen: VersionVector): number {
+  const unseen = values(setOf(row)).filter(({ dot }) => !covers(seen, dot));
+  return unseen.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
 }
 
 function conflictWith({ key, version, dot, value }: KeyRow, loser: Sibling): NewConflict {

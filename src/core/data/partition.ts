@@ -89,7 +89,7 @@ export type PartitionBounds = SessionBounds &
   ConflictBounds &
   ScanBounds &
   TransactionBounds &
-  Pick<Bounds, 'vectorOriginsMax' | 'snapshotChunkBytes' | 'marksMax'>;
+  Pick<Bounds, 'vectorOriginsMax' | 'snapshotChunkBytes' | 'marksMax' | 'unpackedMax'>;
 
 export type ApplyResult =
   /** `session-expired`: this attempt was not executed; an earlier one may have been. */

@@ -73,8 +73,13 @@ export const limits = {
   keyBytesMax: 4096,
   /** The maximum size of a value. It is small enough for several values to fit into one frame. */
   valueBytesMax: 1 << 20,
-  /** Larger frames are dropped before they are decoded. */
+  /** Larger frames of clients are dropped before they are decoded. No log entry is larger. */
   frameBytesMax: 4 << 20,
+  /**
+   * The same limit for frames that nodes send. A row is read and moved in one piece, so this must exceed the
+   * largest one that any version may have stored: `siblingsMax` values of `valueBytesMax`.
+   */
+  nodeFrameBytesMax: 72 << 20,
 
   /** Limits the size of an append, so that heartbeats never wait long. */
   appendBytesMax: 256 << 10,
@@ -195,6 +200,16 @@ export const limits = {
    * recorded as conflicts.
    */
   siblingsMax: 64,
+  /**
+   * A replica refuses a write at `one` if the concurrent values of the key would exceed this size. Replicas
+   * decide alone, so each of them may accept this much. Merges never discard a value because of its size.
+   */
+  siblingBytesMax: (4 << 20) - (64 << 10),
+  /**
+   * Up to this many rows of a partition stay unpacked, because overwriting a packed row makes a put about a
+   * tenth slower. With 64 partitions, that is 16,384 rows and a few megabytes.
+   */
+  unpackedMax: 256,
   /** The maximum size of the recent changes that a node keeps for watchers. */
   changeBytesMax: 8 << 20,
 
@@ -219,7 +234,7 @@ export const limits = {
   stateSaveTicks: 20,
   /** Applied state is also saved as soon as this many rows have changed. */
   stateRowsMax: 8192,
-  /** The maximum number of unacknowledged bytes per peer. Further messages are dropped. */
+  /** While this many bytes wait to be sent to a peer, further messages are dropped. */
   peerCreditBytes: 32 << 20,
   /** The maximum size of the replies that a client has not read. Further reads fail as `overloaded`. */
   clientCreditBytes: 32 << 20,
@@ -258,6 +273,10 @@ export type Bounds = Pick<
   | 'conflictsMax'
   | 'conflictBytesMax'
   | 'vectorOriginsMax'
+  | 'siblingsMax'
+  | 'siblingBytesMax'
+  | 'nodeFrameBytesMax'
+  | 'unpackedMax'
   | 'preparedMax'
   | 'decidedMax'
   | 'marksMax'

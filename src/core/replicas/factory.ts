@@ -261,10 +261,10 @@ export function initialSnapshots(
   });
 }
 
-function resolverOf({ bootstrap }: NodeOptions): Resolver {
+function resolverOf({ bootstrap, bounds }: NodeOptions): Resolver {
   const { resolver } = bootstrap.settings;
   assert(resolver === lastWriteWins.name, () => `no resolver is called ${resolver}`);
-  return resolverWith(bootstrap.conflicts ?? {});
+  return resolverWith(bootstrap.conflicts ?? {}, bounds?.siblingsMax);
 }
 
 const noMembers: Configuration = { voters: [], votersOutgoing: [], learners: [] };

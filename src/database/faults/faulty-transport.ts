@@ -157,7 +157,7 @@ export class FaultyTransport implements Transport, TransportEvents {
     const line = this.#lineOf(sent);
     const { length: bytes } = sent.frame;
     if (delayMs + jitterMs === 0 && line.isEmpty) this.#send(sent);
-    else if (line.bytes + bytes > limits.peerCreditBytes) this.onDrop('over-credit', sent.peer);
+    else if (line.bytes >= limits.peerCreditBytes) this.onDrop('over-credit', sent.peer);
     else {
       const jitter = jitterMs > 0 ? this.#options.random.between(0, jitterMs) : 0;
       line.hold(delayMs + jitter, { bytes, release: () => this.#send(sent) });

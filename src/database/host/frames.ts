@@ -13,6 +13,11 @@ import { decodePeerFrame, encodePeerFrame, type PeerHeader } from '../../foundat
 /** A frame gets no more messages once it has about this size. */
 const frameBytesWanted = 64 << 10;
 
+/** With the small limit of a simulation, frames are closed earlier, so that the last message still fits. */
+function isFull(bytes: number, frameBytesMax: number): boolean {
+  return bytes >= Math.min(frameBytesWanted, frameBytesMax / 16);
+}
+
 export interface PeerBatch {
   readonly peer: NodeId;
   readonly lane: Lane;
@@ -24,11 +29,14 @@ export interface ReplyBatch {
   readonly replies: Reply[];
 }
 
-export function packMessages(envelopes: readonly PeerEnvelope[]): PeerBatch[] {
+export function packMessages(
+  envelopes: readonly PeerEnvelope[],
+  frameBytesMax: number = limits.nodeFrameBytesMax,
+): PeerBatch[] {
   const slots: { readonly batch: PeerBatch; bytes: number }[] = [];
   for (const { to, lane, message } of envelopes) {
     let slot = slots.findLast(({ batch }) => batch.peer === to && batch.lane === lane);
-    if (!slot || slot.bytes >= frameBytesWanted) {
+    if (!slot || isFull(slot.bytes, frameBytesMax)) {
       slot = { batch: { peer: to, lane, messages: [] }, bytes: 0 };
       slots.push(slot);
     }
@@ -40,13 +48,14 @@ export function packMessages(envelopes: readonly PeerEnvelope[]): PeerBatch[] {
 
 export function packReplies(
   replies: readonly { readonly connection: ConnectionId; readonly reply: Reply }[],
+  frameBytesMax: number = limits.nodeFrameBytesMax,
 ): ReplyBatch[] {
   if (replies.length === 0) return [];
   const batches: ReplyBatch[] = [];
   const open = new Map<ConnectionId, { batch: ReplyBatch; bytes: number }>();
   for (const { connection, reply } of replies) {
     let slot = open.get(connection);
-    if (!slot || slot.bytes >= frameBytesWanted) {
+    if (!slot || isFull(slot.bytes, frameBytesMax)) {
       slot = { batch: { connection, replies: [] }, bytes: 0 };
       open.set(connection, slot);
       batches.push(slot.batch);
@@ -113,10 +122,16 @@ function pbftBytes(message: PbftMessage): number {
 }
 
 function resultBytes(result: Result): number {
-  if (result.kind === 'read') return 96 + (result.value?.length ?? 0);
+  if (result.kind === 'read') {
+    const siblingBytes = result.siblings?.reduce((sum, { length }) => sum + length, 0) ?? 0;
+    return 96 + (result.value?.length ?? 0) + siblingBytes;
+  }
+  if (result.kind === 'conflicts' && result.conflicts.length > 0) return limits.scanBytesMax;
+  if (result.kind === 'records') return 128 + result.records.text.length;
   if (result.kind === 'scanned') return limits.scanBytesMax;
   if (result.kind === 'replica') return 4096 + (result.view?.value?.length ?? 0);
-  if (result.kind === 'control') return rowBytes(result.row);
+  if (result.kind === 'control')
+    return rowBytes(result.row) + result.locks.length * limits.lockValueBytesMax;
   if (result.kind === 'transacted') return 256 + valueBytes(result.values);
   if (result.kind === 'changes') return 128 + valueBytes(result.changes);
   return 128;

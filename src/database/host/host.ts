@@ -16,6 +16,7 @@ import type {
   NodeId,
   StorageId,
 } from '../../core/model/ids.ts';
+import { limits } from '../../core/model/limits.ts';
 import type { Reply } from '../../core/model/operation.ts';
 import { nowhere, refuse } from '../../core/model/refusal.ts';
 import type { Node } from '../../core/node.ts';
@@ -57,6 +58,8 @@ export interface HostOptions {
   readonly aheadMs?: () => number;
   readonly counters: { drop(reason: string, detail: string): void };
   readonly peers: Peers;
+  /** Default `limits.nodeFrameBytesMax`. */
+  readonly frameBytesMax?: number;
   /** Reads the cluster file. If that fails, it returns what it read last. */
   readonly readMembers: () => ListedMembers;
   readonly identity: {
@@ -81,6 +84,7 @@ export class Host implements TransportEvents {
   readonly #options: HostOptions;
   readonly #aliveFrames: AliveFrames;
   readonly #header: PeerHeader;
+  readonly #frameBytesMax: number;
   readonly #credits = new ClientCredits();
   readonly sent: Sent = { nodes: { frames: 0, bytes: 0 }, clients: { frames: 0, bytes: 0 } };
   #stopped = false;
@@ -88,6 +92,7 @@ export class Host implements TransportEvents {
 
   constructor(options: HostOptions) {
     this.#options = options;
+    this.#frameBytesMax = options.frameBytesMax ?? limits.nodeFrameBytesMax;
     const { clusterId, self: sender, storageId, incarnation } = options.identity;
     this.#aliveFrames = new AliveFrames(clusterId);
     this.#header = { clusterId, sender, storageId, incarnation };
@@ -124,7 +129,7 @@ export class Host implements TransportEvents {
       // because of the network, so it should start first.
       this.#send(ready);
       this.#persist(ready);
-      for (const { connection, replies } of packReplies(ready.replies)) {
+      for (const { connection, replies } of packReplies(ready.replies, this.#frameBytesMax)) {
         this.#reply(connection, replies);
       }
       if (ready.addressBook) this.#connect(ready.addressBook);
@@ -221,6 +226,7 @@ export class Host implements TransportEvents {
     let frame = encodeReplies({ clusterId, replies });
     if (!this.#credits.hasRoomFor(connection, frame.length))
       frame = encodeReplies({ clusterId, replies: replies.map(withoutValues) });
+    if (this.#dropIfTooBig(frame, connection)) return;
     count(this.sent.clients, frame);
     const { length } = frame;
     this.#credits.onSent(connection, length);
@@ -273,11 +279,19 @@ export class Host implements TransportEvents {
 
   #send({ messages }: Ready): void {
     const { transport } = this.#options;
-    for (const { peer, lane, messages: packed } of packMessages(messages)) {
+    for (const { peer, lane, messages: packed } of packMessages(messages, this.#frameBytesMax)) {
       const frame = this.#aliveFrames.encode(this.#header, packed);
+      if (this.#dropIfTooBig(frame, peer)) continue;
       count(this.sent.nodes, frame);
       transport.sendToPeer({ peer, lane, frame });
     }
+  }
+
+  /** Such a frame is a bug: some row or message lacks a limit. */
+  #dropIfTooBig({ length }: Uint8Array, receiver: string): boolean {
+    const isTooBig = length > this.#frameBytesMax;
+    if (isTooBig) this.onDrop('frame-too-big', `${length} bytes for ${receiver}`);
+    return isTooBig;
   }
 
   /**

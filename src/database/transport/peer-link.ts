@@ -53,9 +53,8 @@ export class PeerLink {
 
   send(frame: Uint8Array): void {
     if (!this.#connected) this.#drop('not-connected', 1);
-    else if (frame.length > limits.frameBytesMax) this.#drop('frame-too-big', 1);
-    else if (this.#queuedBytes + frame.length > limits.peerCreditBytes)
-      this.#drop('over-credit', 1);
+    else if (frame.length > limits.nodeFrameBytesMax) this.#drop('frame-too-big', 1);
+    else if (this.#queuedBytes >= limits.peerCreditBytes) this.#drop('over-credit', 1);
     else this.#enqueue(frame);
   }
 

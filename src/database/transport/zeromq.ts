@@ -55,6 +55,7 @@ export interface ServerSocketOptions {
 }
 
 export function newServerSocket(options: ServerSocketOptions): Router {
+  const bytesMax = options.audience === 'peers' ? limits.nodeFrameBytesMax : limits.frameBytesMax;
   return new Router({
     curveServer: true,
     curveSecretKey: options.secretKey,
@@ -64,7 +65,7 @@ export function newServerSocket(options: ServerSocketOptions): Router {
     mandatory: true,
     sendTimeout: 0,
     handover: true,
-    maxMessageSize: limits.frameBytesMax + headerRoomBytes,
+    maxMessageSize: bytesMax + headerRoomBytes,
     receiveHighWaterMark: options.audience === 'peers' ? peerFramesMax : clientFramesMax,
     sendHighWaterMark: clientFramesMax,
   });

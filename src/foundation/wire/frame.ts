@@ -99,8 +99,10 @@ function openFrame<Frame>(
   expected: Expected,
   read: (frame: Buffer, bodyAt: number) => Frame,
 ): Frame | Dropped {
-  if (bytes.length > limits.frameBytesMax) {
-    return dropped('too-big', `${bytes.length} bytes, at most ${limits.frameBytesMax} are allowed`);
+  const isFromClient = expected.kinds.includes(frameKinds.requests);
+  const bytesMax = isFromClient ? limits.frameBytesMax : limits.nodeFrameBytesMax;
+  if (bytes.length > bytesMax) {
+    return dropped('too-big', `${bytes.length} bytes, at most ${bytesMax} are allowed`);
   }
   const frame = bufferOf(bytes);
   try {

@@ -39,6 +39,7 @@ export const invariantNames = [
   'known-members',
   'start-refused',
   'request-limit',
+  'frame-size',
   'linearizability',
   'counter',
   'acknowledged-at-all',

@@ -122,7 +122,7 @@ export function transportContract(
 
     test('the sender drops frames over the maximum size', async () => {
       const { a, b } = await pair();
-      const frame = new Uint8Array(limits.frameBytesMax);
+      const frame = new Uint8Array(limits.nodeFrameBytesMax);
       a.transport.sendToPeer({
         peer: node2,
         lane: 'raft',
@@ -130,7 +130,7 @@ export function transportContract(
       });
       a.transport.sendToPeer({ peer: node2, lane: 'raft', frame });
       await harness.until(() => b.seen.sizes.length === 1);
-      expect(b.seen.sizes).toEqual([limits.frameBytesMax]);
+      expect(b.seen.sizes).toEqual([limits.nodeFrameBytesMax]);
       expect(a.seen.drops).toEqual(['frame-too-big']);
     });
 

@@ -175,9 +175,9 @@ describe('intact frames with wrong content', () => {
     }
   });
 
-  test('of more than 4 MiB are dropped', () => {
-    expect(reasonOf(Buffer.alloc(limits.frameBytesMax + 1))).toBe('too-big');
-    expect(reasonOf(Buffer.alloc(limits.frameBytesMax))).toBe('malformed');
+  test('over the maximum size are dropped', () => {
+    expect(reasonOf(Buffer.alloc(limits.nodeFrameBytesMax + 1))).toBe('too-big');
+    expect(reasonOf(Buffer.alloc(limits.nodeFrameBytesMax))).toBe('malformed');
   });
 
   test('are dropped as a whole if one message is malformed', () => {

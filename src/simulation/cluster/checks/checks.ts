@@ -123,7 +123,7 @@ function checkAtEnd(
   checkFailed(recorded, { partitions, exactlyOnce, mergedOnce });
   const mayLose = hasLostDisk(machines, removals);
   checkCounters(recorded, mayLose);
-  if (!mayLose) checkCarts(recorded);
+  if (!mayLose) checkCarts(recorded, invariants.overflows);
   checkWeakReads(recorded);
 }
 

@@ -2,7 +2,6 @@
 // sum, and no read returned a value that was never written. The search is limited in steps, so the
 // result does not depend on the speed of the machine.
 
-import { limits } from '../../../core/model/limits.ts';
 import type { Conventions, Operation } from '../../../verification/checkers/history/history.ts';
 import type { Json } from '../../../verification/checkers/history/json.ts';
 import { checkLinearizability } from '../../../verification/checkers/linearizability/linearizability.ts';
@@ -16,6 +15,7 @@ import {
 import { register } from '../../../verification/checkers/linearizability/register.ts';
 import { stepBudget } from '../../../verification/checkers/result.ts';
 import type { Recorded } from '../clients/recorder.ts';
+import type { SiblingOverflows } from '../invariants/merge-rules.ts';
 import { Violation } from '../outcome.ts';
 import { classOf, isCart, isLinearizable } from '../plans/generate-operations.ts';
 
@@ -114,9 +114,9 @@ function isFinal({ key, consistency, planned }: Recorded): boolean {
 
 /**
  * Checks that every acknowledged value of a shopping cart still exists at the end, unless a client read it
- * and then replaced it.
+ * and then replaced it, or the cart had too many values.
  */
-export function checkCarts(recorded: readonly Recorded[]): void {
+export function checkCarts(recorded: readonly Recorded[], overflows?: SiblingOverflows): void {
   const replaced = new Set<string>();
   const last = new Map<string, readonly string[]>();
   for (const { key, replaces = [], outcome, planned, consistency, values } of recorded) {
@@ -128,7 +128,7 @@ export function checkCarts(recorded: readonly Recorded[]): void {
     const values = last.get(key);
     if (f !== 'write' || outcome !== 'ok' || values === undefined) continue;
     const value = String(input);
-    if (values.includes(value) || replaced.has(value) || values.length === limits.siblingsMax)
+    if (values.includes(value) || replaced.has(value) || overflows?.mayHaveDisplaced(key, value))
       continue;
     const found = values.join(', ') || 'nothing';
     const facts = `${key} has ${found} at the end, but not ${value}, which nobody replaced`;

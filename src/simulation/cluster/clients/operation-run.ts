@@ -299,8 +299,7 @@ async function increment(
   // The client itself refuses a lock object that was lost. Pass only the token, so that the nodes are tested.
   const options = { fence: { name: lock.name, token: lock.token }, timeoutMs };
   const read = recorder.begin({ ...facts, f: 'read', input: null });
-  const got = await succeeds(recorder, read, () => db.get(key, options));
-  const before = textOf(got.value);
+  const before = textOf((await succeeds(recorder, read, () => db.get(key, options))).value);
   recorder.succeed(read, before);
   // Read a random key with the fence too, which may make its partition forget another lock's token.
   await db.get(pick(random, context.keys), options);

@@ -40,7 +40,7 @@ import {
   ReplacedDisks,
   ReplicaDrops,
 } from './member-rules.ts';
-import { checkMerges, MergedOnce } from './merge-rules.ts';
+import { checkMerges, MergedOnce, SiblingOverflows } from './merge-rules.ts';
 import { type Invariant, Observations } from './observations.ts';
 import { References } from './reference.ts';
 import { Acknowledgments, LeaderMessages } from './replication-messages.ts';
@@ -51,6 +51,7 @@ import {
   AppliedEverywhere,
   ConfirmedReads,
   ExactlyOnce,
+  FrameSize,
   FreshReads,
   ReadYourWrites,
   RequestLimit,
@@ -77,6 +78,7 @@ export interface Invariants {
   readonly references: References;
   readonly holders: LockHolders;
   readonly outcomes: TransactionOutcomes;
+  readonly overflows: SiblingOverflows;
 }
 
 type OtherObservers = (configurations: ConfigurationRules) => readonly Invariant[];
@@ -96,6 +98,7 @@ export function createInvariants(plan: Plan, others: OtherObservers): Invariants
   const mergedOnce = new MergedOnce(disks, commits, references);
   const holders = new LockHolders(references);
   const outcomes = new TransactionOutcomes(references);
+  const overflows = new SiblingOverflows(references, plan.limits.siblingsMax);
   checkMerges(references, mergedOnce, plan.conflicts);
   checkLockedKeys(references);
   checkMarks(references);
@@ -128,6 +131,7 @@ export function createInvariants(plan: Plan, others: OtherObservers): Invariants
     states,
     exactlyOnce,
     mergedOnce,
+    overflows,
     outcomes,
     holders,
     new EqualChanges(references),
@@ -138,8 +142,7 @@ export function createInvariants(plan: Plan, others: OtherObservers): Invariants
     new ReplicaDrops(configurations),
     new AcknowledgedChanges(commits),
     ...levelRules(plan, disks, configurations),
-    new ForeignFrames(),
-    new RequestLimit(plan.limits),
+    ...hostRules(plan),
     ...protocolRules(commits, configurations),
     new RemovalsAreFinal(),
     books,
@@ -148,7 +151,7 @@ export function createInvariants(plan: Plan, others: OtherObservers): Invariants
   const committed = (group: GroupId): number => commits.of(group).last;
   const watch = new Observations({ partitions, committed, invariants });
   const all = { commits, states, exactlyOnce, mergedOnce, removals, books, references, holders };
-  return { watch, ...all, outcomes };
+  return { watch, ...all, outcomes, overflows };
 }
 
 /** Creates the invariants on which steps a replica must take and which messages it may send. */
@@ -176,4 +179,9 @@ function levelRules(
     new ReadYourWrites(disks),
     new AllThenOne(configurations, plan.conflicts),
   ];
+}
+
+/** Creates the invariants on the frames and requests that a node handles. */
+function hostRules(plan: Plan): readonly Invariant[] {
+  return [new ForeignFrames(), new FrameSize(), new RequestLimit(plan.limits)];
 }

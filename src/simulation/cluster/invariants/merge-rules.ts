@@ -16,10 +16,11 @@ import {
   type StorageId,
   type Timestamp,
 } from '../../../core/model/ids.ts';
+import { limits } from '../../../core/model/limits.ts';
 import type { Result, TentativeWrite } from '../../../core/model/operation.ts';
 import { DefaultMap, type MachineView } from '../observers/observers.ts';
 import { Violation } from '../outcome.ts';
-import { conflictRules } from '../plans/generate-operations.ts';
+import { conflictRules, textOf } from '../plans/generate-operations.ts';
 import { type Commits, dotName, valueText } from './commits.ts';
 import type { Disks } from './disks.ts';
 import type { Invariant, ObservedRequest, ReplicaChange, ReplicaView } from './observations.ts';
@@ -204,13 +205,50 @@ export function checkMerges(
   });
 }
 
+/** Follows the keys that get more concurrent values than they may keep. */
+export class SiblingOverflows implements Invariant {
+  /** The values that merges have moved to the conflict log. */
+  readonly #losers = new Set<string | null>();
+  /**
+   * The keys for which unmerged writes filled a read at `one`. Such a read leaves out the oldest values, but
+   * its context covers them (docs/reference/limits.md).
+   */
+  readonly #cutKeys = new Set<string>();
+  readonly #siblingsMax: number;
+
+  constructor(
+    references: Pick<ApplyObserver, 'onApplied'>,
+    siblingsMax: number = limits.siblingsMax,
+  ) {
+    this.#siblingsMax = siblingsMax;
+    references.onApplied(({ command, index, partition }) => {
+      const conflict = command.kind === 'merge' ? partition.conflictRows().at(-1) : undefined;
+      if (conflict?.index === index) this.#losers.add(textOf(conflict.loser.value));
+    });
+  }
+
+  onResponse(_machine: MachineView, { request }: ObservedRequest, result: Result): void {
+    if (request.operation.kind !== 'get' || result.kind !== 'read') return;
+    const isFull = 1 + (result.siblings?.length ?? 0) === this.#siblingsMax;
+    if (isFull && result.version?.index === 0) this.#cutKeys.add(request.operation.key);
+  }
+
+  mayHaveDisplaced(key: string, value: string): boolean {
+    return this.#losers.has(value) || this.#cutKeys.has(key);
+  }
+}
+
 function checkSiblings(applied: Applied, write: TentativeWrite, isFirst: boolean): void {
   const { group, index, before, partition } = applied;
   const isNew = isFirst && (before === null || !covers(before.version.vector, write.dot));
   const context = knownAt(write.context, group, applied);
   const kept = versionsOf(before).filter((dot) => !isNew || !covers(context, dot));
   const own = isNew && write.value !== null ? [write.dot] : [];
-  const expected = [...kept, ...own].map(dotName).sort().join(', ');
+  const concurrent = [...kept, ...own].map(dotName).sort();
+  // If there are too many values, one may leave the key, but only for the conflict log.
+  const isOverflow = concurrent.length > partition.resolver.siblingsMax;
+  const loser = isOverflow ? partition.conflictRows().at(-1)?.loser.dot : null;
+  const expected = concurrent.filter((name) => !loser || name !== dotName(loser)).join(', ');
   const found = versionsOf(partition.read(write.key)).map(dotName).sort().join(', ');
   if (found === expected) return;
   const facts = `group ${group}: ${write.key} has the values ${found || 'none'} after the merge at`;

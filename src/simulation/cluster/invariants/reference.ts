@@ -182,7 +182,7 @@ export class References {
   #create(group: GroupId): Reference {
     const partition = new Partition({
       group,
-      resolver: resolverWith(this.#rules),
+      resolver: resolverWith(this.#rules, this.#bounds.siblingsMax),
       bounds: this.#bounds,
       changeMemory: new ChangeMemory({ changeBytesMax: Number.POSITIVE_INFINITY }),
     });

@@ -358,6 +358,14 @@ export class RequestLimit implements Invariant {
   }
 }
 
+/** Every response and message fits into a frame. Otherwise no retry could ever deliver it. */
+export class FrameSize implements Invariant {
+  onDrop({ name }: MachineView, reason: string): void {
+    if (reason !== 'frame-too-big') return;
+    throw new Violation('frame-size', `${name} made a frame that is too large to be sent`);
+  }
+}
+
 /** What a node has heard as a member of one group. The times here are event numbers, not ticks. */
 interface Heard {
   /** When each peer last answered a heartbeat. */

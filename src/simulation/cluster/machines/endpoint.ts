@@ -87,8 +87,8 @@ export class Endpoint implements Transport, FabricEndpoint {
     const { connected: to, inTransit } = known;
     const bytes = frame.length;
     if (to === null) this.#drop('not-connected', peer);
-    else if (bytes > limits.frameBytesMax) this.#drop('frame-too-big', peer);
-    else if (inTransit[lane] + bytes > limits.peerCreditBytes) this.#drop('over-credit', peer);
+    else if (bytes > limits.nodeFrameBytesMax) this.#drop('frame-too-big', peer);
+    else if (inTransit[lane] >= limits.peerCreditBytes) this.#drop('over-credit', peer);
     else {
       inTransit[lane] += bytes;
       const settle = () => {

@@ -229,6 +229,8 @@ export function createProcess(options: ProcessOptions, start: StartOptions): Pro
     aheadMs: start.aheadMs,
     counters: { drop: (reason) => observer.onDrop(machine, reason) },
     peers: new Peers(members),
+    // Plans do not scale the messages of PBFT to a small frame.
+    ...(node instanceof Node && { frameBytesMax: options.bounds.nodeFrameBytesMax }),
     readMembers: options.readMembers,
     identity: { clusterId: bootstrap.clusterId, self, storageId, incarnation },
     onWork,

@@ -9,7 +9,7 @@ import { pick, type Random, seededRandom } from '../../../core/model/random.ts';
 import type { PbftBounds } from '../../../core/pbft/contract.ts';
 import { corruptions } from '../../../foundation/faults/fault.ts';
 import { memberNames, namesOf } from '../machines/initial-cluster.ts';
-import { generateBounds } from './generate-bounds.ts';
+import { generateBounds, withLargeSiblings } from './generate-bounds.ts';
 import { generateLasting } from './generate-lasting.ts';
 import { classOf, generateOperations } from './generate-operations.ts';
 import type {
@@ -74,6 +74,7 @@ export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan
   );
   const membership = options.members === 'fixed' ? [] : changes;
   const isElastic = membership.length > 0;
+  const limits = settings < realLimitsPercent ? {} : generateBounds(random.stream('bounds'));
   const clocks = generateClocks(random.stream('clocks'));
   const faults = generateFaults(
     {
@@ -94,7 +95,7 @@ export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan
     resolver: 'lww',
     leaders: random.stream('leaders').chance(0.7) ? 'together' : 'spread',
     ...generateSettings(random.stream('temper'), isElastic),
-    limits: settings < realLimitsPercent ? {} : generateBounds(random.stream('bounds')),
+    limits,
     network: generateNetwork(random.stream('network')),
     disk: generateDisk(random.stream('disk')),
     pace: generatePace(random.stream('pace')),
@@ -104,7 +105,10 @@ export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan
       ...(clocks === smallClockErrors ? faults : faults.map(withLargeClockError)),
       ...membership,
     ]),
-    operations: generateOperations({ random: random.stream('operations'), members, ticks }),
+    operations: withLargeSiblings(
+      generateOperations({ random: random.stream('operations'), members, ticks }),
+      limits,
+    ),
     lasting: generateLasting(random.stream('lasting'), options.members !== 'fixed'),
   };
 }

@@ -13,6 +13,7 @@ import {
 } from '../../search/shrink.ts';
 import { memberNames, namesOf } from '../machines/initial-cluster.ts';
 import type { Failure } from '../outcome.ts';
+import { withinFrame } from './generate-bounds.ts';
 import type { Plan, PlannedOperation, ScheduledFault } from './plan.ts';
 
 export interface PlanSize {
@@ -140,7 +141,9 @@ function withoutNoise(plan: Plan): Plan {
 
 /** Keeps only the named limits of the plan, and resets the others to their defaults. */
 function withBounds(plan: Plan, names: readonly string[]): Plan {
-  const kept = Object.entries(plan.limits).filter(([name]) => names.includes(name));
+  // A small frame with messages of the usual size would fail without any bug.
+  const needed = names.includes('nodeFrameBytesMax') ? [...names, ...withinFrame] : names;
+  const kept = Object.entries(plan.limits).filter(([name]) => needed.includes(name));
   return { ...plan, limits: Object.fromEntries(kept) as Partial<Bounds> };
 }
 

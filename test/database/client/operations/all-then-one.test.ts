@@ -59,7 +59,7 @@ it('returns a later write at one, unless it depends on the undecided one', () =>
 
 it('asks the other replicas until one knows the value', () => {
   const isolate = (node: string): Fault => {
-    return { kind: 'isolate', node: nodeId(node), at: tick(540), for: 600 };
+    return { kind: 'isolate', breaks: true, node: nodeId(node), at: tick(540), for: 600 };
   };
   return afterCrash(
     async (db) => {

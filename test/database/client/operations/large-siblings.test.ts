@@ -1,0 +1,57 @@
+// Tests keys whose concurrent values reach their size limit. Keys that begin with `s` keep siblings.
+
+import { expect, it } from 'vitest';
+import { nodeId, tick } from '../../../../src/core/model/ids.ts';
+import type { Db } from '../../../../src/database/client/api.ts';
+import type { Fault } from '../../../../src/foundation/faults/fault.ts';
+import { inCluster } from '../simulated.ts';
+
+function putSibling(db: Db, via: string, context = {}) {
+  return db.put('s', new Uint8Array(1_000_000), { consistency: 'one', context, via });
+}
+
+it('refuses another concurrent value, but not one that replaces the others', () =>
+  inCluster(
+    async (db) => {
+      for (let i = 0; i < 4; i++) await putSibling(db, 'node1');
+      const refused = { code: 'invalid-argument', outcome: 'failed' };
+      await expect(putSibling(db, 'node1')).rejects.toMatchObject(refused);
+      const { siblings, version } = await db.get('s', { consistency: 'one', via: 'node1' });
+      expect(siblings?.length).toBe(4);
+      await putSibling(db, 'node1', version?.vector);
+    },
+    { ticks: 200, partitions: 1 },
+  ));
+
+it('reads and moves all values that replicas have accepted independently', () => {
+  const faults: Fault[] = [
+    { kind: 'isolate', breaks: true, node: nodeId('node2'), at: tick(90), for: 100 },
+    { kind: 'replace', node: nodeId('node3'), at: tick(400) },
+  ];
+  return inCluster(
+    async (db, { open, sleep, now }) => {
+      for (let i = 0; i < 6; i++) await putSibling(db, `node${1 + (i % 2)}`);
+      await sleep(10_000 - now());
+      expect((await db.get('s', { via: 'node2' })).siblings?.length).toBe(6);
+      const replicas = await open().replicas('s', { truncate: true });
+      expect(replicas.map((each) => each.ok && each.answer?.siblings.length)).toEqual([5, 5, 5]);
+    },
+    { ticks: 1100, partitions: 1, faults },
+  );
+});
+
+it('does not put many responses with siblings or conflicts into one frame', () =>
+  inCluster(
+    async (db, { sleep }) => {
+      for (const value of ['x'.repeat(20_000), 'y']) {
+        await db.put('s', value, { consistency: 'one', context: {}, via: 'node1' });
+        await db.put('k', value, { context: {} });
+      }
+      await sleep(500);
+      const reads = await Promise.all([1, 2, 3].map(() => db.get('s')));
+      expect(reads.map(({ siblings }) => siblings?.length)).toEqual([2, 2, 2]);
+      const conflicts = await Promise.all([1, 2, 3].map(() => db.conflicts()));
+      expect(conflicts.map(({ length }) => length)).toEqual([1, 1, 1]);
+    },
+    { ticks: 300, partitions: 1, limits: { nodeFrameBytesMax: 50_000 } },
+  ));
