@@ -27,9 +27,11 @@ export class Health {
   }
 
   get members(): readonly NodeId[] {
-    return this.#environment.machines.current.flatMap(({ name, isMember }) =>
-      isMember ? name : [],
-    );
+    // A machine learns of its removal only afterwards.
+    const removed = this.#row?.removed.map(({ storageId }) => storageId) ?? [];
+    return this.#environment.machines.current
+      .filter(({ isMember, storageId }) => isMember && !removed.includes(storageId))
+      .map(({ name }) => name);
   }
 
   isFaulty(node: NodeId): boolean {

@@ -1,3 +1,9 @@
+// The middle phase of a run: faults stay, a majority of every group is healthy, and everything must end
+// within a bound (after the liveness mode of TigerBeetle's VOPR). health.ts decides which faults may stay and
+// which changes must end, and probes.ts has the requests.
+//
+//   keep or end the active faults ─► connect ─► a change ─► new faults ─► requests ─► changes end
+
 import { type NodeId, nodeId } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
 import { pick, type Random } from '../../../core/model/random.ts';

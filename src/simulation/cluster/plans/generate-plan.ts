@@ -23,6 +23,7 @@ import type {
 } from './plan.ts';
 import {
   diskLosses,
+  generateDivergence,
   generateFaults,
   generateMembership,
   generateMix,
@@ -75,6 +76,7 @@ export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan
   const membership = options.members === 'fixed' ? [] : changes;
   const isElastic = membership.length > 0;
   const limits = settings < realLimitsPercent ? {} : generateBounds(random.stream('bounds'));
+  const divergence = generateDivergence(random.stream('divergence'), ticks);
   const clocks = generateClocks(random.stream('clocks'));
   const faults = generateFaults(
     {
@@ -104,11 +106,15 @@ export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan
     faults: inOrder([
       ...(clocks === smallClockErrors ? faults : faults.map(withLargeClockError)),
       ...membership,
+      ...divergence.faults,
     ]),
-    operations: withLargeSiblings(
-      generateOperations({ random: random.stream('operations'), members, ticks }),
-      limits,
-    ),
+    operations: [
+      ...withLargeSiblings(
+        generateOperations({ random: random.stream('operations'), members, ticks }),
+        limits,
+      ),
+      ...divergence.operations,
+    ].sort((a, b) => a.at - b.at),
     lasting: generateLasting(random.stream('lasting'), options.members !== 'fixed'),
   };
 }

@@ -18,7 +18,7 @@ import {
   basicFaultKinds,
   generateFault,
 } from '../../../verification/faults/fault-details.ts';
-import type { ScheduledFault } from './plan.ts';
+import type { Plan, PlannedOperation, ScheduledFault } from './plan.ts';
 
 type FaultMix = Readonly<Partial<Record<FaultKind, number>>>;
 
@@ -428,4 +428,43 @@ function generateStaleElection({ random, members, ticks }: MembershipOptions): r
     ...drop(node, 0, staleTicks, 'install-snapshot'),
     ...silencesAfter.flatMap((delay) => drop(node, delay, silenceTicks, 'append', 'heartbeat')),
   ];
+}
+
+const shareOfDivergences = 0.15;
+const divergentWrites = 30;
+const divergenceId = 120_000;
+
+/**
+ * The first leader is cut off while it accepts many writes. If the others compact their logs meanwhile, it
+ * then gets a snapshot that ends before its own log, whose entries it must discard.
+ */
+export function generateDivergence(
+  random: Random,
+  ticks: number,
+): Pick<Plan, 'faults' | 'operations'> {
+  const at = tick(random.between(50, 150));
+  if (at >= ticks || !random.chance(shareOfDivergences)) return { faults: [], operations: [] };
+  const node = nodeId('node1');
+  const fault = {
+    kind: 'isolate',
+    node,
+    breaks: false,
+    at,
+    for: random.between(120, 250),
+  } as const;
+  const write = (_: unknown, number: number): PlannedOperation => ({
+    id: divergenceId + number,
+    at,
+    client: 1 + (number % 2),
+    via: node,
+    kind: 'write',
+    key: 'r9',
+    value: `v${divergenceId + number}`,
+    consistency: 'quorum',
+    timeoutTicks: 3,
+  });
+  return {
+    faults: [{ id: divergenceId, turn: 0, fault }],
+    operations: Array.from({ length: divergentWrites }, write),
+  };
 }
