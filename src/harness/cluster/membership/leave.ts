@@ -131,7 +131,13 @@ async function depart(
   if (!isMember(before, node, storage)) return { moved: 0, epoch: before.epoch };
   progress.begin(`removing ${node} from the cluster`);
   const expected = storage === null ? {} : { storageId: storage };
-  await db.leave(node, { how, force, ...expected, timeoutMs: Math.min(limit.timeoutMs, 30_000) });
+  const timeoutMs = Math.min(limit.timeoutMs, 30_000);
+  await db.leave(node, { how, force, ...expected, timeoutMs }).catch(async (cause: unknown) => {
+    if (!(cause instanceof DsysError) || cause.outcome !== 'unknown') throw cause;
+    // If a response was lost, the removal may end before the retry arrives, which is then refused.
+    const state = await db.control({ timeoutMs: askMs }).catch(() => null);
+    if (!state?.row.removed.some(({ storageId }) => storageId === storage)) throw cause;
+  });
   recordEvent(cluster.paths, { kind: 'leave', node, detail: { how, force } });
   const total = (departureOf(before, node)?.groups ?? before.placement).length;
   const { row } = await waitToEnd(request, ({ row, views }) => {
