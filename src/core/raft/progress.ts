@@ -235,8 +235,9 @@ export class CatchUp {
     const ticks = now - this.#startedAt - (isAlone ? aloneTicks : 0);
     if (this.#target === null) this.#isPrompt ||= match > this.#match;
     else if (match >= this.#target || ticks > slowTicks) {
+      // A quick round right after a slow one proves nothing, because its entries were sent during that one.
+      this.#isPrompt = ticks <= quickTicks && (this.#isCaughtUp || this.#match === 0);
       this.#isCaughtUp = ticks <= quickTicks;
-      this.#isPrompt = this.#isCaughtUp;
       if (match >= this.#target) this.#target = null;
     }
     this.#match = match;

@@ -94,7 +94,8 @@ export interface Call extends Omit<CallOptions, 'group' | 'signal'>, Settle {
   /** The time since which no suitable node has been reachable. */
   withoutNodeSince: number | null;
   lastRefusal: Refusal | null;
-  refusedBy: NodeId | null;
+  /** The nodes that have refused the call, in the order of their last refusals. */
+  refusedBy: readonly NodeId[];
   /** Nodes whose refusal was based on an outdated list of members. They are not asked again. */
   outdated: readonly NodeId[];
   /** Removes the listener from the caller's AbortSignal, if there is one. */
@@ -168,7 +169,7 @@ export function newCall(options: CallOptions, settle: Settle, now: number): Call
     retryAt: 0,
     lackingReplicasSince: null,
     withoutNodeSince: null,
-    refusedBy: null,
+    refusedBy: [],
     outdated: [],
     lastRefusal: null,
     stopListening: null,

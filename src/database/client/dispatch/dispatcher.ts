@@ -256,7 +256,7 @@ export class Dispatcher implements Engine {
     call.attempt = null;
     if (refusal.effect === 'unknown' && isChange(call)) call.unresolved += 1;
     call.lastRefusal = refusal;
-    call.refusedBy = from;
+    call.refusedBy = [...call.refusedBy.filter((node) => node !== from), from];
     const now = this.#platform.nowMs();
     const { random } = this.#platform;
     const openCalls = this.#calls.size;
@@ -366,7 +366,7 @@ export class Dispatcher implements Engine {
   #avoidSlowNode(call: Call, slow: ReadonlySet<NodeId>): void {
     const { attempt, via, consistency } = call;
     if (attempt === null || via !== null || !slow.has(attempt.connection.node)) return;
-    if (attempt.sent && (!isRepeatable(call) || consistency === 'all')) return;
+    if (attempt.sent && (!isRepeatable(call) || (consistency === 'all' && isChange(call)))) return;
     const next = this.#choose(call);
     if (next !== null && !slow.has(next)) this.#sendAgain(attempt);
   }

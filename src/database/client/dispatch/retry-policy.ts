@@ -52,6 +52,7 @@ export interface RefusedAttempt {
  */
 export function decideRetry(attempt: RefusedAttempt): RetryDecision {
   const { call, refusal } = attempt;
+  if (!lacksReplicas(call, refusal)) call.lackingReplicasSince = null;
   switch (refusal.reason) {
     // These refusals are final: another attempt would get the same result.
     case 'condition-failed':
@@ -110,10 +111,7 @@ export function leaderNamedBy({ leader, reachable }: Refusal, from: NodeId): Nod
 
 /** True if, for longer than a failover, every response has said that too few replicas are reachable. */
 function lacksReplicasForGood({ call, refusal, startedAt, now }: RefusedAttempt): boolean {
-  if (!lacksReplicas(call, refusal)) {
-    call.lackingReplicasSince = null;
-    return false;
-  }
+  if (!lacksReplicas(call, refusal)) return false;
   call.lackingReplicasSince ??= startedAt;
   return now - call.lackingReplicasSince >= failoverMs && !mayHaveEffect(call);
 }

@@ -17,6 +17,9 @@ export type Reachability = 'up' | 'fresh' | 'slow' | 'down';
 
 const rank: Readonly<Record<Reachability, number>> = { up: 0, fresh: 1, slow: 2, down: 3 };
 
+/** More attempts than fit into a failover. After that, the known replicas may be out of date. */
+const triesAtReplicasMax = 50;
+
 type RouteRequest = Pick<Call, 'via' | 'group' | 'consistency' | 'tries' | 'refusedBy'> &
   Partial<Pick<Call, 'outdated' | 'lastRefusal'>>;
 
@@ -120,17 +123,13 @@ export class RoutingTable {
     const isReachable = (node: NodeId): boolean => rankOf(node) < rank.down;
     let candidates = this.candidates(call).filter(isReachable);
     // The partition may have moved. Every node knows where it is now.
-    if (candidates.length === 0 && call.via === null) candidates = this.#nodes.filter(isReachable);
-    const others = candidates.filter(
-      (node) => node !== call.refusedBy && rankOf(node) <= rank.fresh,
-    );
-    const from = others.length > 0 ? others : candidates;
-    if (call.consistency === 'one' && call.lastRefusal?.reason === 'unavailable') {
-      // Perhaps only one replica can serve the key, so ask them all in turn, even those not connected yet.
-      const inOrder = from.sort(compareIds);
-      return inOrder.find((node) => node > (call.refusedBy ?? '')) ?? inOrder[0] ?? null;
-    }
-    return from.sort((a, b) => rankOf(a) - rankOf(b))[0] ?? null;
+    const mayHaveMoved = candidates.length === 0 || call.tries > triesAtReplicasMax;
+    if (mayHaveMoved && call.via === null) candidates = this.#nodes.filter(isReachable);
+    // Every node gets its turn. Otherwise the call could alternate between a node that is cut off and one
+    // that points to it.
+    const turnOf = (node: NodeId): number =>
+      rankOf(node) === rank.slow ? call.refusedBy.length : call.refusedBy.indexOf(node);
+    return candidates.sort((a, b) => turnOf(a) - turnOf(b) || rankOf(a) - rankOf(b))[0] ?? null;
   }
 
   /** Every node that may answer the call. Among equally reachable nodes the first is preferred. */

@@ -3,6 +3,7 @@
 
 import { liarsMax, majority } from '../../../core/model/configuration.ts';
 import type { ControlRow, Departure } from '../../../core/model/control-row.ts';
+import { hasFeature } from '../../../core/model/control-row.ts';
 import { groupId, type NodeId } from '../../../core/model/ids.ts';
 import type { Fault } from '../../../foundation/faults/fault.ts';
 import { isNetworkEffect } from '../../../foundation/faults/kinds.ts';
@@ -86,7 +87,8 @@ export class Health {
   /** Describes a change of the cluster that has not ended although nothing blocks it, or returns null. */
   findOpenChange(): string | null {
     const row = this.#row;
-    if (row === null) return null;
+    // Until all members have been upgraded, changes are refused at once.
+    if (row === null || !hasFeature(row.featureLevel, 'elasticity')) return null;
     const needed = new Set<NodeId>();
     for (const [group, wanted] of row.placement.entries()) {
       const configuration = this.#leadingRaft(group)?.configuration;
