@@ -268,11 +268,15 @@ export class Dispatcher implements Engine {
     else call.retryAt = now + reaction.delayMs;
   }
 
-  /** Fails the call, unless the node that refused it is known to be out of date. */
+  /** Fails the call, unless the node that refused it is out of date, or may be the one that is cut off. */
   #giveUp(call: Call, last: { from: NodeId; refusal: Refusal; error: DsysError }): void {
     const outdated = [...call.outdated, last.from];
     const mayAskOthers = call.via === null && last.error.code === 'unavailable';
-    if (mayAskOthers && this.#discovery.findNewerNodes(last.refusal.replicas, outdated)) {
+    const isUnasked = (node: NodeId) =>
+      !call.refusedBy.includes(node) && ['up', 'fresh'].includes(this.#pool.reachabilityOf(node));
+    if (mayAskOthers && call.consistency === 'quorum' && last.refusal.replicas.some(isUnasked))
+      call.retryAt = this.#platform.nowMs();
+    else if (mayAskOthers && this.#discovery.findNewerNodes(last.refusal.replicas, outdated)) {
       call.outdated = outdated;
       this.#dispatch(call);
     } else this.#reject(call, last.error);

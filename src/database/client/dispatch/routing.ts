@@ -21,7 +21,7 @@ const rank: Readonly<Record<Reachability, number>> = { up: 0, fresh: 1, slow: 2,
 const triesAtReplicasMax = 50;
 
 type RouteRequest = Pick<Call, 'via' | 'group' | 'consistency' | 'tries' | 'refusedBy'> &
-  Partial<Pick<Call, 'outdated' | 'lastRefusal'>>;
+  Partial<Pick<Call, 'outdated'>>;
 
 interface Route {
   replicas: readonly NodeId[];

@@ -149,3 +149,34 @@ it('a failed condition is reported through a follower on a slow network', () =>
     },
     { partitions: 1, ticks: 400, faults: [slowAll(260)] },
   ));
+
+it('a write leaves a leader that is cut off, although that node still answers other requests', () =>
+  inCluster(
+    async (db, { sleep }) => {
+      await db.get('k');
+      await sleep(600);
+      const put = db.put('k', 'v', { timeoutMs: 4000 }).then(({ acks }) => acks, String);
+      for (let reads = 0; reads < 45; reads++) {
+        await db.get('k', { consistency: 'one', via: 'node1' });
+        await sleep(100);
+      }
+      expect(await put).toEqual(['node2', 'node3']);
+    },
+    { partitions: 1, ticks: 800, faults: [isolate(node1, 150)] },
+  ));
+
+it('a client that is connected only to the minority finds the majority', () =>
+  inCluster(
+    async (db, { sleep }) => {
+      for (const via of [node1, node2]) await db.get('k', { via });
+      await sleep(3000);
+      expect((await db.put('k', 'v')).acks).toEqual(['node3', 'node4', 'node5']);
+    },
+    {
+      nodes: 5,
+      replicationFactor: 5,
+      partitions: 1,
+      ticks: 800,
+      faults: [isolate(node1, 150), isolate(node2, 150)],
+    },
+  ));
