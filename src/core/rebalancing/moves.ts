@@ -105,6 +105,9 @@ export class Moves {
   /** Promotes learners that have caught up, and removes as many voters as are then too many. */
   #exchange(replica: Replica, wanted: DesiredRow, row: ControlRow): MemberChange[] {
     const { voters, learners } = replica.raft.configuration;
+    // Most groups of a large change only wait for their turn to be copied.
+    if (learners.length + row.departures.length === 0 && voters.length <= wanted.voters.length)
+      return [];
     const ready = replica.raft.progressOf().flatMap(({ node, caughtUp }) => (caughtUp ? node : []));
     const promoted = ready.filter(
       (node) => learners.includes(node) && wanted.voters.includes(node),

@@ -186,6 +186,21 @@ describe('failover', () => {
     world.runUntil(() => world.groups().every(isLed), 30);
   });
 
+  it('sends a watcher elsewhere when its replica has lost the leader', () => {
+    const world = ledWorld();
+    world.run(ticksPerSecond);
+    const node = nextOf(world, leaderOf(world));
+    const group = groupId(1);
+    const after = world.node(node).replica(group)?.appliedIndex ?? null;
+    const watch = { kind: 'watch', group, what: 'prefix', text: '', after } as const;
+    const { id } = world.ask(node, watch, { consistency: 'one', timeoutMs: 60_000 });
+    world.run(ticksPerSecond);
+    expect(world.answer(id)).toBeUndefined();
+    for (const name of world.names) if (name !== node) world.cut(node, name);
+    world.run(ticksPerSecond);
+    expect(world.answer(id)).toMatchObject({ refusal: { reason: 'not-leader' } });
+  });
+
   it('notices within an election timeout that a leader is paused, although its connections stay open', () => {
     const world = ledWorld();
     world.run(ticksPerSecond);

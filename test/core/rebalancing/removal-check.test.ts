@@ -26,7 +26,7 @@ function retires(voters: readonly NodeId[]): boolean {
     onRemoved: () => undefined,
   };
   const check = new RemovalCheck(options as unknown as RemovalCheckOptions);
-  check.tick(10_000);
+  check.tick(10_000, false);
   const answer = { question: 1, index: logIndex(289), term: term(1) };
   check.onNotAMember(node1, { kind: 'not-a-member', group, ...answer });
   return isRetired;

@@ -92,9 +92,6 @@ export function nameOf({ key, line }: NamedKey): string {
   return line === undefined ? shown : `line ${line}: ${shown}`;
 }
 
-/** A read returns all values of a key in one frame, which also holds the key and its version. */
-const siblingBytesMax = limits.frameBytesMax - (64 << 10);
-
 /** Why such a cluster gets only the latest of the entry's concurrent values, or null if it gets all. */
 export function findSiblingLoss(
   { key, siblings }: MovedEntry,
@@ -103,7 +100,7 @@ export function findSiblingLoss(
   if (siblings === undefined) return null;
   if (policyOf(conflicts, key) !== 'siblings') return 'siblings';
   const bytes = siblings.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
-  return bytes > siblingBytesMax ? 'large-siblings' : null;
+  return bytes > limits.siblingBytesMax ? 'large-siblings' : null;
 }
 
 export function hasExpired({ expiresAt }: MovedEntry): boolean {

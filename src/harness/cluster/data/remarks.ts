@@ -14,7 +14,7 @@ const kinds = {
   ],
   'large-siblings': [
     'a cluster gets only the latest of concurrent values that have about 4 MiB or more together',
-    'it could not return them, but a snapshot file has all of them',
+    'it would refuse the others, but a snapshot file has all of them',
   ],
   unmerged: [
     'writes at one that are not merged yet may be missing',

@@ -7,6 +7,7 @@
 import { type NodeId, nodeId } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
 import { pick, type Random } from '../../../core/model/random.ts';
+import type { Db } from '../../../database/client/api.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { describeFault } from '../../../foundation/faults/description.ts';
 import type { Fault } from '../../../foundation/faults/fault.ts';
@@ -73,11 +74,15 @@ export class LastingPhase {
     const { nemesis, clients } = this.#environment;
     clients.onRecovery();
     await nemesis.keepOnly((fault) => lasting.keepsFaults && this.#admit(fault));
-    const db = clients.open({ name: 'probe' });
-    const newDb = clients.open({ name: 'probe2' });
+    const opened: Db[] = [];
+    const openDb = (): Db => {
+      const db = clients.open({ name: `probe${opened.length + 1}` });
+      opened.push(db);
+      return db;
+    };
     const probes = new Probes({
-      db,
-      newDb,
+      db: openDb(),
+      openDb,
       partitions,
       isPbft: pbft !== undefined,
       demand: (what, request) => this.#demand(what, request),
@@ -93,7 +98,7 @@ export class LastingPhase {
       this.#isOver ? 'lasting completed' : 'lasting ended without a healthy majority',
     );
     this.#isOver = true;
-    for (const each of [db, newDb]) clients.loop.start(() => each.close());
+    for (const each of opened) clients.loop.start(() => each.close());
   }
 
   async #play(lasting: LastingPlan, probes: Probes): Promise<void> {
@@ -101,7 +106,7 @@ export class LastingPhase {
     const steps = [
       () => probes.connect(),
       () => this.#change(lasting.changeBefore),
-      () => loop.sleep(this.#random.between(0, 600)),
+      () => loop.sleep(this.#random.between(0, 400)),
       () => this.#slowDown(lasting),
       ...lasting.faults.map((fault) => () => this.#inject(fault)),
       () => this.#limitRepetitions(lasting),
@@ -192,12 +197,17 @@ export class LastingPhase {
     if (kinds.size === 1 && kinds.has('disk-slow')) await probes.putAtOne();
   }
 
-  /** Keeps writing meanwhile, because a new replica catches up more easily in an idle group. */
+  /** Two writers take turns meanwhile, because a new replica catches up more easily in an idle group. */
   async #awaitChanges(probes: Probes): Promise<void> {
     const findOpen = () => this.#health.findOpenChange();
     const demand = this.#begin(() => `a change of the cluster (${findOpen()})`, changeBound);
-    while (!this.#isOver && findOpen() !== null)
-      await Promise.all([probes.put(), this.#environment.clients.loop.sleep(pollMs)]);
+    const { loop } = this.#environment.clients;
+    const write = async (afterMs: number) => {
+      await loop.sleep(afterMs);
+      while (!this.#isOver && findOpen() !== null)
+        await Promise.all([probes.put(), loop.sleep(2 * pollMs)]);
+    };
+    await Promise.all([write(0), write(pollMs)]);
     this.#demands.delete(demand);
   }
 

@@ -8,8 +8,8 @@ import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
 
 export interface ProbeContext {
   readonly db: Db;
-  /** A client that has not been used yet, and so knows no leaders, like that of a command. */
-  readonly newDb: Db;
+  /** Opens another client, which does not learn of new leaders from the requests of `db`. */
+  readonly openDb: () => Db;
   readonly partitions: number;
   readonly isPbft: boolean;
   /** Runs a request, and fails the run unless it succeeds within the bound. */
@@ -47,7 +47,7 @@ export class Probes {
     );
     if (isPbft) return;
     await demand('opening a watch', () => {
-      this.#watch = db.watch({ key: this.#watched });
+      this.#watch = this.#context.openDb().watch({ key: this.#watched });
       return this.#watch.ready;
     });
   }
@@ -65,11 +65,11 @@ export class Probes {
   }
 
   async putAtOne(): Promise<void> {
-    const { newDb, demand, sleep } = this.#context;
+    const { openDb, demand, sleep } = this.#context;
     // A node knows that its disk is slow only once a write has waited for a while.
     await sleep(1000);
     await demand('a put at one', () =>
-      newDb.put(this.#watched, '1', { ...patient, consistency: 'one' }),
+      openDb().put(this.#watched, '1', { ...patient, consistency: 'one' }),
     );
   }
 

@@ -5,7 +5,7 @@ import { limits } from '../../../core/model/limits.ts';
 import { pick, type Random } from '../../../core/model/random.ts';
 import type { Fault, MessageKind } from '../../../foundation/faults/fault.ts';
 import { generateFault } from '../../../verification/faults/fault-details.ts';
-import { type LastingFault, type LastingPlan, lastingKinds } from './plan.ts';
+import { type LastingFault, type LastingPlan, lastingChanges, lastingKinds } from './plan.ts';
 
 /** A group continues if a faulty node loses all messages of one of these kinds, even its leader. */
 export const toleratedDrops: readonly MessageKind[] = [
@@ -26,7 +26,11 @@ export function generateLasting(random: Random, mayChangeMembers: boolean): Last
   const delayMs = generateMs(0.35, 120, 400);
   const diskMs = delayMs > 0 ? 0 : generateMs(0.15, 200, 1000);
   const change = pick(random, ['none', 'none', 'join', 'leave'] as const);
-  const changeAfter = pick(random, ['none', 'none', 'join', 'join', 'leave', 'replace'] as const);
+  // Moves to a second new node are the ones that the first could hold up.
+  const changeAfter =
+    change === 'join' && random.chance(0.5)
+      ? change
+      : pick(random, ['none', ...lastingChanges] as const);
   const faults = Array.from({ length: pick(random, [0, 1, 1, 1, 2, 2]) }, (): LastingFault => {
     const isChanging = change !== 'none' && random.chance(0.5);
     const frequent = isChanging ? 'kill' : pick(random, ['disk-slow', 'isolate'] as const);

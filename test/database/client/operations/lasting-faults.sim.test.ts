@@ -1,9 +1,11 @@
-// Watches, locks and named nodes while a fault lasts, in situations that generated plans rarely reach.
+// Requests, watches and moves while a fault lasts, in situations that generated plans rarely reach.
 
 import { describe, expect, it } from 'vitest';
 import { type NodeId, nodeId, tick } from '../../../../src/core/model/ids.ts';
+import type { Db } from '../../../../src/database/client/api.ts';
 import type { Fault } from '../../../../src/foundation/faults/fault.ts';
 import { node1, node2, node3 } from '../../../simulation/cluster/plans.ts';
+import type { Simulated } from '../simulated.ts';
 import { inCluster } from '../simulated.ts';
 
 const during = (from: number, to = 100_000) => ({ at: tick(from), for: to - from });
@@ -157,7 +159,7 @@ it('a write leaves a leader that is cut off, although that node still answers ot
       await sleep(600);
       const put = db.put('k', 'v', { timeoutMs: 4000 }).then(({ acks }) => acks, String);
       for (let reads = 0; reads < 45; reads++) {
-        await db.get('k', { consistency: 'one', via: 'node1' });
+        await db.get('other', { consistency: 'one', via: 'node1' });
         await sleep(100);
       }
       expect(await put).toEqual(['node2', 'node3']);
@@ -180,3 +182,59 @@ it('a client that is connected only to the minority finds the majority', () =>
       faults: [isolate(node1, 150), isolate(node2, 150)],
     },
   ));
+
+describe('while writes arrive all the time', () => {
+  /** Starts a write every 30 ms, and returns the result of `look` after three of the five seconds. */
+  async function whileWriting<Result>(db: Db, { sleep }: Simulated, look: () => Promise<Result>) {
+    const result = sleep(3000).then(look).catch(String);
+    const puts = [];
+    for (let ms = 0; ms < 5000; ms += 30) {
+      puts.push(db.put('k', 'v', { timeoutMs: 10_000 }));
+      await sleep(30);
+    }
+    await Promise.all(puts);
+    return result;
+  }
+
+  it('a leader that loses only its heartbeats is replaced, so that reads succeed', () =>
+    inCluster(
+      async (db, cluster) => {
+        const read = await whileWriting(db, cluster, () => db.get('k', { timeoutMs: 1900 }));
+        expect(read).toMatchObject({ text: 'v' });
+      },
+      {
+        partitions: 1,
+        ticks: 800,
+        faults: [
+          {
+            kind: 'drop',
+            message: 'heartbeat',
+            from: [node1],
+            to: [],
+            oneWay: true,
+            ...during(150),
+          },
+        ],
+      },
+    ));
+
+  it('a new replica gets its vote on a slow network', () =>
+    inCluster(
+      async (db, cluster) => {
+        const replicas = async () => {
+          await cluster.sleep(1500);
+          return (await db.topology()).groups[1]?.replicas;
+        };
+        expect(await whileWriting(db, cluster, replicas)).toHaveLength(3);
+      },
+      {
+        replicationFactor: 2,
+        partitions: 1,
+        ticks: 800,
+        faults: [
+          slowAll(170),
+          { kind: 'configure', replicationFactor: 3, deadNodeTimeoutMs: null, at: tick(110) },
+        ],
+      },
+    ));
+});
