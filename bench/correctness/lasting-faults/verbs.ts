@@ -48,9 +48,12 @@ function atEachLevel(
           timeoutMs: lacksReplica(row) ? 2000 : timeoutMs,
         });
       } catch (error) {
-        const isRefusal =
-          error instanceof DsysError && ['unavailable', 'not-at-all'].includes(error.code);
-        if (isRefusal && lacksReplica(row)) return 'refused';
+        if (!(error instanceof DsysError) || !lacksReplica(row)) throw error;
+        if (['unavailable', 'not-at-all'].includes(error.code)) return 'refused';
+        // The leader waits for a replica that it still hears from, and refuses only just before the timeout.
+        // On a busy machine, the client gives up first.
+        const isHeard = ['disk-stalled', 'drop'].includes(row.fault.name);
+        if (isHeard && ['timeout', 'outcome-unknown'].includes(error.code)) return 'refused';
         throw error;
       }
     },

@@ -49,9 +49,9 @@ interface Unfinished {
 }
 
 const queryMsMin = 300;
-/** Each poll asks every node about every group, so the interval grows while the nodes copy much data. */
+/** Each poll asks every node about every group, so the interval grows in long waits and for busy nodes. */
 const pollMsMin = 20;
-const pollMsMax = 250;
+const pollMsMax = 400;
 /** A leader that was just cut off blocks its groups only until the next election. */
 const electionsMs = 2000;
 /** A change that has begun outlasts the restart of a node. */
@@ -114,6 +114,7 @@ async function poll(
   let changedAt = startedAt;
   let blockedAt: number | null = null;
   for (;;) {
+    const askedAt = monotonicMs();
     // Read cluster.json each time, because other commands may change the members.
     const seen = await observeCluster(readCluster(cluster.paths), db, queryMs());
     const now = monotonicMs();
@@ -129,7 +130,7 @@ async function poll(
     const isBlocked = blockedAt !== null && now - blockedAt >= graceMs(seen);
     if (isBlocked || now - startedAt >= limit.timeoutMs || limit.signal?.aborted)
       return { seen, pending, blockers, unchangedMs: now - changedAt };
-    await pause(Math.min(pollMsMax, pollMsMin + (now - startedAt) / 20));
+    await pause(Math.min(pollMsMax, pollMsMin + (now - askedAt) + (now - startedAt) / 20));
   }
 }
 

@@ -69,7 +69,7 @@ export function probeStore(cluster: Cluster): Promise<ClusterReport> {
 }
 
 export async function probeCluster(cluster: Cluster, db: Db): Promise<ClusterReport> {
-  const { answers, control } = await askCluster(cluster, db, retryMs);
+  const { answers, control } = await askCluster(cluster, db, firstTryMs, retryMs);
   return reportFrom(cluster, answers, control);
 }
 
@@ -85,7 +85,10 @@ export async function observeCluster(
   db: Db,
   slowMs: number,
 ): Promise<Observation> {
-  const { answers, control } = await askCluster(cluster, db, slowMs);
+  // If every node can respond, a short first attempt would only make busy nodes do the work twice.
+  const canAllRespond = silentNodes(cluster, new Map()).length === cluster.nodes.length;
+  const firstMs = canAllRespond ? slowMs : firstTryMs;
+  const { answers, control } = await askCluster(cluster, db, firstMs, slowMs);
   const report = reportFrom(cluster, answers, control);
   const groups = [report.consensus.control, ...report.consensus.partitions];
   const views = groupViews([...answers.values()], groups.length);
@@ -103,12 +106,14 @@ export async function observeCluster(
 async function askCluster(
   cluster: Cluster,
   db: Db,
+  firstMs: number,
   slowMs: number,
 ): Promise<{ answers: ReadonlyMap<string, NodeStatus>; control: ControlState | null }> {
   const delayMs = clientDelayMs(cluster);
   const ask = (ms: number) =>
     Promise.all([askNodes(cluster, db, ms + delayMs), askControl(cluster, db, ms + delayMs)]);
-  const [answers, control] = await ask(firstTryMs);
+  const [answers, control] = await ask(firstMs);
+  if (firstMs === slowMs) return { answers, control };
   if (silentNodes(cluster, answers).length === 0 && (control !== null || answers.size === 0))
     return { answers, control };
   // Ask for the control group's state again too, because the only quick node may be one that is cut off.
