@@ -11,6 +11,7 @@ import {
   diskProblem,
   isDown,
   isHidden,
+  nextWriter,
   type ReachabilityFacts,
 } from '../status/reachability.ts';
 import type { GroupView, Need } from './pending-moves.ts';
@@ -58,7 +59,9 @@ function blockersOfGroup(facts: BlockerFacts, { group, receivers = [], leaver }:
   const blockersAmong = (nodes: readonly string[], leader: string): Blocker[] =>
     nodes.flatMap((node) => linkBlocker(facts, leader, node) ?? diskBlocker(facts, node) ?? []);
   // Without a leader, assume that the voter with the best connections will be elected.
-  const [leader = ''] = (view.leader === null ? [...voters] : [view.leader]).sort(
+  const candidates =
+    view.leader === null ? [...voters] : [nextWriter(facts.lastingEffects, view.leader, voters)];
+  const [leader = ''] = candidates.sort(
     (a, b) => blockersAmong(voters, a).length - blockersAmong(voters, b).length,
   );
   const lacking = blockersAmong(voters, leader);

@@ -56,6 +56,7 @@ export function withSilentLeader(view: GroupView, facts: ReachabilityFacts): Gro
 export function usableVoters({ voters, leader }: GroupView, facts: ReachabilityFacts): string[] {
   const cutOff = cutOffFrom(leader, facts);
   const { raftEffects: effects = [] } = facts;
+  const writer = leader === null ? null : nextWriter(effects, leader, voters);
   const isAlive = (voter: string): boolean =>
     statusOf(voter, facts) !== undefined ||
     (voter === leader && facts.raftEffects !== undefined) ||
@@ -65,8 +66,24 @@ export function usableVoters({ voters, leader }: GroupView, facts: ReachabilityF
       isAlive(voter) &&
       !cutOff.includes(voter) &&
       diskProblem(effects, voter) === null &&
-      (leader === null || canReplicate(effects, leader, voter)),
+      (writer === null || canReplicate(effects, writer, voter)),
   );
+}
+
+/**
+ * A leader whose entries are dropped still sends heartbeats, so it is replaced only at the next write.
+ * Returns a voter that can then take over, or else the leader.
+ */
+export function nextWriter(
+  effects: readonly LiveEffect[],
+  leader: string,
+  voters: readonly string[],
+): string {
+  const reachesMajority = (faults: readonly LiveEffect[], node: string) =>
+    voters.filter((voter) => canReplicate(faults, node, voter)).length >= majority(voters.length);
+  const others = effects.filter(({ kind }) => kind !== 'drop');
+  if (others.length === effects.length || !reachesMajority(others, leader)) return leader;
+  return [leader, ...voters].find((node) => reachesMajority(effects, node)) ?? leader;
 }
 
 /** Does the observer hear from a running node that did not respond to us? */

@@ -22,6 +22,11 @@ it.each<[string, number, LiveEffect[]]>([
     2,
     [slowDisk('node2', 10_000), { kind: 'disk-full', node: nodeId('node3') }],
   ],
+  [
+    'a leader that the next write replaces',
+    0,
+    [{ kind: 'drop', message: 'append', ...allLinks, from: [nodeId('node1')] }],
+  ],
   ['dropped entries', 2, [{ kind: 'drop', message: 'append', ...allLinks }]],
   ['dropped acknowledgments', 2, [{ kind: 'drop', message: 'appended', ...allLinks }]],
 ])('with %s, %i idle partitions are unavailable', (_, unavailable, raftEffects) => {
