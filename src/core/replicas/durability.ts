@@ -168,6 +168,11 @@ const restTicks = 100;
  * because after a crash the keys of unsaved writes cannot be read without a leader (undecided-entries.ts).
  */
 const skipsMax = 2;
+/**
+ * With this many entries per tick, saving so often would cost about 7% of the throughput. The node then waits
+ * for `stateRowsMax` entries, which arrive within about three seconds.
+ */
+const heavyLoadEntries = 25;
 /** The logs may grow to this multiple of their limit, so that a lagging member needs no snapshot. */
 const waitForMembersFactor = 4;
 
@@ -310,7 +315,9 @@ export class StateSaver {
     const { stateSaveTicks, stateRowsMax } = this.#bounds;
     const ticksUnsaved = (this.#skips + 1) * stateSaveTicks;
     const isBusy = this.#ticksSinceApplied < stateSaveTicks && this.#unsavedEntries >= ticksUnsaved;
-    return isBusy && this.#unsavedEntries < stateRowsMax && this.#skips < skipsMax;
+    const mayWait =
+      this.#skips < skipsMax || this.#unsavedEntries >= heavyLoadEntries * ticksUnsaved;
+    return isBusy && this.#unsavedEntries < stateRowsMax && mayWait;
   }
 
   /**
