@@ -45,15 +45,13 @@ function atEachLevel(
       try {
         return await run(row, {
           consistency: 'all',
-          timeoutMs: lacksReplica(row) ? 2000 : timeoutMs,
+          // The leader waits for a replica that it still hears from, and refuses just before the timeout.
+          timeoutMs: lacksReplica(row) ? 5000 : timeoutMs,
         });
       } catch (error) {
         if (!(error instanceof DsysError) || !lacksReplica(row)) throw error;
         if (['unavailable', 'not-at-all'].includes(error.code)) return 'refused';
-        // The leader waits for a replica that it still hears from, and refuses only just before the timeout.
-        // On a busy machine, the client gives up first.
-        const isHeard = ['disk-stalled', 'drop'].includes(row.fault.name);
-        if (isHeard && ['timeout', 'outcome-unknown'].includes(error.code)) return 'refused';
+
         throw error;
       }
     },

@@ -56,6 +56,8 @@ const sweepMs = 10;
  * what went wrong, then arrives before the client gives up.
  */
 const responseMarginMs = 30;
+/** At `all`, that refusal also tells that the write was committed, so it gets more time. */
+const allMarginMs = 500;
 /**
  * A forwarded request may get lost between the nodes, so it is sent again after this time, which doubles
  * twice. The earlier attempts stay open, because the network may just be slow.
@@ -183,7 +185,8 @@ export class Dispatcher implements Engine {
   #buildRequest(call: Call, node: NodeId, now: number): Request {
     const { operation, consistency, session } = call;
     const leftMs = Math.max(1, call.deadline - now);
-    const responseMs = leftMs - Math.min(responseMarginMs, leftMs / 10);
+    const marginMs = consistency === 'all' ? allMarginMs : responseMarginMs;
+    const responseMs = leftMs - Math.min(marginMs, leftMs / 10);
     // If the client knows no leaders yet, let the first node forward the request instead of redirecting it. A
     // short-lived program then needs only one connection.
     const isFirst = !this.#routing.isLearned && call.tries === 0 && consistency === 'quorum';
