@@ -87,7 +87,7 @@ export function newPeerSocket(options: PeerSocketOptions): Dealer {
     linger: 0,
     immediate: true,
     reconnectInterval: 10,
-    reconnectMaxInterval: 200,
+    reconnectMaxInterval: 50,
     sendHighWaterMark: peerFramesMax,
   });
 }

@@ -50,7 +50,7 @@ interface Unfinished {
 
 const queryMsMin = 300;
 /** Each poll asks every node about every group, so the interval grows in long waits and for busy nodes. */
-const pollMsMin = 20;
+const pollMsMin = 80;
 const pollMsMax = 400;
 /** A leader that was just cut off blocks its groups only until the next election. */
 const electionsMs = 2000;
