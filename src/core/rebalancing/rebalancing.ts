@@ -213,7 +213,10 @@ export class Rebalancer {
       this.#removalCheck.onLeaderHeard(replica);
       // Remember the leader's commit index: the replica is up to date once it has applied that far.
       // Heartbeats do not count, because their commit index is capped at what this node already has.
-      if (message.kind !== 'heartbeat') replica.provenAt ??= committed;
+      if (message.kind !== 'heartbeat' && replica.provenAt === null) {
+        replica.provenAt = committed;
+        replica.provenInTerm = message.term;
+      }
     }
     return replica;
   }

@@ -51,6 +51,11 @@ export class Replica {
    * may refer to an earlier replica or disk of the same name.
    */
   provenAt: LogIndex | null = logIndex(0);
+  /**
+   * The term of that leader, of which the replica must apply an entry too. A leader that has just restarted
+   * may name an index from before the earlier replica was removed.
+   */
+  provenInTerm = 0;
   /** True once the replica was removed from this node. Nothing may use it any more. */
   dropped = false;
   /** True from `touch` until the node takes the output. */
@@ -158,6 +163,7 @@ export class Replica {
   #isProven(): boolean {
     const { isLeader, term } = this.raft;
     if (isLeader && this.#point.term === term) this.provenAt ??= this.appliedIndex;
+    if (this.#point.term < this.provenInTerm) return false;
     return this.provenAt !== null && this.appliedIndex >= this.provenAt;
   }
 

@@ -63,7 +63,7 @@ export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan
   // stream, and so change the rest of the plan.
   const drawn = shape.chance(0.5) ? 3 : 5;
   const nodes = options.nodes ?? drawn;
-  const settings = random.stream('settings').below(100);
+  const settings = random.stream('real').below(100);
   const hasAllPartitions = settings < realPartitionsPercent;
   const ticks = options.ticks ?? (hasAllPartitions ? ticksWithAllPartitions : ticksUsual);
   const replicationFactor = nodes >= 5 && shape.chance(0.4) ? 5 : Math.min(3, nodes);
