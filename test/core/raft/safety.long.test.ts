@@ -179,7 +179,8 @@ class Run {
     for (const name of this.#names) cluster.confirmWrites(name);
     cluster.tickUntil(() => this.#agreed(), 400);
     cluster.tickUntil(() => this.#proposeEnd(), 100);
-    cluster.tickUntil(() => this.#members().every((name) => this.#hasEnd(name)), 60);
+    // A snapshot chunk that was lost several times is repeated after up to 120 ticks.
+    cluster.tickUntil(() => this.#members().every((name) => this.#hasEnd(name)), 120 + 60);
     cluster.tickUntil(() => this.#members().every((name) => cluster.raft(name).isQuiet), 60);
   }
 

@@ -373,7 +373,11 @@ export class Dispatcher implements Engine {
   #avoidSlowNode(call: Call, slow: ReadonlySet<NodeId>): void {
     const { attempt, via, consistency } = call;
     if (attempt === null || via !== null || !slow.has(attempt.connection.node)) return;
-    if (attempt.sent && (!isRepeatable(call) || (consistency === 'all' && isChange(call)))) return;
+    if (attempt.sent && !isRepeatable(call)) return;
+    // A leader that waits for a slow replica is silent too, but it responds to the query of `onSlow`.
+    const silentMs =
+      this.#platform.nowMs() - this.#pool.connection(attempt.connection.node).heardAt;
+    if (attempt.sent && consistency === 'all' && isChange(call) && silentMs < failoverMs) return;
     const next = this.#choose(call);
     if (next !== null && !slow.has(next)) this.#sendAgain(attempt);
   }

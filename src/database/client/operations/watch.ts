@@ -146,7 +146,8 @@ export class Watch implements Changes {
         return await this.#request(operation, undefined);
       } catch (error) {
         if (!(error instanceof DsysError) || this.#abort.signal.aborted) throw error;
-        const mayBeElsewhere = error.code === 'compacted' || error.code === 'unavailable';
+        // Only the leader knows where a new watch begins. Another replica could present old changes as new.
+        const mayBeElsewhere = after !== null && ['compacted', 'unavailable'].includes(error.code);
         const other = mayBeElsewhere ? await this.#askReplicas(operation) : null;
         if (other !== null) return other;
         const isTemporary = error.retryable || error.code === 'compacted';

@@ -82,6 +82,26 @@ describe('a watch', () => {
       },
     ));
 
+  it('does not begin at a replica that is behind', () =>
+    inCluster(
+      async (db, { sleep }) => {
+        await sleep(1500);
+        await db.put('k', 'before');
+        await sleep(2000);
+        const watch = db.watch({ key: 'k' });
+        await watch.ready;
+        await sleep(4000);
+        await db.put('k', 'after');
+        expect((await watch.next()).value?.text).toBe('after');
+        await watch.return?.();
+      },
+      {
+        partitions: 1,
+        ticks: 1400,
+        faults: [isolate(node1, 100), ...[node2, node3].map((node) => refuse(node, 400, 700))],
+      },
+    ));
+
   it('stays open for a client that cannot reach the leader', () =>
     inCluster(
       async (db, { sleep }) => {
@@ -238,3 +258,11 @@ describe('while writes arrive all the time', () => {
       },
     ));
 });
+
+it('a write at all reaches a leader that ignores clients', () =>
+  inCluster(
+    async (db) => {
+      expect((await db.put('k', 'v', { consistency: 'all' })).acks).toHaveLength(3);
+    },
+    { partitions: 1, ticks: 400, faults: [{ ...refuse(node1, 50), how: 'ignore' } as Fault] },
+  ));
