@@ -95,6 +95,8 @@ describe('quorum', () => {
 
   it('reports that a write had no effect if another leader has overwritten it', () => {
     for (const name of followers) world.cut(leader, name);
+    // The next leader's empty entry takes the place of the first write, and its write that of the second.
+    world.ask(leader, put(key, 'first'));
     const lost = world.ask(leader, put(key, 'lost'), { timeoutMs: 20_000 });
     world.runUntil(() => world.leaderOf(world.groupOf(key)) !== leader, 4000);
     const next = world.leaderOf(world.groupOf(key)) as NodeId;
