@@ -71,7 +71,12 @@ async function* untilInterrupted(changes: Changes, signal: AbortSignal): AsyncGe
   try {
     yield* changes;
   } catch (cause) {
-    if (!signal.aborted) throw cause;
+    if (!signal.aborted) {
+      if (!(cause instanceof DsysError) || !cause.retryable) throw cause;
+      const { cursor } = changes;
+      const message = `${cause.message}; to continue later, pass --from ${cursor}`;
+      throw cause.with({ message, details: { ...cause.details, cursor } });
+    }
     // The cursor for all partitions is too long to print, so refer to the JSON output instead.
     const from = changes.cursor.includes('.') ? 'the cursor that --json shows' : changes.cursor;
     const hint = `continue after the last change with --from and ${from}`;

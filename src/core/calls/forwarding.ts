@@ -183,7 +183,7 @@ export class Forwarding {
     const known = route.describe(liveness);
     if (call.unresolved > 0) {
       const effect = isChange(call.request) ? 'unknown' : 'none';
-      const message = `forwarded, but the leader did not answer: ${known}`;
+      const message = `the forwarded request got no response: ${known}`;
       calls.refuse(call, reach, { reason: 'timeout', effect, message });
     } else calls.refuse(call, reach, { reason: 'unavailable', message: `no leader: ${known}` });
   }

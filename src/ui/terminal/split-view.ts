@@ -72,7 +72,8 @@ function votesEverywhere({ nodes, control, partitions }: Voters): boolean {
 }
 
 function trialLines(trial: Trial | null, voters: Voters): readonly string[] {
-  if (trial === null) return [];
+  // A client of PBFT cannot choose a side, because it asks all nodes.
+  if (trial === null || voters.consensus === 'pbft') return [];
   const { key, replicas, puts } = trial;
   const where = votesEverywhere(voters) ? '' : `; ${key} has its replicas on ${replicas.join(' ')}`;
   return [

@@ -3,6 +3,7 @@
 
 import { majority } from '../../../core/model/configuration.ts';
 import type { Consistency, Refusal } from '../../../core/model/operation.ts';
+import { isOf } from '../../../core/model/operation.ts';
 import {
   type Advice,
   advice,
@@ -73,10 +74,11 @@ export function unavailable(call: Call, refusal: Refusal): DsysError {
   // This hint is a guess. faults/diagnosis.ts corrects it if the cluster's active faults can be read.
   const orHeal = advice` or end a split (${dsys`heal`})`;
   // A change of the cluster has no level, and may be a step of another command, as `leave` is of `replace`.
-  const subject = (notation: Notation): string =>
-    isAdministration(call)
-      ? 'changing the cluster'
-      : `${verbOf(call)} ${notation.consistency(call.consistency)}`;
+  const subject = (notation: Notation): string => {
+    if (isAdministration(call)) return 'changing the cluster';
+    if (isOf(call.operation, 'lock', 'watch', 'transaction')) return verbOf(call);
+    return `${verbOf(call)} ${notation.consistency(call.consistency)}`;
+  };
   return failureIn(call, (notation) => ({
     code: 'unavailable',
     message:

@@ -70,7 +70,7 @@ function blockersOfGroup(facts: BlockerFacts, { group, receivers = [], leaver }:
     .filter((node) => view.learners.includes(node))
     .filter((node) => !canReplicate(facts.lastingEffects, leader, node, 'snapshots'))
     .map((node) => ({ node, text: `${node} gets no snapshots from ${leader}` }));
-  const ofLeaver = leaver === undefined ? null : linkBlocker(facts, leader, leaver);
+  const ofLeaver = leaver === undefined ? null : blockersAmong([leaver], leader)[0];
   return [
     ...withoutSnapshots,
     ...blockersAmong(receivers, leader),

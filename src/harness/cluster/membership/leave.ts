@@ -213,8 +213,12 @@ function blockedHandover(state: ClusterState, node: string): PendingWork | null 
       ? departureNeeds(placement, views, { node, how: 'leaving', groups: [group] })
       : [],
   );
-  if (findBlockers(state, needs).length === 0) return null;
-  return { text: `${node} cannot hand its replicas over`, needs };
+  const blockers = findBlockers(state, needs);
+  if (blockers.length === 0) return null;
+  const pending = { text: `${node} cannot hand its replicas over`, needs };
+  if (blockers.some((blocker) => blocker.node !== node)) return pending;
+  const giveUp = advice`${dsys`kill ${node}`}, then ${dsys`leave ${node} --force`}`;
+  return { ...pending, alternative: advice`to remove it anyway: ${giveUp}` };
 }
 
 function missingCopies({ row, report }: ClusterState, node: string): PendingWork | null {

@@ -263,7 +263,7 @@ function reportFrom(
     // For etcd, `control` comes from a read that needs a quorum, so having it proves that there is one.
     hasQuorum: etcd !== undefined && control !== null,
     areCut: etcd && ((one, other) => areCut(effects, one, other)),
-    raftEffects: etcd || consensusOf(cluster) !== 'raft' ? undefined : effects,
+    raftEffects: etcd ? undefined : effects.filter(() => consensusOf(cluster) === 'raft'),
     redis: gatewayReport(cluster.paths),
   });
   return withDiskLoss(report, readDiskLoss(cluster.paths, cluster.file), [...answers.values()]);

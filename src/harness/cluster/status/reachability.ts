@@ -22,7 +22,7 @@ export interface ReachabilityFacts {
   readonly hasQuorum?: boolean;
   /** For nodes that do not report their connections: whether a fault separates the two. */
   readonly areCut?: ((one: string, other: string) => boolean) | undefined;
-  /** The active faults. Absent for etcd, which reports no peers, and for PBFT, whose nodes may lie. */
+  /** The active faults. Absent for etcd, which reports no peers, and empty for PBFT, which has no appends. */
   readonly raftEffects?: readonly LiveEffect[] | undefined;
 }
 
