@@ -48,6 +48,15 @@ describe('a lock', () => {
     expect(locks.locks.count + locks.leases.count).toBe(0);
   });
 
+  it('gives the next holder a greater token, even if its lease is older', () => {
+    const older = lease();
+    const newer = lease();
+    for (const id of [newer, older]) ask(id);
+    const token = locks.holderOf('job')?.token ?? 0;
+    end(newer);
+    expect(locks.holderOf('job')?.token).toBeGreaterThan(token);
+  });
+
   it('keeps its token when it is asked for again', () => {
     const a = lease();
     ask(a);
