@@ -50,4 +50,8 @@ it('a move is blocked by the nodes that take part in it', () => {
   expect(blockers({ group: 1, leaver: 'node2' }, { node2: 'paused' })).toEqual(['node2 is paused']);
   const full = { kind: 'disk-full', node: nodeId('node4') } as const;
   expect(blockers(toNode4, {}, [full])).toEqual(['the disk of node4 is full']);
+  const slow = { kind: 'disk-slow', node: nodeId('node2'), delayMs: 60_000 } as const;
+  expect(blockers({ group: 1, leaver: 'node2' }, {}, [slow])).toEqual([
+    'the disk of node2 is too slow',
+  ]);
 });
