@@ -253,6 +253,7 @@ export class Dispatcher implements Engine {
     if (isEarlier && refusal.effect === 'none' && isChange(call)) call.unresolved -= 1;
     if (isEarlier) {
       call.earlier.splice(call.earlier.indexOf(attempt), 1);
+      if (refusal.missing.length > 0) call.lastRefusal = refusal;
       if (isDecidedByLog(refusal.reason)) this.#reject(call, refused(call, refusal));
       return;
     }

@@ -110,6 +110,15 @@ function undecidedRead(call: Call, { message, replicas, reachable }: Refusal): D
   });
 }
 
+function laggingReplicas(call: Call, { missing, replicas, reachable }: Refusal): DsysError {
+  return failureOf(call, {
+    code: 'unavailable',
+    message: `${verbOf(call)} needs every replica of ${partitionOf(call)}; behind: ${missing.join(', ')}`,
+    hint: advice`use the level quorum, or see ${dsys`status`}`,
+    details: { needed: replicas.length, replicas, reachable, missing, partition: call.group },
+  });
+}
+
 function leaderless(call: Call, { message, replicas, reachable }: Refusal): DsysError {
   return failureOf(call, {
     code: 'unavailable',
@@ -127,6 +136,9 @@ export function expired(call: Call, faults: NodeFaults): DsysError {
     return outcomeUnknown(call, `no response arrived in ${timeoutOf(call)}${reason}`);
   }
   if (refusal !== null && isUndecidedRead(call, refusal)) return undecidedRead(call, refusal);
+  // The leader waits for a lagging replica until just before the deadline, so a retry gets no response.
+  if (call.consistency === 'all' && refusal?.missing.length && !lacksReplicas(call, refusal))
+    return laggingReplicas(call, refusal);
   if (call.attempt?.sent !== true && refusal !== null) {
     if (lacksReplicas(call, refusal)) return unavailable(call, refusal);
     if (refusal.reason === 'not-leader') return leaderless(call, refusal);

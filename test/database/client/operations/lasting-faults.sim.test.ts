@@ -266,3 +266,20 @@ it('a write at all reaches a leader that ignores clients', () =>
     },
     { partitions: 1, ticks: 400, faults: [{ ...refuse(node1, 50), how: 'ignore' } as Fault] },
   ));
+
+it('a read at all names the replica that is behind', () =>
+  inCluster(
+    async (db) => {
+      await db.put('k', 'v');
+      const read = db.get('k', { consistency: 'all', timeoutMs: 5000 });
+      await expect(read).rejects.toMatchObject({
+        code: 'unavailable',
+        details: { missing: ['node3'] },
+      });
+    },
+    {
+      partitions: 1,
+      ticks: 700,
+      faults: [{ kind: 'disk-slow', node: node3, delayMs: 10_000, ...during(90) }],
+    },
+  ));
