@@ -102,6 +102,24 @@ describe('a watch', () => {
       },
     ));
 
+  it('does not stay with a follower whose disk has stalled', () =>
+    inCluster(
+      async (db, { open, sleep }) => {
+        await db.put('k', 'before');
+        const watch = open().watch({ key: 'k' });
+        await watch.ready;
+        await db.put('k', 'after');
+        const next = await Promise.race([watch.next(), sleep(3000)]);
+        expect(next).toMatchObject({ value: { text: 'after' } });
+        await watch.return?.();
+      },
+      {
+        partitions: 1,
+        ticks: 700,
+        faults: [{ kind: 'disk-slow', node: node1, delayMs: 10_000, ...during(90) }],
+      },
+    ));
+
   it('stays open for a client that cannot reach the leader', () =>
     inCluster(
       async (db, { sleep }) => {
