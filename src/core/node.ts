@@ -67,7 +67,7 @@ function createParts(node: NodeOptions) {
     tentativeWrites: new TentativeWrites(shared),
     transactions: new TransactionCalls({ ...shared, writes }),
     leases: new Leases(calls, reads, replicas, clock),
-    watches: new Watches(calls, bounds),
+    watches: new Watches(calls, reads, bounds),
     expirations: new Expirations(replicas, clock, time),
   };
 }

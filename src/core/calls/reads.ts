@@ -7,7 +7,7 @@ import type { Entry } from '../model/configuration.ts';
 import { type LogIndex, logIndex, type NodeId, type Tick, tick } from '../model/ids.ts';
 import { type Bounds, limits } from '../model/limits.ts';
 import type { ReadOperation, Result, WatchOperation } from '../model/operation.ts';
-import { refuse } from '../model/refusal.ts';
+import { nowhere, refuse } from '../model/refusal.ts';
 import type { Fence } from '../model/transaction.ts';
 import type { RaftOutput } from '../raft/contract.ts';
 import { type Liveness, nameOf, reachOf } from '../replicas/liveness.ts';
@@ -273,10 +273,12 @@ interface WatchRequest {
  */
 export class Watches {
   readonly #calls: Calls;
+  readonly #reads: Reads;
   readonly #bytesMax: number;
 
-  constructor(calls: Calls, { scanBytesMax }: Pick<Bounds, 'scanBytesMax'>) {
+  constructor(calls: Calls, reads: Reads, { scanBytesMax }: Pick<Bounds, 'scanBytesMax'>) {
     this.#calls = calls;
+    this.#reads = reads;
     this.#bytesMax = scanBytesMax;
   }
 
@@ -289,10 +291,11 @@ export class Watches {
       const message = `${nameOf(replica)} has only the changes after ${partition.changes.floor} here`;
       this.#calls.refuse(call, replica, { reason: 'compacted', message });
     } else if (after > replica.raft.view().lastIndex && replica.raft.leader !== null) {
-      // Only the leader knows whether the index exists.
-      const reason = replica.raft.isLeader ? 'invalid' : 'not-leader';
+      // Only the leader knows whether the index exists, and only once it has confirmed that it still leads.
       const message = `${nameOf(replica)} has no index ${after} here`;
-      this.#calls.refuse(call, replica, { reason, message });
+      const answer = () => refuse({ reason: 'invalid', effect: 'none', message, reach: nowhere });
+      if (replica.raft.isLeader) this.#reads.ask({ call, replica, answer, writers: () => [] });
+      else this.#calls.refuse(call, replica, { reason: 'not-leader', message });
     } else this.#check(request, after);
   }
 

@@ -115,3 +115,11 @@ it('a read waits for the outcome of a transaction that writes its key', () => {
   world.run(5);
   expect(world.answer(id)).toMatchObject({ value: bytes('v') });
 });
+
+it('a leader that is cut off does not reject the cursor of a newer one', () => {
+  for (const node of world.names) if (node !== leader) world.cut(leader, node);
+  const watch = { kind: 'watch', group, what: 'key', text: 'k', after: logIndex(50) } as const;
+  expect(world.call(leader, watch, { timeoutMs: 5000 })).toMatchObject({
+    refusal: { reason: 'not-leader' },
+  });
+});
