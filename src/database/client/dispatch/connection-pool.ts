@@ -271,16 +271,19 @@ export class Discovery {
   /**
    * Checks whether a "no majority" refusal came from an outdated node. A node that was cut off while its
    * replicas moved still counts members that have left. Returns true if cluster.json no longer lists one of
-   * `replicas`, and has another node to ask.
+   * `replicas` or has news of them, and has another node to ask.
    */
   findNewerNodes(replicas: readonly NodeId[], outdated: readonly NodeId[]): boolean {
     const { pool, routing, readNodes } = this.#options;
     const listed = readNodes();
     const names = listed.map(({ node }) => nodeId(node));
-    if (replicas.every((node) => names.includes(node))) return false;
-    pool.update(listed);
+
     const canAsk = (node: NodeId) =>
       !outdated.includes(node) && pool.reachabilityOf(node) !== 'down';
+    const areAllListed = replicas.every((node) => names.includes(node));
+    if (areAllListed && replicas.some(canAsk)) return false;
+    // If this client can reach none of the other replicas, they may have joined since it read the file.
+    if (!pool.update(listed) && areAllListed) return false;
     if (!names.some(canAsk)) return false;
     routing.addNodes(names);
     return true;
