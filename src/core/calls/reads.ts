@@ -293,7 +293,8 @@ export class Watches {
     } else if (after > replica.raft.view().lastIndex && replica.raft.leader !== null) {
       // Only the leader knows whether the index exists, and only once it has confirmed that it still leads.
       const message = `${nameOf(replica)} has no index ${after} here`;
-      const answer = () => refuse({ reason: 'invalid', effect: 'none', message, reach: nowhere });
+      const reach = { ...nowhere, leader: replica.raft.leader };
+      const answer = () => refuse({ reason: 'invalid', effect: 'none', message, reach });
       if (replica.raft.isLeader) this.#reads.ask({ call, replica, answer, writers: () => [] });
       else this.#calls.refuse(call, replica, { reason: 'not-leader', message });
     } else this.#check(request, after);
