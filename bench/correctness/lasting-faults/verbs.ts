@@ -51,7 +51,6 @@ function atEachLevel(
       } catch (error) {
         if (!(error instanceof DsysError) || !lacksReplica(row)) throw error;
         if (['unavailable', 'not-at-all'].includes(error.code)) return 'refused';
-
         throw error;
       }
     },

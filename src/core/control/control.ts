@@ -397,15 +397,18 @@ function missingFeature(row: ControlRow, feature: Feature): CommandOutcome | nul
   return refused(row, 'feature-missing', message);
 }
 
-/** As `missingFeature`, but ignores one member. */
+/**
+ * As `missingFeature`, but ignores one member, and those that have never started. If two of them lost their
+ * disks, each would otherwise prevent the removal of the other.
+ */
 function missingFeatureWithout(
   row: ControlRow,
   feature: Feature,
   node: NodeId,
 ): CommandOutcome | null {
-  const members = row.members.filter((member) => member.node !== node);
-  const others = { ...row, members };
-  return announcedLevel(others) >= features[feature] ? null : missingFeature(row, feature);
+  const members = row.members.filter((each) => each.node !== node && levelOf(row, each.node) > 0);
+  const level = members.length === 0 ? 0 : announcedLevel({ ...row, members });
+  return level >= features[feature] ? null : missingFeature(row, feature);
 }
 
 /** The feature level that a member has announced; 0 before its first start. */

@@ -76,10 +76,12 @@ export class RaftState {
   leaseWaived = false;
   /** This follower reports to the leader as soon as it has applied this index; 0 if no report is due. */
   reportAppliedAt = 0;
-  /** The election of the current term, while this node may still win it.  */
+  /** The election of the current term, while this node may still win it. */
   candidacy: { readonly startedAt: number; readonly votes: Map<NodeId, boolean> } | null = null;
-  /** A leader that has stalled starts no election before this time, so that another node wins. */
+  /** A leader that has failed starts no election before this time, so that another node wins. */
   abstainsUntil = 0;
+  /** The last term in which this node stepped down because no majority responded. */
+  lostQuorumIn: Term | null = null;
   /** The entry that this node's disk was late with when it gave up its leadership, or 0. */
   stalledIndex = 0;
   nextReadTicket = 1;

@@ -32,12 +32,13 @@ export function tickLeader(state: RaftState, leadership: Leadership, ticks: numb
   if (leadership.heartbeatElapsed < limits.heartbeatTicks) return;
   leadership.heartbeatElapsed = 0;
   if (!hearsQuorum(state, leadership)) {
+    if (state.lostQuorumIn === state.term - 1) abstain(state);
+    state.lostQuorumIn = state.term;
     becomeFollower(state, state.term, null);
     return;
   }
   if (isStalled(state, leadership)) {
-    // This node may have the longest log, and would then win the next election too.
-    state.abstainsUntil = state.now + 4 * limits.electionTicksMax;
+    abstain(state);
     stepDown(state, leadership);
     return;
   }
@@ -53,6 +54,11 @@ export function tickLeader(state: RaftState, leadership: Leadership, ticks: numb
   sendDueHeartbeats(state, leadership);
   resendChunks(state, leadership);
   continueTransfer(state, leadership);
+}
+
+/** A node that can win elections but cannot lead may have the longest log, and would win the next one too. */
+function abstain(state: RaftState): void {
+  state.abstainsUntil = state.now + 4 * limits.electionTicksMax;
 }
 
 /** A leader that no majority has answered for an election timeout must step down. */

@@ -68,14 +68,11 @@ export class Moves {
     if (replica.group !== controlGroup && epochOf(configuration) > row.epoch) return true;
     const isReleasing = releaseLost(replica, row);
     const wanted = desiredRow(row, replica.group);
-    if (isAsWanted(configuration, wanted)) {
-      if (!isReportDue(replica, row)) return isReleasing;
-      this.#proposeChanges(replica, [], row);
-      return true;
-    }
+    const isDue = isReportDue(replica, row);
+    if (isAsWanted(configuration, wanted) && !isDue) return isReleasing;
     const changes =
       this.#additions(replica, wanted, copies) ?? this.#exchange(replica, wanted, row);
-    if (changes.length > 0) this.#proposeChanges(replica, changes, row);
+    if (changes.length > 0 || isDue) this.#proposeChanges(replica, changes, row);
     return true;
   }
 
@@ -148,14 +145,17 @@ function releaseLost(replica: Replica, row: ControlRow): boolean {
 }
 
 /**
- * True if a member is departing, and this group's configuration still has an epoch from before the departure.
- * The group must log the newer epoch before it can report that it no longer needs the member.
+ * True if a departing member is not in this group, whose configuration still has an epoch from before the
+ * departure. The group must log the newer epoch before it can report that it does not need the member, also
+ * while its own move waits for an absent node.
  */
 function isReportDue({ group, raft }: Replica, { departures }: ControlRow): boolean {
   if (group === controlGroup) return false;
-  const epoch = epochOf(raft.configuration);
   return departures.some(
-    (departure) => departure.groups.includes(group) && epoch < departure.epoch,
+    ({ node, groups, epoch }) =>
+      epochOf(raft.configuration) < epoch &&
+      groups.includes(group) &&
+      !membersOf(raft.configuration).includes(node),
   );
 }
 

@@ -12,8 +12,7 @@ import {
   logIndex,
   type NodeId,
 } from '../model/ids.ts';
-import type { Bounds } from '../model/limits.ts';
-import { limits } from '../model/limits.ts';
+import { type Bounds, limits } from '../model/limits.ts';
 import type { Reply } from '../model/operation.ts';
 import type {
   GroupDrop,

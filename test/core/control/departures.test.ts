@@ -125,6 +125,13 @@ describe('the removal of a member', () => {
     control.apply(levelRaised(2));
     expect(control.row.featureLevel).toBe(2);
   });
+
+  it('of a lost member does not wait for another one that never started', () => {
+    const control = createControl({ featureLevel: 1 });
+    control.apply(started('n1', 1));
+    for (const name of ['n2', 'n3'])
+      expect(answerOf(control.apply(departing(name, 'lost')))).toBe('done');
+  });
 });
 
 describe('releasing a member', () => {

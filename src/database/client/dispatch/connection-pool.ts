@@ -277,7 +277,6 @@ export class Discovery {
     const { pool, routing, readNodes } = this.#options;
     const listed = readNodes();
     const names = listed.map(({ node }) => nodeId(node));
-
     const canAsk = (node: NodeId) =>
       !outdated.includes(node) && pool.reachabilityOf(node) !== 'down';
     const areAllListed = replicas.every((node) => names.includes(node));

@@ -18,6 +18,7 @@ import {
   type Call,
   type CallOptions,
   type Engine,
+  isAdministration,
   isChange,
   isLongRunning,
   isRepeatable,
@@ -193,7 +194,6 @@ export class Dispatcher implements Engine {
     const leader = this.#routing.leaderOf(call.group);
     const forward =
       call.via !== null || (isFirst && leader === null) || this.#isCutOff(call, node, leader);
-
     const id = this.#nextRequestId;
     this.#nextRequestId += 1;
     const request = {
@@ -278,7 +278,13 @@ export class Dispatcher implements Engine {
     const mayAskOthers = call.via === null && last.error.code === 'unavailable';
     const isUnasked = (node: NodeId) =>
       !call.refusedBy.includes(node) && ['up', 'fresh'].includes(this.#pool.reachabilityOf(node));
-    if (mayAskOthers && call.consistency === 'quorum' && last.refusal.replicas.some(isUnasked))
+    // A node that has responded to other requests since is alive, so its response is only slow.
+    const isAwaited = ({ connection: { node }, startedAt }: Attempt) =>
+      node !== last.from &&
+      this.#pool.reachabilityOf(node) !== 'down' &&
+      this.#pool.connection(node).heardAt > startedAt;
+    const isUndecided = last.refusal.replicas.some(isUnasked) || call.earlier.some(isAwaited);
+    if (mayAskOthers && call.consistency === 'quorum' && isUndecided)
       call.retryAt = this.#platform.nowMs();
     else if (mayAskOthers && this.#discovery.findNewerNodes(last.refusal.replicas, outdated)) {
       call.outdated = outdated;
@@ -309,7 +315,8 @@ export class Dispatcher implements Engine {
    * sent there too.
    */
   #learnFrom({ group }: Call, from: NodeId, refusal: Refusal): void {
-    if (refusal.reason === 'stopping') this.#routing.forgetLeader(from);
+    // A node that has missed an upgrade of the cluster is cut off, and so cannot be a leader any more.
+    if (['stopping', 'feature-missing'].includes(refusal.reason)) this.#routing.forgetLeader(from);
     if (group === null || refusal.reason !== 'not-leader') return;
     const { replicas } = refusal;
     const leader = leaderNamedBy(refusal, from);
@@ -357,6 +364,7 @@ export class Dispatcher implements Engine {
     for (const call of this.#calls) {
       if (now >= call.deadline) this.#expire(call);
       else if (isPausing(call) && now >= call.retryAt) this.#dispatch(call);
+      else if (call.attempt !== null && mustStayAlone(call.attempt, now)) continue;
       else if (call.attempt !== null && isForwardLate(call.attempt, now))
         this.#sendAgain(call.attempt);
       else if (slow.size > 0) this.#avoidSlowNode(call, slow);
@@ -427,6 +435,14 @@ export class Dispatcher implements Engine {
 /** True if the call is waiting for its next attempt or for a node, rather than for a sequence number. */
 function isPausing(call: Call): boolean {
   return call.attempt === null && (call.session !== null || !isWrite(call));
+}
+
+/**
+ * The refusal of a change of the cluster is definite only if no other attempt is open. So a forwarded one
+ * gets the time that a slow network needs before it is repeated.
+ */
+function mustStayAlone({ request, call, startedAt, sent }: Attempt, now: number): boolean {
+  return sent && request.forward && isAdministration(call) && now - startedAt < 4 * forwardMs;
 }
 
 function isForwardLate({ request, call, startedAt }: Attempt, now: number): boolean {

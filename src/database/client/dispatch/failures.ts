@@ -2,8 +2,7 @@
 // and `outcome` says whether the operation may still take effect.
 
 import { majority } from '../../../core/model/configuration.ts';
-import type { Consistency, Refusal } from '../../../core/model/operation.ts';
-import { isOf } from '../../../core/model/operation.ts';
+import { type Consistency, isOf, type Refusal } from '../../../core/model/operation.ts';
 import {
   type Advice,
   advice,

@@ -20,6 +20,8 @@ export const ttlMsDefault = 10_000;
 /** The client considers its lock lost after this share of the TTL has passed without a renewal. */
 const trustedShare = 0.9;
 const renewalsPerTtl = 3;
+/** If this many leases in a row begin slowly and are then lost, more attempts would end the same way. */
+const slowLeasesMax = 3;
 /** The timeout of a single request. A longer wait for a lock takes several requests. */
 const requestMs = 5000;
 const retryMs = 50;
@@ -45,9 +47,10 @@ export class LeasedLocks {
     checkDurations(ttlMs, waitMs);
     const { platform } = this.#requests;
     const deadline = platform.nowMs() + waitMs;
-    for (;;) {
-      const leftMs = Math.max(1, deadline - platform.nowMs());
-      const lease = await this.#beginLease(ttlMs, { waitMs: leftMs, signal });
+    for (let slowLeases = 0; ; ) {
+      const askedAt = platform.nowMs();
+      const lease = await this.#beginLease(ttlMs, { waitMs: deadline - askedAt, signal });
+      const roundTripMs = platform.nowMs() - askedAt;
       const candidate = { name, value, lease, deadline, waits: waitMs > 0, signal };
       try {
         const token = await this.#await(candidate);
@@ -56,6 +59,8 @@ export class LeasedLocks {
         await lease.end().catch(ignoreExpected);
         throw error;
       }
+      slowLeases = roundTripMs > ttlMs / renewalsPerTtl ? slowLeases + 1 : 0;
+      if (slowLeases === slowLeasesMax) throw ttlTooShort(name, ttlMs, roundTripMs);
     }
   }
 
@@ -312,6 +317,15 @@ function lost(): DsysError {
     code: 'lock-lost',
     message: 'the lock was lost, because no node confirmed it in time',
     hint: 'check what was written without its fence, then take the lock again',
+  });
+}
+
+function ttlTooShort(name: string, ttlMs: number, roundTripMs: number): DsysError {
+  const took = `a request takes ${Math.round(roundTripMs)} ms`;
+  return new DsysError({
+    code: 'lock-lost',
+    message: `lock: ${name} cannot be held with a TTL of ${ttlMs} ms, because ${took}`,
+    hint: `use a TTL that is more than ${renewalsPerTtl} times as long as a request`,
   });
 }
 

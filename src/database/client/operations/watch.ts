@@ -113,7 +113,6 @@ export class Watch implements Changes {
     // The cursor may point into the middle of a transaction. Then request the whole transaction again, and
     // skip the changes that were already delivered.
     let seen = logIndex(from.key === null ? from.index : from.index - 1);
-
     while (!this.#abort.signal.aborted) {
       const { upTo, changes } = await this.#ask(group, seen);
       const skipped = deliveredBefore(changes, from);
@@ -124,7 +123,6 @@ export class Watch implements Changes {
         const change = { key, ...ownValue(value), version, partition: group };
         this.#queue.push({ group, position, change: txn === null ? change : { ...change, txn } });
       }
-
       seen = upTo;
       // A replica that is behind must not move the cursor back to before that transaction.
       if (upTo >= from.index) this.#queue.push({ group, position: after(upTo), change: null });

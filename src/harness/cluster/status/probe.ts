@@ -249,6 +249,7 @@ function reportFrom(
     }),
     ...(etcd && { endpoints: members.map(({ addresses }) => endpointOf(addresses.client)) }),
   };
+  const raftEffects = consensusOf(cluster) === 'raft' ? effects : [];
   const report = clusterReport({
     cluster: facts,
     algorithm: consensusOf(cluster),
@@ -263,7 +264,7 @@ function reportFrom(
     // For etcd, `control` comes from a read that needs a quorum, so having it proves that there is one.
     hasQuorum: etcd !== undefined && control !== null,
     areCut: etcd && ((one, other) => areCut(effects, one, other)),
-    raftEffects: etcd ? undefined : effects.filter(() => consensusOf(cluster) === 'raft'),
+    raftEffects: etcd ? undefined : raftEffects,
     redis: gatewayReport(cluster.paths),
   });
   return withDiskLoss(report, readDiskLoss(cluster.paths, cluster.file), [...answers.values()]);

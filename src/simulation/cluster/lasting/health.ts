@@ -42,8 +42,8 @@ export class Health {
   }
 
   isHealthy(node: NodeId): boolean {
-    const machine = this.#environment.machines.of(node);
-    return machine?.isMember === true && machine.state === 'up' && !this.isFaulty(node);
+    const isUp = this.#environment.machines.of(node)?.state === 'up';
+    return isUp && !this.isFaulty(node) && this.members.includes(node);
   }
 
   get isChanging(): boolean {

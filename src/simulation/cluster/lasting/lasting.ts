@@ -189,7 +189,14 @@ export class LastingPhase {
 
   /** These requests depend on one node, which must therefore not be leaving. */
   async #useSingleNodes(probes: Probes): Promise<void> {
-    const via = this.#pickNode((node) => this.#health.isHealthy(node));
+    // A faulty node that is cut off from only some nodes may stay the leader. Those cannot forward to it.
+    const linkEnds = this.#faults.flatMap((fault) =>
+      'to' in fault ? [...fault.from, ...fault.to] : [],
+    );
+    const isHealthy = (node: NodeId) => this.#health.isHealthy(node);
+    const via =
+      this.#pickNode((node) => isHealthy(node) && !linkEnds.includes(node)) ??
+      this.#pickNode(isHealthy);
     if (this.#plan.pbft || via === undefined || this.#health.isChanging) return;
     await probes.put({ via });
     // A write at `one` is never repeated, so other faults can leave its outcome unknown.

@@ -164,6 +164,13 @@ it('a lock is kept although a renewal takes longer than the time between two', (
     { partitions: 1, ticks: 1000, faults: [{ ...slowAll(220), at: tick(150) }] },
   ));
 
+it('a lock is refused if the network is too slow for its TTL', () =>
+  inCluster((db) => expect(db.lock('job', { ttlMs: 500 })).rejects.toThrow('TTL of 500 ms'), {
+    partitions: 1,
+    ticks: 1000,
+    faults: [slowAll(220)],
+  }));
+
 it('a new node can be named although the first node that the client asks is cut off', () =>
   inCluster(
     async (db, { sleep }) => {
