@@ -262,9 +262,9 @@ export class Leases {
       if (token === null) continue;
       const openAt = this.#openAt.get(token) ?? this.#now + limits.coolingTicks;
       this.#openAt.set(token, openAt);
-      if (openAt > this.#now) continue;
+      if (openAt > this.#now || control.isProposed(`open ${token}`)) continue;
       const command = { kind: 'lock-open', name, token, ...this.#time } as const;
-      if (control.propose(command).kind === 'proposed') this.#openAt.delete(token);
+      if (control.propose(command, `open ${token}`).kind === 'proposed') this.#openAt.delete(token);
     }
   }
 

@@ -17,6 +17,8 @@ import { type Call, type Calls, isChange, isDecidedByLog } from './calls.ts';
 const retryTicks = 5;
 /** A request at `quorum` waits this long for a leader. Another node may know one, so the client is told. */
 const leaderlessTicksMax = 40;
+/** A node that is only presumed to lead gets this long to respond. It may be able to send, but not receive. */
+const guessTicksMax = 100;
 /** Request ids per incarnation: a node never uses an id twice, not even after a restart. */
 const idsPerIncarnation = 2 ** 32;
 
@@ -27,8 +29,9 @@ interface Forwarded {
   ledAt: number;
   /** The request ids of the attempts. Each has its own, so that a response can be matched to its attempt. */
   readonly ids: number[];
+  readonly refusedBy: Set<NodeId | undefined>;
   /** The attempt that is waited for; null while no leader is known. */
-  current: { readonly id: number; readonly target: NodeId } | null;
+  current: { readonly id: number; readonly target: NodeId; readonly sentAt: number } | null;
   /**
    * True if the request was already resent, in this retry period, to a leader that a peer has named. That is
    * allowed once per period, because two nodes that name each other would otherwise cause a flood of
@@ -66,6 +69,7 @@ export class Forwarding {
       route,
       ledAt,
       ids: [],
+      refusedBy: new Set(),
       current: null,
       followed: false,
     };
@@ -87,8 +91,11 @@ export class Forwarding {
       const asked = forwarded.current?.target;
       forwarded.current = null;
       if (reason === 'not-leader') {
-        if (leader === null && asked !== undefined) forwarded.route.skip(asked);
-        this.#follow(forwarded, leader);
+        // Two nodes that are out of date may name each other, so each of them is believed only once.
+        const hint = forwarded.refusedBy.has(asked) ? null : leader;
+        forwarded.refusedBy.add(asked);
+        if (hint === null && asked !== undefined) forwarded.route.skip(asked);
+        this.#follow(forwarded, hint);
         return;
       }
     }
@@ -111,8 +118,11 @@ export class Forwarding {
     this.#ticks = 0;
     for (const forwarded of [...this.#forwarded]) {
       forwarded.followed = false;
-      const { leader } = forwarded.route;
+      const { route, current } = forwarded;
       const { now } = this.#options.calls;
+      if (route.isGuess && current && now - current.sentAt >= guessTicksMax)
+        route.skip(current.target);
+      const { leader } = route;
       if (leader !== null && forwarded.current !== null) forwarded.ledAt = now;
       const isLate = now - forwarded.ledAt >= leaderlessTicksMax;
       if (isLate && forwarded.call.request.consistency === 'quorum') this.#timeOut(forwarded);
@@ -147,7 +157,7 @@ export class Forwarding {
     const id = this.#nextId++;
     this.#byId.set(id, forwarded);
     forwarded.ids.push(id);
-    forwarded.current = { id, target: leader };
+    forwarded.current = { id, target: leader, sentAt: calls.now };
     call.unresolved += 1;
     // The leader responds to a poll at its deadline, which must leave time for the way back.
     const share = ['watch', 'observe'].includes(call.request.operation.kind) ? 0.5 : 1;
@@ -270,6 +280,10 @@ export class Route {
     if (this.#held !== null) return this.#held.raft.leader;
     const holders = this.#holders;
     return this.#learned ?? holders[this.#skipped % Math.max(1, holders.length)] ?? null;
+  }
+
+  get isGuess(): boolean {
+    return this.#held === null && this.#learned === null;
   }
 
   /** True when this node leads the group. */

@@ -98,7 +98,7 @@ export const limits = {
   deadNodeTimeoutMsMin: 1000,
   /** The highest allowed `deadNodeTimeoutMs`: one year. */
   deadNodeTimeoutMsMax: 365 * 24 * 60 * 60 * 1000,
-  /** The maximum size of the uncommitted entries of a group. */
+  /** While the uncommitted entries of a group have this size, further proposals are refused. */
   uncommittedBytesMax: 16 << 20,
   /**
    * The maximum size of uncommitted client writes in all groups of a node. Further writes are queued, because

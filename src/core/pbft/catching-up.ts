@@ -16,8 +16,11 @@ type StatePart = Extract<PbftMessage, { readonly kind: 'state' }>;
 
 /** The maximum number of sequence numbers whose messages are resent at once. */
 const repeatedMax = 16;
-/** Another node is asked for the state after this many calls of `ask` in which no chunk has arrived. */
-const silentAsksMax = 5;
+/**
+ * Another node is asked for the state after this many calls of `ask` in which no chunk has arrived. The number
+ * doubles each time, because the network may just be slow.
+ */
+const silentAsks = { first: 5, max: 40 } as const;
 /**
  * The timeout for copying the state from another node, counted in calls of `ask`. It doubles each time that a
  * copy takes longer.
@@ -43,6 +46,7 @@ export class CatchingUp {
   #nextChunk = 0;
   #chunkAtTick = 0;
   #silentAsks = 0;
+  #silentAsksMax: number = silentAsks.first;
   #copyAsks = 0;
   #copyAsksMax = copyAsksMax;
   install: Installation | null = null;
@@ -227,7 +231,9 @@ export class CatchingUp {
     this.#copyAsks += 1;
     const isEndless = this.#copyAsks > this.#copyAsksMax;
     if (isEndless) this.#copyAsksMax *= 2;
-    if (this.#copying === null || this.#silentAsks > silentAsksMax || isEndless) {
+    const isSilent = this.#silentAsks > this.#silentAsksMax;
+    if (isSilent) this.#silentAsksMax = Math.min(silentAsks.max, 2 * this.#silentAsksMax);
+    if (this.#copying === null || isSilent || isEndless) {
       this.#sources += 1;
       this.#copying = { from: this.#sourceOf(place, this.#sources), proof: null, rows: [] };
       this.#nextChunk = 0;
@@ -268,6 +274,7 @@ export class CatchingUp {
     const state = this.#state;
     if (copy === null) return;
     this.#copyAsksMax = copyAsksMax;
+    this.#silentAsksMax = silentAsks.first;
     const { sequence } = proof.statement;
     state.executed = sequence;
     // Forget the waiting requests: the new state may already include some. Clients that still wait will

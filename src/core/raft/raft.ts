@@ -42,7 +42,7 @@ import {
 import { onAppend, onHeartbeat, onInstallSnapshot, reportProgress } from './following.ts';
 import { type Leadership, RaftState } from './group-state.ts';
 import { advanceCommit, onAnswer, tickLeader } from './leading.ts';
-import { isCaughtUp, proposeChanges } from './reconfiguration.ts';
+import { isAnswering, isCaughtUp, proposeChanges } from './reconfiguration.ts';
 import {
   beginReadRound,
   broadcastCommit,
@@ -154,7 +154,7 @@ export class Raft {
   /** Appends a command to the leader's log. `size`: its approximate bytes on the wire. */
   propose(command: Command, size: number): ProposeResult {
     const { leadership } = this.#state;
-    const refusal = this.#refusal(leadership, size);
+    const refusal = this.#refusal(leadership);
     if (leadership === null || refusal !== null) {
       return refusal ?? { kind: 'not-leader', leader: this.#state.leader };
     }
@@ -164,12 +164,12 @@ export class Raft {
     return { kind: 'proposed', index, term: this.#state.term };
   }
 
-  #refusal(leadership: Leadership | null, size: number): ProposeRefusal | null {
+  #refusal(leadership: Leadership | null): ProposeRefusal | null {
     if (leadership === null) return null;
     const { transfer, uncommittedBytes } = leadership;
     if (transfer !== null) return { kind: 'transferring', to: transfer.to };
-    const over =
-      uncommittedBytes > 0 && uncommittedBytes + size > this.#state.bounds.uncommittedBytesMax;
+    // The size of the new entry does not count, or a stream of small entries could keep a large one out.
+    const over = uncommittedBytes >= this.#state.bounds.uncommittedBytesMax;
     return over ? { kind: 'overloaded', uncommittedBytes } : null;
   }
 
@@ -356,7 +356,7 @@ export class Raft {
       active: progress.isActive(state.now),
       learner: !state.configurations.isVoter(progress.node),
       standing: state.configurations.standingOf(progress.node),
-      caughtUp: progress.isActive(state.now) && isCaughtUp(state, progress),
+      caughtUp: isAnswering(state, progress) && isCaughtUp(state, progress),
       prompt: progress.isActive(state.now) && progress.catchUp.isPrompt,
       mode: progress.mode,
       nextIndex: logIndex(progress.nextIndex),

@@ -132,7 +132,7 @@ function successorOf(state: RaftState, leadership: Leadership): NodeId | null {
   return successor?.node ?? null;
 }
 
-function isAnswering(state: RaftState, progress: Progress): boolean {
+export function isAnswering(state: RaftState, progress: Progress): boolean {
   return progress.isActive(state.now) && !state.down.has(progress.node);
 }
 

@@ -23,7 +23,7 @@ import { type DesiredRow, desiredRow } from '../placement/partition-table.ts';
 import type { Outbox } from '../replicas/durability.ts';
 import type { Detector, Liveness } from '../replicas/liveness.ts';
 import type { Replica, Replicas } from '../replicas/replica.ts';
-import { isSettled, proposeRelease } from './releases.ts';
+import { isSettled } from './releases.ts';
 
 /** How often the leader checks its groups when all are in place. Otherwise it does so at every tick. */
 const idleCheckTicks = 50;
@@ -139,7 +139,7 @@ function releaseLost(replica: Replica, row: ControlRow): boolean {
   const { departed } = replica.machine.partition;
   for (const node of departed) {
     const isMember = row.members.some((member) => member.node === node);
-    if (!isMember || isLost(row, node)) proposeRelease(replica, node);
+    if (!isMember || isLost(row, node)) replica.proposeOnce({ kind: 'owner-released', node });
   }
   return departed.length > 0;
 }
@@ -250,7 +250,7 @@ export class Departures {
     );
     const news = groups.filter((group) => departure?.groups.includes(group));
     if (news.length === 0) return;
-    control.propose({ kind: 'groups-released', node, groups: news });
+    control.proposeOnce({ kind: 'groups-released', node, groups: news });
   }
 
   #report(departure: Departure, leading: readonly Replica[]): void {
@@ -368,7 +368,7 @@ export class ControlLeaderTasks {
   #propose(control: Replica, command: MembershipCommand): void {
     if (control.machine.kind !== 'control') return;
     if (control.machine.control.validate(command).kind === 'refused') return;
-    control.propose(command);
+    control.proposeOnce(command);
   }
 }
 

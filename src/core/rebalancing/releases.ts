@@ -92,7 +92,8 @@ export class Releases {
     const { partition } = replica.machine;
     const merged = pending.filter((dot) => partition.hasMerged(dot));
     const released = pending.length === 0 && !partition.departed.includes(from);
-    if (pending.length === 0 && !released) proposeRelease(replica, from);
+    if (pending.length === 0 && !released)
+      replica.proposeOnce({ kind: 'owner-released', node: from });
     outbox.send(from, { kind: 'released', group, merged, released });
   }
 
@@ -131,11 +132,6 @@ export class Releases {
     this.#unreleased.set(group, asked + 1);
     if (to !== undefined) outbox.send(to, { kind: 'ask-release', group, pending: [] });
   }
-}
-
-export function proposeRelease(replica: Replica, node: NodeId): void {
-  const name = `release ${node}`;
-  if (!replica.isProposed(name)) replica.propose({ kind: 'owner-released', node }, name);
 }
 
 /** How often a replica that may have been removed asks whether it is still a member. */

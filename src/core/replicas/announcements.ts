@@ -101,5 +101,5 @@ export class Announcements {
  */
 function proposeStart(control: Replica, node: NodeId, start: AnnounceStart): void {
   const { storageId, incarnation, featureLevel } = start;
-  control.propose({ kind: 'member-started', node, storageId, incarnation, featureLevel });
+  control.proposeOnce({ kind: 'member-started', node, storageId, incarnation, featureLevel });
 }

@@ -115,6 +115,12 @@ export class Replica {
     return result;
   }
 
+  /** For small commands that a timer repeats. On a slow network, their copies would delay everything else. */
+  proposeOnce(command: Command): void {
+    const name = JSON.stringify(command);
+    if (!this.isProposed(name)) this.propose(command, name);
+  }
+
   /**
    * True while the command with this name is in the log but not applied. Entries of earlier terms do not
    * count, because they may be lost.

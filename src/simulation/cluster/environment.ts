@@ -158,7 +158,7 @@ function rememberingVerify(): Verify {
   const verify = newVerify();
   const known = new Map<string, { readonly bytes: Uint8Array; readonly isValid: boolean }>();
   return (publicKey, bytes, signature) => {
-    const name = `${publicKey} ${checksum(bytes)} ${signature}`;
+    const name = `${publicKey} ${checksum(bytes)} ${Buffer.from(signature).toString('hex')}`;
     const before = known.get(name);
     if (before !== undefined && Buffer.compare(before.bytes, bytes) === 0) return before.isValid;
     const isValid = verify(publicKey, bytes, signature);

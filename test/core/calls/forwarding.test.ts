@@ -17,7 +17,7 @@ import { Outbox } from '../../../src/core/replicas/durability.ts';
 import type { Liveness } from '../../../src/core/replicas/liveness.ts';
 import { type Replica, Replicas } from '../../../src/core/replicas/replica.ts';
 import { memberOf, put, World } from '../node/world.ts';
-import { keyOf, ledWorld } from '../rebalancing/world.ts';
+import { keyOf, ledWorld, row } from '../rebalancing/world.ts';
 
 const key = 'user:1001';
 let world: World;
@@ -105,7 +105,19 @@ describe('a forwarded request that is refused with a hint', () => {
     expect(sent).toEqual(['node2', 'node3']);
     forwarding.tick(5);
     for (const hint of ['node3', 'node2', 'node3']) refuseAll(nodeId(hint));
-    expect(sent).toEqual(['node2', 'node3', 'node2', 'node3']);
+    expect(sent).toEqual(['node2', 'node3', 'node2']);
+  });
+
+  it('goes to the next replica if the first one never responds', () => {
+    const world = ledWorld({ nodes: 4, partitions: 1 });
+    const { placement } = row(world, nodeId('node1'));
+    const outsider = world.names.find((name) => !placement[1]?.includes(name)) as NodeId;
+    world.lose('forward');
+    const { id } = world.ask(outsider, put(key, 'Alice'), { forward: true, timeoutMs: 5000 });
+    world.run(10);
+    world.heal();
+    world.run(150);
+    expect(world.answer(id)?.kind).toBe('written');
   });
 
   it('asks the next replica if this node is the preferred leader but does not lead yet', () => {

@@ -2,7 +2,8 @@
 
 import { expect, test } from 'vitest';
 import { nodeId } from '../../../src/core/model/ids.ts';
-import { PbftCluster, request } from './cluster.ts';
+import { pbftBounds } from '../../../src/core/pbft/contract.ts';
+import { type Flight, PbftCluster, request } from './cluster.ts';
 
 const bounds = { checkpointBatches: 2 };
 const keys = ['u', 'v', 'w', 'x', 'y', 'z'];
@@ -49,6 +50,22 @@ test('A node that is far behind copies the state of another one', () => {
   cluster.tick(100);
   expect(cluster.member('d').applied).toEqual(keys);
   expect(cluster.sentOf('state').length).toBeGreaterThanOrEqual(keys.length);
+});
+
+test('A state is copied although each chunk takes longer than the first timeout', () => {
+  const cluster = withNodeBehind();
+  const delayTicks = 8 * pbftBounds.repeatTicks;
+  const due = new Map<number, Flight[]>();
+  for (let now = 0; now < 20 * delayTicks; now++) {
+    cluster.change = (flight) => {
+      if (flight.message.kind !== 'state') return flight.message;
+      due.set(now + delayTicks, [...(due.get(now + delayTicks) ?? []), flight]);
+      return null;
+    };
+    cluster.tick(1);
+    for (const { from, to, message } of due.get(now) ?? []) cluster.inject(from, to, message);
+  }
+  expect(cluster.member('d').applied).toEqual(keys);
 });
 
 test('A state that does not match its digest is refused, and another node is asked', () => {

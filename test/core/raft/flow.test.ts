@@ -183,8 +183,9 @@ describe('limits', () => {
     expect(propose(1).kind).toBe('proposed');
   });
 
-  test('accept a single entry that is too large if nothing else is waiting', () => {
+  test('accept a single entry that is too large, even while small ones are waiting', () => {
     const cluster = steadyLeader();
+    cluster.propose('a', 'small');
     const result = cluster.on('a', (raft) => {
       return raft.propose(command('x'), limits.uncommittedBytesMax + 1);
     });

@@ -26,6 +26,19 @@ describe('a name that was given up', () => {
   });
 });
 
+it('a lost node is removed while other moves wait for an absent one', () => {
+  const world = ledWorld({ nodes: 6, partitions: 32 });
+  const control = world.leaderOf(0) as NodeId;
+  const node = world.names.find((name) => name !== control) as NodeId;
+  administer(world, { kind: 'join', member: memberOf(nodeId('absent'), 'a new disk') });
+  world.kill(node);
+  expect(administer(world, { kind: 'leave', node, how: 'lost', force: true }).kind).toBe(
+    'administered',
+  );
+  world.run(400);
+  expect(row(world, control).departures).toEqual([]);
+});
+
 describe('a delay of the leader itself', () => {
   it('does not count as time in which other nodes were dead', () => {
     const world = ledWorld({ nodes: 4, partitions: 2 });
@@ -90,9 +103,9 @@ describe('a leader whose member list is older than the placement in its log', ()
       progressOf: () => [],
     };
     const partition = { departed: [nodeId('node5')], bytes: 0 };
-    const propose = (command: unknown) => proposed.push(command);
+    const proposeOnce = (command: unknown) => proposed.push(command);
     const machine = { kind: 'data', partition };
-    const replica = { group: 1, appliedIndex: 6, raft, propose, isProposed: () => false, machine };
+    const replica = { group: 1, appliedIndex: 6, raft, proposeOnce, machine };
     const looks = (epoch: number): void => {
       const members = nodes.map((node) => ({ node }));
       const controlRow = { epoch, members, departures: [], placement: [[], nodes] };

@@ -63,6 +63,8 @@ export interface Attempt {
   readonly isLongRunning: boolean;
   /** Once this is true, the request may have taken effect. */
   sent: boolean;
+  /** True if the cluster has refused an earlier attempt for a reason that will also apply to this one. */
+  expectsRefusal?: boolean;
 }
 
 interface Settle {

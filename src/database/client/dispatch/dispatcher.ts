@@ -9,7 +9,7 @@
 // ends once.
 
 import { isDecidedByLog } from '../../../core/calls/calls.ts';
-import type { NodeId, Timestamp } from '../../../core/model/ids.ts';
+import type { NodeId } from '../../../core/model/ids.ts';
 import type { Refusal, Request, Result } from '../../../core/model/operation.ts';
 import type { DsysError } from '../../../foundation/errors.ts';
 import type { ClientPlatform } from '../platform/platform.ts';
@@ -255,6 +255,7 @@ export class Dispatcher implements Engine {
       call.earlier.splice(call.earlier.indexOf(attempt), 1);
       if (refusal.missing.length > 0) call.lastRefusal = refusal;
       if (isDecidedByLog(refusal.reason)) this.#reject(call, refused(call, refusal));
+      else if (call.attempt !== null && !isTemporary(refusal)) call.attempt.expectsRefusal = true;
       return;
     }
     call.attempt = null;
@@ -266,7 +267,7 @@ export class Dispatcher implements Engine {
     const openCalls = this.#calls.size;
     const reaction = decideRetry({ call, from, refusal, openCalls, startedAt, now, random });
     if (reaction.kind === 'fail') this.#giveUp(call, { from, refusal, error: reaction.error });
-    else if (reaction.kind === 'rename') this.#retryWithNewSession(call, reaction.issueAfter);
+    else if (reaction.kind === 'rename') this.#retryWithNewSession(call);
     else if (this.#namesUnknownLeader(refusal, from)) call.retryAt = now + newLeaderMs;
     else if (reaction.delayMs === 0) this.#dispatch(call);
     else call.retryAt = now + reaction.delayMs;
@@ -292,9 +293,8 @@ export class Dispatcher implements Engine {
     } else this.#reject(call, last.error);
   }
 
-  #retryWithNewSession(call: Call, issueAfter: Timestamp): void {
+  #retryWithNewSession(call: Call): void {
     if (call.session !== null) this.#session.end(call.session);
-    this.#session.issueAfter(issueAfter);
     call.session = null;
     this.#dispatch(call);
   }
@@ -311,12 +311,13 @@ export class Dispatcher implements Engine {
   }
 
   /**
-   * Updates the routing table from a refusal. If it names a new leader, other calls that wait for one are
-   * sent there too.
+   * Updates the session and the routing table from a refusal. If it names a new leader, other calls that
+   * wait for one are sent there too.
    */
   #learnFrom({ group }: Call, from: NodeId, refusal: Refusal): void {
     // A node that has missed an upgrade of the cluster is cut off, and so cannot be a leader any more.
     if (['stopping', 'feature-missing'].includes(refusal.reason)) this.#routing.forgetLeader(from);
+    if (refusal.issueAfter !== null) this.#session.issueAfter(refusal.issueAfter);
     if (group === null || refusal.reason !== 'not-leader') return;
     const { replicas } = refusal;
     const leader = leaderNamedBy(refusal, from);
@@ -364,7 +365,7 @@ export class Dispatcher implements Engine {
     for (const call of this.#calls) {
       if (now >= call.deadline) this.#expire(call);
       else if (isPausing(call) && now >= call.retryAt) this.#dispatch(call);
-      else if (call.attempt !== null && mustStayAlone(call.attempt, now)) continue;
+      else if (call.attempt !== null && isPatient(call.attempt, now)) continue;
       else if (call.attempt !== null && isForwardLate(call.attempt, now))
         this.#sendAgain(call.attempt);
       else if (slow.size > 0) this.#avoidSlowNode(call, slow);
@@ -438,11 +439,17 @@ function isPausing(call: Call): boolean {
 }
 
 /**
- * The refusal of a change of the cluster is definite only if no other attempt is open. So a forwarded one
- * gets the time that a slow network needs before it is repeated.
+ * True while an attempt gets the time that a slow network needs before it is repeated. A refusal is definite
+ * only if no other attempt is open. And if several are, the cluster is slow, and more would add to its load.
  */
-function mustStayAlone({ request, call, startedAt, sent }: Attempt, now: number): boolean {
-  return sent && request.forward && isAdministration(call) && now - startedAt < 4 * forwardMs;
+function isPatient(attempt: Attempt, now: number): boolean {
+  const { request, call, startedAt, sent, expectsRefusal } = attempt;
+  const mayBeRefused = expectsRefusal || (request.forward && isAdministration(call));
+  return sent && (mayBeRefused || call.earlier.length >= 2) && now - startedAt < 4 * forwardMs;
+}
+
+function isTemporary({ reason }: Refusal): boolean {
+  return ['not-leader', 'unavailable', 'timeout', 'overloaded', 'stopping'].includes(reason);
 }
 
 function isForwardLate({ request, call, startedAt }: Attempt, now: number): boolean {

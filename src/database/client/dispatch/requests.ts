@@ -14,6 +14,7 @@ import {
   type Consistency,
   consistencies,
   isLargeTransaction,
+  isOf,
   needsCoordination,
   type Operation,
   type Topology,
@@ -74,7 +75,18 @@ export class Requests {
     const isCoordinated = needsCoordination(fence ? { operation, fence } : { operation });
     const feature = isLargeTransaction(operation) ? 'largeTransactions' : 'coordination';
     const isReady = !isCoordinated || hasFeature(this.#featureLevel, feature);
-    return isReady ? this.engine.submit(call) : this.#runWithFeature(call, feature);
+    return isReady ? this.#submit(call) : this.#runWithFeature(call, feature);
+  }
+
+  /** A named node that has another key may have been replaced, which a node that is cut off does not know. */
+  #submit(call: CallOptions): Promise<Success> {
+    const result = this.engine.submit(call);
+    if (call.via === null || isOf(call.operation, 'query')) return result;
+    return result.catch(async (error: unknown) => {
+      if (!(error instanceof DsysError) || error.code !== 'unauthorized') throw error;
+      await this.#learnUntil(() => false, call.timeoutMs);
+      return this.engine.submit(call);
+    });
   }
 
   /** Runs an operation at a node that the client does not know, which may have joined recently. */
@@ -105,7 +117,7 @@ export class Requests {
     const { timeoutMs } = call;
     await this.#askControl(null, timeoutMs);
     if (await this.#learnUntil(() => hasFeature(this.#featureLevel, feature), timeoutMs))
-      return this.engine.submit(call);
+      return this.#submit(call);
     throw new DsysError({
       code: 'feature-missing',
       message: `some nodes run a version without ${featureNames[feature]}`,

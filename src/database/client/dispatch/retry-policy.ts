@@ -92,7 +92,9 @@ export function decideRetry(attempt: RefusedAttempt): RetryDecision {
 }
 
 function giveUp({ call, refusal }: RefusedAttempt): RetryDecision {
-  return fail(mayHaveEffect(call) ? outcomeUnknown(call, refusal.message) : refused(call, refusal));
+  const error = refused(call, refusal);
+  if (!mayHaveEffect(call)) return fail(error);
+  return fail(outcomeUnknown(call, refusal.message, { lastAttempt: error.code }));
 }
 
 /**

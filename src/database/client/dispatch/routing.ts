@@ -123,7 +123,8 @@ export class RoutingTable {
     const isReachable = (node: NodeId): boolean => rankOf(node) < rank.down;
     let candidates = this.candidates(call).filter(isReachable);
     // The partition may have moved. Every node knows where it is now.
-    const mayHaveMoved = candidates.length === 0 || call.tries > triesAtReplicasMax;
+    const mayHaveMoved =
+      candidates.every((node) => rankOf(node) === rank.slow) || call.tries > triesAtReplicasMax;
     if (mayHaveMoved && call.via === null) candidates = this.#nodes.filter(isReachable);
     // Every node gets its turn. Otherwise the call could alternate between a node that is cut off and one
     // that points to it.

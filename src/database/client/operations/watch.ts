@@ -148,8 +148,10 @@ export class Watch implements Changes {
         const mayBeElsewhere = after !== null && ['compacted', 'unavailable'].includes(error.code);
         const other = mayBeElsewhere ? await this.#askReplicas(operation) : null;
         if (other !== null) return other;
-        const isTemporary = error.retryable || error.code === 'compacted';
-        if (!isTemporary || platform.nowMs() - startedAt > silenceMsMax) throw error;
+        // A replica that does not respond may still have the changes, but it may also never return.
+        const isCompacted = error.code === 'compacted';
+        const isLate = platform.nowMs() - startedAt > (isCompacted ? pollMs : silenceMsMax);
+        if (isLate || !(error.retryable || isCompacted)) throw error;
         await this.#requests.sleep(retryMs);
       }
     }

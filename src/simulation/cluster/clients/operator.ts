@@ -231,6 +231,7 @@ const pollMs = 250;
 /** The timeouts are short, so that requests are often abandoned and retried. */
 const timeoutMs = { min: 300, max: 3000 } as const;
 const pauseMsMax = 600;
+const refusalsMax = 10;
 
 class MembershipChange {
   readonly #context: OperatorContext;
@@ -312,13 +313,16 @@ class MembershipChange {
   async #request(
     send: (options: { readonly timeoutMs: number }) => Promise<unknown>,
   ): Promise<DsysError | null> {
-    for (;;) {
+    for (let refusals = 0; ; ) {
       try {
         await send({ timeoutMs: this.#random.between(timeoutMs.min, timeoutMs.max) });
         return null;
       } catch (error) {
         if (!(error instanceof DsysError)) throw error;
         if (!error.retryable && error.outcome === 'failed') return error;
+        // If a node resets every connection, each request loses an attempt, so no refusal is definite.
+        const code = error.details.lastAttempt as DsysError['code'] | undefined;
+        if (code !== undefined && ++refusals === refusalsMax) return error.with({ code });
       }
       await this.#context.sleep(this.#random.between(20, pauseMsMax));
     }

@@ -263,6 +263,8 @@ function repeatedRequest(command: Command): string | null {
       return `${command.kind} ${sessionName(command.txn)}`;
     case 'lease-end':
       return command.why === 'expired' ? `end lease ${command.lease}` : null;
+    case 'groups-released':
+      return `release ${command.node} from ${command.groups}`;
     case 'lock-open':
       return `open ${command.name} ${command.token}`;
     default:

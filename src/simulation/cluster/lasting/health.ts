@@ -21,6 +21,8 @@ export class Health {
   readonly #plan: Plan;
   /** A fault of the network stays with the name. Other faults do not affect a machine's replacement. */
   readonly #faulty = new Set<NodeId | Machine | null>();
+  /** For each fault that affects only the links between certain nodes, those nodes. */
+  readonly #linkEnds: NodeId[][] = [];
 
   constructor(environment: Environment, plan: Plan) {
     this.#environment = environment;
@@ -64,7 +66,20 @@ export class Health {
         : members.length - members.filter(isIntact).length <= liarsMax(members.length);
     if (!isTolerable) return false;
     for (const node of victims) this.#faulty.add(isNetworkEffect(fault) ? node : machines.of(node));
+    if ('from' in fault && fault.to.length > 0) this.#linkEnds.push([...fault.from, ...fault.to]);
     return true;
+  }
+
+  /** The ends of the faults that leave the links to some healthy node intact. */
+  get partlyCutOff(): readonly NodeId[] {
+    const healthy = this.members.filter((node) => this.isHealthy(node));
+    return this.#linkEnds.filter((ends) => healthy.some((node) => !ends.includes(node))).flat();
+  }
+
+  /** Such a leader stays while it reaches a majority, but moves and transactions also need the others. */
+  get isLeaderPartlyCutOff(): boolean {
+    const leaders = this.#row?.placement.map((_, group) => this.leaderOf(group)) ?? [];
+    return this.partlyCutOff.some((node) => this.isFaulty(node) && leaders.includes(node));
   }
 
   /**

@@ -24,13 +24,15 @@ import type { Transfers } from './transfers.ts';
 interface Bound {
   readonly timeouts: number;
   readonly roundTrips: number;
+  /** True if the work needs links between leaders and other nodes, beyond those of a majority. */
+  readonly needsLinks?: boolean;
 }
 
 const requestBound: Bound = { timeouts: 10, roundTrips: 30 };
 /** PBFT doubles its timeout with every view that fails, also during the faults before this phase. */
 const pbftRequestBound: Bound = { timeouts: 100, roundTrips: 60 };
 /** Most of this is for a dead node, which must be suspected, declared dead, and then declared lost. */
-const changeBound: Bound = { timeouts: 60, roundTrips: 150 };
+const changeBound: Bound = { timeouts: 60, roundTrips: 150, needsLinks: true };
 const pollMs = 100;
 /** The errors that the small limits of a plan cause. The request is repeated within the same bound. */
 const repeatable: readonly string[] = ['session-expired', 'overloaded'];
@@ -85,18 +87,17 @@ export class LastingPhase {
       openDb,
       partitions,
       isPbft: pbft !== undefined,
-      demand: (what, request) => this.#demand(what, request),
+      demand: (what, request, needs) =>
+        this.#demand(what, request, { ...(pbft ? pbftRequestBound : requestBound), ...needs }),
       sleep: (ms) => clients.loop.sleep(ms),
       wallMs: clients.wallMs,
     });
     clients.loop.start(() => this.#play(lasting, probes));
-    while (!this.#isOver && this.#health.isPlacementHealthy) {
-      this.#checkBounds();
-      await advance();
-    }
-    this.counts.count(
-      this.#isOver ? 'lasting completed' : 'lasting ended without a healthy majority',
-    );
+    while (!this.#isOver && this.#health.isPlacementHealthy && this.#checkBounds()) await advance();
+    const obstacle = this.#health.isPlacementHealthy
+      ? 'at a faulty link'
+      : 'without a healthy majority';
+    this.counts.count(this.#isOver ? 'lasting completed' : `lasting ended ${obstacle}`);
     this.#isOver = true;
     for (const each of opened) clients.loop.start(() => each.close());
   }
@@ -121,6 +122,8 @@ export class LastingPhase {
   }
 
   #admit(fault: Fault): boolean {
+    if (this.#faults.some((other) => hidesStall(fault, other) || hidesStall(other, fault)))
+      return false;
     if (!this.#health.admit(fault)) return false;
     this.#faults.push(fault);
     this.counts.count(`lasting ${fault.kind}`);
@@ -187,16 +190,12 @@ export class LastingPhase {
     return nodes.length === 0 ? undefined : pick(this.#random, nodes);
   }
 
-  /** These requests depend on one node, which must therefore not be leaving. */
+  /** These requests depend on one node, which must therefore not be leaving, and must reach the leader. */
   async #useSingleNodes(probes: Probes): Promise<void> {
-    // A faulty node that is cut off from only some nodes may stay the leader. Those cannot forward to it.
-    const linkEnds = this.#faults.flatMap((fault) =>
-      'to' in fault ? [...fault.from, ...fault.to] : [],
+    const { partlyCutOff } = this.#health;
+    const via = this.#pickNode(
+      (node) => this.#health.isHealthy(node) && !partlyCutOff.includes(node),
     );
-    const isHealthy = (node: NodeId) => this.#health.isHealthy(node);
-    const via =
-      this.#pickNode((node) => isHealthy(node) && !linkEnds.includes(node)) ??
-      this.#pickNode(isHealthy);
     if (this.#plan.pbft || via === undefined || this.#health.isChanging) return;
     await probes.put({ via });
     // A write at `one` is never repeated, so other faults can leave its outcome unknown.
@@ -218,8 +217,8 @@ export class LastingPhase {
     this.#demands.delete(demand);
   }
 
-  async #demand(what: string, request: () => Promise<unknown>): Promise<void> {
-    const demand = this.#begin(() => what, this.#plan.pbft ? pbftRequestBound : requestBound);
+  async #demand(what: string, request: () => Promise<unknown>, bound: Bound): Promise<void> {
+    const demand = this.#begin(() => what, bound);
     while (!this.#isOver && !(await this.#attempt(what, request)))
       await this.#environment.clients.loop.sleep(pollMs);
     this.#demands.delete(demand);
@@ -258,14 +257,17 @@ export class LastingPhase {
     return demand;
   }
 
-  #checkBounds(): void {
+  /** Returns false if late work may need a faulty link. Throws if anything else is late. */
+  #checkBounds(): boolean {
     for (const { describe, bound, startedAt, chunksBefore } of this.#demands) {
       // Plans make the chunks of a snapshot tiny, and each of them takes a round trip.
       const roundTrips = bound.roundTrips + this.#transfers.chunks - chunksBefore;
       const ticks = bound.timeouts * limits.electionTicksMax + roundTrips * this.#roundTripTicks;
-      if (this.#environment.now - startedAt > ticks)
-        throw this.#violation(`${describe()} did not end within ${ticks} ticks`);
+      if (this.#environment.now - startedAt <= ticks) continue;
+      if (bound.needsLinks && this.#health.isLeaderPartlyCutOff) return false;
+      throw this.#violation(`${describe()} did not end within ${ticks} ticks`);
     }
+    return true;
   }
 
   /** The longest time for a message, a disk write and the response. */
@@ -293,4 +295,10 @@ export class LastingPhase {
 function isDegrading(fault: Fault): boolean {
   if ('delayMs' in fault) return fault.delayMs <= 2 * limits.electionTicksMax * limits.tickMs;
   return 'share' in fault;
+}
+
+/** A leader with both faults sees the same as if all disks had stalled, and then it must not hand over. */
+function hidesStall(drop: Fault, disk: Fault): boolean {
+  if (drop.kind !== 'drop' || disk.kind !== 'disk-slow' || isDegrading(disk)) return false;
+  return ['append', 'appended'].includes(drop.message) && drop.from.includes(disk.node);
 }

@@ -58,6 +58,8 @@ export class Transfers implements Observer {
 
   onReady({ name }: MachineView, { messages }: Ready): void {
     for (const { to, message: envelope } of messages) {
+      if (envelope.kind === 'pbft' && envelope.message.kind === 'state')
+        this.#chunks.add(`0 ${to} ${envelope.message.chunk}`);
       if (envelope.kind !== 'group') continue;
       const { group, message } = envelope;
       if (message.kind === 'install-snapshot') this.#onChunk(group, to, message);

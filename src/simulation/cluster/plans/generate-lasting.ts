@@ -1,7 +1,7 @@
 // Generates the middle phase of a run, in which the faults do not end (lasting/lasting.ts).
 
 import { type NodeId, tick } from '../../../core/model/ids.ts';
-import { limits } from '../../../core/model/limits.ts';
+import { type Bounds, limits } from '../../../core/model/limits.ts';
 import { pick, type Random } from '../../../core/model/random.ts';
 import type { Fault, MessageKind } from '../../../foundation/faults/fault.ts';
 import { generateFault } from '../../../verification/faults/fault-details.ts';
@@ -47,6 +47,18 @@ export function generateLasting(random: Random, mayChangeMembers: boolean): Last
     faults,
     changeAfter: mayChangeMembers ? changeAfter : 'none',
   };
+}
+
+/** With less in flight, a slow cluster commits a few entries a second, and its clients overload it for good. */
+const windowBytesMin = 1000;
+
+export function withEnoughThroughput(
+  bounds: Partial<Bounds>,
+  { delayMs, diskMs }: LastingPlan,
+): Partial<Bounds> {
+  const { appendBytesMax, appendsInFlightMax } = { ...limits, ...bounds };
+  const needed = delayMs + diskMs === 0 ? 0 : Math.ceil(windowBytesMin / appendBytesMax);
+  return appendsInFlightMax >= needed ? bounds : { ...bounds, appendsInFlightMax: needed };
 }
 
 /** The details of a fault, once its node is known. Delays are much longer than those of faults that end. */

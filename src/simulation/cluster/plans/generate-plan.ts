@@ -10,7 +10,7 @@ import type { PbftBounds } from '../../../core/pbft/contract.ts';
 import { corruptions } from '../../../foundation/faults/fault.ts';
 import { memberNames, namesOf } from '../machines/initial-cluster.ts';
 import { generateBounds, withLargeSiblings } from './generate-bounds.ts';
-import { generateLasting } from './generate-lasting.ts';
+import { generateLasting, withEnoughThroughput } from './generate-lasting.ts';
 import { classOf, generateOperations } from './generate-operations.ts';
 import type {
   Clocks,
@@ -76,6 +76,7 @@ export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan
   const membership = options.members === 'fixed' ? [] : changes;
   const isElastic = membership.length > 0;
   const limits = settings < realLimitsPercent ? {} : generateBounds(random.stream('bounds'));
+  const lasting = generateLasting(random.stream('lasting'), options.members !== 'fixed');
   const divergence = generateDivergence(random.stream('divergence'), ticks);
   const clocks = generateClocks(random.stream('clocks'));
   const faults = generateFaults(
@@ -97,7 +98,7 @@ export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan
     resolver: 'lww',
     leaders: random.stream('leaders').chance(0.7) ? 'together' : 'spread',
     ...generateSettings(random.stream('temper'), isElastic),
-    limits,
+    limits: withEnoughThroughput(limits, lasting),
     network: generateNetwork(random.stream('network')),
     disk: generateDisk(random.stream('disk')),
     pace: generatePace(random.stream('pace')),
@@ -115,7 +116,7 @@ export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan
       ),
       ...divergence.operations,
     ].sort((a, b) => a.at - b.at),
-    lasting: generateLasting(random.stream('lasting'), options.members !== 'fixed'),
+    lasting,
   };
 }
 

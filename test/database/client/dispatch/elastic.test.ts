@@ -197,7 +197,9 @@ test('a node that has not learned of the feature level yet is asked again', asyn
         : before(request, self);
   }
   await cluster.db.put('key', 'x', { ttlMs: 1000 });
-  expect(cluster.nodes.flatMap((node) => node.of('put'))).toHaveLength(6);
+  expect(refusals).toBeLessThan(0);
+  // The node that refused may be cut off, so the others must get their turn.
+  expect(cluster.nodes.filter((node) => node.of('put').length > 0)).toHaveLength(3);
 });
 
 test('a node that misses a majority of former members does not fail the call', async () => {

@@ -133,6 +133,29 @@ describe('a watch', () => {
       { partitions: 1, ticks: 2400, faults: [refuse(node1, 50), slowAll(50)] },
     ));
 
+  it('does not wait long for the only replica that still has its changes', () =>
+    inCluster(
+      async (db, { sleep, now }) => {
+        const first = db.watch({ key: 'k' });
+        await first.ready;
+        await first.return?.();
+        await db.put('k', 'old', { consistency: 'all' });
+        await sleep(5000);
+        const second = db.watch({ key: 'k', from: first.cursor });
+        await expect(second.next()).rejects.toMatchObject({ code: 'compacted' });
+        expect(now()).toBeLessThan(12_000);
+      },
+      {
+        partitions: 1,
+        ticks: 1300,
+        faults: [
+          { kind: 'kill', node: node2, ...during(300, 310) },
+          { kind: 'kill', node: node3, ...during(350, 360) },
+          { kind: 'pause', node: node1, ...during(450) },
+        ],
+      },
+    ));
+
   it('delivers what the last replica has, and then fails instead of staying silent', () =>
     inCluster(
       async (db, { sleep }) => {
@@ -165,10 +188,10 @@ it('a lock is kept although a renewal takes longer than the time between two', (
   ));
 
 it('a lock is refused if the network is too slow for its TTL', () =>
-  inCluster((db) => expect(db.lock('job', { ttlMs: 500 })).rejects.toThrow('TTL of 500 ms'), {
+  inCluster((db) => expect(db.lock('job', { ttlMs: 1000 })).rejects.toThrow('TTL of 1000 ms'), {
     partitions: 1,
-    ticks: 1000,
-    faults: [slowAll(220)],
+    ticks: 1500,
+    faults: [slowAll(280)],
   }));
 
 it('a new node can be named although the first node that the client asks is cut off', () =>
@@ -195,6 +218,105 @@ it('a failed condition is reported through a follower on a slow network', () =>
       await expect(put).rejects.toMatchObject({ code: 'condition-failed' });
     },
     { partitions: 1, ticks: 400, faults: [slowAll(260)] },
+  ));
+
+it('a change of the cluster is refused definitely on a slow network', () =>
+  inCluster(
+    (db) =>
+      expect(db.configure({ replicationFactor: 9 })).rejects.toMatchObject({
+        code: 'member-needed',
+      }),
+    { partitions: 1, ticks: 500, faults: [refuse(node1, 50), slowAll(270)] },
+  ));
+
+it('a refusal that always arrives after the next attempt still ends the call', () =>
+  inCluster(
+    async (db, { open }) => {
+      await db.lock('job');
+      await expect(open().lock('job', { waitMs: 0 })).rejects.toMatchObject({ code: 'lock-held' });
+    },
+    { partitions: 1, ticks: 1500, faults: [refuse(node1, 50), slowAll(200)] },
+  ));
+
+it('a read waits for a slow majority although a node that is cut off refuses it', () =>
+  inCluster(
+    async (db, { sleep }) => {
+      const patient = { timeoutMs: 15_000 };
+      for (const via of [node1, node2]) await db.get('k', { via });
+      await sleep(1000);
+      // The responses to these reads show that the slow nodes are alive.
+      const others = [node1, node2].map((via) =>
+        db.get('k', { ...patient, via, consistency: 'one' }),
+      );
+      await sleep(4800);
+      const [read] = await Promise.all([db.get('k', patient), ...others]);
+      expect(read.found).toBe(false);
+    },
+    {
+      partitions: 1,
+      ticks: 1800,
+      faults: [
+        isolate(node3, 150),
+        ...[node1, node2].map(
+          (node) => ({ ...refuse(node, 150), how: 'slow', delayMs: 5000 }) as Fault,
+        ),
+      ],
+    },
+  ));
+
+it('a slow write is not sent again and again', () =>
+  inCluster(
+    async (db, { sleep }) => {
+      await db.get('k');
+      await sleep(600);
+      const { version } = await db.put('k', 'v', { timeoutMs: 10_000 });
+      const next = await db.put('k', 'v', { timeoutMs: 20_000 });
+      expect(next.version.index - version.index).toBeLessThanOrEqual(7);
+    },
+    {
+      partitions: 1,
+      ticks: 1000,
+      faults: [node1, node2, node3].map((node) => ({
+        kind: 'disk-slow',
+        node,
+        delayMs: 5000,
+        ...during(150),
+      })),
+    },
+  ));
+
+it('a write finds the new replicas if the only one that the client knows is paused', () =>
+  inCluster(
+    async (db, { sleep }) => {
+      expect((await db.put('k', 'v')).acks).toEqual(['node2']);
+      await sleep(3000);
+      expect((await db.put('k', 'v')).acks).toEqual(['node1', 'node3']);
+    },
+    {
+      replicationFactor: 1,
+      partitions: 1,
+      ticks: 700,
+      faults: [
+        { kind: 'configure', replicationFactor: 3, deadNodeTimeoutMs: null, at: tick(150) },
+        { kind: 'pause', node: node2, ...during(300) },
+      ],
+    },
+  ));
+
+it('a replaced node can be named although the first node that the client asks is cut off', () =>
+  inCluster(
+    async (db, { sleep }) => {
+      await db.get('k');
+      await sleep(5000);
+      expect((await db.put('k', 'v', { via: 'node2' })).via).toBe('node2');
+    },
+    {
+      nodes: 5,
+      replicationFactor: 5,
+      partitions: 1,
+      ticks: 800,
+      faults: [isolate(node1, 120), { kind: 'replace', node: node2, at: tick(250) }],
+    },
   ));
 
 it('a write leaves a leader that is cut off, although that node still answers other requests', () =>
