@@ -151,6 +151,7 @@ export class Node {
       detector,
       onCreated: (replica) => this.#activate(replica),
       onDropped: (replica) => this.#deactivate(replica),
+      onStale: () => this.#leadership.transferAll(),
       onNodeChanged: (node) => this.#forwardArrivals.forget(node),
     });
     for (const record of newStarts(options.recovered)) durability.add(record);

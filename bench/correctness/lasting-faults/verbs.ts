@@ -39,7 +39,13 @@ function atEachLevel(
   ) => Promise<unknown>,
 ): Record<string, Verb> {
   return {
-    [`${name} one`]: (row) => run(row, { consistency: 'one', timeoutMs }),
+    [`${name} one`]: (row) =>
+      run(row, { consistency: 'one', timeoutMs }).catch((error: unknown) => {
+        // A node that resets connections accepts new ones, and a write at `one` is never sent twice.
+        const isUnknown = error instanceof DsysError && error.code === 'outcome-unknown';
+        if (isUnknown && row.fault.name === 'clients-reset') return 'refused';
+        throw error;
+      }),
     [`${name} quorum`]: (row) => run(row, { consistency: 'quorum', timeoutMs }),
     [`${name} all`]: async (row) => {
       try {

@@ -22,6 +22,7 @@ import type { Detector, Liveness } from '../replicas/liveness.ts';
 import type { Replica, Replicas } from '../replicas/replica.ts';
 import { ControlLeaderTasks, Departures, Moves } from './moves.ts';
 import { Releases, RemovalCheck } from './releases.ts';
+import { StalePlacement } from './stale-placement.ts';
 export type RebalancingMessage = Extract<
   PeerMessage,
   {
@@ -60,6 +61,8 @@ export interface RebalancerOptions {
    * date.
    */
   readonly onNodeChanged: (node: NodeId) => void;
+  /** Called when this node cannot follow the placement, and so should lead no group. */
+  readonly onStale: () => void;
 }
 
 export class Rebalancer {
@@ -68,6 +71,7 @@ export class Rebalancer {
   readonly #removalCheck: RemovalCheck;
   readonly #releases: Releases;
   readonly #moves: Moves;
+  readonly #stalePlacement: StalePlacement;
   readonly #departures: Departures;
   readonly #controlLeaderTasks: ControlLeaderTasks;
   /** For each retired replica, the term of the leader that retired it. */
@@ -96,6 +100,7 @@ export class Rebalancer {
       onDrained: (replica) => this.#drop(replica),
     });
     this.#moves = new Moves({ ...options, self, bounds });
+    this.#stalePlacement = new StalePlacement({ ...options, addressBook: this.#addressBook });
     this.#departures = new Departures({ ...options, self });
     this.#controlLeaderTasks = new ControlLeaderTasks({ ...options, self });
   }
@@ -159,6 +164,7 @@ export class Rebalancer {
     this.#releases.tick(ticks);
     this.#moves.tick(ticks, isBusy);
     this.#departures.tick(ticks);
+    this.#stalePlacement.tick(ticks);
   }
 
   onMessage(from: NodeId, message: RebalancingMessage): void {

@@ -118,7 +118,7 @@ export class PreferredLeaders {
 
   startDraining(): void {
     this.#draining = true;
-    this.#transferAll();
+    this.transferAll();
   }
 
   tick(ticks: number): void {
@@ -126,7 +126,7 @@ export class PreferredLeaders {
     if (this.#toCampaign.size > 0) this.campaign();
     this.#sinceTransfers += ticks;
     // All groups share the disk. Otherwise the first write to each of them would have to find that out.
-    if (this.#draining || this.#isDiskStalled) this.#transferAll();
+    if (this.#draining || this.#isDiskStalled) this.transferAll();
     else if (this.#sinceTransfers >= transferTicks) this.#transferToPreferred();
     this.#isDiskStalled = false;
   }
@@ -205,7 +205,7 @@ export class PreferredLeaders {
     return ticks >= stableTicks;
   }
 
-  #transferAll(): void {
+  transferAll(): void {
     for (const replica of this.#options.replicas.all) {
       const successor = this.#successorOf(replica);
       if (successor === null) continue;

@@ -260,7 +260,9 @@ export class Dispatcher implements Engine {
     }
     call.attempt = null;
     if (refusal.effect === 'unknown' && isChange(call)) call.unresolved += 1;
-    call.lastRefusal = refusal;
+    // The timeout of a forwarding node must not hide which replicas the leader was waiting for.
+    if (refusal.reason !== 'timeout' || !call.lastRefusal?.missing.length)
+      call.lastRefusal = refusal;
     call.refusedBy = [...call.refusedBy.filter((node) => node !== from), from];
     const now = this.#platform.nowMs();
     const { random } = this.#platform;

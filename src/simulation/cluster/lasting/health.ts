@@ -66,7 +66,8 @@ export class Health {
         : members.length - members.filter(isIntact).length <= liarsMax(members.length);
     if (!isTolerable) return false;
     for (const node of victims) this.#faulty.add(isNetworkEffect(fault) ? node : machines.of(node));
-    if ('from' in fault && fault.to.length > 0) this.#linkEnds.push([...fault.from, ...fault.to]);
+    if ('oneWay' in fault && 'to' in fault && fault.to.length > 0)
+      this.#linkEnds.push([...fault.from, ...fault.to]);
     return true;
   }
 

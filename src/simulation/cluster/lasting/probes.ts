@@ -29,7 +29,7 @@ const ttlMs = 200;
 
 export class Probes {
   readonly #context: ProbeContext;
-  /** One key in each of the first partitions. */
+  /** One key in each of the first partitions. The last of several stays idle, and so keeps a faulty leader. */
   readonly #keys: readonly string[];
   readonly #watched: string;
   #watch: Changes | null = null;
@@ -37,9 +37,8 @@ export class Probes {
   constructor(context: ProbeContext) {
     const { partitions } = context;
     this.#context = context;
-    this.#keys = Array.from({ length: Math.min(keysMax, partitions) }, (_, at) =>
-      keyIn('x-probe', at + 1, partitions),
-    );
+    const length = partitions > 2 ? Math.min(keysMax, partitions - 1) : partitions;
+    this.#keys = Array.from({ length }, (_, at) => keyIn('x-probe', at + 1, partitions));
     this.#watched = keyIn('x-watched', 1, partitions);
   }
 

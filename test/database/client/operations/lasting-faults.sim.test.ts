@@ -285,6 +285,27 @@ it('a slow write is not sent again and again', () =>
     },
   ));
 
+it('an idle partition moves although its leader gets no appends', () =>
+  inCluster(
+    async (db, { sleep }) => {
+      await sleep(10_000);
+      const replicas = (await db.status()).flatMap((each) =>
+        each.ok ? each.answer.groups.filter(({ group }) => group === 1) : [],
+      );
+      expect(replicas).toHaveLength(4);
+    },
+    {
+      nodes: 4,
+      partitions: 1,
+      leaders: 'spread',
+      ticks: 1200,
+      faults: [
+        { kind: 'drop', message: 'append', from: [node2], to: [], oneWay: false, ...during(150) },
+        { kind: 'configure', replicationFactor: 4, deadNodeTimeoutMs: null, at: tick(200) },
+      ],
+    },
+  ));
+
 it('a write finds the new replicas if the only one that the client knows is paused', () =>
   inCluster(
     async (db, { sleep }) => {
