@@ -4,6 +4,7 @@
 import { beforeEach, expect, it } from 'vitest';
 import type { PeerMessage } from '../../../src/core/messages.ts';
 import { type GroupId, groupId, logIndex, type NodeId, term } from '../../../src/core/model/ids.ts';
+import { limits } from '../../../src/core/model/limits.ts';
 import type { Replica } from '../../../src/core/replicas/replica.ts';
 import { bytes, session } from '../data/script.ts';
 import { ledWorld, row } from '../rebalancing/world.ts';
@@ -122,4 +123,29 @@ it('a leader that is cut off does not reject the cursor of a newer one', () => {
   expect(world.call(leader, watch, { timeoutMs: 5000 })).toMatchObject({
     refusal: { reason: 'not-leader' },
   });
+});
+
+it('an expired lock is opened by one entry, however long that takes to commit', () => {
+  const node = world.leaderOf(0) as NodeId;
+  const control = world.node(node).replica(groupId(0)) as Replica;
+  world.call(node, { kind: 'lease-begin', ttlMs: 1000, client: 'c' });
+  const lease = control.appliedIndex;
+  world.call(node, { kind: 'lock-ask', name: 'job', lease, value: '', waits: false });
+  const grantedAt = control.appliedIndex;
+  world.runUntil(() => control.appliedIndex > grantedAt);
+  for (const name of world.names) world.stopDisk(name);
+  world.run(4 * limits.coolingTicks);
+  expect(control.raft.view().lastIndex).toBe(control.appliedIndex + 1);
+});
+
+it('a transfer to the preferred leader that keeps failing becomes rare', () => {
+  replicaOn(leader).raft.transferLeadership(follower);
+  replicaOn(leader).touch();
+  world.runUntil(() => world.leaderOf(group) === follower);
+  world.lose('timeout-now');
+  world.run(1500);
+  for (let puts = 0; puts < 20; puts++) {
+    expect(world.put(follower, 'k', 'v', { timeoutMs: 50 }).kind).toBe('written');
+    world.run(10);
+  }
 });

@@ -120,3 +120,10 @@ test('with several services, each counts its own running nodes, unless it has on
     linesAfter([['app1', 'redis1']], { nodes, services, states: { redis3: 'killed' } }),
   ).toEqual(['app1 redis1: 1 of 3 redis nodes', 'redis2 redis3: 1 of 3 redis nodes']);
 });
+
+test('--via is suggested for Raft, but not for PBFT, whose clients ask all nodes', () => {
+  const textFor = (algorithm: 'raft' | 'pbft') =>
+    linesAfter([['node1']], { nodes: namesUpTo(4), algorithm }).join();
+  expect(textFor('raft')).toContain('--via');
+  expect(textFor('pbft')).not.toContain('--via');
+});

@@ -300,7 +300,7 @@ it('an idle partition moves although its leader gets no appends', () =>
       leaders: 'spread',
       ticks: 1200,
       faults: [
-        { kind: 'drop', message: 'append', from: [node2], to: [], oneWay: false, ...during(150) },
+        { kind: 'drop', message: 'append', from: [node1], to: [], oneWay: false, ...during(150) },
         { kind: 'configure', replicationFactor: 4, deadNodeTimeoutMs: null, at: tick(200) },
       ],
     },
