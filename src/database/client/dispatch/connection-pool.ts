@@ -122,6 +122,12 @@ export class ConnectionPool {
     return new Set(nodes.filter((node) => this.reachabilityOf(node) === 'slow'));
   }
 
+  /** Reports the requests to a former member as lost if it is silent. Its connection may never break. */
+  giveUpSilentLeavers(now: number): void {
+    for (const connection of this.#leaving)
+      if (now - connection.heardAt > 4 * silenceMsMax) connection.giveUp();
+  }
+
   /** The connection to a known node, which is opened if there is none. */
   connection(node: NodeId): NodeConnection {
     return this.#connections.get(node) ?? this.#open(node);

@@ -362,6 +362,7 @@ export class Dispatcher implements Engine {
 
   #sweep(): void {
     const now = this.#platform.nowMs();
+    this.#pool.giveUpSilentLeavers(now);
     const slow = this.#pool.slowNodes();
     if (slow.size > 0 && this.#hasCallers()) for (const node of slow) this.#discovery.onSlow(node);
     for (const call of this.#calls) {

@@ -136,7 +136,9 @@ export class Operator {
     }
     const stays = (node: NodeId) =>
       ![...this.#leaving.values()].includes(node) && machines.of(node)?.diskSurvived === true;
-    if (this.#generations.has(spare) || file.members.some(({ node }) => stays(node))) return;
+    // A node that was declared lost may be running again, but it is removed all the same.
+    const kept = file.members.filter(({ storageId }) => !this.#replacing.has(storageId));
+    if (this.#generations.has(spare) || kept.some(({ node }) => stays(node))) return;
     this.#begin('adding a spare member', (change) => change.join({ node: spare, zone: '' }));
   }
 

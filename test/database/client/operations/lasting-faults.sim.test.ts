@@ -306,6 +306,23 @@ it('an idle partition moves although its leader gets no appends', () =>
     },
   ));
 
+it('a read leaves a silent node although the client has just learned of its removal', () =>
+  inCluster(
+    async (db, { sleep }) => {
+      for (const via of [node1, node2]) await db.get('k', { via });
+      await sleep(9000);
+      const [read] = await Promise.all([db.get('k', { timeoutMs: 4000 }), db.control()]);
+      expect(read.found).toBe(false);
+    },
+    {
+      nodes: 4,
+      partitions: 1,
+      deadNodeTimeoutMs: 1000,
+      ticks: 1600,
+      faults: [{ kind: 'pause', node: node1, ...during(150) }],
+    },
+  ));
+
 it('a write finds the new replicas if the only one that the client knows is paused', () =>
   inCluster(
     async (db, { sleep }) => {
