@@ -17,7 +17,7 @@ import { type Call, type Calls, isChange, isDecidedByLog } from './calls.ts';
 const retryTicks = 5;
 /** A request at `quorum` waits this long for a leader. Another node may know one, so the client is told. */
 const leaderlessTicksMax = 40;
-/** A node that is only presumed to lead gets this long to respond. It may be able to send, but not receive. */
+/** A node that is only presumed to lead gets this long to respond. It may send, but not receive. */
 const guessTicksMax = 100;
 /** Request ids per incarnation: a node never uses an id twice, not even after a restart. */
 const idsPerIncarnation = 2 ** 32;

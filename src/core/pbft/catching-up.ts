@@ -17,8 +17,8 @@ type StatePart = Extract<PbftMessage, { readonly kind: 'state' }>;
 /** The maximum number of sequence numbers whose messages are resent at once. */
 const repeatedMax = 16;
 /**
- * Another node is asked for the state after this many calls of `ask` in which no chunk has arrived. The number
- * doubles each time, because the network may just be slow.
+ * Another node is asked for the state after this many calls of `ask` in which no chunk has arrived. The
+ * number doubles each time, because the network may just be slow.
  */
 const silentAsks = { first: 5, max: 40 } as const;
 /**

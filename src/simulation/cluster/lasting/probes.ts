@@ -29,7 +29,7 @@ const ttlMs = 200;
 
 export class Probes {
   readonly #context: ProbeContext;
-  /** One key in each of the first partitions. The last of several stays idle, and so keeps a faulty leader. */
+  /** One key in each of the first partitions. The last of several stays idle, and keeps a faulty leader. */
   readonly #keys: readonly string[];
   readonly #watched: string;
   #watch: Changes | null = null;

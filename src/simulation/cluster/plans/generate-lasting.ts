@@ -49,7 +49,7 @@ export function generateLasting(random: Random, mayChangeMembers: boolean): Last
   };
 }
 
-/** With less in flight, a slow cluster commits a few entries a second, and its clients overload it for good. */
+/** With less in flight, a slow cluster commits a few entries a second, and its clients overload it. */
 const windowBytesMin = 1000;
 
 export function withEnoughThroughput(
