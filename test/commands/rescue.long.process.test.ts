@@ -167,6 +167,8 @@ test('lost partitions, partial transactions and incomplete collections are named
   using redis = connectOnce(`127.0.0.1:${port}`);
   // Each push adds a segment in a random partition, so one of forty is all but certain to be lost.
   for (let round = 0; round < 40; round++) await redis.rpush(list, ...numbers(2000));
+  // The pushes about fill the log's first file. If it ended after the transaction, both would be deleted.
+  await redis.set(kept, 'x'.repeat(300_000));
   await dsys(`txn --put ${kept}=1 --put ${lost}=1 --timeout 2m`);
   await dsys(`get ${kept} --timeout 2m`);
   await destroy('node2');
