@@ -66,7 +66,8 @@ it('replace recovers writes from the old disk', async () => {
 
 it('replace reports that the new node was removed before it had joined, and can be repeated', async () => {
   const key = await loseNode4('kill');
-  await lab.succeed(['isolate', 'node4']);
+  // Without a duration, the fault would make the command refuse at once.
+  await lab.succeed(['isolate', 'node4', '--duration', '10m']);
   await setDeadNodeTimeout('1s');
   const { json } = await lab.json(['replace', 'node4']);
   expect(json.at('error', 'code')).toBe('member-removed');
