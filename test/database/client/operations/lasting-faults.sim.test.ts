@@ -214,7 +214,7 @@ it('a new node can be named although the first node that the client asks is cut 
 it('a failed condition is reported through a follower on a slow network', () =>
   inCluster(
     async (db) => {
-      const put = db.put('k', 'v', { via: 'node2', ifVersion: 99 });
+      const put = db.put('k', 'v', { via: 'node2', ifVersion: 99, timeoutMs: 1400 });
       await expect(put).rejects.toMatchObject({ code: 'condition-failed' });
     },
     { partitions: 1, ticks: 400, faults: [slowAll(260)] },
