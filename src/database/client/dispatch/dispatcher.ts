@@ -18,7 +18,6 @@ import {
   type Call,
   type CallOptions,
   type Engine,
-  isAdministration,
   isChange,
   isLongRunning,
   isRepeatable,
@@ -45,7 +44,14 @@ import {
   tooManyCalls,
 } from './failures.ts';
 import { isPermanent, type Session } from './node-connection.ts';
-import { decideRetry, failoverMs, leaderNamedBy } from './retry-policy.ts';
+import {
+  decideRetry,
+  failoverMs,
+  isForwardLate,
+  isPatient,
+  isTemporary,
+  leaderNamedBy,
+} from './retry-policy.ts';
 import type { RoutingTable } from './routing.ts';
 
 /** How long a call waits for the address of a leader that is not known yet. */
@@ -59,11 +65,6 @@ const sweepMs = 10;
 const responseMarginMs = 30;
 /** At `all`, that refusal also tells that the write was committed, so it gets more time. */
 const allMarginMs = 500;
-/**
- * A forwarded request may get lost between the nodes, so it is sent again after this time, which doubles
- * twice. The earlier attempts stay open, because the network may just be slow.
- */
-const forwardMs = 500;
 
 export interface DispatcherOptions extends PoolOptions, Pick<DiscoveryOptions, 'readNodes'> {
   readonly routing: RoutingTable;
@@ -368,10 +369,8 @@ export class Dispatcher implements Engine {
     for (const call of this.#calls) {
       if (now >= call.deadline) this.#expire(call);
       else if (isPausing(call) && now >= call.retryAt) this.#dispatch(call);
-      else if (call.attempt !== null && isPatient(call.attempt, now)) continue;
-      else if (call.attempt !== null && isForwardLate(call.attempt, now))
+      else if (call.attempt !== null && this.#isOverdue(call.attempt, slow, now))
         this.#sendAgain(call.attempt);
-      else if (slow.size > 0) this.#avoidSlowNode(call, slow);
     }
   }
 
@@ -382,17 +381,18 @@ export class Dispatcher implements Engine {
     return false;
   }
 
-  /** If the call's node has gone silent, it may be paused, so also try another node where that is safe. */
-  #avoidSlowNode(call: Call, slow: ReadonlySet<NodeId>): void {
-    const { attempt, via, consistency } = call;
-    if (attempt === null || via !== null || !slow.has(attempt.connection.node)) return;
-    if (attempt.sent && !isRepeatable(call)) return;
+  /** True if the request may be lost or its node paused, and another attempt is safe and could help. */
+  #isOverdue(attempt: Attempt, slow: ReadonlySet<NodeId>, now: number): boolean {
+    const { call, sent } = attempt;
+    const { node } = attempt.connection;
+    if (isPatient(attempt, this.#routing.replicasOf(call.group).length, now)) return false;
+    if (isForwardLate(attempt, now)) return true;
+    if (call.via !== null || !slow.has(node) || (sent && !isRepeatable(call))) return false;
     // A leader that waits for a slow replica is silent too, but it responds to the query of `onSlow`.
-    const silentMs =
-      this.#platform.nowMs() - this.#pool.connection(attempt.connection.node).heardAt;
-    if (attempt.sent && consistency === 'all' && isChange(call) && silentMs < failoverMs) return;
+    const silentMs = now - this.#pool.connection(node).heardAt;
+    if (sent && call.consistency === 'all' && isChange(call) && silentMs < failoverMs) return false;
     const next = this.#choose(call);
-    if (next !== null && !slow.has(next)) this.#sendAgain(attempt);
+    return next !== null && !slow.has(next);
   }
 
   /** Makes another attempt. A response to this one is still accepted. */
@@ -439,23 +439,4 @@ export class Dispatcher implements Engine {
 /** True if the call is waiting for its next attempt or for a node, rather than for a sequence number. */
 function isPausing(call: Call): boolean {
   return call.attempt === null && (call.session !== null || !isWrite(call));
-}
-
-/**
- * True while an attempt gets the time that a slow network needs before it is repeated. A refusal is definite
- * only if no other attempt is open. And if several are, the cluster is slow, and more would add to its load.
- */
-function isPatient(attempt: Attempt, now: number): boolean {
-  const { request, call, startedAt, sent, expectsRefusal } = attempt;
-  const mayBeRefused = expectsRefusal || (request.forward && isAdministration(call));
-  return sent && (mayBeRefused || call.earlier.length >= 2) && now - startedAt < 4 * forwardMs;
-}
-
-function isTemporary({ reason }: Refusal): boolean {
-  return ['not-leader', 'unavailable', 'timeout', 'overloaded', 'stopping'].includes(reason);
-}
-
-function isForwardLate({ request, call, startedAt }: Attempt, now: number): boolean {
-  if (!request.forward || call.consistency !== 'quorum') return false;
-  return now - startedAt >= forwardMs * 2 ** Math.min(call.earlier.length, 2);
 }

@@ -82,10 +82,12 @@ export class Requests {
   #submit(call: CallOptions): Promise<Success> {
     const result = this.engine.submit(call);
     if (call.via === null || isOf(call.operation, 'query')) return result;
+    const deadline = this.platform.nowMs() + call.timeoutMs;
+    const leftMs = () => Math.max(1, deadline - this.platform.nowMs());
     return result.catch(async (error: unknown) => {
       if (!(error instanceof DsysError) || error.code !== 'unauthorized') throw error;
-      await this.#learnUntil(() => false, call.timeoutMs);
-      return this.engine.submit(call);
+      await this.#learnUntil(() => false, leftMs() / 2);
+      return this.engine.submit({ ...call, timeoutMs: Math.ceil(leftMs()) });
     });
   }
 

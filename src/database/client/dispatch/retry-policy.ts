@@ -1,12 +1,11 @@
-// What happens to a call that a node refused: the caller gets an error, or there is another
-// attempt. Guarantee: another attempt follows only if the refused one certainly had no effect, or
-// if the session prevents a second execution.
+// What happens to a call that a node refuses or does not respond to: the caller gets an error, or there is
+// another attempt. Guarantee: another attempt follows only if the earlier one certainly had no effect, or if
+// the session prevents a second execution.
 
 import type { NodeId, Timestamp } from '../../../core/model/ids.ts';
 import { needsCoordination, type Refusal } from '../../../core/model/operation.ts';
 import type { DsysError } from '../../../foundation/errors.ts';
-import type { Call } from './call.ts';
-import { isRepeatable, mayHaveEffect } from './call.ts';
+import { type Attempt, type Call, isAdministration, isRepeatable, mayHaveEffect } from './call.ts';
 import { lacksReplicas, outcomeUnknown, refused, unavailable } from './failures.ts';
 
 export type RetryDecision =
@@ -33,6 +32,11 @@ const fewCalls = 256;
 const smallValueBytes = 64 << 10;
 /** The maximum number of redirects that are followed without a pause. */
 const redirectsMax = 3;
+/**
+ * A forwarded request may get lost between the nodes, so it is sent again after this time, which doubles
+ * twice. The earlier attempts stay open, because the network may just be slow.
+ */
+const forwardMs = 500;
 
 export interface RefusedAttempt {
   readonly call: Call;
@@ -139,4 +143,26 @@ function pause({ call, random }: RefusedAttempt, msMax: number): RetryDecision {
 
 function fail(error: DsysError): RetryDecision {
   return { kind: 'fail', error };
+}
+
+/** True if the refusal depends on the node or the moment, so that the next attempt may well succeed. */
+export function isTemporary({ reason }: Refusal): boolean {
+  return ['not-leader', 'unavailable', 'timeout', 'overloaded', 'stopping'].includes(reason);
+}
+
+/**
+ * True while an attempt gets the time that a slow network needs before it is repeated. A refusal is definite
+ * only if no other attempt is open. And if more are open than replicas can be faulty, the cluster is slow,
+ * and further ones would add to its load.
+ */
+export function isPatient(attempt: Attempt, replicas: number, now: number): boolean {
+  const { request, call, startedAt, sent, expectsRefusal } = attempt;
+  const mayBeRefused = expectsRefusal || (request.forward && isAdministration(call));
+  const isClusterSlow = call.earlier.length >= Math.max(2, Math.floor(replicas / 2));
+  return sent && (mayBeRefused || isClusterSlow) && now - startedAt < 4 * forwardMs;
+}
+
+export function isForwardLate({ request, call, startedAt }: Attempt, now: number): boolean {
+  if (!request.forward || call.consistency !== 'quorum') return false;
+  return now - startedAt >= forwardMs * 2 ** Math.min(call.earlier.length, 2);
 }

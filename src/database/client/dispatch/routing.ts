@@ -19,6 +19,8 @@ const rank: Readonly<Record<Reachability, number>> = { up: 0, fresh: 1, slow: 2,
 
 /** More attempts than fit into a failover. After that, the known replicas may be out of date. */
 const triesAtReplicasMax = 50;
+/** More attempts than a leadership transfer usually takes. */
+const triesAtHintsMax = 8;
 
 type RouteRequest = Pick<Call, 'via' | 'group' | 'consistency' | 'tries' | 'refusedBy'> &
   Partial<Pick<Call, 'outdated'>>;
@@ -119,7 +121,8 @@ export class RoutingTable {
       call.outdated?.includes(node) ? rank.down : rank[reachabilityOf(node)];
     const leader = this.leaderOf(call.group);
     const needsLeader = call.via === null && call.consistency !== 'one';
-    if (needsLeader && leader !== null && rankOf(leader) <= rank.fresh) return leader;
+    if (needsLeader && leader !== null && rankOf(leader) <= rank.fresh && !isLooping(call, leader))
+      return leader;
     const isReachable = (node: NodeId): boolean => rankOf(node) < rank.down;
     let candidates = this.candidates(call).filter(isReachable);
     // The partition may have moved. Every node knows where it is now.
@@ -146,4 +149,9 @@ export class RoutingTable {
     if (leader === null || call.consistency !== 'one' || !nodes.includes(leader)) return inTurn;
     return [leader, ...inTurn.filter((node) => node !== leader)];
   }
+}
+
+/** Two nodes that are out of date may keep naming each other as the leader. */
+function isLooping({ tries, refusedBy }: RouteRequest, leader: NodeId): boolean {
+  return tries > triesAtHintsMax && refusedBy.slice(-2).includes(leader);
 }

@@ -46,6 +46,20 @@ test('a redirect is followed at once, and remembered', async () => {
   expect(node1.of('put')).toHaveLength(1);
 });
 
+test('two nodes that name each other as the leader do not keep a call from the third', async () => {
+  await warmUp();
+  const [node1, node2, node3] = cluster.nodes;
+  node1.script = () => refused({ reason: 'not-leader', leader: 'node2' });
+  node2.script = () =>
+    refused(
+      node2.of('put').length < 20
+        ? { reason: 'not-leader', leader: 'node1' }
+        : { reason: 'invalid' },
+    );
+  node3.script = () => written('node3');
+  expect((await cluster.db.put(keyIn(1, 3), 'x', { timeoutMs: 60_000 })).via).toBe('node3');
+});
+
 test('a node that does not know the leader is asked again until it does', async () => {
   await warmUp();
   const [node1, node2, node3] = cluster.nodes;

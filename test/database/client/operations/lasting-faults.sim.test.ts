@@ -271,6 +271,7 @@ it('a slow write is not sent again and again', () =>
       await sleep(600);
       const { version } = await db.put('k', 'v', { timeoutMs: 10_000 });
       const next = await db.put('k', 'v', { timeoutMs: 20_000 });
+      // Each attempt becomes an entry: three at first, and one for every two seconds of the other eight.
       expect(next.version.index - version.index).toBeLessThanOrEqual(7);
     },
     {
@@ -285,7 +286,13 @@ it('a slow write is not sent again and again', () =>
     },
   ));
 
-it('an idle partition moves although its leader gets no appends', () =>
+it.each<[string, Fault]>([
+  [
+    'gets no appends',
+    { kind: 'drop', message: 'append', from: [node1], to: [], oneWay: false, ...during(150) },
+  ],
+  ['cannot write', { kind: 'disk-slow', node: node1, delayMs: 60_000, ...during(150) }],
+])('an idle partition moves although its leader %s', (_, fault) =>
   inCluster(
     async (db, { sleep }) => {
       await sleep(10_000);
@@ -300,9 +307,26 @@ it('an idle partition moves although its leader gets no appends', () =>
       leaders: 'spread',
       ticks: 1200,
       faults: [
-        { kind: 'drop', message: 'append', from: [node1], to: [], oneWay: false, ...during(150) },
+        fault,
         { kind: 'configure', replicationFactor: 4, deadNodeTimeoutMs: null, at: tick(200) },
       ],
+    },
+  ),
+);
+
+it('a write gets past three paused replicas of seven', () =>
+  inCluster(
+    async (db, { sleep }) => {
+      for (const via of [node1, node2, node3]) await db.get('k', { via });
+      await sleep(3000);
+      expect((await db.put('k', 'v')).acks).toHaveLength(4);
+    },
+    {
+      nodes: 7,
+      replicationFactor: 7,
+      partitions: 1,
+      ticks: 700,
+      faults: [node1, node2, node3].map((node) => ({ kind: 'pause', node, ...during(200) })),
     },
   ));
 
