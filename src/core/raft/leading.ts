@@ -184,7 +184,8 @@ function onAppended(
   if (answer.index > state.log.lastIndex) return;
   // Every append to a member ends at or after the entry that added it, so an acknowledgment of less is from
   // an earlier membership. The node may have dropped that log since, and `match` can never decrease.
-  if (answer.success && answer.index < state.configurations.memberSince(progress.node)) return;
+  const isFirst = answer.success && progress.match === 0;
+  if (isFirst && answer.index < state.configurations.memberSince(progress.node)) return;
   progress.applied = Math.max(progress.applied, answer.appliedIndex);
   if (answer.success) onMatched(state, leadership, progress, answer.index);
   else onRefused(state, leadership, progress, answer);

@@ -19,6 +19,7 @@ function ticksOutOfOffice(cluster: Cluster): number {
   cluster.tickUntil(() => !cluster.raft('a').isLeader);
   let ticks = 0;
   for (; ticks < 1000 && !cluster.raft('a').isLeader; ticks++) cluster.tick();
+  expect(cluster.raft('a').isLeader).toBe(true);
   return ticks;
 }
 
