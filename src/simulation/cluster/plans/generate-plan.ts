@@ -77,7 +77,9 @@ export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan
   const isElastic = membership.length > 0;
   const limits = settings < realLimitsPercent ? {} : generateBounds(random.stream('bounds'));
   const lasting = generateLasting(random.stream('lasting'), options.members !== 'fixed');
-  const divergence = generateDivergence(random.stream('divergence'), ticks);
+  const operations = generateOperations({ random: random.stream('operations'), members, ticks });
+  const client = 1 + operations.reduce((most, each) => Math.max(most, each.client), 0);
+  const divergence = generateDivergence(random.stream('divergence'), { ticks, client });
   const clocks = generateClocks(random.stream('clocks'));
   const faults = generateFaults(
     {
@@ -109,13 +111,9 @@ export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan
       ...membership,
       ...divergence.faults,
     ]),
-    operations: [
-      ...withLargeSiblings(
-        generateOperations({ random: random.stream('operations'), members, ticks }),
-        limits,
-      ),
-      ...divergence.operations,
-    ].sort((a, b) => a.at - b.at),
+    operations: [...withLargeSiblings(operations, limits), ...divergence.operations].sort(
+      (a, b) => a.at - b.at,
+    ),
     lasting,
   };
 }

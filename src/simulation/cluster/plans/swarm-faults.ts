@@ -430,20 +430,24 @@ function generateStaleElection({ random, members, ticks }: MembershipOptions): r
   ];
 }
 
-const shareOfDivergences = 0.15;
+const shareOfDivergences = 0.25;
 const divergentWrites = 30;
+const laterWrites = 12;
+const failoverTicks = 70;
 const divergenceId = 120_000;
 
 /**
- * The first leader is cut off while it accepts many writes. If the others compact their logs meanwhile, it
- * then gets a snapshot that ends before its own log, whose entries it must discard.
+ * The first leader is cut off while it accepts many writes. Its successor gets fewer. If that one compacts
+ * its log, the first gets a snapshot that ends before its own log, whose entries it must discard. `client` must
+ * have no other operations, which would delay these.
  */
 export function generateDivergence(
   random: Random,
-  ticks: number,
+  { ticks, client }: { readonly ticks: number; readonly client: number },
 ): Pick<Plan, 'faults' | 'operations'> {
   const at = tick(random.between(50, 150));
-  if (at >= ticks || !random.chance(shareOfDivergences)) return { faults: [], operations: [] };
+  if (at + failoverTicks >= ticks || !random.chance(shareOfDivergences))
+    return { faults: [], operations: [] };
   const node = nodeId('node1');
   const fault = {
     kind: 'isolate',
@@ -454,17 +458,17 @@ export function generateDivergence(
   } as const;
   const write = (_: unknown, number: number): PlannedOperation => ({
     id: divergenceId + number,
-    at,
-    client: 1 + (number % 2),
-    via: node,
+    client,
     kind: 'write',
     key: 'r9',
     value: `v${divergenceId + number}`,
     consistency: 'quorum',
-    timeoutTicks: 3,
+    ...(number < divergentWrites
+      ? { at, via: node, timeoutTicks: 2 }
+      : { at: tick(at + failoverTicks), via: 'leader', timeoutTicks: 100 }),
   });
   return {
     faults: [{ id: divergenceId, turn: 0, fault }],
-    operations: Array.from({ length: divergentWrites }, write),
+    operations: Array.from({ length: divergentWrites + laterWrites }, write),
   };
 }
