@@ -33,7 +33,7 @@ interface Row {
 
 interface Cell {
   readonly verb: string;
-  readonly outcome: 'ok' | 'refused' | 'failed';
+  readonly outcome: 'ok' | 'refused' | 'unknown' | 'failed';
   readonly ms: number;
   readonly why?: string;
 }
@@ -77,7 +77,7 @@ async function runCell(
   const begin = performance.now();
   const late = sleep(msMax, null, { ref: false }).then(() => assert.fail('it did not end'));
   const result = await Promise.race([run(context), late]).then(
-    (value) => ({ outcome: value === 'refused' ? 'refused' : 'ok' }) as const,
+    (value) => ({ outcome: value === 'refused' || value === 'unknown' ? value : 'ok' }) as const,
     (error: unknown) => ({ outcome: 'failed', why: String(error) }) as const,
   );
   return { verb, ...result, ms: Math.round(performance.now() - begin) };
@@ -114,7 +114,8 @@ function formatRow(name: string, cells: readonly Cell[]): string {
     cells.filter((cell) => cell.outcome === outcome).map(({ verb }) => verb);
   const [slowest] = [...cells].sort((a, b) => b.ms - a.ms);
   const refused = verbs('refused').join(', ') || 'none';
-  const counts = `${verbs('ok').length} ok; refused: ${refused}`;
+  const unknown = verbs('unknown').map((verb) => `; unknown: ${verb}`);
+  const counts = `${verbs('ok').length} ok; refused: ${refused}${unknown.join('')}`;
   return [
     `${name.padEnd(26)} ${counts}; slowest: ${slowest?.verb}, ${slowest?.ms} ms`,
     ...cells.flatMap(({ verb, why }) => (why === undefined ? [] : `  FAILED ${verb}: ${why}`)),

@@ -18,7 +18,7 @@ export interface RowContext extends Victim {
   readonly changes: Changes;
 }
 
-/** Resolves to `refused` after a correct refusal. */
+/** Resolves to `refused` after a correct refusal, and to `unknown` if the fault hides the outcome. */
 export type Verb = (row: RowContext) => Promise<unknown>;
 
 /** These keys have the value `stored` before the fault begins. */
@@ -43,17 +43,18 @@ function atEachLevel(
       run(row, { consistency: 'one', timeoutMs }).catch((error: unknown) => {
         // A node that resets connections accepts new ones, and a write at `one` is never sent twice.
         const isUnknown = error instanceof DsysError && error.code === 'outcome-unknown';
-        if (isUnknown && row.fault.name === 'clients-reset') return 'refused';
+        if (isUnknown && row.fault.name === 'clients-reset') return 'unknown';
         throw error;
       }),
     [`${name} quorum`]: (row) => run(row, { consistency: 'quorum', timeoutMs }),
     [`${name} all`]: async (row) => {
       try {
-        return await run(row, {
+        await run(row, {
           consistency: 'all',
           // The leader waits for a replica that it still hears from, and refuses just before the timeout.
           timeoutMs: lacksReplica(row) ? 5000 : timeoutMs,
         });
+        return assert(name === 'get' || !lacksReplica(row), 'it succeeded without a replica');
       } catch (error) {
         if (!(error instanceof DsysError) || !lacksReplica(row)) throw error;
         if (['unavailable', 'not-at-all'].includes(error.code)) return 'refused';
