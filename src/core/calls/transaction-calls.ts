@@ -47,11 +47,14 @@ interface Led {
   readonly participant: Participant;
 }
 
+/** Forgetting the counts only makes a message try its first route again. */
+const sendCountsMax = 16_384;
+
 export class TransactionCalls {
   readonly #options: TransactionCallsOptions;
   readonly #led = new Map<Replica, Led>();
-  /** Counters for trying the replicas of a partition in turn when its leader is not known here. */
-  readonly #turns = new Map<GroupId, number>();
+  /** How often each recent message was sent, so that its repetitions can take different routes. */
+  readonly #sendCounts = new Map<string, number>();
 
   constructor(options: TransactionCallsOptions) {
     this.#options = options;
@@ -277,25 +280,42 @@ export class TransactionCalls {
   }
 
   #send(group: GroupId, message: TransactionMessage, isRelayed = false): void {
-    const { replicas, outbox, self } = this.#options;
+    const { replicas, outbox } = this.#options;
     const replica = replicas.get(group);
-    const leader = replica?.hasLeftGroup === false ? replica.raft.leader : this.#holderOf(group);
-    if (leader === self) {
-      const led = replica === undefined ? null : this.#ledOf(replica);
-      if (led !== null) this.#onMessage(led, message);
-    } else if (leader !== null) {
-      const isLarge = message.kind === 'prepare' && partBytes(message.part) > limits.bulkBytesMin;
-      const mail = { kind: 'transaction', group, message, isRelayed } as const;
-      outbox.send(leader, mail, isLarge ? 'bulk' : 'raft');
+    const led = replica?.hasLeftGroup === false ? this.#ledOf(replica) : null;
+    if (led !== null) {
+      this.#onMessage(led, message);
+      return;
     }
+    const receivers = this.#receiversFor(group, isRelayed);
+    const to = receivers[this.#countSend(group, message) % receivers.length];
+    if (to === undefined) return;
+    const isLarge = message.kind === 'prepare' && partBytes(message.part) > limits.bulkBytesMin;
+    outbox.send(to, { kind: 'transaction', group, message, isRelayed }, isLarge ? 'bulk' : 'raft');
   }
 
-  /** Picks a reachable node that holds the partition, in turn, because any of them may know no leader. */
-  #holderOf(group: GroupId): NodeId | null {
-    const holders = this.#holdersOf(group).filter((node) => this.#options.liveness.reachable(node));
-    const turn = this.#turns.get(group) ?? 0;
-    this.#turns.set(group, turn + 1);
-    return holders[turn % Math.max(1, holders.length)] ?? null;
+  /**
+   * The nodes that get a message and its repetitions in turn: the leader, the other replicas, and the rest.
+   * Two leaders can each reach a majority but not each other, so another node may have to relay the message.
+   */
+  #receiversFor(group: GroupId, isRelayed: boolean): readonly NodeId[] {
+    const { replicas, liveness, self } = this.#options;
+    const replica = replicas.get(group);
+    const leader = replica?.hasLeftGroup === false ? replica.raft.leader : null;
+    if (leader !== null && isRelayed) return [leader];
+    const others = [...this.#holdersOf(group), ...(isRelayed ? [] : liveness.peers)];
+    const nodes = new Set(leader === null ? others : [leader, ...others]);
+    return [...nodes].filter((node) => node !== self && liveness.reachable(node));
+  }
+
+  /** Returns how often the message was sent before. */
+  #countSend(group: GroupId, message: TransactionMessage): number {
+    const from = 'group' in message ? message.group : message.anchor;
+    const name = `${message.kind} ${transactionName(message.txn)} ${from} ${group}`;
+    const count = this.#sendCounts.get(name) ?? 0;
+    if (this.#sendCounts.size >= sendCountsMax) this.#sendCounts.clear();
+    this.#sendCounts.set(name, count + 1);
+    return count;
   }
 
   #holdersOf(group: GroupId): readonly NodeId[] {

@@ -231,20 +231,28 @@ export class Departures {
 
   tick(ticks: number): void {
     this.#sinceReported += ticks;
-    if (this.#sinceReported >= reportTicks) {
+    const isRepeated = this.#sinceReported >= reportTicks;
+    if (isRepeated) {
       this.#sinceReported = 0;
       this.#reported.clear();
     }
     const { controlRow, all } = this.#options.replicas;
     if (controlRow === null || controlRow.departures.length === 0) return;
     const leading = all.filter(isSettled);
-    for (const departure of controlRow.departures) this.#report(departure, leading);
+    for (const departure of controlRow.departures) this.#report(departure, leading, isRepeated);
   }
 
-  /** Records what the control group does not know yet, if this node leads it. */
-  onReport({ node, groups, epoch }: ReportReleased): void {
+  /**
+   * Records what the control group does not know yet, or passes the report on to its leader. That cannot
+   * loop, because a former leader only knows leaders of later terms.
+   */
+  onReport(report: ReportReleased): void {
+    const { node, groups, epoch } = report;
     const { control, controlRow } = this.#options.replicas;
-    if (!control?.raft.isLeader) return;
+    if (!control?.raft.isLeader) {
+      if (control?.raft.leader) this.#options.outbox.send(control.raft.leader, report);
+      return;
+    }
     const departure = controlRow?.departures.find(
       (one) => one.node === node && one.epoch === epoch,
     );
@@ -253,7 +261,7 @@ export class Departures {
     control.proposeOnce({ kind: 'groups-released', node, groups: news });
   }
 
-  #report(departure: Departure, leading: readonly Replica[]): void {
+  #report(departure: Departure, leading: readonly Replica[], isRepeated: boolean): void {
     const { node, epoch } = departure;
     const groups = leading
       .filter((replica) => hasReleased(replica, departure))
@@ -262,9 +270,11 @@ export class Departures {
     this.#reported.set(epoch, groups.join());
     const report = { kind: 'report-released', node, groups, epoch } as const;
     const { self, replicas, outbox } = this.#options;
-    const leader = replicas.control?.raft.leader ?? null;
-    if (leader === self) this.onReport(report);
-    else if (leader !== null) outbox.send(leader, report);
+    this.onReport(report);
+    if (!isRepeated) return;
+    // The link to the leader may be cut, so a repetition also goes through the other voters.
+    for (const voter of replicas.control?.voters ?? [])
+      if (voter !== self && voter !== replicas.control?.raft.leader) outbox.send(voter, report);
   }
 }
 

@@ -1,6 +1,6 @@
 // A node whose disk has stalled, or that gets no appends, can stay the leader of an idle partition. Its copy
 // of the control group falls behind, so it would never learn that the partition must move. The control
-// group's leader therefore tells such a node how far the group is, and the node hands its leaderships over.
+// group's voters therefore tell such a node how far the group is, and the node hands its leaderships over.
 
 import type { Outbox } from '../replicas/durability.ts';
 import type { KnownMembers } from '../replicas/known-members.ts';
@@ -12,7 +12,7 @@ const checkTicks = 150;
 interface StalePlacementOptions {
   readonly replicas: Replicas;
   readonly outbox: Outbox;
-  readonly addressBook: Pick<KnownMembers, 'news'>;
+  readonly addressBook: Pick<KnownMembers, 'news' | 'peers'>;
   readonly onStale: () => void;
 }
 
@@ -21,6 +21,9 @@ export class StalePlacement {
   #sinceCheck = 0;
   /** The applied index at the last check, if this node was behind then. */
   #behindAt: number | null = null;
+  /** The index of the newest known control row, and for how many checks this node has been stuck before it. */
+  #newestIndex = 0;
+  #stuckChecks = 0;
 
   constructor(options: StalePlacementOptions) {
     this.#options = options;
@@ -33,10 +36,21 @@ export class StalePlacement {
     this.#sinceCheck = 0;
     const { raft, appliedIndex } = replicas.control;
     const { news } = addressBook;
-    if (appliedIndex === this.#behindAt) onStale();
+    const isNew = news.index > this.#newestIndex;
+    this.#newestIndex = news.index;
+    if (isNew) this.#stuckChecks = 0;
+    // The successor may be stuck too and hand the leadership back, so the intervals double.
+    if (appliedIndex === this.#behindAt && isPowerOfTwo(++this.#stuckChecks)) onStale();
     this.#behindAt = appliedIndex < news.index ? appliedIndex : null;
-    if (!raft.isLeader || this.#behindAt !== null) return;
-    for (const { node, active, matchIndex } of raft.progressOf())
+    if (this.#behindAt !== null) return;
+    // The followers cannot tell who is behind, but they may reach a node that the leader does not.
+    if (isNew && raft.role === 'follower')
+      for (const node of addressBook.peers) outbox.send(node, news);
+    for (const { node, active, matchIndex } of raft.isLeader ? raft.progressOf() : [])
       if (active && matchIndex < news.index) outbox.send(node, news);
   }
+}
+
+function isPowerOfTwo(number: number): boolean {
+  return (number & (number - 1)) === 0;
 }

@@ -66,6 +66,10 @@ function blockersOfGroup(facts: BlockerFacts, { group, receivers = [], leaver }:
   );
   const lacking = blockersAmong(voters, leader);
   if (voters.length - lacking.length < majority(voters.length)) return lacking;
+  const able = voters.filter((voter) => lacking.every(({ node }) => node !== voter));
+  const uninformed = cutOffFromControl(facts, able);
+  // One of the possible leaders must learn of the change.
+  if (uninformed.length === able.length) return uninformed;
   const withoutSnapshots = receivers
     .filter((node) => view.learners.includes(node))
     .filter((node) => !canReplicate(facts.lastingEffects, leader, node, 'snapshots'))
@@ -76,6 +80,15 @@ function blockersOfGroup(facts: BlockerFacts, { group, receivers = [], leaver }:
     ...blockersAmong(receivers, leader),
     ...(ofLeaver ? [ofLeaver] : []),
   ];
+}
+
+/** Empty unless the control group's leader reaches a majority, because it will be replaced otherwise. */
+function cutOffFromControl(facts: BlockerFacts, nodes: readonly string[]): Blocker[] {
+  const { leader = null, voters = [] } = facts.views[0] ?? {};
+  if (leader === null) return [];
+  const reached = voters.filter((voter) => linkBlocker(facts, leader, voter) === null);
+  if (reached.length < majority(voters.length)) return [];
+  return nodes.flatMap((node) => linkBlocker(facts, leader, node) ?? []);
 }
 
 function processBlocker({ report }: BlockerFacts, node: string): Blocker | null {

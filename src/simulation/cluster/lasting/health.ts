@@ -21,7 +21,7 @@ export class Health {
   readonly #plan: Plan;
   /** A fault of the network stays with the name. Other faults do not affect a machine's replacement. */
   readonly #faulty = new Set<NodeId | Machine | null>();
-  /** For each fault that affects only the links between certain nodes, those nodes. */
+  /** For each fault that loses messages only between certain nodes, those nodes. */
   readonly #linkEnds: NodeId[][] = [];
 
   constructor(environment: Environment, plan: Plan) {
@@ -62,25 +62,33 @@ export class Health {
     const isTolerable =
       this.#plan.pbft === undefined
         ? isMajority(members, isIntact) &&
-          quorumGuard.votingSets(machines).every((set) => isMajority(set, isIntact))
+          [...quorumGuard.votingSets(machines), ...this.#worstGrownSets(isIntact)].every((set) =>
+            isMajority(set, isIntact),
+          )
         : members.length - members.filter(isIntact).length <= liarsMax(members.length);
     if (!isTolerable) return false;
     for (const node of victims) this.#faulty.add(isNetworkEffect(fault) ? node : machines.of(node));
-    if ('oneWay' in fault && 'to' in fault && fault.to.length > 0)
+    if ((fault.kind === 'flaky' || fault.kind === 'drop') && fault.to.length > 0)
       this.#linkEnds.push([...fault.from, ...fault.to]);
     return true;
+  }
+
+  /**
+   * A growing group promotes its learners one by one, and may promote one that has only just failed. These
+   * are the voters that it would have if it promoted only those.
+   */
+  #worstGrownSets(isIntact: (node: NodeId) => boolean): readonly NodeId[][] {
+    return (this.#row?.placement ?? []).flatMap((wanted, group) => {
+      const { voters = wanted, learners = [] } = this.#leadingRaft(group)?.configuration ?? {};
+      const failed = learners.filter((node) => wanted.includes(node) && !isIntact(node));
+      return voters.length < wanted.length ? [[...voters, ...failed]] : [];
+    });
   }
 
   /** The ends of the faults that leave the links to some healthy node intact. */
   get partlyCutOff(): readonly NodeId[] {
     const healthy = this.members.filter((node) => this.isHealthy(node));
     return this.#linkEnds.filter((ends) => healthy.some((node) => !ends.includes(node))).flat();
-  }
-
-  /** Such a leader stays while it reaches a majority, but moves and transactions also need the others. */
-  get isLeaderPartlyCutOff(): boolean {
-    const leaders = this.#row?.placement.map((_, group) => this.leaderOf(group)) ?? [];
-    return this.partlyCutOff.some((node) => this.isFaulty(node) && leaders.includes(node));
   }
 
   /**
@@ -110,9 +118,11 @@ export class Health {
       const configuration = this.#leadingRaft(group)?.configuration;
       if (configuration === undefined) return `group ${group} has no leader`;
       const { voters, votersOutgoing } = configuration;
+      // Nobody who could lead this group learns of the change.
+      if (voters.every((node) => !this.isHealthy(node) || this.#isCutOff(node, 0))) return null;
       const missing = wanted.filter((node) => !voters.includes(node));
       const isMoving = votersOutgoing.length > 0 || voters.length > wanted.length;
-      if (isMoving || missing.some((node) => this.isHealthy(node)))
+      if (isMoving || missing.some((node) => this.isHealthy(node) && !this.#isCutOff(node, group)))
         return `group ${group} has the voters ${voters.join(' ')} instead of ${wanted.join(' ')}`;
       // The old replicas have to stay until the faulty node has its copy.
       if (missing.length > 0) for (const node of voters) needed.add(node);
@@ -123,9 +133,18 @@ export class Health {
     return row.departures.length > 0 ? null : (this.#environment.operator.open[0] ?? null);
   }
 
-  #isDue({ node, how }: Departure, row: ControlRow, needed: ReadonlySet<NodeId>): boolean {
+  /** A leader that reaches a majority stays in office, so for its group, the other end of the link is faulty. */
+  #isCutOff(node: NodeId, group: number): boolean {
+    const leader = this.leaderOf(group) ?? node;
+    return (
+      leader !== node && this.#linkEnds.some((ends) => ends.includes(leader) && ends.includes(node))
+    );
+  }
+
+  #isDue({ node, how, groups }: Departure, row: ControlRow, needed: ReadonlySet<NodeId>): boolean {
     if (how === 'lost') return true;
-    if (this.isHealthy(node)) return !needed.has(node);
+    if (this.isHealthy(node))
+      return !needed.has(node) && !groups.some((group) => this.#isCutOff(node, group));
     // A faulty node may have writes at `one` that it cannot hand over, so it stays until it is declared lost.
     const { deadNodeTimeoutMs, replicationFactor } = row.settings;
     const stays = (name: NodeId) => row.departures.every((each) => each.node !== name);

@@ -24,15 +24,13 @@ import type { Transfers } from './transfers.ts';
 interface Bound {
   readonly timeouts: number;
   readonly roundTrips: number;
-  /** True if the work needs links between leaders and other nodes, beyond those of a majority. */
-  readonly needsLinks?: boolean;
 }
 
 const requestBound: Bound = { timeouts: 10, roundTrips: 30 };
 /** PBFT doubles its timeout with every view that fails, also during the faults before this phase. */
 const pbftRequestBound: Bound = { timeouts: 100, roundTrips: 60 };
 /** Most of this is for a dead node, which must be suspected, declared dead, and then declared lost. */
-const changeBound: Bound = { timeouts: 60, roundTrips: 150, needsLinks: true };
+const changeBound: Bound = { timeouts: 60, roundTrips: 150 };
 const pollMs = 100;
 /** The errors that the small limits of a plan cause. The request is repeated within the same bound. */
 const repeatable: readonly string[] = ['session-expired', 'overloaded'];
@@ -87,17 +85,19 @@ export class LastingPhase {
       openDb,
       partitions,
       isPbft: pbft !== undefined,
-      demand: (what, request, needs) =>
-        this.#demand(what, request, { ...(pbft ? pbftRequestBound : requestBound), ...needs }),
+      demand: (what, request) =>
+        this.#demand(what, request, pbft ? pbftRequestBound : requestBound),
       sleep: (ms) => clients.loop.sleep(ms),
       wallMs: clients.wallMs,
     });
     clients.loop.start(() => this.#play(lasting, probes));
-    while (!this.#isOver && this.#health.isPlacementHealthy && this.#checkBounds()) await advance();
-    const obstacle = this.#health.isPlacementHealthy
-      ? 'at a faulty link'
-      : 'without a healthy majority';
-    this.counts.count(this.#isOver ? 'lasting completed' : `lasting ended ${obstacle}`);
+    while (!this.#isOver && this.#health.isPlacementHealthy) {
+      this.#checkBounds();
+      await advance();
+    }
+    this.counts.count(
+      this.#isOver ? 'lasting completed' : 'lasting ended without a healthy majority',
+    );
     this.#isOver = true;
     for (const each of opened) clients.loop.start(() => each.close());
   }
@@ -257,17 +257,14 @@ export class LastingPhase {
     return demand;
   }
 
-  /** Returns false if late work may need a faulty link. Throws if anything else is late. */
-  #checkBounds(): boolean {
+  #checkBounds(): void {
     for (const { describe, bound, startedAt, chunksBefore } of this.#demands) {
       // Plans make the chunks of a snapshot tiny, and each of them takes a round trip.
       const roundTrips = bound.roundTrips + this.#transfers.chunks - chunksBefore;
       const ticks = bound.timeouts * limits.electionTicksMax + roundTrips * this.#roundTripTicks;
-      if (this.#environment.now - startedAt <= ticks) continue;
-      if (bound.needsLinks && this.#health.isLeaderPartlyCutOff) return false;
-      throw this.#violation(`${describe()} did not end within ${ticks} ticks`);
+      if (this.#environment.now - startedAt > ticks)
+        throw this.#violation(`${describe()} did not end within ${ticks} ticks`);
     }
-    return true;
   }
 
   /** The longest time for a message, a disk write and the response. */

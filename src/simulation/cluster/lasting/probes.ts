@@ -13,11 +13,7 @@ export interface ProbeContext {
   readonly partitions: number;
   readonly isPbft: boolean;
   /** Runs a request, and fails the run unless it succeeds within the bound. */
-  readonly demand: (
-    what: string,
-    request: () => Promise<unknown>,
-    needs?: { needsLinks: true },
-  ) => Promise<void>;
+  readonly demand: (what: string, request: () => Promise<unknown>) => Promise<void>;
   readonly sleep: (ms: number) => Promise<void>;
   readonly wallMs: () => number;
 }
@@ -89,7 +85,7 @@ export class Probes {
     });
     if (isPbft) return;
     const puts = this.#keys.map((key) => ({ put: key, value: '1' }));
-    await demand('a transaction', () => db.batch(puts, patient), { needsLinks: true });
+    await demand('a transaction', () => db.batch(puts, patient));
   }
 
   async #lock(): Promise<void> {

@@ -75,6 +75,11 @@ export function generateLastingFault(
       return { ...fault, delayMs };
     case 'drop':
       return { ...fault, message: pick(random, toleratedDrops) };
+    case 'flaky': {
+      // One link is cut, while both of its ends still reach the other nodes.
+      const other = pick(random, members);
+      return other === node || random.chance(0.4) ? fault : { ...fault, to: [other], share: 1 };
+    }
     case 'partition': {
       // The node either cannot send, or cannot receive.
       if (random.chance(0.5)) return { ...fault, oneWay: true };

@@ -55,3 +55,15 @@ it('a move is blocked by the nodes that take part in it', () => {
     'the disk of node2 is too slow',
   ]);
 });
+
+it('a move is blocked if no possible leader hears from the control group', () => {
+  const nodes = members.map((name) => nodeReport(name, { state: 'up' }));
+  const row = controlRow({ members, placement: [names, ['node4']] });
+  const views = groupViews([status('node1', [0])], 2).map((view, group) =>
+    group === 0 ? view : { ...view, leader: 'node4', voters: ['node4'] },
+  );
+  const facts = { report: { nodes }, row, views, lastingEffects: [isolate('node4')] };
+  expect(findBlockers(facts, [{ group: 1 }])).toEqual([
+    { node: 'node4', text: 'node1 cannot replicate to node4' },
+  ]);
+});

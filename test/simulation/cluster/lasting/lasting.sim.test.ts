@@ -41,6 +41,11 @@ it('fails a cluster that works only after it is healed', async () => {
 
 it.each([
   ['all disks are slow', { diskMs: 1500 }, {}],
+  [
+    'all disks are slow while a node joins',
+    { diskMs: 1000, changeAfter: 'join' as const },
+    { partitions: 1 },
+  ],
   ['the machine is busy', { diskMs: 200 }, { pace: { lazy: 0.8 } }],
 ])('no leader hands over if %s', async (_, lasting, changes) => {
   const { failure, coverage } = await run(lasting, changes);
