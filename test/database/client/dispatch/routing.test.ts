@@ -127,3 +127,20 @@ test('operations at one avoid a dead node', async () => {
   const third = await cluster.db.put('k', 'v', { consistency: 'one' });
   expect(third.via).toBe(second.via);
 });
+
+test('a write with an unknown outcome still teaches the client when sessions begin', async () => {
+  const issueAfter = { wallMs: Date.now() + 3_600_000, logical: 0 };
+  const [node1] = cluster.nodes;
+  const results = [
+    refused({ reason: 'timeout', effect: 'unknown' }),
+    refused({ reason: 'session-expired', issueAfter }),
+  ];
+  await warmUp();
+  node1.script = () => results.shift() ?? written('node1');
+  const put = () => cluster.db.put(keyIn(1, 3), 'x', { timeoutMs: 60_000 });
+  await expect(put()).rejects.toMatchObject({ outcome: 'unknown' });
+  await put();
+  expect(node1.of('put').at(-1)?.session?.issuedAt.wallMs).toBeGreaterThanOrEqual(
+    issueAfter.wallMs,
+  );
+});
