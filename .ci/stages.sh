@@ -17,12 +17,13 @@ postgres     commit   PostgreSQL in the simulator, with its bugs and their fixes
 live         commit   happy paths on real processes: bugs, their fixes, safety
 launcher     commit   power cuts and redirection, through real system calls
 seeds        commit   the simulator, with seeds that are new for each commit
-mutants      commit   the simulator or a test finds every mutant
+mutants      commit   a fifth of the mutants, chosen by the commit
 recipe       commit   one anomaly of a real server, and its control
 long         commit   the long tests, most of them with real processes
 torture      commit   real clusters under load, faults and random commands
 slow         nightly  the slowest of our own tests, and the large benchmarks
 more-seeds   nightly  more new seeds, and known ones that cover every event
+all-mutants  nightly  the simulator or a test finds every mutant
 more-pages   nightly  the page in Chromium: lessons, diagrams and large runs
 more-postgres nightly PostgreSQL 16 to 18 in the simulator
 peers        nightly  Redis, etcd, PostgreSQL, Prometheus and other languages
@@ -40,7 +41,7 @@ STAGES
 start_stage() {
   stage=$1 work=$2 root=$PWD
   # Node.js reads these certificates at every start, and only npm needs them.
-  [[ ! $stage =~ ^(page|more-pages|postgres|live|launcher|mutants|recipe|torture|lasting-faults)$ ]] || unset NODE_EXTRA_CA_CERTS
+  [[ ! $stage =~ ^(page|more-pages|postgres|live|launcher|(all-)?mutants|recipe|torture|lasting-faults)$ ]] || unset NODE_EXTRA_CA_CERTS
   "stage_${stage//-/_}"
 }
 
@@ -219,6 +220,11 @@ stage_seeds() {
 }
 
 stage_mutants() {
+  need postgres cc
+  npm run --silent test:mutants -- --shard "$(($(.ci/simulate --print-seed) % 5 + 1))/5"
+}
+
+stage_all_mutants() {
   need postgres cc
   npm run --silent test:mutants
 }

@@ -5,6 +5,7 @@
 //   --pin           the same, but searches on from the pinned seed, and saves the seed that it finds
 //   --from SEED     measurement: how many seeds does it take from this one? `random` chooses one
 //   --seeds N       how many seeds to try for each mutant
+//   --shard K/N     only every Nth mutant, from the Kth on
 
 import { randomInt } from 'node:crypto';
 import { mkdir, mkdtemp, rm } from 'node:fs/promises';
@@ -24,6 +25,7 @@ const { values: flags, positionals: wanted } = parseArgs({
   options: {
     seeds: { type: 'string' },
     from: { type: 'string' },
+    shard: { type: 'string', default: '1/1' },
     pin: { type: 'boolean', default: false },
   },
 });
@@ -135,7 +137,14 @@ function selectBugs(all: readonly Bug[]): readonly Bug[] {
   if (unknown !== undefined)
     throw new Error(`there is no mutant test/mutants/bugs/${unknown}.json`);
   if (all.length === 0) throw new Error('there are no mutants in test/mutants/bugs');
-  return all.filter(({ id }) => wanted.length === 0 || wanted.includes(id));
+  const [shard = 0, shards = 0] = flags.shard
+    .split('/')
+    .map((part) => positiveInteger('shard', part));
+  const selected = all
+    .filter(({ id }) => wanted.length === 0 || wanted.includes(id))
+    .filter((_, at) => at % shards === shard - 1);
+  if (selected.length === 0) throw new Error(`--shard ${flags.shard} selects no mutant`);
+  return selected;
 }
 
 function reportProblems(results: readonly BugResult[], missedByTests: readonly string[]): void {
