@@ -14,19 +14,23 @@ export class FaultyStorage implements Storage {
   #isFull = false;
   /** The most recent delayed write. Later writes wait for it, to keep their order. */
   #latest: Promise<unknown> | null = null;
+  /** Each of these ends the delay of a write. */
+  readonly #releases = new Set<() => void>();
 
   constructor(options: { readonly inner: Storage; readonly timer: Pick<Clock, 'after'> }) {
     this.#inner = options.inner;
     this.#timer = options.timer;
   }
 
-  /** Replaces the active faults of this node's disk. */
+  /** Replaces the active faults of this node's disk. If a delay ends, the waiting writes begin. */
   change(effects: readonly DiskEffect[]): void {
+    const beforeMs = this.#delayMs;
     this.#delayMs = effects.reduce(
       (sum, effect) => sum + (effect.kind === 'disk-slow' ? effect.delayMs : 0),
       0,
     );
     this.#isFull = effects.some(({ kind }) => kind === 'disk-full');
+    if (this.#delayMs < beforeMs) for (const release of this.#releases) release();
   }
 
   get logBytes(): number {
@@ -64,13 +68,24 @@ export class FaultyStorage implements Storage {
    */
   #delayed(write: () => Promise<void>): Promise<void> {
     if (this.#delayMs === 0 && this.#latest === null) return write();
-    const wait = new Promise<void>((resolve) => void this.#timer.after(this.#delayMs, resolve));
-    const begun = Promise.all([this.#latest, wait]).then(() => {
+    const begun = Promise.all([this.#latest, this.#wait()]).then(() => {
       if (this.#latest === begun) this.#latest = null;
       return { done: write() };
     });
     this.#latest = begun;
     return begun.then(({ done }) => done);
+  }
+
+  #wait(): Promise<void> {
+    return new Promise((resolve) => {
+      const release = () => {
+        this.#releases.delete(release);
+        cancel();
+        resolve();
+      };
+      const cancel = this.#timer.after(this.#delayMs, release);
+      this.#releases.add(release);
+    });
   }
 }
 

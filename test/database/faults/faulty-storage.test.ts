@@ -27,22 +27,26 @@ function storageWith() {
 
 const settled = () => new Promise((resolve) => setImmediate(resolve));
 
-test('a slow disk reports writes late, and in order after the fault has ended', async () => {
+test('a slow disk reports writes late, and at once and in order when the fault ends', async () => {
   const { storage, timer } = storageWith();
   const reported: number[] = [];
   const persist = (number: number) =>
     storage.persist(batch(number)).then(() => reported.push(number));
   storage.change([{ kind: 'disk-slow', node, delayMs: 100 }]);
   const first = persist(1);
-  storage.change([]);
-  const second = persist(2);
   timer.advance(99);
+  const second = persist(2);
   await settled();
   expect(reported).toEqual([]);
   timer.advance(1);
-  await Promise.all([first, second]);
-  expect(reported).toEqual([1, 2]);
-  await persist(3);
+  await first;
+  expect(reported).toEqual([1]);
+  storage.change([]);
+  const third = persist(3);
+  timer.advance(0);
+  await settled();
+  expect(reported).toEqual([1, 2, 3]);
+  await Promise.all([second, third]);
 });
 
 test('a full disk refuses writes until the fault ends', async () => {
