@@ -52,6 +52,8 @@ export function symptomOf({ code, details }: DsysError): Symptom | null {
       if (!('replicas' in details)) return { parts: anywhere, suspects: null };
       const reachable = namesIn(details.reachable) ?? [];
       const replicas = namesIn(details.replicas);
+      // The node reaches enough replicas, but they may not hear it.
+      if (details.reason === 'no-leader') return { parts: betweenNodes, suspects: replicas };
       const missing = replicas?.filter((node) => !reachable.includes(node));
       return { parts: betweenNodes, suspects: namesIn(missing) ?? replicas };
     }

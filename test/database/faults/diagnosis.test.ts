@@ -70,6 +70,15 @@ describe('an error', () => {
   it.each<[string, DsysErrorOptions, LiveEffect]>([
     ['an isolated node', unavailable, isolate('node1')],
     ['lost messages', unavailable, { kind: 'flaky', ...links, share: 1 }],
+    [
+      'a cut link between replicas that cannot elect a leader',
+      {
+        code: 'unavailable',
+        message: '',
+        details: { ...unavailable.details, reason: 'no-leader', reachable: ['node1', 'node2'] },
+      },
+      { kind: 'flaky', from: [nodeId('node2')], to: [node1], oneWay: true, share: 1 },
+    ],
     ['dropped votes', unavailable, { kind: 'drop', ...links, message: 'vote' }],
     ['a long delay', unknown, slow(3000)],
     ['a slow disk', unknown, { kind: 'disk-slow', node: node1, delayMs: 1000 }],

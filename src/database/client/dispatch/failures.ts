@@ -123,7 +123,7 @@ function leaderless(call: Call, { message, replicas, reachable }: Refusal): Dsys
     code: 'unavailable',
     message: `${verbOf(call)} found no leader of ${partitionOf(call)} in ${timeoutOf(call)}: ${message}`,
     hint: advice`an election takes less than a second: try again, or see ${dsys`status --view raft`}`,
-    details: { replicas, reachable, partition: call.group },
+    details: { reason: 'no-leader', replicas, reachable, partition: call.group },
   });
 }
 
