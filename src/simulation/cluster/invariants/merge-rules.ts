@@ -192,12 +192,18 @@ export function checkMerges(
   mergedOnce: Pick<MergedOnce, 'isFirst'>,
   rules = conflictRules,
 ): void {
+  const purgedAt = new Map<GroupId, LogIndex>();
   references.onApplied((applied) => {
     const { group, index, command, result } = applied;
+    if ('purged' in result && result.purged > 0) purgedAt.set(group, index);
     if (command.kind !== 'merge' || result.kind === 'locked') return;
     const isNew = mergedOnce.isFirst(group, command.write.dot, index);
     if (policyOf(rules, command.write.key) === 'siblings')
-      checkSiblings(applied, command.write, isNew);
+      checkSiblings(
+        applied,
+        command.write,
+        isNew && !lostToPurge(applied, command.write, purgedAt.get(group)),
+      );
     else {
       checkWinner(applied, command.write);
       if (isNew) checkLoser(applied, command.write);
@@ -236,6 +242,16 @@ export class SiblingOverflows implements Invariant {
   mayHaveDisplaced(key: string, value: string): boolean {
     return this.#losers.has(value) || this.#cutKeys.has(key);
   }
+}
+
+/**
+ * Tombstones are not kept for a node that was declared lost. If it returns, its write of a missing key may
+ * only go to the conflict log. `tombstone-purge` checks that no other node's write comes that late.
+ */
+function lostToPurge({ before, partition }: Applied, write: TentativeWrite, purgedAt = 0): boolean {
+  if (before !== null || write.appliedAt >= purgedAt) return false;
+  const loser = partition.conflictRows().at(-1)?.loser.dot;
+  return !!loser && dotName(loser) === dotName(write.dot);
 }
 
 function checkSiblings(applied: Applied, write: TentativeWrite, isFirst: boolean): void {
