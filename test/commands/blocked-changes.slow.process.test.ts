@@ -26,6 +26,16 @@ it('refuses a join without a trace if no group can commit', async () => {
   expect((await succeed('status')).stdout).not.toContain('node4');
 });
 
+it('refuses a replication factor whose replicas could not reach each other', async () => {
+  await succeed('flaky node2 node3 100%');
+  expect(await errorOf('configure --replication 2')).toMatchObject({
+    code: 'unavailable',
+    details: { faults: ['f1'] },
+  });
+  await succeed('heal');
+  expect((await succeed('status')).stdout).toContain('RF 3');
+});
+
 it('names the fault that stops a join', async () => {
   await succeed('drop all --kind install-snapshot');
   expect(await errorOf('join')).toMatchObject({

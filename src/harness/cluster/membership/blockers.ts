@@ -52,20 +52,20 @@ function blockersOfQueries(facts: BlockerFacts): Blocker[] {
   return blockers.length === silent.length ? blockers : [];
 }
 
-function blockersOfGroup(facts: BlockerFacts, { group, receivers = [], leaver }: Need): Blocker[] {
+function blockersOfGroup(facts: BlockerFacts, need: Need): Blocker[] {
+  const { group, receivers = [], leaver, wanted = [] } = need;
   const view = facts.views[group];
   if (view === undefined) return [];
   const voters = view.voters.length > 0 ? view.voters : (facts.row?.placement[group] ?? []);
-  const blockersAmong = (nodes: readonly string[], leader: string): Blocker[] =>
-    nodes.flatMap((node) => linkBlocker(facts, leader, node) ?? diskBlocker(facts, node) ?? []);
-  // Without a leader, assume that the voter with the best connections will be elected.
-  const candidates =
-    view.leader === null ? [...voters] : [nextWriter(facts.lastingEffects, view.leader, voters)];
-  const [leader = ''] = candidates.sort(
-    (a, b) => blockersAmong(voters, a).length - blockersAmong(voters, b).length,
-  );
-  const lacking = blockersAmong(voters, leader);
+  const leader =
+    view.leader === null
+      ? bestLeader(facts, voters)
+      : nextWriter(facts.lastingEffects, view.leader, voters);
+  const lacking = blockersAmong(facts, voters, leader);
   if (voters.length - lacking.length < majority(voters.length)) return lacking;
+  const lackingLater = blockersAmong(facts, wanted, bestLeader(facts, wanted));
+  if (lackingLater.length > 0 && wanted.length - lackingLater.length < majority(wanted.length))
+    return lackingLater;
   const able = voters.filter((voter) => lacking.every(({ node }) => node !== voter));
   const uninformed = cutOffFromControl(facts, able);
   // One of the possible leaders must learn of the change.
@@ -74,12 +74,25 @@ function blockersOfGroup(facts: BlockerFacts, { group, receivers = [], leaver }:
     .filter((node) => view.learners.includes(node))
     .filter((node) => !canReplicate(facts.lastingEffects, leader, node, 'snapshots'))
     .map((node) => ({ node, text: `${node} gets no snapshots from ${leader}` }));
-  const ofLeaver = leaver === undefined ? null : blockersAmong([leaver], leader)[0];
+  const ofLeaver = leaver === undefined ? null : blockersAmong(facts, [leaver], leader)[0];
   return [
     ...withoutSnapshots,
-    ...blockersAmong(receivers, leader),
+    ...blockersAmong(facts, receivers, leader),
     ...(ofLeaver ? [ofLeaver] : []),
   ];
+}
+
+function blockersAmong(facts: BlockerFacts, nodes: readonly string[], leader: string): Blocker[] {
+  return nodes.flatMap(
+    (node) => linkBlocker(facts, leader, node) ?? diskBlocker(facts, node) ?? [],
+  );
+}
+
+/** The working voter with the best connections, which is expected to win an election. */
+function bestLeader(facts: BlockerFacts, voters: readonly string[]): string {
+  const working = voters.filter((node) => blockersAmong(facts, [node], node).length === 0);
+  const lacks = (leader: string) => blockersAmong(facts, voters, leader).length;
+  return working.sort((a, b) => lacks(a) - lacks(b))[0] ?? voters[0] ?? '';
 }
 
 /** Empty unless the control group's leader reaches a majority, because it will be replaced otherwise. */
@@ -109,7 +122,7 @@ function diskBlocker({ lastingEffects }: BlockerFacts, node: string): Blocker | 
 }
 
 /** The members that are not leaving, without `node`. */
-export function otherMembers({ members, departures }: ControlRow, node: string): Member[] {
+export function otherMembers({ members, departures }: ControlRow, node: string | null): Member[] {
   const leaving = [node, ...departures.map((departure) => departure.node)];
   return members.filter((member) => !leaving.includes(member.node));
 }

@@ -71,7 +71,8 @@ export async function waitToBegin(
   assertNotInterrupted(context.limit);
   // If no node responds, this throws the client's error, which has the reason for each node.
   if (end.seen.row === null) await context.db.control({ timeoutMs: queryMsMin });
-  const [step = advice`see ${dsys`status`}`] = recoverySteps(end.seen.report);
+  // The diagnosis of the error adds the faults.
+  const [step = advice`see ${dsys`status`}`] = recoverySteps({ ...end.seen.report, faults: [] });
   const steps = end.blockers.length > 0 ? remedies(context, end) : [step];
   throw createError('unavailable', end, steps);
 }

@@ -8,7 +8,8 @@ import { type Cluster, changeCluster, kindOf } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
 import { recordEvent } from '../events.ts';
 import type { WaitLimit, WaitProgress } from '../wait-until.ts';
-import { waitToBegin, waitToEnd } from './change-wait.ts';
+import { findBlockers, otherMembers, predictPlacement } from './blockers.ts';
+import { type ClusterState, type PendingWork, waitToBegin, waitToEnd } from './change-wait.ts';
 import { movesOf, unfinishedMoves } from './pending-moves.ts';
 
 interface ConfigureRequest {
@@ -42,7 +43,9 @@ export async function configureCluster(
   expectCapability(kindOf(cluster), 'members');
   const { replication, deadNodeTimeoutMs, wait, limit } = request;
   return withConnection(cluster, async (db) => {
-    const before = await waitToBegin({ cluster, db, limit }, () => null);
+    const before = await waitToBegin({ cluster, db, limit }, (state) =>
+      wait === 'ready' && replication !== undefined ? blockedMoves(state, replication) : null,
+    );
     const requested = {
       ...(replication === undefined ? {} : { replicationFactor: replication }),
       ...(deadNodeTimeoutMs === undefined ? {} : { deadNodeTimeoutMs }),
@@ -75,6 +78,25 @@ export async function configureCluster(
       durationMs: Math.round(monotonicMs() - startedAt),
     };
   });
+}
+
+function blockedMoves(state: ClusterState, replicationFactor: number): PendingWork | null {
+  const { row, views } = state;
+  const members = otherMembers(row, null);
+  // The cluster itself refuses a factor for which it has too few members.
+  if (replicationFactor === row.settings.replicationFactor || replicationFactor > members.length)
+    return null;
+  const placement = predictPlacement(
+    { ...row, settings: { ...row.settings, replicationFactor } },
+    members,
+  );
+  const needs = unfinishedMoves({ ...row, placement }, views);
+  if (findBlockers(state, needs).length === 0) return null;
+  return {
+    text: `the replication factor cannot become ${replicationFactor} now`,
+    needs,
+    alternative: 'to change it anyway, add --wait none',
+  };
 }
 
 function settingsOf({ replicationFactor, partitions, deadNodeTimeoutMs }: Settings): Settings {

@@ -218,7 +218,7 @@ function obstacleToJoin(state: ClusterState, member: Member): PendingWork | null
   if (report.data.unavailable + lastingEffects.length === 0) return unavailableGroups(state, node);
   const placement = predictPlacement(row, [...otherMembers(row, node), member]);
   const needs = placement.flatMap((nodes, group) =>
-    nodes.includes(node) ? { group, receivers: [node] } : [],
+    nodes.includes(node) ? { group, receivers: [node], wanted: nodes } : [],
   );
   const isBlocked = findBlockers(state, needs).length > 0;
   return (

@@ -113,6 +113,8 @@ export interface Need {
   readonly receivers?: readonly string[];
   /** This node must hand its replica over. */
   readonly leaver?: string;
+  /** The voters after the change, which must be able to elect a leader. */
+  readonly wanted?: readonly string[];
 }
 
 /**
@@ -128,7 +130,7 @@ export function unfinishedMoves(row: ControlRow, views: readonly GroupView[]): N
     ...row.placement.flatMap((nodes, group) =>
       group === 0 || isSettled(views[group], nodes)
         ? []
-        : { group, receivers: missingVoters(nodes, views[group]) },
+        : { group, receivers: missingVoters(nodes, views[group]), wanted: nodes },
     ),
     ...row.departures.flatMap((departure) => departureNeeds(row.placement, views, departure)),
   ];
@@ -145,10 +147,9 @@ export function departureNeeds(
   return (partitions.length > 0 ? partitions : [0]).map((group) => {
     if (how === 'lost') return { group };
     const view = views[group];
-    const receivers = view?.voters.includes(node)
-      ? missingVoters(placement[group] ?? [], view)
-      : [];
-    return group === 0 ? { group, receivers } : { group, receivers, leaver: node };
+    const wanted = view?.voters.includes(node) ? (placement[group] ?? []) : [];
+    const need = { group, receivers: missingVoters(wanted, view), wanted };
+    return group === 0 ? need : { ...need, leaver: node };
   });
 }
 

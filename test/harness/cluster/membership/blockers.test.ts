@@ -45,6 +45,21 @@ it('a move is blocked without a majority', () => {
   ]);
 });
 
+it('a dead node is not expected to win an election, although its links are the best', () => {
+  const link = { from: [nodeId('node1')], to: [nodeId('node2')], oneWay: true };
+  expect(
+    blockers(toNode4, { node3: 'killed' }, [{ kind: 'flaky', ...link, share: 1 }], []),
+  ).toEqual(['node1 cannot replicate to node2', 'node3 is not running']);
+});
+
+it('a move is blocked if its new voters could not elect a leader', () => {
+  const link = { from: [nodeId('node2')], to: [nodeId('node3')], oneWay: false };
+  const to = (...wanted: string[]) =>
+    blockers({ group: 1, wanted }, {}, [{ kind: 'flaky', ...link, share: 1 }]);
+  expect(to('node2', 'node3')).toEqual(['node2 cannot replicate to node3']);
+  expect(to('node1', 'node3')).toEqual([]);
+});
+
 it('a move is blocked by the nodes that take part in it', () => {
   expect(blockers(toNode4, { node4: 'crashed' })).toEqual(['node4 is not running']);
   expect(blockers({ group: 1, leaver: 'node2' }, { node2: 'paused' })).toEqual(['node2 is paused']);
