@@ -319,6 +319,15 @@ export class CheckQuorum implements Invariant {
     }
   }
 
+  /** A leader can go quiet and wake up between two ticks. Only its heartbeats show that. */
+  onReady({ name }: MachineView, { messages }: Ready): void {
+    for (const { message } of messages) {
+      if (message.kind !== 'group' || message.message.kind !== 'heartbeat') continue;
+      const leadership = this.#leaderships.get(name).get(message.group);
+      if (leadership !== undefined && message.message.quiesce) restartTimer(leadership);
+    }
+  }
+
   onReplicaDropped({ name }: MachineView, group: GroupId): void {
     this.#leaderships.get(name).delete(group);
   }
@@ -334,8 +343,7 @@ export class CheckQuorum implements Invariant {
   #onTick({ name, node }: MachineView, group: GroupId, leadership: Leadership): void {
     const raft = node?.replica(group)?.raft;
     if (!raft?.isLeader || raft.isQuiet) {
-      leadership.ticks = 0;
-      leadership.heardAt.clear();
+      restartTimer(leadership);
       return;
     }
     leadership.ticks += 1;
@@ -364,4 +372,9 @@ function onConfiguration(leadership: Leadership, sets: readonly NodeId[][]): voi
   if (JSON.stringify(sets) === JSON.stringify(leadership.sets)) return;
   for (const node of sets.flat()) leadership.heardAt.set(node, leadership.ticks);
   leadership.sets = sets;
+}
+
+function restartTimer(leadership: Leadership): void {
+  leadership.ticks = 0;
+  leadership.heardAt.clear();
 }
