@@ -381,6 +381,26 @@ it('a replaced node can be named although the first node that the client asks is
     },
   ));
 
+it('a client that knows only a node that is cut off finds the replicas that have joined', () =>
+  inCluster(
+    async (db, { sleep }) => {
+      await db.get('k');
+      await sleep(8000);
+      expect((await db.get('k', { timeoutMs: 4000 })).via).not.toBe('node1');
+    },
+    {
+      nodes: 1,
+      replicationFactor: 1,
+      partitions: 1,
+      ticks: 1400,
+      faults: [
+        ...[node2, node3].map((node): Fault => ({ kind: 'join', node, zone: '', at: tick(150) })),
+        { kind: 'configure', replicationFactor: 3, deadNodeTimeoutMs: null, at: tick(300) },
+        isolate(node1, 600),
+      ],
+    },
+  ));
+
 it('a write leaves a leader that is cut off, although that node still answers other requests', () =>
   inCluster(
     async (db, { sleep }) => {
