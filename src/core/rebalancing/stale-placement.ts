@@ -21,7 +21,7 @@ export class StalePlacement {
   #sinceCheck = 0;
   /** The applied index at the last check, if this node was behind then. */
   #behindAt: number | null = null;
-  /** The index of the newest known control row, and for how many checks this node has been stuck before it. */
+  /** The index of the newest known control row, and for how many checks this node has been stuck. */
   #newestIndex = 0;
   #stuckChecks = 0;
 

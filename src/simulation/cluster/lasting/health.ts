@@ -133,7 +133,7 @@ export class Health {
     return row.departures.length > 0 ? null : (this.#environment.operator.open[0] ?? null);
   }
 
-  /** A leader that reaches a majority stays in office, so for its group, the other end of the link is faulty. */
+  /** A leader that reaches a majority may stay, so for its group, the other end of the link is faulty. */
   #isCutOff(node: NodeId, group: number): boolean {
     const leader = this.leaderOf(group) ?? node;
     return (

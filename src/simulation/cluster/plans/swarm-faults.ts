@@ -438,8 +438,8 @@ const divergenceId = 120_000;
 
 /**
  * The first leader is cut off while it accepts many writes. Its successor gets fewer. If that one compacts
- * its log, the first gets a snapshot that ends before its own log, whose entries it must discard. `client` must
- * have no other operations, which would delay these.
+ * its log, the first gets a snapshot that ends before its own log, whose entries it must discard.
+ * `client` must have no other operations, which would delay these.
  */
 export function generateDivergence(
   random: Random,
