@@ -39,12 +39,16 @@ export async function runCatchingTests(
   process.exitCode = exitCode;
   const tests = testModules.flatMap(({ children }) => [...children.allTests()]);
   return cases.flatMap(({ bug, file, name }) => {
-    const stateIn = (id: string) =>
-      tests.find((test) => test.module.moduleId === pathOf(id) && test.name.match(name))?.result()
-        .state;
+    // A name can match several cases of one test.
+    const statesIn = (id: string) =>
+      tests
+        .filter((test) => test.module.moduleId === pathOf(id) && test.name.match(name))
+        .map((test) => test.result().state);
+    const original = statesIn(file);
+    const passes = original.length > 0 && original.every((state) => state === 'passed');
     const problems = [
-      ...(stateIn(bug.id) === 'failed' ? [] : ['NOT FOUND']),
-      ...(stateIn(file) === 'passed' ? [] : ['NO PROOF: it does not pass without the bug']),
+      ...(statesIn(bug.id).includes('failed') ? [] : ['NOT FOUND']),
+      ...(passes ? [] : ['NO PROOF: it does not pass without the bug']),
     ];
     console.log([bug.id.padEnd(38), `test "${name}"`, ...problems].join('  '));
     return problems.length === 0 ? [] : [bug.id];

@@ -28,11 +28,11 @@ async function readReplicas(db: Db) {
 }
 
 describe.each([
-  ['in both directions', cut(node1, node4)],
   ['from the control leader', cut(node1, node4, true)],
+  ['in both directions', cut(node1, node4)],
   ['to the control leader', cut(node4, node1, true)],
-])('with a link cut', (how, fault) => {
-  it(`${how}, a transaction commits`, () =>
+])('with a link cut %s', (_, fault) => {
+  it('a transaction commits', () =>
     inCluster(
       async (db, { sleep }) => {
         await sleep(1500);
@@ -43,7 +43,7 @@ describe.each([
       { ...fiveNodes, ticks: 900, faults: [fault] },
     ));
 
-  it(`${how}, another node leaves`, () =>
+  it('another node leaves', () =>
     inCluster(
       async (db, { sleep }) => {
         await sleep(500);
