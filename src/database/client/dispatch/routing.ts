@@ -23,7 +23,7 @@ const triesAtReplicasMax = 50;
 const triesAtHintsMax = 8;
 
 type RouteRequest = Pick<Call, 'via' | 'group' | 'consistency' | 'tries' | 'refusedBy'> &
-  Partial<Pick<Call, 'outdated'>>;
+  Partial<Pick<Call, 'outdated' | 'lastRefusal'>>;
 
 interface Route {
   replicas: readonly NodeId[];
@@ -152,6 +152,7 @@ export class RoutingTable {
 }
 
 /** Two nodes that are out of date may keep naming each other as the leader. */
-function isLooping({ tries, refusedBy }: RouteRequest, leader: NodeId): boolean {
+function isLooping({ tries, refusedBy, lastRefusal }: RouteRequest, leader: NodeId): boolean {
+  if (lastRefusal?.reason !== 'not-leader') return false;
   return tries > triesAtHintsMax && refusedBy.slice(-2).includes(leader);
 }

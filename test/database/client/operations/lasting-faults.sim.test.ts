@@ -512,3 +512,19 @@ it('a read at all names the replica that is behind', () =>
       faults: [{ kind: 'disk-slow', node: node3, delayMs: 10_000, ...during(90) }],
     },
   ));
+
+it('a read at all fails early if only the leader knows that a replica is cut off', () =>
+  inCluster(
+    async (db, { sleep, now }) => {
+      await db.put('k', 'v');
+      await sleep(1000);
+      const read = db.get('k', { consistency: 'all', timeoutMs: 5000 });
+      await expect(read).rejects.toMatchObject({ code: 'unavailable' });
+      expect(now()).toBeLessThan(4000);
+    },
+    {
+      partitions: 1,
+      ticks: 800,
+      faults: [{ kind: 'flaky', from: [node3], to: [], oneWay: true, share: 1, ...during(120) }],
+    },
+  ));
