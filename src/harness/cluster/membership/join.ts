@@ -213,13 +213,15 @@ async function requestJoin(admission: Admission): Promise<void> {
 }
 
 function obstacleToJoin(state: ClusterState, member: Member): PendingWork | null {
-  const { row, report, lastingEffects } = state;
+  const { row, report, views, lastingEffects } = state;
   const { node } = member;
   if (report.data.unavailable + lastingEffects.length === 0) return unavailableGroups(state, node);
   const placement = predictPlacement(row, [...otherMembers(row, node), member]);
-  const needs = placement.flatMap((nodes, group) =>
-    nodes.includes(node) ? { group, receivers: [node], wanted: nodes } : [],
-  );
+  const needs = placement.flatMap((nodes, group) => {
+    // While other new replicas are missing, the old ones stay.
+    const isLast = nodes.every((each) => each === node || views[group]?.voters.includes(each));
+    return nodes.includes(node) ? { group, receivers: [node], wanted: isLast ? nodes : [] } : [];
+  });
   const isBlocked = findBlockers(state, needs).length > 0;
   return (
     unavailableGroups(state, node, (id) => needs.some(({ group }) => group === id)) ??
