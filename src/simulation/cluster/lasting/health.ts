@@ -21,7 +21,7 @@ export class Health {
   readonly #plan: Plan;
   /** A fault of the network stays with the name. Other faults do not affect a machine's replacement. */
   readonly #faulty = new Set<NodeId | Machine | null>();
-  /** For each fault that loses messages only between certain nodes, those nodes. */
+  /** For each fault that loses or delays messages only between certain nodes, those nodes. */
   readonly #linkEnds: NodeId[][] = [];
 
   constructor(environment: Environment, plan: Plan) {
@@ -68,7 +68,10 @@ export class Health {
         : members.length - members.filter(isIntact).length <= liarsMax(members.length);
     if (!isTolerable) return false;
     for (const node of victims) this.#faulty.add(isNetworkEffect(fault) ? node : machines.of(node));
-    if ((fault.kind === 'flaky' || fault.kind === 'drop') && fault.to.length > 0)
+    if (
+      (fault.kind === 'flaky' || fault.kind === 'drop' || fault.kind === 'slow') &&
+      fault.to.length > 0
+    )
       this.#linkEnds.push([...fault.from, ...fault.to]);
     return true;
   }
@@ -118,8 +121,9 @@ export class Health {
       const configuration = this.#leadingRaft(group)?.configuration;
       if (configuration === undefined) return `group ${group} has no leader`;
       const { voters, votersOutgoing } = configuration;
+      const healthy = voters.filter((node) => this.isHealthy(node));
       // Nobody who could lead this group learns of the change.
-      if (voters.every((node) => !this.isHealthy(node) || this.#isCutOff(node, 0))) return null;
+      if (healthy.length > 0 && healthy.every((node) => this.#isCutOff(node, 0))) return null;
       const missing = wanted.filter((node) => !voters.includes(node));
       const isMoving = votersOutgoing.length > 0 || voters.length > wanted.length;
       if (isMoving || missing.some((node) => this.isHealthy(node) && !this.#isCutOff(node, group)))
