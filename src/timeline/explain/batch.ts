@@ -104,10 +104,16 @@ function responsesTo(
  * The diagram steps of a batch. A node sends each vote to all others, but it is shown only once, at its
  * sender.
  */
-function stepsOfBatch(
-  events: readonly TimelineEvent[],
-  { t: proposed, group, index }: EntryEvent,
-): readonly DiagramStep[] {
+function stepsOfBatch(events: readonly TimelineEvent[], entry: EntryEvent): readonly DiagramStep[] {
+  const { group, index } = entry;
+  // If a busy primary did not record the entry, this is that of a backup, which follows its pre-prepare.
+  const isCause = (each: TimelineEvent) =>
+    each.kind === 'message' &&
+    each.what === 'pre-prepare' &&
+    each.index === index &&
+    each.node === entry.node &&
+    each.t <= entry.t;
+  const proposed = (events.findLast(isCause) ?? entry).t;
   const steps = new Map<string, DiagramStep>();
   const add = (step: DiagramStep): void => {
     const name = `${step.from} ${step.to} ${step.text}`;

@@ -193,7 +193,8 @@ function explainView({ won, previous, before, events }: Change): Explanation {
     .filter(({ term }) => term === view);
   // The time of `won` may be rounded down to milliseconds.
   const requests = messages.filter((each) => each.what === 'view-change' && each.t <= t + 1);
-  const askers = [...new Set(requests.map(({ from }) => from))].sort();
+  // If the primary was the last to ask, its view began before its own request reached anyone.
+  const askers = [...new Set(requests.flatMap(({ from }) => [from, primary]))].sort();
   const arrows = [
     ...askers.flatMap(
       (asker) => requests.findLast(({ from, node }) => from === asker && node === primary) ?? [],
