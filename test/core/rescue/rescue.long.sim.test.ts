@@ -131,7 +131,9 @@ function checkTransactions({ partitions, gaps }: Rescue, { changes }: Run): void
     const isPartial = [...writers.get(txn)].some((group) => !groups.has(group));
     const mustBeNamed = isPartial && (gaps.hasWholeLogs || checkable.includes(txn));
     if (mustBeNamed) expect(doubt, `${txn} is partial`).toBeDefined();
-    expect(doubt?.missing.filter((group) => groups.has(group)) ?? [], txn).toEqual([]);
+    // An anchor may have forgotten a transaction that it has applied. It is undecided then; see below.
+    const partial = gaps.partialTransactions.find(({ name }) => name === txn);
+    expect(partial?.missing.filter((group) => groups.has(group)) ?? [], txn).toEqual([]);
     seen.partial += Number(mustBeNamed);
     seen.whole += Number(doubt === undefined && groups.size > 1);
   }
