@@ -4,7 +4,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Db } from '../../src/database/client/api.ts';
-import { DsysError } from '../../src/foundation/errors.ts';
+import type { DsysError } from '../../src/foundation/errors.ts';
 import { groupOfKey } from '../../src/foundation/wire/key-hash.ts';
 import { RegisterCheck, type WriteOutcome } from './load-checks.ts';
 
@@ -149,7 +149,7 @@ class Writer {
       await work;
       return 'acknowledged';
     } catch (error) {
-      if (!(error instanceof DsysError)) throw error;
+      if (!isDsysError(error)) throw error;
       const { errors } = this.#counts;
       errors.set(error.code, (errors.get(error.code) ?? 0) + 1);
       return error.outcome;
@@ -173,4 +173,9 @@ function keyOf(partition: number, partitions: number): string {
 export function percentile(numbers: readonly number[], share: number): number {
   const sorted = [...numbers].sort((a, b) => a - b);
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * share))] ?? 0;
+}
+
+/** The client may be that of another build, which has its own class. */
+function isDsysError(error: unknown): error is DsysError {
+  return error instanceof Error && error.name === 'DsysError';
 }
