@@ -55,13 +55,14 @@ describe.each([
     ));
 });
 
-it('two nodes that are cut off from the control leader do not keep exchanging a leadership', () =>
+it('two nodes that are cut off from the control leader exchange a leadership less and less often', () =>
   inCluster(
     async (db, { sleep }) => {
       await sleep(500);
       await db.configure({ deadNodeTimeoutMs: 60_000 });
       await sleep(60_000);
       const terms = (await readReplicas(db)).map(({ term }) => term);
+      expect(Math.max(...terms)).toBeGreaterThan(2);
       // Each node checks 40 times in that minute.
       expect(Math.max(...terms)).toBeLessThan(20);
     },

@@ -271,7 +271,6 @@ it('a slow write is not sent again and again', () =>
       await sleep(600);
       const { version } = await db.put('k', 'v', { timeoutMs: 10_000 });
       const next = await db.put('k', 'v', { timeoutMs: 20_000 });
-      // Each attempt becomes an entry: three at first, and one for every two seconds of the other eight.
       expect(next.version.index - version.index).toBeLessThanOrEqual(7);
     },
     {
@@ -513,7 +512,7 @@ it('a read at all names the replica that is behind', () =>
     },
   ));
 
-it('a read at all fails early if only the leader knows that a replica is cut off', () =>
+it('a read at all fails early if a replica can receive but not send', () =>
   inCluster(
     async (db, { sleep, now }) => {
       await db.put('k', 'v');
