@@ -132,6 +132,9 @@ export class Prober {
 
   onConnected(node: NodeId): void {
     this.#cutOff.delete(node);
+    // The ping of an open probe was lost, for example because the process of a new member had not started.
+    const probe = this.#probeOf(node);
+    if (probe !== null) this.#options.send(node, { kind: 'ping', sequence: probe.sequence });
   }
 
   /**

@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { Gossip } from '../../../src/core/membership/beliefs.ts';
 import { transmissionsMax } from '../../../src/core/membership/contract.ts';
 import { Rotation } from '../../../src/core/membership/prober.ts';
-import { nodeId } from '../../../src/core/model/ids.ts';
+import { incarnation, nodeId } from '../../../src/core/model/ids.ts';
 import { limits } from '../../../src/core/model/limits.ts';
 import { seededRandom } from '../../../src/core/model/random.ts';
 import { alive, dead, incarnationOf, me, SingleMember, suspect } from './single-member.ts';
@@ -69,6 +69,17 @@ describe('the failure detector', () => {
     expect(member.belief(to)).toBe('alive');
     member.tick(1);
     expect(member.belief(to)).toBe('suspect');
+  });
+
+  test('does not suspect a target that connects during its probe (not in the paper)', () => {
+    const member = new SingleMember(five);
+    const { to } = member.nextPing();
+    member.tick(probeTimeoutTicks);
+    member.forget();
+    member.step({ kind: 'connected', node: to, start: incarnation(1) });
+    for (const ping of member.sentOf('ping')) member.ack(ping.to, ping.message.sequence);
+    member.tick(probeTicks);
+    expect(member.belief(to)).toBe('alive');
   });
 
   test('accepts an ack only while its number is outstanding and only from an expected sender (3.1)', () => {

@@ -163,7 +163,7 @@ export async function admit(
 }
 
 /**
- * The others probe a new member before its process has started, and suspect it a second later. This waits
+ * The others suspect a new member if its process takes more than a second to start. This waits
  * briefly until it has refuted that, so that `dsys status` does not show a healthy new node as suspect.
  */
 export async function waitForRefutation(
