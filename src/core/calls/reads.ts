@@ -321,7 +321,13 @@ export class Watches {
     if (found.changes.length > 0) answer();
     else if (mayKeepWatcher(request)) {
       const next = () => this.#check(request, upTo);
-      this.#calls.wait(call, { for: 'change', replica, next, atDeadline: answer });
+      const atDeadline = () => {
+        // A quiet leader would not notice that a node which cannot reach it has taken over.
+        if (replica.raft.isLeader) replica.raft.wake();
+        replica.touch();
+        answer();
+      };
+      this.#calls.wait(call, { for: 'change', replica, next, atDeadline });
     } else if (upTo !== operation.after) {
       // The next replica may have begun with a snapshot, so the client needs to know how far nothing changed.
       answer();

@@ -2,6 +2,7 @@
 // is present. Each partition keeps an older and a newer list of changes. All partitions of a node share one
 // memory limit, and whenever new changes have filled half of it, every partition drops its older list.
 
+import type { StateRow } from '../model/applied-state.ts';
 import { type LogIndex, logIndex } from '../model/ids.ts';
 import { type Bounds, limits } from '../model/limits.ts';
 import type { Change } from '../model/operation.ts';
@@ -109,6 +110,16 @@ export class ChangeMemory {
       if (each.isEmpty) this.#users.delete(each);
     }
   }
+}
+
+/** The index at which a key of a snapshot last changed. A watcher that has got that far has missed nothing. */
+export function lastChangeIn(rows: readonly StateRow[]): LogIndex {
+  let last = 0;
+  for (const row of rows) {
+    if (row.kind === 'item') last = Math.max(last, row.version.index);
+    else if (row.kind === 'machine') last = Math.max(last, row.purgedUpTo);
+  }
+  return logIndex(last);
 }
 
 function firstAfter(list: readonly Change[], index: LogIndex): number {

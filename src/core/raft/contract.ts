@@ -316,7 +316,7 @@ export interface HeartbeatAck {
   readonly term: Term;
   readonly readRound: number;
   readonly appliedIndex: LogIndex;
-  /** The end of the follower's log, so that the leader notices missing entries. */
+  /** The end of the follower's log, or 0. A quiet leader wakes up if its own log is longer. */
   readonly lastIndex: LogIndex;
 }
 

@@ -134,11 +134,23 @@ function grantPreVote(state: RaftState, from: NodeId, request: RequestVote): voi
   reportVerdict(state, from, request, rule);
   const granted = rule === 'granted';
   const leased = state.isLeaseValid;
-  wake(state);
+  wakeGroup(state);
   if (granted) state.timer.postpone(limits.fastCampaignTicksMax);
   else if (!leased && compareLogs(state, request) < 0) campaignSoon(state);
   const term = granted ? request.term : state.term;
   state.sendAfterTerm(from, { kind: 'vote', term, granted, pre: true });
+}
+
+/**
+ * Called when another node doubts the leader. Its request may not reach the leader, which would stay quiet
+ * while the election timer of this node runs.
+ */
+function wakeGroup(state: RaftState): void {
+  const { quiet, leader, self, term, durablyApplied: appliedIndex } = state;
+  wake(state);
+  if (!quiet || leader === null || leader === self) return;
+  const lastIndex = logIndex(0);
+  state.outbox.send(leader, { kind: 'heartbeat-ack', term, readRound: 0, appliedIndex, lastIndex });
 }
 
 /**
@@ -286,7 +298,7 @@ function admitNewer(state: RaftState, from: NodeId, message: RaftMessage): boole
       if (message.pre) return true;
       if (!message.transfer && state.isLeaseValid) {
         reportVerdict(state, from, message, 'has-leader');
-        wake(state);
+        wakeGroup(state);
         return false;
       }
       break;

@@ -263,8 +263,9 @@ export function compactionFloor(state: RaftState): number {
  *   that message is lost, its election timer expires, and its PreVote request wakes the leader.
  * - If the leader dies, its followers are woken by the lost connection or by the silence of its
  *   node.
+ * - A follower that is woken by a vote request wakes its leader too.
  * - If a quiet node misses the election of a new leader, that leader stays awake until the node has
- *   answered.
+ *   answered. If they cannot reach each other, the node's next request or watcher wakes it.
  *
  * True when no connected member needs anything from the leader.
  */

@@ -2,6 +2,7 @@
 // and, for a partition, the journal of the writes with consistency `one` that were accepted here.
 
 import type { Control } from '../control/control.ts';
+import { lastChangeIn } from '../data/changes.ts';
 import type { Journal } from '../data/journal.ts';
 import type { Partition } from '../data/partition.ts';
 import type { AppliedPoint, GroupChanges, Snapshot } from '../model/applied-state.ts';
@@ -218,7 +219,7 @@ export class Replica {
     const rows = snapshot.chunks.flat();
     if (this.machine.kind === 'data') {
       this.machine.partition.restore(rows);
-      this.machine.partition.changes.restart(snapshot.point.index);
+      this.machine.partition.changes.restart(lastChangeIn(rows));
     } else this.machine.control.restore(rows);
     this.#point = snapshot.point;
     this.#setPartitionMembers(membersOf(snapshot.point.configuration));

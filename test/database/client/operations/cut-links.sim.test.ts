@@ -73,3 +73,39 @@ it('two nodes that are cut off from the control leader exchange a leadership les
       partitions: 1,
     },
   ));
+
+describe('an idle leader that is cut off from one follower', () => {
+  const idle = { partitions: 24, leaders: 'spread', ticks: 1800 } as const;
+
+  it('stays in office', () =>
+    inCluster(
+      async (db, { sleep }) => {
+        await sleep(15_000);
+        expect(new Set((await readReplicas(db)).map(({ term }) => term))).toEqual(new Set([1]));
+      },
+      { ...idle, faults: [cut(node1, node3)] },
+    ));
+
+  it('keeps no watcher waiting if it is deposed without noticing', () =>
+    inCluster(
+      async (db, { open, sleep }) => {
+        const watch = open().watch({ prefix: '' });
+        await watch.ready;
+        await sleep(5000);
+        const keys = Array.from({ length: 60 }, (_, at) => `k${at}`);
+        for (const key of keys) await db.put(key, 'x', { via: 'node2' });
+        const all = Promise.all(keys.map(() => watch.next()));
+        expect(await Promise.race([all, sleep(6000)])).toHaveLength(keys.length);
+        await watch.return?.();
+      },
+      {
+        ...idle,
+        faults: [
+          cut(node1, node3),
+          ...(['heartbeat-ack', 'request-vote'] as const).map(
+            (message) => ({ ...cut(node2, node1, true), kind: 'drop', message, for: 250 }) as Fault,
+          ),
+        ],
+      },
+    ));
+});

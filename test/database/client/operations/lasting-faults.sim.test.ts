@@ -33,29 +33,58 @@ const slowAll = (delayMs: number): Fault => ({
   ...during(50),
 });
 
-describe('a watch', () => {
-  it('outlasts the move of an idle partition that has one copy', () =>
-    inCluster(
-      async (db, { sleep }) => {
-        const watch = db.watch({ key: 'k' });
-        await watch.ready;
-        await sleep(3000);
-        expect((await db.put('k', 'moved')).acks).toEqual(['node2']);
-        expect((await watch.next()).value?.text).toBe('moved');
-        await watch.return?.();
-      },
-      {
-        nodes: 1,
-        replicationFactor: 1,
-        partitions: 1,
-        ticks: 500,
-        faults: [
-          { kind: 'join', node: node2, zone: '', at: tick(120) },
-          { kind: 'leave', node: node1, force: false, at: tick(180) },
-        ],
-      },
-    ));
+describe('a watch of a partition whose only copy moves', () => {
+  const move = {
+    nodes: 1,
+    replicationFactor: 1,
+    partitions: 1,
+    ticks: 1200,
+    faults: [
+      { kind: 'join', node: node2, zone: '', at: tick(720) },
+      { kind: 'leave', node: node1, force: false, at: tick(780) },
+    ],
+  } as const;
 
+  it('outlasts the move while other keys change', () =>
+    inCluster(async (db, { sleep }) => {
+      await sleep(6000);
+      const watch = db.watch({ key: 'k' });
+      await watch.ready;
+      await db.put('other', 'x');
+      await sleep(3000);
+      expect((await db.put('k', 'moved')).acks).toEqual(['node2']);
+      expect((await watch.next()).value?.text).toBe('moved');
+      await watch.return?.();
+    }, move));
+
+  async function resumeAfterMove(db: Db, { sleep }: Simulated, meanwhile: () => unknown) {
+    await db.put('k', 'old');
+    const first = db.watch({ key: 'k' });
+    await first.ready;
+    await first.return?.();
+    await meanwhile();
+    await sleep(9000);
+    await db.put('k', 'moved');
+    for await (const { text } of db.watch({ key: 'k', from: first.cursor })) return text;
+  }
+
+  it('resumes afterwards if nothing has changed', () =>
+    inCluster(async (db, cluster) => {
+      expect(await resumeAfterMove(db, cluster, () => null)).toBe('moved');
+    }, move));
+
+  it.each([
+    ['a put', (db: Db) => db.put('k', 'missed')],
+    ['a purged delete', (db: Db) => db.del('k')],
+  ])('does not skip %s', (_, write) =>
+    inCluster(async (db, cluster) => {
+      const resumed = resumeAfterMove(db, cluster, () => write(db));
+      await expect(resumed).rejects.toMatchObject({ code: 'compacted' });
+    }, move),
+  );
+});
+
+describe('a watch', () => {
   it('repeats no part of a transaction after a page that ended before it', () =>
     inCluster(
       async (db, { open, sleep }) => {
