@@ -68,10 +68,7 @@ export class Health {
         : members.length - members.filter(isIntact).length <= liarsMax(members.length);
     if (!isTolerable) return false;
     for (const node of victims) this.#faulty.add(isNetworkEffect(fault) ? node : machines.of(node));
-    if (
-      (fault.kind === 'flaky' || fault.kind === 'drop' || fault.kind === 'slow') &&
-      fault.to.length > 0
-    )
+    if (breaksLinks(fault) && fault.to.length > 0)
       this.#linkEnds.push([...fault.from, ...fault.to]);
     return true;
   }
@@ -117,13 +114,17 @@ export class Health {
     // Until all members have been upgraded, changes are refused at once.
     if (row === null || !hasFeature(row.featureLevel, 'elasticity')) return null;
     const needed = new Set<NodeId>();
+    const uninformed = new Set<number>();
     for (const [group, wanted] of row.placement.entries()) {
       const configuration = this.#leadingRaft(group)?.configuration;
       if (configuration === undefined) return `group ${group} has no leader`;
       const { voters, votersOutgoing } = configuration;
       const healthy = voters.filter((node) => this.isHealthy(node));
       // Nobody who could lead this group learns of the change.
-      if (healthy.length > 0 && healthy.every((node) => this.#isCutOff(node, 0))) return null;
+      if (healthy.length > 0 && healthy.every((node) => this.#isCutOff(node, 0))) {
+        uninformed.add(group);
+        continue;
+      }
       const missing = wanted.filter((node) => !voters.includes(node));
       const isMoving = votersOutgoing.length > 0 || voters.length > wanted.length;
       if (isMoving || missing.some((node) => this.isHealthy(node) && !this.#isCutOff(node, group)))
@@ -131,7 +132,9 @@ export class Health {
       // The old replicas have to stay until the faulty node has its copy.
       if (missing.length > 0) for (const node of voters) needed.add(node);
     }
-    const due = row.departures.find((departure) => this.#isDue(departure, row, needed));
+    const due = row.departures
+      .filter(({ groups }) => !groups.some((group) => uninformed.has(group)))
+      .find((departure) => this.#isDue(departure, row, needed));
     if (due !== undefined)
       return `${due.node} (${due.how}) is not released by groups ${due.groups.join()}`;
     return row.departures.length > 0 ? null : (this.#environment.operator.open[0] ?? null);
@@ -169,6 +172,12 @@ export class Health {
   get #row(): ControlRow | null {
     return newestRow({ machines: this.#environment.machines.current, partitions: 0 });
   }
+}
+
+/** A link that is only a little slow or lossy still counts as healthy (docs/guide/faults.md). */
+function breaksLinks(fault: Fault): fault is Extract<Fault, { kind: 'slow' | 'flaky' | 'drop' }> {
+  if (fault.kind === 'slow') return fault.delayMs + fault.jitterMs > 400;
+  return fault.kind === 'flaky' ? fault.share > 0.05 : fault.kind === 'drop';
 }
 
 function isMajority(nodes: readonly NodeId[], counts: (node: NodeId) => boolean): boolean {
