@@ -246,8 +246,9 @@ export class Node {
   /** How many ticks the host may wait before the next one, if there is no other input. */
   get restingTicks(): number {
     const { calls, saver, transactions, liveness } = this.#parts;
-    if (transactions.isBusy || this.#rebalancer.isBusy || this.#router.draining) return 1;
-    const isBusy = calls.open > 0 || saver.pending || this.#awake.size > 0;
+    if (transactions.isBusy || this.#router.draining) return 1;
+    const isBusy =
+      calls.open > 0 || saver.pending || this.#awake.size > 0 || this.#rebalancer.isBusy;
     const longest = isBusy ? limits.heartbeatTicks : liveness.heartbeats.aliveTicks;
     let ticks = Math.min(longest, this.#detector.restingTicks, calls.restingTicks);
     for (const { raft } of this.#dueSoon) ticks = Math.min(ticks, raft.restingTicks);

@@ -102,15 +102,14 @@ export class Moves {
   /** Promotes learners that have caught up, and removes as many voters as are then too many. */
   #exchange(replica: Replica, wanted: DesiredRow, row: ControlRow): MemberChange[] {
     const { voters, learners } = replica.raft.configuration;
+    const unwanted = voters.filter((node) => !wanted.voters.includes(node));
+    const lost = unwanted.filter((node) => isLost(row, node));
     // Most groups of a large change only wait for their turn to be copied.
-    if (learners.length + row.departures.length === 0 && voters.length <= wanted.voters.length)
-      return [];
+    if (learners.length + lost.length === 0 && voters.length <= wanted.voters.length) return [];
     const ready = replica.raft.progressOf().flatMap(({ node, caughtUp }) => (caughtUp ? node : []));
     const promoted = ready.filter(
       (node) => learners.includes(node) && wanted.voters.includes(node),
     );
-    const unwanted = voters.filter((node) => !wanted.voters.includes(node));
-    const lost = unwanted.filter((node) => isLost(row, node));
     const living = unwanted.filter((node) => !lost.includes(node));
     const kept = voters.length - unwanted.length + promoted.length;
     const spare = Math.max(0, kept + living.length - wanted.voters.length);
@@ -168,9 +167,8 @@ type Copies = Map<NodeId, { readonly count: number; readonly bytes: number }>;
 function copiesInProgress(row: ControlRow, leading: readonly Replica[]): Copies {
   const copies: Copies = new Map();
   for (const replica of leading) {
-    const { voters } = desiredRow(row, replica.group);
     for (const node of replica.raft.configuration.learners)
-      if (voters.includes(node)) addCopy(copies, node, replica);
+      if (row.placement[replica.group]?.includes(node)) addCopy(copies, node, replica);
   }
   return copies;
 }

@@ -43,7 +43,7 @@ export type RebalancingMessage = Extract<
 const leaderlessTicksMax = 4 * limits.electionTicksMax;
 
 /** After a step of a change, the next one is expected within this time. */
-const stepTicks = 20;
+const stepTicks = 50;
 
 export interface RebalancerOptions {
   readonly node: NodeOptions;
@@ -117,7 +117,7 @@ export class Rebalancer {
     return this.#isRemoved;
   }
 
-  /** True while a change advances. The node then takes every tick, so that no step waits for a timer. */
+  /** True while a change advances. The next steps are then taken with every heartbeat. */
   get isBusy(): boolean {
     return this.#sinceStep < stepTicks;
   }
@@ -156,8 +156,8 @@ export class Rebalancer {
     const hearsLeader = leader !== null && liveness.reachable(leader);
     this.#leaderlessTicks = hearsLeader ? 0 : this.#leaderlessTicks + ticks;
     const { isBusy } = this;
-    // Count only one tick, because the rest of a long sleep passed before the step.
-    this.#sinceStep += 1;
+    // Most of a long sleep passed before the step.
+    this.#sinceStep += Math.min(ticks, limits.heartbeatTicks);
     this.#controlLeaderTasks.tick(ticks);
     if (!this.maySpeak) return;
     this.#removalCheck.tick(ticks, isBusy);

@@ -166,7 +166,7 @@ export function canReplicate(
     );
     return !link.isCut && link.loss < 1 && !link.dropped.has(kind) && !isRejected;
   };
-  if (leader === node) return true;
+  if (leader === node || effects.length === 0) return true;
   return what === 'entries'
     ? arrives('append', leader, node) && arrives('appended', node, leader)
     : arrives('install-snapshot', leader, node) && arrives('snapshot-ack', node, leader);
