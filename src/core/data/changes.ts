@@ -112,7 +112,7 @@ export class ChangeMemory {
   }
 }
 
-/** The index at which a key of a snapshot last changed. A watcher that has got that far has missed nothing. */
+/** The index at which a key of a snapshot last changed. A watcher at that index has missed nothing. */
 export function lastChangeIn(rows: readonly StateRow[]): LogIndex {
   let last = 0;
   for (const row of rows) {

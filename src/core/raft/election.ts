@@ -447,6 +447,7 @@ function newLeadership(state: RaftState): Leadership {
     reads: new ReadQueue(state.bounds.readRoundsInFlightMax),
     heartbeatElapsed: 0,
     electionTicks: electionTicksOf(state),
+    writeLag: new Lag(),
     diskLag: new Lag(),
     commitLag: new Lag(),
     uncommittedBytes: uncommittedBytes(state),

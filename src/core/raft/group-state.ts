@@ -19,7 +19,8 @@ export interface Leadership {
   heartbeatElapsed: number;
   /** How long the votes for this leader took. On a slow network, its other responses take as long. */
   readonly electionTicks: number;
-  /** How far the own disk is behind the commit index, and the reverse (stalls.ts). */
+  /** How far the own disk is behind the log and the commit index, and that behind the disk (stalls.ts). */
+  readonly writeLag: Lag;
   readonly diskLag: Lag;
   readonly commitLag: Lag;
   /** Size of the entries after the commit index. */

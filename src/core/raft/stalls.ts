@@ -15,11 +15,13 @@ import type { Leadership, RaftState } from './group-state.ts';
 export function isStalled(state: RaftState, leadership: Leadership): boolean {
   const { commitIndex, now } = state;
   const { persistedIndex } = state.persistence;
-  const { diskLag, commitLag, reads, electionTicks } = leadership;
+  const { writeLag, diskLag, commitLag, reads, electionTicks } = leadership;
   const diskTicks = diskLag.measure(persistedIndex, commitIndex, now);
   const commitTicks = commitLag.measure(commitIndex, persistedIndex, now);
   const readTicks = now - (reads.oldestBegunAt ?? now);
-  if (diskTicks > limits.electionTicksMax) {
+  // An equally slow disk can be one write behind, which takes as long as the followers needed for the commit.
+  const followerTicks = writeLag.measure(persistedIndex, state.log.lastIndex, now) - diskTicks;
+  if (diskTicks > limits.electionTicksMax + Math.max(0, followerTicks)) {
     state.stalledIndex = commitIndex;
     return true;
   }

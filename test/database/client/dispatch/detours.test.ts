@@ -40,7 +40,7 @@ describe('five nodes with three copies of each key', () => {
   it('serve reads and writes at `one` through every node', () =>
     inCluster(
       async (db: Db, { now }) => {
-        await db.put('k', 'x');
+        await db.put('k', 'x', { consistency: 'all' });
         for (const via of nodes) {
           const startedAt = now();
           expect((await db.get('k', { consistency: 'one', via })).text).toBe('x');

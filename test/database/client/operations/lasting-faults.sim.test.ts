@@ -65,7 +65,10 @@ describe('a watch of a partition whose only copy moves', () => {
     await meanwhile();
     await sleep(9000);
     await db.put('k', 'moved');
-    for await (const { text } of db.watch({ key: 'k', from: first.cursor })) return text;
+    const second = db.watch({ key: 'k', from: first.cursor });
+    const { value } = await second.next();
+    await second.return?.();
+    return value?.text;
   }
 
   it('resumes afterwards if nothing has changed', () =>
