@@ -100,9 +100,11 @@ class ZeroMqTransport implements Transport {
     const open = this.#clients;
     if (this.#closed !== null || this.#opensClients === null) return;
     if (isAccepting && open === null) {
-      this.#clients = this.#opensClients();
-      await this.#clients.bind();
-      this.#clients.receive();
+      const socket = this.#opensClients();
+      // ZeroMQ throws if a reply is sent during the bind.
+      await socket.bindWhenFree();
+      this.#clients = socket;
+      socket.receive();
     } else if (!isAccepting && open !== null) {
       this.#clients = null;
       this.#servers.splice(this.#servers.indexOf(open), 1);

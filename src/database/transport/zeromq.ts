@@ -8,7 +8,7 @@
 //   immediate          no frames are queued for a disconnected peer
 
 import { existsSync, readFileSync } from 'node:fs';
-import { setImmediate as nextTurn } from 'node:timers/promises';
+import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promises';
 import { context, Dealer, Reply, Router } from 'zeromq';
 import { limits } from '../../core/model/limits.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
@@ -165,6 +165,8 @@ export interface ServerSocketEvents {
   onDrop(reason: string, detail: string): void;
 }
 
+const rebindMs = 100;
+
 /** A server socket, which receives frames from authenticated connections. */
 export class ServerSocket {
   readonly #socket: Router;
@@ -188,6 +190,18 @@ export class ServerSocket {
       await this.#socket.bind(this.#address);
     } catch (error) {
       throw bindError(this.#address, error);
+    }
+  }
+
+  /** While a fault keeps the port closed, another process may take it, if only to see that it is free. */
+  async bindWhenFree(): Promise<void> {
+    while (!this.#socket.closed) {
+      try {
+        return await this.#socket.bind(this.#address);
+      } catch (error) {
+        this.#events.onDrop('unreachable', bindError(this.#address, error).message);
+        await sleep(rebindMs);
+      }
     }
   }
 

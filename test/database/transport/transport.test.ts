@@ -3,7 +3,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { curveKeyPair, Dealer } from 'zeromq';
-import { nodeId } from '../../../src/core/model/ids.ts';
+import { connectionId, nodeId } from '../../../src/core/model/ids.ts';
 import type { Transport, TransportEvents } from '../../../src/foundation/io.ts';
 import { transportContract } from '../../foundation/io/transport.contract.ts';
 import { ClusterFixture } from './fixture.ts';
@@ -69,6 +69,30 @@ test('a start with a busy port fails, and leaves no port open', async () => {
   });
   await first.close();
   await started(cluster.open(node1));
+});
+
+test('a reply is dropped while the socket for clients is being opened again', async () => {
+  const transport = cluster.open(node1);
+  await started(transport);
+  await transport.acceptClients(false);
+  const reopened = transport.acceptClients(true);
+  await Promise.resolve();
+  const reply = { connection: connectionId('01'), frame: new Uint8Array(1), onLost: () => null };
+  expect(() => transport.sendToClient(reply)).not.toThrow();
+  await reopened;
+});
+
+test('a node waits for its client port if another process took it while it was closed', async () => {
+  const transport = cluster.open(node1);
+  const log = await started(transport);
+  await transport.acceptClients(false);
+  const other = new Dealer();
+  opened.push(other);
+  await other.bind(cluster.member(node1).addresses.client);
+  const reopened = transport.acceptClients(true);
+  await until(() => log.includes('unreachable'));
+  other.close();
+  await expect(reopened).resolves.toBeUndefined();
 });
 
 test('a peer with a wrong key is rejected, and both sides report it', async () => {
