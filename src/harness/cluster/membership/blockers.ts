@@ -43,12 +43,7 @@ export function findBlockers(facts: BlockerFacts, needs: readonly Need[]): Block
 /** The members stay unknown if none of the nodes that have not responded ever will. */
 function blockersOfQueries(facts: BlockerFacts): Blocker[] {
   const silent = facts.report.nodes.filter(({ state }) => state !== 'up' && state !== 'suspect');
-  const blockers = silent.flatMap(({ name: node }) => {
-    const text = `${node} does not respond to clients`;
-    return (
-      processBlocker(facts, node) ?? (isHidden(facts.lastingEffects, node) ? { node, text } : [])
-    );
-  });
+  const blockers = silent.flatMap(({ name }) => queryBlocker(facts, name) ?? []);
   return blockers.length === silent.length ? blockers : [];
 }
 
@@ -63,6 +58,10 @@ function blockersOfGroup(facts: BlockerFacts, need: Need): Blocker[] {
       : nextWriter(facts.lastingEffects, view.leader, voters);
   const lacking = blockersAmong(facts, voters, leader);
   if (voters.length - lacking.length < majority(voters.length)) return lacking;
+  // The group may work, but too few followers respond for the command to see that (withSilentLeader).
+  const silent = voters.flatMap((node) => queryBlocker(facts, node) ?? []);
+  const witnessesMin = Math.max(1, majority(voters.length) - 1);
+  if (view.leader === null && voters.length - silent.length < witnessesMin) return silent;
   const lackingLater = blockersAmong(facts, wanted, bestLeader(facts, wanted));
   if (lackingLater.length > 0 && wanted.length - lackingLater.length < majority(wanted.length))
     return lackingLater;
@@ -108,6 +107,13 @@ function processBlocker({ report }: BlockerFacts, node: string): Blocker | null 
   const state = report.nodes.find(({ name }) => name === node)?.state;
   if (state === undefined || !isDown(state)) return null;
   return { node, text: `${node} is ${state === 'paused' ? state : 'not running'}` };
+}
+
+function queryBlocker(facts: BlockerFacts, node: string): Blocker | null {
+  const text = `${node} does not respond to clients`;
+  return (
+    processBlocker(facts, node) ?? (isHidden(facts.lastingEffects, node) ? { node, text } : null)
+  );
 }
 
 function linkBlocker(facts: BlockerFacts, leader: string, node: string): Blocker | null {

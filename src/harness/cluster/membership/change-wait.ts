@@ -179,7 +179,10 @@ export function unavailableGroups(
   );
   const error = { code: 'unavailable', details: { node, unavailable: needs.length } } as const;
   if (needs.length > 0) {
-    const text = `${needs.length} partitions are unavailable, so their replicas cannot be moved`;
+    const text =
+      needs.length === 1
+        ? 'a partition is unavailable, so its replicas cannot be moved'
+        : `${needs.length} partitions are unavailable, so their replicas cannot be moved`;
     return { text, needs, error };
   }
   if (control.leader !== null && control.usable.length >= quorum) return null;

@@ -38,6 +38,22 @@ it('a move is not blocked by an election that a majority can win', () => {
   expect(blockers(toNode4, {}, [isolate('node1')], [])).toEqual([]);
 });
 
+it('a move is blocked if no voter of its group responds to clients', () => {
+  const refusals = names.map(
+    (node): LiveEffect => ({
+      kind: 'clients',
+      node: nodeId(node),
+      how: 'refuse',
+      delayMs: 0,
+      first: null,
+    }),
+  );
+  expect(blockers(toNode4, {}, refusals.slice(1), [])).toEqual([]);
+  expect(blockers(toNode4, {}, refusals, [])).toEqual(
+    names.map((node) => `${node} does not respond to clients`),
+  );
+});
+
 it('a move is blocked without a majority', () => {
   expect(blockers(toNode4, { node2: 'paused' }, [isolate('node3')])).toEqual([
     'node2 is paused',
