@@ -209,6 +209,7 @@ export interface DiscoveryOptions {
  *   a node is silent                       its topology, to see whether it is alive
  *   a connection broke                     the members, from any node
  *   a refusal names an unreachable leader  the members, from the node that refused
+ *   a refusal names an unknown replica     the same
  *   no known node can be reached           cluster.json, because all known nodes may have left
  *   too few replicas are reachable         cluster.json, because the node may count former ones
  *
@@ -246,7 +247,7 @@ export class Discovery {
     void this.#askForMembersOnce(null);
   }
 
-  onUnreachableLeader(from: NodeId): void {
+  onUnknownNode(from: NodeId): void {
     void this.#askForMembersOnce(from);
   }
 

@@ -187,8 +187,7 @@ export class Dispatcher implements Engine {
   #buildRequest(call: Call, node: NodeId, now: number): Request {
     const { operation, consistency, session } = call;
     const leftMs = Math.max(1, call.deadline - now);
-    const marginMs = consistency === 'all' ? allMarginMs : responseMarginMs;
-    const responseMs = leftMs - Math.min(marginMs, leftMs / 10);
+    const responseMs = leftMs - marginMsOf(call, leftMs);
     // If the client knows no leaders yet, let the first node forward the request instead of redirecting it. A
     // short-lived program then needs only one connection.
     const isFirst = !this.#routing.isLearned && call.tries === 0 && consistency === 'quorum';
@@ -309,7 +308,7 @@ export class Dispatcher implements Engine {
   #namesUnknownLeader(refusal: Refusal, from: NodeId): boolean {
     const leader = leaderNamedBy(refusal, from);
     if (leader === null || this.#pool.reachabilityOf(leader) !== 'down') return false;
-    this.#discovery.onUnreachableLeader(from);
+    this.#discovery.onUnknownNode(from);
     return !this.#pool.knows(leader);
   }
 
@@ -323,6 +322,8 @@ export class Dispatcher implements Engine {
     if (refusal.issueAfter !== null) this.#session.issueAfter(refusal.issueAfter);
     if (group === null || refusal.reason !== 'not-leader') return;
     const { replicas } = refusal;
+    // The client may have its members from a node that is cut off.
+    if (!this.#routing.knowsAll(replicas)) this.#discovery.onUnknownNode(from);
     const leader = leaderNamedBy(refusal, from);
     const isNew = this.#routing.learnLeader({ group, from, replicas, leader });
     if (!isNew || this.#namesUnknownLeader(refusal, from)) return;
@@ -434,6 +435,13 @@ export class Dispatcher implements Engine {
     }
     this.#isStartingWrites = false;
   }
+}
+
+function marginMsOf({ operation, consistency }: Call, leftMs: number): number {
+  // An idle poll gets every response at the node's deadline, and fails if they all arrive too late.
+  const isPoll = operation.kind === 'watch' || operation.kind === 'observe';
+  if (isPoll && operation.after !== null) return 0.4 * leftMs;
+  return Math.min(consistency === 'all' ? allMarginMs : responseMarginMs, leftMs / 10);
 }
 
 /** True if the call is waiting for its next attempt or for a node, rather than for a sequence number. */

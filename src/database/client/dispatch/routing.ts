@@ -66,6 +66,10 @@ export class RoutingTable {
     return group === null ? [] : (this.#routes.get(group)?.replicas ?? []);
   }
 
+  knowsAll(nodes: readonly NodeId[]): boolean {
+    return nodes.every((node) => this.#nodes.includes(node));
+  }
+
   learn(topology: Topology): void {
     this.#isLearned = true;
     this.#partitions = topology.partitions;

@@ -19,8 +19,8 @@ import {
   type ResultOf,
 } from '../dispatch/requests.ts';
 
-/** A node responds after at most this time, even if there are no changes. */
-const pollMs = 2000;
+/** The timeout of a request. A node responds a second before it, even if there are no changes. */
+const pollMs = 2500;
 /** How long the watch keeps retrying while a partition has no leader that responds. */
 const silenceMsMax = 15_000;
 const retryMs = 50;

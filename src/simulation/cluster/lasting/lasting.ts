@@ -114,6 +114,7 @@ export class LastingPhase {
       () => this.#change(lasting.changeAfter),
       () => probes.run(),
       () => this.#awaitChanges(probes),
+      () => probes.readAsNewClient(),
       () => this.#useSingleNodes(probes),
       () => loop.sleep(this.#transfers.observationMs),
     ];

@@ -63,6 +63,12 @@ export class Probes {
     return demand(what, () => db.put(this.#watched, '1', { ...patient, ...options }));
   }
 
+  /** A new client knows only the cluster file, and may begin with a node that has missed the changes. */
+  async readAsNewClient(): Promise<void> {
+    const { openDb, demand } = this.#context;
+    await demand('a scan by a new client', () => scan(openDb()));
+  }
+
   async putAtOne(): Promise<void> {
     const { openDb, demand, sleep } = this.#context;
     // A node knows that its disk is slow only once a write has waited for a while.
@@ -80,9 +86,7 @@ export class Probes {
         await demand(`get ${key}`, () => db.get(key, patient));
       }),
     );
-    await demand('a scan', async () => {
-      for await (const _ of db.scan({ ...patient, prefix: 'x-probe' }));
-    });
+    await demand('a scan', () => scan(db));
     if (isPbft) return;
     const puts = this.#keys.map((key) => ({ put: key, value: '1' }));
     await demand('a transaction', () => db.batch(puts, patient));
@@ -121,6 +125,10 @@ export class Probes {
       }
     });
   }
+}
+
+async function scan(db: Db): Promise<void> {
+  for await (const _ of db.scan({ ...patient, prefix: 'x-probe' }));
 }
 
 function keyIn(prefix: string, group: number, partitions: number): string {

@@ -1,7 +1,7 @@
 // Clients that cannot reach the node that must answer: another node passes their requests on.
 
 import { describe, expect, it } from 'vitest';
-import { tick } from '../../../../src/core/model/ids.ts';
+import { nodeId, tick } from '../../../../src/core/model/ids.ts';
 import type { Db } from '../../../../src/database/client/api.ts';
 import type { ClientFault } from '../../../../src/foundation/faults/fault.ts';
 import { node1, node2, node3 } from '../../../simulation/cluster/plans.ts';
@@ -51,3 +51,23 @@ describe('five nodes with three copies of each key', () => {
       { nodes: 5 },
     ));
 });
+
+it('a new client finds the nodes that joined while its first node was cut off', () =>
+  inCluster(
+    async (_, { open, sleep }) => {
+      await sleep(6000);
+      for (const key of 'abcdefghijklmnop') {
+        await open().put(key, 'x');
+        expect((await open().get(key, { timeoutMs: 2000 })).text).toBe('x');
+      }
+    },
+    {
+      partitions: 8,
+      ticks: 4000,
+      faults: [
+        { kind: 'isolate', node: node1, breaks: false, at: tick(100), for: 100_000 },
+        { kind: 'join', node: nodeId('node4'), zone: '', at: tick(200) },
+        { kind: 'join', node: nodeId('node5'), zone: '', at: tick(450) },
+      ],
+    },
+  ));

@@ -165,6 +165,29 @@ describe('a watch', () => {
       { partitions: 1, ticks: 2400, faults: [refuse(node1, 50), slowAll(50)] },
     ));
 
+  it('keeps up with the changes of other keys although its responses are delayed', () =>
+    inCluster(
+      async (db, { sleep }) => {
+        const watch = db.watch({ key: 'k' });
+        await watch.ready;
+        for (let round = 0; round < 20; round++) await db.put('other', 'x');
+        await sleep(20_000);
+        await db.put('k', 'late');
+        expect((await watch.next()).value?.text).toBe('late');
+        await watch.return?.();
+      },
+      {
+        partitions: 1,
+        ticks: 3000,
+        nodes: 1,
+        replicationFactor: 1,
+        bounds: { changeBytesMax: 3000 },
+        faults: [
+          { kind: 'clients', node: node1, how: 'slow', delayMs: 200, first: null, ...during(50) },
+        ],
+      },
+    ));
+
   it('does not wait long for the only replica that still has its changes', () =>
     inCluster(
       async (db, { sleep, now }) => {
