@@ -95,6 +95,8 @@ export interface Call extends Omit<CallOptions, 'group' | 'signal'>, Settle {
   lackingReplicasSince: number | null;
   /** The time since which no suitable node has been reachable. */
   withoutNodeSince: number | null;
+  /** True once the client has failed to reach the leader for this call. */
+  wasCutOff: boolean;
   lastRefusal: Refusal | null;
   /** The nodes that have refused the call, in the order of their last refusals. */
   refusedBy: readonly NodeId[];
@@ -171,6 +173,7 @@ export function newCall(options: CallOptions, settle: Settle, now: number): Call
     retryAt: 0,
     lackingReplicasSince: null,
     withoutNodeSince: null,
+    wasCutOff: false,
     refusedBy: [],
     outdated: [],
     lastRefusal: null,

@@ -192,8 +192,10 @@ export class Dispatcher implements Engine {
     // short-lived program then needs only one connection.
     const isFirst = !this.#routing.isLearned && call.tries === 0 && consistency === 'quorum';
     const leader = this.#routing.leaderOf(call.group);
+    // A broken connection makes the client forget the leader, but the call still needs the detour.
+    call.wasCutOff ||= this.#isCutOff(call, node, leader);
     const forward =
-      call.via !== null || (isFirst && leader === null) || this.#isCutOff(call, node, leader);
+      call.via !== null || (isFirst && leader === null) || (call.wasCutOff && node !== leader);
     const id = this.#nextRequestId;
     this.#nextRequestId += 1;
     const request = {

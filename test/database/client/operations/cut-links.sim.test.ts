@@ -74,6 +74,30 @@ it('two nodes that are cut off from the control leader exchange a leadership les
     },
   ));
 
+it.each([node2, node3])('a leader that resets its clients is reached without %s', (node) =>
+  inCluster(
+    async (_, { open, sleep }) => {
+      await sleep(2000);
+      for (const key of 'abcdefgh') expect((await open().put(key, 'x')).acks).toHaveLength(2);
+    },
+    {
+      partitions: 1,
+      faults: [
+        cut(node1, node, true),
+        {
+          kind: 'clients',
+          node: node1,
+          how: 'reset',
+          delayMs: 0,
+          first: null,
+          at: tick(150),
+          for: 100_000,
+        },
+      ],
+    },
+  ),
+);
+
 describe('an idle leader that is cut off from one follower', () => {
   const idle = { partitions: 24, leaders: 'spread', ticks: 1800 } as const;
 
