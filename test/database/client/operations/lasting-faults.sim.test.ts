@@ -181,7 +181,7 @@ describe('a watch', () => {
         ticks: 3000,
         nodes: 1,
         replicationFactor: 1,
-        bounds: { changeBytesMax: 3000 },
+        limits: { changeBytesMax: 3000 },
         faults: [
           { kind: 'clients', node: node1, how: 'slow', delayMs: 200, first: null, ...during(50) },
         ],
