@@ -144,13 +144,17 @@ export class Watch implements Changes {
         return await this.#request(operation, undefined);
       } catch (error) {
         if (!(error instanceof DsysError) || this.#abort.signal.aborted) throw error;
+        // A leader may be elected while the replicas are asked, so that time does not count against it.
+        const leaderlessMs = platform.nowMs() - startedAt;
         // Only the leader knows where a new watch begins. Another replica could present old changes as new.
         const mayBeElsewhere = after !== null && ['compacted', 'unavailable'].includes(error.code);
         const other = mayBeElsewhere ? await this.#askReplicas(operation) : null;
         if (other !== null) return other;
         // A replica that does not respond may still have the changes, but it may also never return.
         const isCompacted = error.code === 'compacted';
-        const isLate = platform.nowMs() - startedAt > (isCompacted ? pollMs : silenceMsMax);
+        const isLate = isCompacted
+          ? platform.nowMs() - startedAt > pollMs
+          : leaderlessMs > silenceMsMax;
         if (isLate || !(error.retryable || isCompacted)) throw error;
         await this.#requests.sleep(retryMs);
       }
