@@ -455,6 +455,24 @@ it('a client that knows only a node that is cut off finds the replicas that have
     },
   ));
 
+it('a client whose only node is cut off finds the replicas that were replaced', () =>
+  inCluster(
+    async (db, { sleep }) => {
+      await db.get('k');
+      await sleep(12_000);
+      expect((await db.get('k', { timeoutMs: 4000 })).via).not.toBe('node1');
+    },
+    {
+      partitions: 1,
+      ticks: 1800,
+      faults: [
+        { kind: 'replace', node: node2, at: tick(150) },
+        { kind: 'replace', node: node3, at: tick(600) },
+        isolate(node1, 1100),
+      ],
+    },
+  ));
+
 it('a write leaves a leader that is cut off, although that node still answers other requests', () =>
   inCluster(
     async (db, { sleep }) => {
@@ -521,7 +539,7 @@ describe('while writes arrive all the time', () => {
       },
     ));
 
-  it('a new replica gets its vote on a slow network', () =>
+  it.each([170, 230])('a new replica gets its vote on a slow network (%i ms)', (delayMs) =>
     inCluster(
       async (db, cluster) => {
         const replicas = async () => {
@@ -535,11 +553,12 @@ describe('while writes arrive all the time', () => {
         partitions: 1,
         ticks: 800,
         faults: [
-          slowAll(170),
+          slowAll(delayMs),
           { kind: 'configure', replicationFactor: 3, deadNodeTimeoutMs: null, at: tick(110) },
         ],
       },
-    ));
+    ),
+  );
 });
 
 it('a write at all reaches a leader that ignores clients', () =>
