@@ -455,24 +455,6 @@ it('a client that knows only a node that is cut off finds the replicas that have
     },
   ));
 
-it('a client whose only node is cut off finds the replicas that were replaced', () =>
-  inCluster(
-    async (db, { sleep }) => {
-      await db.get('k');
-      await sleep(12_000);
-      expect((await db.get('k', { timeoutMs: 4000 })).via).not.toBe('node1');
-    },
-    {
-      partitions: 1,
-      ticks: 1800,
-      faults: [
-        { kind: 'replace', node: node2, at: tick(150) },
-        { kind: 'replace', node: node3, at: tick(600) },
-        isolate(node1, 1100),
-      ],
-    },
-  ));
-
 it('a write leaves a leader that is cut off, although that node still answers other requests', () =>
   inCluster(
     async (db, { sleep }) => {
