@@ -448,6 +448,7 @@ function newLeadership(state: RaftState): Leadership {
     heartbeatElapsed: 0,
     electionTicks: electionTicksOf(state),
     writeLag: new Lag(),
+    voterLag: new Lag(),
     diskLag: new Lag(),
     commitLag: new Lag(),
     uncommittedBytes: uncommittedBytes(state),

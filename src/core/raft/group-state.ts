@@ -19,8 +19,9 @@ export interface Leadership {
   heartbeatElapsed: number;
   /** How long the votes for this leader took. On a slow network, its other responses take as long. */
   readonly electionTicks: number;
-  /** How far the own disk is behind the log and the commit index, and that behind the disk (stalls.ts). */
+  /** How far the own disk is behind the log, another voter, the commit index, and ahead of it (stalls.ts). */
   readonly writeLag: Lag;
+  readonly voterLag: Lag;
   readonly diskLag: Lag;
   readonly commitLag: Lag;
   /** Size of the entries after the commit index. */

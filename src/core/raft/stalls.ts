@@ -8,6 +8,7 @@
 // another leader would do no better.
 
 import { jointVote } from '../model/configuration.ts';
+import { logIndex } from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
 import type { Leadership, RaftState } from './group-state.ts';
 
@@ -15,19 +16,35 @@ import type { Leadership, RaftState } from './group-state.ts';
 export function isStalled(state: RaftState, leadership: Leadership): boolean {
   const { commitIndex, now } = state;
   const { persistedIndex } = state.persistence;
-  const { writeLag, diskLag, commitLag, reads, electionTicks } = leadership;
+  const { writeLag, voterLag, diskLag, commitLag, reads, electionTicks } = leadership;
   const diskTicks = diskLag.measure(persistedIndex, commitIndex, now);
   const commitTicks = commitLag.measure(commitIndex, persistedIndex, now);
   const readTicks = now - (reads.oldestBegunAt ?? now);
+  const writeTicks = writeLag.measure(persistedIndex, state.log.lastIndex, now);
+  // The election took a round trip to a majority and its disks, so it tells how long a commit may take.
+  const ticksMax = 2 * (limits.electionTicksMax + electionTicks);
   // An equally slow disk can be one write behind, which takes as long as the followers needed for the commit.
-  const followerTicks = writeLag.measure(persistedIndex, state.log.lastIndex, now) - diskTicks;
+  const followerTicks = writeTicks - diskTicks;
   if (diskTicks > limits.electionTicksMax + Math.max(0, followerTicks)) {
     state.stalledIndex = commitIndex;
     return true;
   }
-  // The election took a round trip to a majority and its disks, so it tells how long a commit may take.
-  const ticksMax = 2 * (limits.electionTicksMax + electionTicks);
+  // If a link is cut, nothing commits without this disk, but another leader may reach more voters.
+  const furthest = furthestMatch(state, leadership);
+  const voterTicks = voterLag.measure(persistedIndex, furthest, now);
+  if (voterTicks > ticksMax + Math.max(0, writeTicks - voterTicks)) {
+    state.stalledIndex = logIndex(furthest);
+    return true;
+  }
   return Math.max(commitTicks, readTicks) > ticksMax && canOthersContinue(state, leadership);
+}
+
+/** The highest index on the disk of another voter, or 0 if every majority needs this node. */
+function furthestMatch({ configurations }: RaftState, { progress }: Leadership): number {
+  const { voters } = configurations.current;
+  return voters.length < 3
+    ? 0
+    : Math.max(...voters.map((voter) => progress.get(voter)?.match ?? 0));
 }
 
 /** A voter that is receiving a snapshot does not count, because a new leader would start that again. */

@@ -98,6 +98,22 @@ it.each([node2, node3])('a leader that resets its clients is reached without %s'
   ),
 );
 
+it('a leader with a stalled disk hands over although it reaches only one follower', () =>
+  inCluster(
+    async (db, { sleep }) => {
+      await sleep(1000);
+      expect((await db.put('k', 'v', { timeoutMs: 6000 })).acks).toEqual(['node2', 'node3']);
+    },
+    {
+      partitions: 1,
+      ticks: 1000,
+      faults: [
+        cut(node1, node3),
+        { kind: 'disk-slow', node: node1, delayMs: 60_000, at: tick(150), for: 100_000 },
+      ],
+    },
+  ));
+
 describe('an idle leader that is cut off from one follower', () => {
   const idle = { partitions: 24, leaders: 'spread', ticks: 1800 } as const;
 
