@@ -40,7 +40,7 @@ const register = 'simulation/runtime/typescript/register';
 /** The modules below src/ that dsys starts as processes or threads. Each of them becomes a bundle. */
 const programs = [
   'database/client/platform/socket-process',
-  'harness/cluster/processes/reaper',
+  'cluster/processes/reaper',
   'harness/maelstrom/simulated/worker',
   'harness/proxy/lookup-thread',
   'harness/proxy/main',

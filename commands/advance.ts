@@ -1,8 +1,8 @@
 // `dsys advance TIME`: lets the time of the whole cluster jump forward.
 
+import { openCluster } from '../src/cluster/cluster.ts';
+import { advanceTime } from '../src/cluster/faults/advance.ts';
 import { exactDuration } from '../src/foundation/home/settings.ts';
-import { openCluster } from '../src/harness/cluster/cluster.ts';
-import { advanceTime } from '../src/harness/cluster/faults/advance.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

@@ -1,8 +1,8 @@
 // `dsys attach NAME URL`: adds an etcd cluster that runs elsewhere.
 
+import { allClusters, kindOf } from '../src/cluster/cluster.ts';
 import { advice, dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import { allClusters, kindOf } from '../src/harness/cluster/cluster.ts';
 import { selectCluster } from '../src/ui/cli/cluster/selection.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
@@ -29,7 +29,7 @@ export default class Attach extends DsysCommand<typeof Attach> {
   ];
 
   async execute({ args }: Input<typeof Attach>): Promise<CommandResult> {
-    const { attach } = await import('../src/harness/cluster/lifecycle/create.ts');
+    const { attach } = await import('../src/cluster/lifecycle/create.ts');
     const { paths, nodes } = await attach(args.name, args.url, { timeoutMs });
     const selection = await selectCluster(paths.name);
     return {

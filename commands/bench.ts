@@ -1,11 +1,11 @@
 // `dsys bench`: measures throughput and latency under load from one process.
 
+import { kindOf, openStore } from '../src/cluster/cluster.ts';
+import { withConnection } from '../src/cluster/connection.ts';
 import { expectCapability } from '../src/database/client/capabilities.ts';
 import { writeFileWhole } from '../src/foundation/atomic-files.ts';
 import { DsysError, exitCodes } from '../src/foundation/errors.ts';
 import { parseDuration } from '../src/foundation/home/settings.ts';
-import { kindOf, openStore } from '../src/harness/cluster/cluster.ts';
-import { withConnection } from '../src/harness/cluster/connection.ts';
 import { confirmLoad, openForWriting, warnOfKeysLeft } from '../src/ui/cli/cluster/attached.ts';
 import { DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import {
@@ -80,7 +80,7 @@ async function benchOperation(
   };
   const cluster = await openForWriting(flags.name, output);
   expectCapability(kindOf(cluster), 'store');
-  const { runBench, uniquePrefix } = await import('../src/harness/bench/bench.ts');
+  const { runBench, uniquePrefix } = await import('../src/cluster/bench/bench.ts');
   const prefix = uniquePrefix('bench');
   await confirmLoad(cluster, { prefix, yes: flags.yes, reads: op === 'get' }, output);
   const onKeysLeft = () => warnOfKeysLeft(cluster, prefix);
@@ -117,7 +117,7 @@ async function benchLevels(
   output: Output,
 ): Promise<CommandResult> {
   const cluster = await openStore(flags.name);
-  const { compareLevels } = await import('../src/harness/bench/consistency-levels.ts');
+  const { compareLevels } = await import('../src/cluster/bench/consistency-levels.ts');
   const plan = { clients: Math.min(clientsMax, flags.clients), seconds: flags.seconds };
   const progress = await output.phases();
   const results = await interruptible((signal) =>

@@ -83,7 +83,7 @@ export default class Clients extends DsysCommand<typeof Clients> {
 
   async execute({ args, flags }: Input<typeof Clients>): Promise<CommandResult> {
     const { checkClientFault, clientFaults, lossRule } = await import(
-      '../src/harness/cluster/faults/client-faults.ts'
+      '../src/cluster/faults/client-faults.ts'
     );
     const { words, givenMs: delayMs } = withDelay([args.node ?? []].flat());
     const how = clientWays.find((each) => each === args.how) ?? 'refuse';

@@ -1,7 +1,7 @@
 // `dsys configure`: shows or changes the settings of a running cluster.
 
+import { openCluster } from '../src/cluster/cluster.ts';
 import { ranges } from '../src/foundation/home/settings.ts';
-import { openCluster } from '../src/harness/cluster/cluster.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
@@ -32,7 +32,7 @@ export default class Configure extends DsysCommand<typeof Configure> {
 
   async execute({ flags, output }: Input<typeof Configure>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);
-    const { configureCluster } = await import('../src/harness/cluster/membership/configure.ts');
+    const { configureCluster } = await import('../src/cluster/membership/configure.ts');
     const { replication, 'dead-node-timeout': deadNodeTimeoutMs, wait } = flags;
     const timeoutMs = flags.timeout ?? defaultTimeoutMs;
     const result = await withProgress(output, timeoutMs, (limit, progress) =>

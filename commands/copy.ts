@@ -44,7 +44,7 @@ export default class Copy extends DsysCommand<typeof Copy> {
   ];
 
   async execute({ args, flags, output }: Input<typeof Copy>): Promise<CommandResult> {
-    const { copyKeys } = await import('../src/harness/cluster/data/copy.ts');
+    const { copyKeys } = await import('../src/cluster/data/copy.ts');
     const { from, to } = args;
     const { prefix = '', 'dry-run': dryRun, header, encoding } = flags;
     const options = { prefix, dryRun, header, encoding, interruptible };

@@ -1,11 +1,8 @@
 // `dsys corrupt NODE…`: makes a node lie to clients or to other nodes.
 
+import { openCluster } from '../src/cluster/cluster.ts';
+import { corruptionWarning, describeCorruption } from '../src/cluster/faults/fault-effects.ts';
 import { corruptions } from '../src/foundation/faults/fault.ts';
-import { openCluster } from '../src/harness/cluster/cluster.ts';
-import {
-  corruptionWarning,
-  describeCorruption,
-} from '../src/harness/cluster/faults/fault-effects.ts';
 import { faultFlags, nodesArgument, runFault } from '../src/ui/cli/cluster/fault.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

@@ -1,9 +1,9 @@
 // `dsys del KEY`: deletes a key; succeeds even if the key does not exist. With --prefix, it deletes many.
 
+import { kindOf } from '../src/cluster/cluster.ts';
+import { deleteKeys } from '../src/cluster/data/delete-keys.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import { kindOf } from '../src/harness/cluster/cluster.ts';
-import { deleteKeys } from '../src/harness/cluster/data/delete-keys.ts';
 import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
 import { presentWrite, runOperation, tryToRead } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';

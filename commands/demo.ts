@@ -1,8 +1,8 @@
 // `dsys demo`: runs a short demonstration on a temporary cluster.
 
+import type { DemoStep } from '../src/cluster/lifecycle/demo.ts';
 import { advice, dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import type { DemoStep } from '../src/harness/cluster/lifecycle/demo.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
@@ -19,7 +19,7 @@ export default class Demo extends DsysCommand<typeof Demo> {
   static override examples = ['<%= config.bin %> demo'];
 
   async execute({ flags, output }: Input<typeof Demo>): Promise<CommandResult> {
-    const { runDemo } = await import('../src/harness/cluster/lifecycle/demo.ts');
+    const { runDemo } = await import('../src/cluster/lifecycle/demo.ts');
     const steps: DemoStep[] = [];
     const report = (step: DemoStep): void => {
       steps.push(step);

@@ -1,10 +1,10 @@
 // `dsys down [NODE…]`: stops nodes and keeps their data. Active faults remain, so it names them.
 
+import { allClusters, kindOf } from '../src/cluster/cluster.ts';
+import { unmatchedRules } from '../src/cluster/faults/faults.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { clusterNames } from '../src/foundation/home/home.ts';
 import { adviceForCluster } from '../src/foundation/invocation.ts';
-import { allClusters, kindOf } from '../src/harness/cluster/cluster.ts';
-import { unmatchedRules } from '../src/harness/cluster/faults/faults.ts';
 import { faultNotice } from '../src/ui/cli/cluster/active-faults.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
@@ -51,7 +51,7 @@ async function stop(
   timeoutMs: number,
   output: Output,
 ): Promise<CommandResult & { readonly names: readonly string[] }> {
-  const { openStoppable, stopNodes } = await import('../src/harness/cluster/lifecycle/down.ts');
+  const { openStoppable, stopNodes } = await import('../src/cluster/lifecycle/down.ts');
   const cluster = await openStoppable(name);
   const { damage, upstreams } = cluster;
   if (damage !== null)

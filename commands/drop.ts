@@ -1,7 +1,7 @@
 // `dsys drop --kind KIND LINK…`: loses all messages of one kind between nodes.
 
+import { linksOf } from '../src/cluster/faults/target.ts';
 import { messageKinds } from '../src/foundation/faults/fault.ts';
-import { linksOf } from '../src/harness/cluster/faults/target.ts';
 import {
   expectLink,
   faultFlags,

@@ -1,8 +1,8 @@
 // `dsys elect NAME --candidate VALUE`: waits until the candidate is elected, and holds the leadership.
 // Without a candidate it shows the current leader.
 
-import { openCluster } from '../src/harness/cluster/cluster.ts';
-import { withConnection } from '../src/harness/cluster/connection.ts';
+import { openCluster } from '../src/cluster/cluster.ts';
+import { withConnection } from '../src/cluster/connection.ts';
 import { holdLock } from '../src/ui/cli/cluster/hold-lock.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';

@@ -1,8 +1,8 @@
 // `dsys events [-f]`: shows what happened to the cluster.
 
-import { type Cluster, consensusOf, openCluster } from '../src/harness/cluster/cluster.ts';
-import { type ClusterEvent, followEvents, readEvents } from '../src/harness/cluster/events.ts';
-import { ClusterEvents } from '../src/harness/cluster/status/cluster-events.ts';
+import { type Cluster, consensusOf, openCluster } from '../src/cluster/cluster.ts';
+import { type ClusterEvent, followEvents, readEvents } from '../src/cluster/events.ts';
+import { ClusterEvents } from '../src/cluster/status/cluster-events.ts';
 import { ClusterState } from '../src/timeline/cluster-state.ts';
 import type { TimelineEvent } from '../src/timeline/event.ts';
 import { sentenceOf } from '../src/timeline/format-event.ts';

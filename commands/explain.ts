@@ -1,6 +1,6 @@
 // `dsys explain KEY|OPERATION`: what happened to a key, or why an operation failed.
 
-import { openCluster } from '../src/harness/cluster/cluster.ts';
+import { openCluster } from '../src/cluster/cluster.ts';
 import type { Explanation } from '../src/timeline/explain/explain.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, quietFlag } from '../src/ui/cli/flags.ts';

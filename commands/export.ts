@@ -1,11 +1,11 @@
 // `dsys export FORMAT`: writes files for other programs: those that run a production etcd cluster, and
 // those that monitor a cluster of dsys.
 
+import { openCluster } from '../src/cluster/cluster.ts';
 import { assert } from '../src/core/model/assert.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { ranges } from '../src/foundation/home/settings.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import { openCluster } from '../src/harness/cluster/cluster.ts';
 import {
   type Deployment,
   type Exported,

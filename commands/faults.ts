@@ -1,8 +1,8 @@
 // `dsys faults`: lists the active faults.
 
-import { openCluster } from '../src/harness/cluster/cluster.ts';
-import { faultWarnings } from '../src/harness/cluster/faults/fault-warnings.ts';
-import { activeFaults, countedFaultReport } from '../src/harness/cluster/faults/faults.ts';
+import { openCluster } from '../src/cluster/cluster.ts';
+import { faultWarnings } from '../src/cluster/faults/fault-warnings.ts';
+import { activeFaults, countedFaultReport } from '../src/cluster/faults/faults.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

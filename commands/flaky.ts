@@ -1,8 +1,8 @@
 // `dsys flaky LINK…`: loses some of the messages between nodes, or breaks their connections.
 
+import { linksOf } from '../src/cluster/faults/target.ts';
 import { lossesMax } from '../src/foundation/faults/fault.ts';
 import { flakyLinks } from '../src/foundation/faults/proxy/settings.ts';
-import { linksOf } from '../src/harness/cluster/faults/target.ts';
 import {
   expectLink,
   faultFlags,

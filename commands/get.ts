@@ -2,10 +2,10 @@
 // not exist. A file or pipe receives the exact bytes; on a terminal a line break is added.
 // With `--replicas` it prints what each replica holds instead, and exits with 0.
 
+import { consensusOf, openCluster } from '../src/cluster/cluster.ts';
 import type { ReadResult } from '../src/database/client/api.ts';
 import { dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import { consensusOf, openCluster } from '../src/harness/cluster/cluster.ts';
 import {
   type DataFlags,
   evidence,
@@ -52,7 +52,7 @@ export default class Get extends DsysCommand<typeof Get> {
 }
 
 async function presentReplicas(key: string, { name, timeout }: DataFlags): Promise<CommandResult> {
-  const { readReplicas } = await import('../src/harness/cluster/status/replicas.ts');
+  const { readReplicas } = await import('../src/cluster/status/replicas.ts');
   const { replicasLines } = await import('../src/ui/terminal/replicas-view.ts');
   const cluster = await openCluster(name);
   const report = await readReplicas(cluster, key, timeout);

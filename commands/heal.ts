@@ -1,15 +1,11 @@
 // `dsys heal [ID]`: ends one fault, or all. It neither starts nor resumes nodes, but says how to.
 
+import { openCluster } from '../src/cluster/cluster.ts';
+import { clusterFacts } from '../src/cluster/faults/cluster-facts.ts';
+import { faultWarnings } from '../src/cluster/faults/fault-warnings.ts';
+import { countedFaultReport, endFaults, unmatchedRules } from '../src/cluster/faults/faults.ts';
 import { nodeSteps } from '../src/database/faults/diagnosis.ts';
 import { formatAdvice, formatAdviceForProgram } from '../src/foundation/invocation.ts';
-import { openCluster } from '../src/harness/cluster/cluster.ts';
-import { clusterFacts } from '../src/harness/cluster/faults/cluster-facts.ts';
-import { faultWarnings } from '../src/harness/cluster/faults/fault-warnings.ts';
-import {
-  countedFaultReport,
-  endFaults,
-  unmatchedRules,
-} from '../src/harness/cluster/faults/faults.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

@@ -1,6 +1,6 @@
 // `dsys join [NAME]`: adds a node and moves its share of the data to it.
 
-import { openCluster } from '../src/harness/cluster/cluster.ts';
+import { openCluster } from '../src/cluster/cluster.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag, zoneOfLabel } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
@@ -35,8 +35,8 @@ export default class Join extends DsysCommand<typeof Join> {
 
   async execute({ args, flags, output }: Input<typeof Join>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);
-    const { joinNode } = await import('../src/harness/cluster/membership/join.ts');
-    const { forgetOldRemovals } = await import('../src/harness/cluster/membership/leave.ts');
+    const { joinNode } = await import('../src/cluster/membership/join.ts');
+    const { forgetOldRemovals } = await import('../src/cluster/membership/leave.ts');
     const { label: zone = '', wait, timeout = defaultTimeoutMs } = flags;
     const joined = await withProgress(output, timeout, async (limit, progress) => {
       const name = args.name ?? null;

@@ -1,6 +1,6 @@
 // `dsys kill TARGET…`: kills processes and returns when they are gone.
 
-import { signalNames } from '../src/harness/cluster/processes/node-process.ts';
+import { signalNames } from '../src/cluster/processes/node-process.ts';
 import { runAction } from '../src/ui/cli/cluster/node-action.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { targetArgument, targetFlags } from '../src/ui/cli/flags.ts';

@@ -1,6 +1,6 @@
 // `dsys leave NODE`: removes a node after moving its data.
 
-import { openCluster } from '../src/harness/cluster/cluster.ts';
+import { openCluster } from '../src/cluster/cluster.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { targetFlags, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
@@ -31,7 +31,7 @@ export default class Leave extends DsysCommand<typeof Leave> {
 
   async execute({ args, flags, output }: Input<typeof Leave>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);
-    const { leaveCluster } = await import('../src/harness/cluster/membership/leave.ts');
+    const { leaveCluster } = await import('../src/cluster/membership/leave.ts');
     const { force = false } = flags;
     const left = await withProgress(output, flags.timeout ?? defaultTimeoutMs, (limit, progress) =>
       leaveCluster(cluster, { node: args.node, seed: flags.seed, force, limit }, progress),

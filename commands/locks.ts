@@ -1,8 +1,8 @@
 // `dsys locks`: shows who holds which lock.
 
+import { openCluster } from '../src/cluster/cluster.ts';
+import { withConnection } from '../src/cluster/connection.ts';
 import type { LockInfo } from '../src/database/client/api.ts';
-import { openCluster } from '../src/harness/cluster/cluster.ts';
-import { withConnection } from '../src/harness/cluster/connection.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

@@ -1,11 +1,11 @@
 // `dsys logs [NODE…] [-f]`: shows the logs of the nodes, merged by time.
 
+import { openCluster } from '../src/cluster/cluster.ts';
+import { expectNode } from '../src/cluster/faults/target.ts';
+import { followLogs, readLogs } from '../src/cluster/processes/logs.ts';
+import { gatewayOf } from '../src/cluster/processes/redis-gateway.ts';
+import { nodesByService } from '../src/cluster/services/layout.ts';
 import { nodePaths } from '../src/foundation/home/home.ts';
-import { openCluster } from '../src/harness/cluster/cluster.ts';
-import { expectNode } from '../src/harness/cluster/faults/target.ts';
-import { followLogs, readLogs } from '../src/harness/cluster/processes/logs.ts';
-import { gatewayOf } from '../src/harness/cluster/processes/redis-gateway.ts';
-import { nodesByService } from '../src/harness/cluster/services/layout.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, quietFlag } from '../src/ui/cli/flags.ts';
 import { printLines } from '../src/ui/cli/log-output.ts';

@@ -1,9 +1,9 @@
 // `dsys ls`: lists the clusters or the recorded runs in DSYS_HOME.
 
+import type { ListedCluster } from '../src/cluster/status/probe.ts';
 import { advice, dsys } from '../src/foundation/errors.ts';
 import { selectedCluster } from '../src/foundation/home/home.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import type { ListedCluster } from '../src/harness/cluster/status/probe.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { columns } from '../src/ui/terminal/columns.ts';
@@ -18,8 +18,8 @@ export default class Ls extends DsysCommand<typeof Ls> {
 
   async execute({ flags, output }: Input<typeof Ls>): Promise<CommandResult> {
     if (flags.runs) return (await import('../src/ui/cli/runs/stored-runs.ts')).presentRuns();
-    const { clusterList } = await import('../src/harness/cluster/status/probe.ts');
-    const { damagedClusters } = await import('../src/harness/cluster/cluster.ts');
+    const { clusterList } = await import('../src/cluster/status/probe.ts');
+    const { damagedClusters } = await import('../src/cluster/cluster.ts');
     const damaged = damagedClusters().map(({ name, error: { message } }) => ({ name, message }));
     for (const { name, message } of damaged) output.note(`cluster ${name}: ${message}`);
     const clusters = clusterList(await selectedCluster());

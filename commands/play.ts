@@ -1,12 +1,12 @@
 // `dsys play SCENARIO`: runs a scenario on the running cluster, or on one of its own, and says what each
 // step shows. Exit code 1 if an expectation is not met, 2 if it has done nothing.
 
+import type { Cluster } from '../src/cluster/cluster.ts';
+import { withTemporaryCluster } from '../src/cluster/lifecycle/temporary-cluster.ts';
+import { assertNotInterrupted } from '../src/cluster/wait-until.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import { templateNames } from '../src/foundation/package.ts';
-import type { Cluster } from '../src/harness/cluster/cluster.ts';
-import { withTemporaryCluster } from '../src/harness/cluster/lifecycle/temporary-cluster.ts';
-import { assertNotInterrupted } from '../src/harness/cluster/wait-until.ts';
 import { partsOfCluster } from '../src/harness/explain/failure-reports.ts';
 import { TimelineCollector } from '../src/harness/inspection/timelines.ts';
 import { expectPlayable, withLiveSystem } from '../src/harness/runs/live-system.ts';

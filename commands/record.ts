@@ -1,7 +1,7 @@
 // `dsys record on|off`: records what people and programs do, for `dsys check`.
 
+import { openStore } from '../src/cluster/cluster.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import { openStore } from '../src/harness/cluster/cluster.ts';
 import { endRecording, startRecording } from '../src/harness/runs/stored/recording.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';

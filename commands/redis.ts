@@ -1,7 +1,7 @@
 // `dsys redis`: serves a running cluster to Redis clients.
 
+import { openCluster } from '../src/cluster/cluster.ts';
 import { ranges } from '../src/foundation/home/settings.ts';
-import { openCluster } from '../src/harness/cluster/cluster.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
@@ -25,7 +25,7 @@ export default class Redis extends DsysCommand<typeof Redis> {
 
   async execute({ flags }: Input<typeof Redis>): Promise<CommandResult> {
     const { gatewayPort, startGateway, stopGateway } = await import(
-      '../src/harness/cluster/processes/redis-gateway.ts'
+      '../src/cluster/processes/redis-gateway.ts'
     );
     const cluster = await openCluster(flags.name);
     const { name } = cluster.paths;

@@ -1,6 +1,6 @@
 // `dsys reorder LINK…`: delivers some of the messages between nodes after newer ones.
 
-import { linksOf } from '../src/harness/cluster/faults/target.ts';
+import { linksOf } from '../src/cluster/faults/target.ts';
 import {
   expectLink,
   faultFlags,

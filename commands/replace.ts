@@ -1,6 +1,6 @@
 // `dsys replace NODE`: gives a node with a lost or damaged disk a new one.
 
-import { openCluster } from '../src/harness/cluster/cluster.ts';
+import { openCluster } from '../src/cluster/cluster.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { targetFlags, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
@@ -29,7 +29,7 @@ export default class Replace extends DsysCommand<typeof Replace> {
 
   async execute({ args, flags, output }: Input<typeof Replace>): Promise<CommandResult> {
     const cluster = await openCluster(flags.name);
-    const { replaceNode } = await import('../src/harness/cluster/membership/leave.ts');
+    const { replaceNode } = await import('../src/cluster/membership/leave.ts');
     const timeoutMs = flags.timeout ?? defaultTimeoutMs;
     const replaced = await withProgress(output, timeoutMs, (limit, progress) =>
       replaceNode(cluster, { node: args.node, seed: flags.seed, limit }, progress),

@@ -1,14 +1,14 @@
 // `dsys reset`: deletes all keys of a running cluster after a confirmation.
 
+import { type Cluster, kindOf, openCluster } from '../src/cluster/cluster.ts';
+import { withConnection } from '../src/cluster/connection.ts';
+import { deleteAllKeys } from '../src/cluster/data/delete-keys.ts';
+import { hasFaults } from '../src/cluster/faults/faults.ts';
+import { liveProcess } from '../src/cluster/processes/node-process.ts';
+import { recordedProcess } from '../src/cluster/processes/processes.ts';
 import { can, expectCapability } from '../src/database/client/capabilities.ts';
 import { type Advice, advice, dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import { type Cluster, kindOf, openCluster } from '../src/harness/cluster/cluster.ts';
-import { withConnection } from '../src/harness/cluster/connection.ts';
-import { deleteAllKeys } from '../src/harness/cluster/data/delete-keys.ts';
-import { hasFaults } from '../src/harness/cluster/faults/faults.ts';
-import { liveProcess } from '../src/harness/cluster/processes/node-process.ts';
-import { recordedProcess } from '../src/harness/cluster/processes/processes.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, quietFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

@@ -1,10 +1,10 @@
 // `dsys rm NAME`: deletes a cluster and its data, or recorded runs, after a confirmation.
 
+import { allClusters, kindOf } from '../src/cluster/cluster.ts';
+import { assertStopped, deleteCluster } from '../src/cluster/lifecycle/down.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { resolveCluster } from '../src/foundation/home/home.ts';
 import { millisecondsIn } from '../src/foundation/home/settings.ts';
-import { allClusters, kindOf } from '../src/harness/cluster/cluster.ts';
-import { assertStopped, deleteCluster } from '../src/harness/cluster/lifecycle/down.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';

@@ -1,7 +1,7 @@
 // `dsys rolling-restart`: restarts all nodes, one at a time, while the cluster stays available.
 
+import { openCluster } from '../src/cluster/cluster.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
-import { openCluster } from '../src/harness/cluster/cluster.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
@@ -33,7 +33,7 @@ export default class RollingRestart extends DsysCommand<typeof RollingRestart> {
     const cluster = await openCluster(flags.name);
     const { canary, 'wait-healthy': waitHealthy = false, yes = false } = flags;
     const confirm = canaryQuestion(canary, yes);
-    const { restartRolling } = await import('../src/harness/cluster/lifecycle/rolling-restart.ts');
+    const { restartRolling } = await import('../src/cluster/lifecycle/rolling-restart.ts');
     const startedAt = performance.now();
     const nodes = await withProgress(output, flags.timeout ?? defaultTimeoutMs, (limit, progress) =>
       restartRolling(cluster, { canary, waitHealthy, limit, confirm }, progress),

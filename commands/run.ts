@@ -1,11 +1,11 @@
 // `dsys run`: runs a cluster of any servers that use TCP, until Ctrl-C or until a workload has its verdict.
 
 import { existsSync } from 'node:fs';
+import { temporaryName } from '../src/cluster/lifecycle/temporary-cluster.ts';
+import { serverNodes } from '../src/cluster/services/layout.ts';
+import type { NodeReport } from '../src/cluster/status/report.ts';
 import { advice, DsysError, dsys, exitCodes } from '../src/foundation/errors.ts';
 import { ranges, serversName } from '../src/foundation/home/settings.ts';
-import { temporaryName } from '../src/harness/cluster/lifecycle/temporary-cluster.ts';
-import { serverNodes } from '../src/harness/cluster/services/layout.ts';
-import type { NodeReport } from '../src/harness/cluster/status/report.ts';
 import { partsOfCluster } from '../src/harness/explain/failure-reports.ts';
 import { applicationRateDefault } from '../src/harness/runs/applications/application-checks.ts';
 import { watchServers, withServers } from '../src/harness/runs/server-cluster.ts';

@@ -1,8 +1,8 @@
 // `dsys sim`: runs simulated clusters, one per seed, and checks all guarantees. Exit code 0 if they
 // hold, 1 if one is violated.
 
+import { expectDirectory } from '../src/cluster/lifecycle/up-plan.ts';
 import { adviceText } from '../src/foundation/errors.ts';
-import { expectDirectory } from '../src/harness/cluster/lifecycle/up-plan.ts';
 import { generateAnyPlan, memberModes } from '../src/simulation/cluster/plans/generate-plan.ts';
 import { nodesRange, ticksRange } from '../src/simulation/cluster/plans/plan-file.ts';
 import {

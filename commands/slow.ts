@@ -1,7 +1,7 @@
 // `dsys slow LINK…`: delays everything that is sent over links between nodes.
 
+import { linksOf } from '../src/cluster/faults/target.ts';
 import { slowLinks } from '../src/foundation/faults/proxy/settings.ts';
-import { linksOf } from '../src/harness/cluster/faults/target.ts';
 import {
   expectLink,
   faultFlags,

@@ -1,13 +1,13 @@
 // `dsys snapshot save|restore|ls|rm NAME|FILE`: saves and restores the keys and settings of a cluster.
 
+import { kindOf, openStore } from '../src/cluster/cluster.ts';
+import type { Snapshot } from '../src/cluster/data/snapshot.ts';
 import { can } from '../src/database/client/capabilities.ts';
 import { readDiskLoss } from '../src/database/faults/lost-disks.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { clusterNames } from '../src/foundation/home/home.ts';
 import { ranges } from '../src/foundation/home/settings.ts';
 import { formatAdvice, formatAdviceForProgram } from '../src/foundation/invocation.ts';
-import { kindOf, openStore } from '../src/harness/cluster/cluster.ts';
-import type { Snapshot } from '../src/harness/cluster/data/snapshot.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
@@ -100,7 +100,7 @@ function misplacedBump(): DsysError {
 }
 
 async function list(): Promise<CommandResult> {
-  const { listSnapshots } = await import('../src/harness/cluster/data/snapshot.ts');
+  const { listSnapshots } = await import('../src/cluster/data/snapshot.ts');
   const snapshots = await listSnapshots();
   return {
     json: { snapshots },
@@ -110,7 +110,7 @@ async function list(): Promise<CommandResult> {
 }
 
 async function remove(name: string): Promise<CommandResult> {
-  const { removeSnapshot } = await import('../src/harness/cluster/data/snapshot.ts');
+  const { removeSnapshot } = await import('../src/cluster/data/snapshot.ts');
   removeSnapshot(name);
   return {
     json: { snapshot: { name }, removed: true },
@@ -123,9 +123,7 @@ async function save(
   name: string,
   flags: { readonly name?: string | undefined; readonly from?: string | undefined },
 ): Promise<CommandResult> {
-  const { pathOf, saveSnapshot, unusedName } = await import(
-    '../src/harness/cluster/data/snapshot.ts'
-  );
+  const { pathOf, saveSnapshot, unusedName } = await import('../src/cluster/data/snapshot.ts');
   const { rescueLines } = await import('../src/ui/terminal/rescue-view.ts');
   const cluster = await openStore(flags.name);
   const { snapshot, rescue, warnings } = await saveSnapshot(cluster, name, flags.from);
@@ -160,7 +158,7 @@ async function restore(
     readonly output: Output;
   },
 ): Promise<CommandResult> {
-  const { planRestore, restoreSnapshot } = await import('../src/harness/cluster/data/snapshot.ts');
+  const { planRestore, restoreSnapshot } = await import('../src/cluster/data/snapshot.ts');
   const { selectCluster } = await import('../src/ui/cli/cluster/selection.ts');
   const bumpsVersions = flags['bump-versions'];
   const plan = await planRestore(snapshot, { name: flags.name, bumpsVersions });

@@ -1,8 +1,8 @@
 // `dsys split GROUP…`: separates groups of nodes. A new split replaces the old one.
 
+import type { Cluster } from '../src/cluster/cluster.ts';
+import { partitionOf, shapedSplit, shapeNamed } from '../src/cluster/faults/target.ts';
 import type { LiveEffect } from '../src/foundation/faults/kinds.ts';
-import type { Cluster } from '../src/harness/cluster/cluster.ts';
-import { partitionOf, shapedSplit, shapeNamed } from '../src/harness/cluster/faults/target.ts';
 import { faultFlags, runFault } from '../src/ui/cli/cluster/fault.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

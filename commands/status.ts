@@ -1,7 +1,7 @@
 // `dsys status [NODE]`: queries every node and shows its state.
 
+import { kindOf, openCluster } from '../src/cluster/cluster.ts';
 import { can } from '../src/database/client/capabilities.ts';
-import { kindOf, openCluster } from '../src/harness/cluster/cluster.ts';
 import { presentStatus, views, watchStatus } from '../src/ui/cli/cluster/status.ts';
 import { showTop } from '../src/ui/cli/cluster/top.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';

@@ -1,12 +1,12 @@
 // `dsys test WORKLOAD -- PROGRAM…`: tests a program that reads and writes JSON lines. Exit code 0 for
 // valid, 1 for invalid, 2 for unknown.
 
+import { freshSeed } from '../src/cluster/faults/target.ts';
 import { didYouMean } from '../src/foundation/did-you-mean.ts';
 import { type Advice, advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { faultName, kindsIn } from '../src/foundation/faults/kinds.ts';
 import { parseDuration } from '../src/foundation/home/settings.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import { freshSeed } from '../src/harness/cluster/faults/target.ts';
 import { type TurnKind, turnKinds } from '../src/harness/maelstrom/fault-turns.ts';
 import { invariantForms, parseInvariant } from '../src/harness/maelstrom/invariants.ts';
 import { distributions } from '../src/harness/maelstrom/network.ts';

@@ -1,6 +1,6 @@
 // `dsys top`: watches the cluster in the terminal.
 
-import { openStore } from '../src/harness/cluster/cluster.ts';
+import { openStore } from '../src/cluster/cluster.ts';
 import { showTop } from '../src/ui/cli/cluster/top.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';

@@ -1,12 +1,12 @@
 // `dsys txn`: reads and writes several keys at one moment, or none of them.
 
+import { openCluster } from '../src/cluster/cluster.ts';
+import { withConnection } from '../src/cluster/connection.ts';
+import type { ScriptRead, StepWarning, TxnStep } from '../src/cluster/data/txn.ts';
 import type { Fence, TransactionOptions } from '../src/database/client/api.ts';
 import { readGivenFile } from '../src/foundation/atomic-files.ts';
 import { type Advice, advice, DsysError, dsys, exitCodes } from '../src/foundation/errors.ts';
 import { decodeText } from '../src/foundation/input/text-file.ts';
-import { openCluster } from '../src/harness/cluster/cluster.ts';
-import { withConnection } from '../src/harness/cluster/connection.ts';
-import type { ScriptRead, StepWarning, TxnStep } from '../src/harness/cluster/data/txn.ts';
 import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
 import { hasPipedInput, jsonValue, readStandardInput } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
@@ -75,7 +75,7 @@ async function readSteps(
   ];
   if (steps.length > 0 && file === undefined) return steps;
   if (steps.length > 0) throw usage('a file and flags cannot be combined', 'use one of them');
-  const { parseScript } = await import('../src/harness/cluster/data/txn.ts');
+  const { parseScript } = await import('../src/cluster/data/txn.ts');
   if (file !== undefined && file !== '-')
     return parseScript(readGivenFile(file, 'a transaction, or - for stdin'));
   if (file === '-' || hasPipedInput()) {
@@ -94,7 +94,7 @@ async function presentTransaction(
   steps: readonly TxnStep[],
   output: Output,
 ): Promise<CommandResult> {
-  const { runScript } = await import('../src/harness/cluster/data/txn.ts');
+  const { runScript } = await import('../src/cluster/data/txn.ts');
   const warnings = steps.flatMap(({ warning }) => warning ?? []);
   // They are printed first, because a misread line may be the reason why the transaction fails.
   printWarnings(warnings);
@@ -119,7 +119,7 @@ async function presentTransaction(
 
 /** Each step is executed when it is typed, and all of them are committed at the end. */
 async function askSteps(flags: TransactionFlags, output: Output): Promise<CommandResult> {
-  const { parseLine, runStep } = await import('../src/harness/cluster/data/txn.ts');
+  const { parseLine, runStep } = await import('../src/cluster/data/txn.ts');
   const { askText } = await import('../src/ui/terminal/prompts.ts');
   output.note(
     'get KEY, put KEY VALUE, del KEY, incr KEY [N], check KEY VALUE\nthen commit or abort',

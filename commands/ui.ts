@@ -1,7 +1,7 @@
 // `dsys ui [RUN]`: shows the cluster, or a recorded run, as a page in the browser.
 
+import { openCluster } from '../src/cluster/cluster.ts';
 import { hasCluster } from '../src/foundation/home/home.ts';
-import { openCluster } from '../src/harness/cluster/cluster.ts';
 import type { TimelineEvent } from '../src/timeline/event.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
@@ -64,9 +64,9 @@ async function testOf(word: string | undefined) {
 async function liveSource(name: string | undefined): Promise<ViewerSource> {
   const cluster = await openCluster(name);
   const { followTimeline } = await import('../src/harness/inspection/timelines.ts');
-  const { runDsys } = await import('../src/harness/cluster/processes/child-process.ts');
+  const { runDsys } = await import('../src/cluster/processes/child-process.ts');
   const { ReplicaSampler } = await import('../src/timeline/replica-sampler.ts');
-  const { listKeys } = await import('../src/harness/cluster/status/replicas.ts');
+  const { listKeys } = await import('../src/cluster/status/replicas.ts');
   const sampler = new ReplicaSampler();
   return {
     events: (signal) => followTimeline(cluster, signal, { sampler }),

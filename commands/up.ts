@@ -1,5 +1,9 @@
 // `dsys up`: creates or resumes a cluster and returns when it is ready.
 
+import type { Cluster } from '../src/cluster/cluster.ts';
+import type { UpResult } from '../src/cluster/lifecycle/up.ts';
+import type { UpOptions, UpPlan } from '../src/cluster/lifecycle/up-plan.ts';
+import { knownBugs } from '../src/cluster/processes/known-bugs.ts';
 import { consensusNames } from '../src/core/model/configuration.ts';
 import type { ConflictRules } from '../src/core/model/control-row.ts';
 import { advice, dsys, exitCodes } from '../src/foundation/errors.ts';
@@ -11,10 +15,6 @@ import {
   ranges,
 } from '../src/foundation/home/settings.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import type { Cluster } from '../src/harness/cluster/cluster.ts';
-import type { UpResult } from '../src/harness/cluster/lifecycle/up.ts';
-import type { UpOptions, UpPlan } from '../src/harness/cluster/lifecycle/up-plan.ts';
-import { knownBugs } from '../src/harness/cluster/processes/known-bugs.ts';
 import { type FaultNotice, faultNotice } from '../src/ui/cli/cluster/active-faults.ts';
 import { presentStatus } from '../src/ui/cli/cluster/status.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
@@ -126,12 +126,12 @@ async function runUp(request: UpRequest): Promise<CommandResult> {
   const { managerOf } = await import('../src/harness/node-managers.ts');
   const { output } = request;
   const options = { ...request.options, managerOf };
-  const { planUp } = await import('../src/harness/cluster/lifecycle/up-plan.ts');
+  const { planUp } = await import('../src/cluster/lifecycle/up-plan.ts');
   if (request.dryRun) return presentPlan(await planUp(options));
-  const { executePlan, withPlan } = await import('../src/harness/cluster/lifecycle/up.ts');
+  const { executePlan, withPlan } = await import('../src/cluster/lifecycle/up.ts');
   const { clusterPaths } = await import('../src/foundation/home/home.ts');
-  const { readCluster } = await import('../src/harness/cluster/cluster.ts');
-  const { startGateway } = await import('../src/harness/cluster/processes/redis-gateway.ts');
+  const { readCluster } = await import('../src/cluster/cluster.ts');
+  const { startGateway } = await import('../src/cluster/processes/redis-gateway.ts');
   const phases = await output.phases();
   try {
     const { name, redis, result } = await withPlan(options, async (plan) => {
@@ -166,7 +166,7 @@ async function stay(
     signal.addEventListener('abort', () => resolve(), { once: true });
   });
   clearInterval(alive);
-  const { stopNodes } = await import('../src/harness/cluster/lifecycle/down.ts');
+  const { stopNodes } = await import('../src/cluster/lifecycle/down.ts');
   await stopNodes(cluster, [], stopLimitMs);
   output.note(`stopped cluster ${cluster.paths.name}; its data is kept`);
   process.exitCode = exitCodes.interrupted;
@@ -175,10 +175,10 @@ async function stay(
 
 /** All nodes are already running; waits until the cluster is available. */
 async function presentRunning(cluster: Cluster, { options }: UpRequest): Promise<CommandResult> {
-  const { restartLostProxy } = await import('../src/harness/cluster/processes/proxy-process.ts');
+  const { restartLostProxy } = await import('../src/cluster/processes/proxy-process.ts');
   await restartLostProxy(cluster);
   const { managerOf } = await import('../src/harness/node-managers.ts');
-  const { noProgress: progress } = await import('../src/harness/cluster/wait-until.ts');
+  const { noProgress: progress } = await import('../src/cluster/wait-until.ts');
   const goal = { occasion: 'resume', wait: 'ready', limit: options.limit, progress } as const;
   const ready =
     options.wait === 'ready' && (await managerOf(cluster).waitUntilReady([], goal)).isReady;

@@ -1,7 +1,7 @@
 // `dsys use NAME`: selects the default cluster.
 
+import { openCluster } from '../src/cluster/cluster.ts';
 import { selectedCluster, useCluster } from '../src/foundation/home/home.ts';
-import { openCluster } from '../src/harness/cluster/cluster.ts';
 import { overrideLines } from '../src/ui/cli/cluster/selection.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

@@ -1,6 +1,6 @@
 // `dsys wait --for GOAL`: waits for a condition; fails on timeout.
 
-import { openCluster } from '../src/harness/cluster/cluster.ts';
+import { openCluster } from '../src/cluster/cluster.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

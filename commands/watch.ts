@@ -1,9 +1,9 @@
 // `dsys watch [KEY]`: prints every change of a key or prefix, until Ctrl-C.
 
+import { openCluster } from '../src/cluster/cluster.ts';
+import { withConnection } from '../src/cluster/connection.ts';
 import type { Change, Changes } from '../src/database/client/api.ts';
 import { DsysError } from '../src/foundation/errors.ts';
-import { openCluster } from '../src/harness/cluster/cluster.ts';
-import { withConnection } from '../src/harness/cluster/connection.ts';
 import { jsonValue } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag } from '../src/ui/cli/flags.ts';

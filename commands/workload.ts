@@ -1,12 +1,12 @@
 // `dsys workload NAME`: runs clients and faults against the cluster and records what happens, for
 // `dsys check`. With artifacts it also checks the history, which does not change its exit code.
 
+import { uniquePrefix } from '../src/cluster/bench/bench.ts';
+import { type Cluster, kindOf } from '../src/cluster/cluster.ts';
+import { withConnection } from '../src/cluster/connection.ts';
+import { deleteKeys } from '../src/cluster/data/delete-keys.ts';
 import { advice, dsys, exitCodes } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import { uniquePrefix } from '../src/harness/bench/bench.ts';
-import { type Cluster, kindOf } from '../src/harness/cluster/cluster.ts';
-import { withConnection } from '../src/harness/cluster/connection.ts';
-import { deleteKeys } from '../src/harness/cluster/data/delete-keys.ts';
 import { partsOfCluster, reportOfHistory } from '../src/harness/explain/failure-reports.ts';
 import { historyOf } from '../src/harness/runs/stored/history-file.ts';
 import type { NamedPlan, WorkloadResult } from '../src/harness/runs/workloads/workload.ts';

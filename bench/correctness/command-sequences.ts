@@ -8,8 +8,8 @@
 import { mkdtemp, realpath } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { reapOnExit } from '../../src/harness/cluster/lifecycle/temporary-cluster.ts';
-import { randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
+import { reapOnExit } from '../../src/cluster/lifecycle/temporary-cluster.ts';
+import { randomBlock } from '../../src/cluster/ports/port-blocks.ts';
 import { dsysProgram } from '../lib/processes.ts';
 import { type Cleanup, type Outcome, runProgram } from '../lib/runner.ts';
 import { changesMembers } from './sequences/rescue-model.ts';

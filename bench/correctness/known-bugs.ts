@@ -2,7 +2,7 @@
 // `dsys check` find it within a minute. Then checks that the same workloads report nothing in a normal
 // cluster.
 
-import { knownBugs } from '../../src/harness/cluster/processes/known-bugs.ts';
+import { knownBugs } from '../../src/cluster/processes/known-bugs.ts';
 import { BenchCluster } from '../lib/cluster.ts';
 import { type Cleanup, type Outcome, runProgram } from '../lib/runner.ts';
 

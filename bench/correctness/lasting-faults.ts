@@ -5,9 +5,9 @@
 import assert from 'node:assert/strict';
 import { tmpdir } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { ClusterReport } from '../../src/cluster/status/report.ts';
 import type { Db } from '../../src/database/client/api.ts';
 import { groupOfKey } from '../../src/foundation/wire/key-hash.ts';
-import type { ClusterReport } from '../../src/harness/cluster/status/report.ts';
 import { BenchCluster, loadBuild, thisBuild } from '../lib/cluster.ts';
 import { runProgram } from '../lib/runner.ts';
 import { type LastingFault, lastingFaults } from './lasting-faults/faults.ts';

@@ -6,7 +6,7 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { waitUntil } from '../../src/harness/cluster/wait-until.ts';
+import { waitUntil } from '../../src/cluster/wait-until.ts';
 import { processesWith } from '../lib/processes.ts';
 
 const endMsMax = 5000;

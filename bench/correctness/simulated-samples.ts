@@ -6,9 +6,9 @@ import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { runDsys } from '../../src/cluster/processes/child-process.ts';
 import { DsysError } from '../../src/foundation/errors.ts';
 import { packageRoot } from '../../src/foundation/package.ts';
-import { runDsys } from '../../src/harness/cluster/processes/child-process.ts';
 import {
   type Program,
   type SimulateOptions,

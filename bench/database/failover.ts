@@ -2,9 +2,9 @@
 // the next commit in its partition. No acknowledged write may be lost. Goal: a median of at most
 // 500 ms.
 
+import { waitUntil } from '../../src/cluster/wait-until.ts';
 import { seededRandom } from '../../src/core/model/random.ts';
 import type { Db } from '../../src/database/client/api.ts';
-import { waitUntil } from '../../src/harness/cluster/wait-until.ts';
 import { Workload } from '../lib/checked-load.ts';
 import { BenchCluster, killNow } from '../lib/cluster.ts';
 import { runProgram } from '../lib/runner.ts';

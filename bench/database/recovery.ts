@@ -3,8 +3,8 @@
 // cluster with 1,000 keys. Goals for 100,000 keys: less than 250 MB per node, and ready within 2 s. For
 // more keys, up to a million: 500 MB and 3 s.
 
+import { waitUntil } from '../../src/cluster/wait-until.ts';
 import type { Db } from '../../src/database/client/api.ts';
-import { waitUntil } from '../../src/harness/cluster/wait-until.ts';
 import { BenchCluster } from '../lib/cluster.ts';
 import { compareInTurn } from '../lib/load.ts';
 import { residentMb } from '../lib/processes.ts';

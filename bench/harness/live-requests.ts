@@ -4,8 +4,8 @@
 
 import { createRequire } from 'node:module';
 import { cpus } from 'node:os';
-import { temporaryName } from '../../src/harness/cluster/lifecycle/temporary-cluster.ts';
-import { noProgress } from '../../src/harness/cluster/wait-until.ts';
+import { temporaryName } from '../../src/cluster/lifecycle/temporary-cluster.ts';
+import { noProgress } from '../../src/cluster/wait-until.ts';
 import { searchLive } from '../../src/harness/requests/requests.ts';
 import { collectLists } from '../../src/harness/servers/path-config.ts';
 import { describeServers } from '../../src/harness/servers/server-source.ts';

@@ -8,10 +8,10 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { blockSize, randomBlock } from '../../src/cluster/ports/port-blocks.ts';
+import { releasePorts } from '../../src/cluster/ports/reservations.ts';
 import type { Db } from '../../src/database/client/api.ts';
 import { connect } from '../../src/database/client/connect.ts';
-import { blockSize, randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
-import { releasePorts } from '../../src/harness/cluster/ports/reservations.ts';
 import { dsysProgram } from './processes.ts';
 
 const name = 'lab';

@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
+import { randomBlock } from '../../src/cluster/ports/port-blocks.ts';
 import { firstPut, type Session, type Store, smallValue } from '../lib/store.ts';
 import { EtcdClient } from './etcd-client.ts';
 

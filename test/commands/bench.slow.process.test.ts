@@ -1,7 +1,7 @@
 // Tests `dsys bench` on a cluster with three nodes: its results, and that it leaves no keys.
 
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { waitUntil } from '../../src/harness/cluster/wait-until.ts';
+import { waitUntil } from '../../src/cluster/wait-until.ts';
 import { Json, Lab } from './lab.ts';
 
 let lab: Lab;

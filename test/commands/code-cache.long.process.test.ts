@@ -22,8 +22,8 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { crc32 } from 'node:zlib';
 import { expect, it, onTestFinished } from 'vitest';
+import { waitUntil } from '../../src/cluster/wait-until.ts';
 import { packageRoot } from '../../src/foundation/package.ts';
-import { waitUntil } from '../../src/harness/cluster/wait-until.ts';
 import { Lab } from './lab.ts';
 
 const isRoot = process.geteuid?.() === 0;

@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
+import { randomBlock } from '../../src/cluster/ports/port-blocks.ts';
 import { connectOnce, numbers } from '../redis/large-collections.ts';
 import { Lab } from './lab.ts';
 

@@ -3,8 +3,8 @@
 
 import { existsSync } from 'node:fs';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { waitUntil } from '../../src/cluster/wait-until.ts';
 import { connect } from '../../src/database/client/connect.ts';
-import { waitUntil } from '../../src/harness/cluster/wait-until.ts';
 import { type Json, Lab } from './lab.ts';
 
 let lab: Lab;

@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { curveKeyPair } from 'zeromq';
-import { waitUntil } from '../../src/harness/cluster/wait-until.ts';
+import { waitUntil } from '../../src/cluster/wait-until.ts';
 import { Lab } from './lab.ts';
 
 let lab: Lab;

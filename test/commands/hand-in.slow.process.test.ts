@@ -5,13 +5,13 @@ import { randomUUID } from 'node:crypto';
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, assert, beforeEach, expect, it } from 'vitest';
+import { readCluster } from '../../src/cluster/cluster.ts';
+import { withConnection } from '../../src/cluster/connection.ts';
+import { waitUntil } from '../../src/cluster/wait-until.ts';
 import { nodeId, storageId } from '../../src/core/model/ids.ts';
 import { limits } from '../../src/core/model/limits.ts';
 import { newKeyPair } from '../../src/database/client/platform/real-platform.ts';
 import { clusterPaths } from '../../src/foundation/home/home.ts';
-import { readCluster } from '../../src/harness/cluster/cluster.ts';
-import { withConnection } from '../../src/harness/cluster/connection.ts';
-import { waitUntil } from '../../src/harness/cluster/wait-until.ts';
 import { Lab } from './lab.ts';
 
 let lab: Lab;

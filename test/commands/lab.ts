@@ -5,9 +5,9 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
-import { randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
-import { releasePorts } from '../../src/harness/cluster/ports/reservations.ts';
-import { waitUntil } from '../../src/harness/cluster/wait-until.ts';
+import { randomBlock } from '../../src/cluster/ports/port-blocks.ts';
+import { releasePorts } from '../../src/cluster/ports/reservations.ts';
+import { waitUntil } from '../../src/cluster/wait-until.ts';
 
 /** Ends a command that hangs. On a busy machine commands can take minutes. */
 const hangsMs = 240_000;

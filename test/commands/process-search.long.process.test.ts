@@ -4,8 +4,8 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { randomBlock } from '../../src/cluster/ports/port-blocks.ts';
 import { packageRoot } from '../../src/foundation/package.ts';
-import { randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
 import { Lab } from './lab.ts';
 
 let lab: Lab;

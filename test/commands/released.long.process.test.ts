@@ -4,7 +4,7 @@
 import { execFileSync } from 'node:child_process';
 import { Redis } from 'ioredis';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
-import { randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
+import { randomBlock } from '../../src/cluster/ports/port-blocks.ts';
 import {
   collectionKeys,
   connectOnce,

@@ -3,10 +3,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { readCluster } from '../../src/cluster/cluster.ts';
+import type { ReplicaReport } from '../../src/cluster/status/replicas.ts';
 import { connect, type Db } from '../../src/database/client/connect.ts';
 import { clusterPaths } from '../../src/foundation/home/home.ts';
-import { readCluster } from '../../src/harness/cluster/cluster.ts';
-import type { ReplicaReport } from '../../src/harness/cluster/status/replicas.ts';
 import { pastEventsOf, pastWithReplicasOf } from '../../src/harness/inspection/timelines.ts';
 import { clusterStateAt } from '../../src/timeline/cluster-state.ts';
 import { parseEvents } from '../../src/timeline/event.ts';

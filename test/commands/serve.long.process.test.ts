@@ -3,7 +3,7 @@
 import { once } from 'node:events';
 import { get } from 'node:http';
 import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
-import { randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
+import { randomBlock } from '../../src/cluster/ports/port-blocks.ts';
 import { eventually, Lab } from './lab.ts';
 import { startServer } from './served.ts';
 

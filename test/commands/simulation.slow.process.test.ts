@@ -4,7 +4,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
-import { pause, waitUntil } from '../../src/harness/cluster/wait-until.ts';
+import { pause, waitUntil } from '../../src/cluster/wait-until.ts';
 import { formatPlanFile, type PlanFile } from '../../src/simulation/cluster/plans/plan-file.ts';
 import { hopeless } from '../simulation/cluster/hopeless.ts';
 import { Lab } from './lab.ts';

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, expect, test } from 'vitest';
-import { readEntries, validateSnapshot } from '../../src/harness/cluster/data/snapshot-file.ts';
+import { readEntries, validateSnapshot } from '../../src/cluster/data/snapshot-file.ts';
 
 const folder = mkdtempSync(join(tmpdir(), 'dsys-snapshot-'));
 const path = join(folder, 'given.jsonl');

@@ -4,15 +4,15 @@ import { mkdirSync, mkdtempSync, rmSync, utimesSync, writeFileSync } from 'node:
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, expect, it } from 'vitest';
+import { changeCluster, readCluster } from '../../src/cluster/cluster.ts';
+import { createCluster } from '../../src/cluster/lifecycle/create.ts';
+import { randomBlock } from '../../src/cluster/ports/port-blocks.ts';
+import { releasePorts } from '../../src/cluster/ports/reservations.ts';
 import { nodeId } from '../../src/core/model/ids.ts';
 import { readDiskLoss, rescueAdvice } from '../../src/database/faults/lost-disks.ts';
 import { adviceText } from '../../src/foundation/errors.ts';
 import { type ClusterPaths, clusterPaths, nodePaths } from '../../src/foundation/home/home.ts';
 import { withoutMember } from '../../src/foundation/wire/cluster-file.ts';
-import { changeCluster, readCluster } from '../../src/harness/cluster/cluster.ts';
-import { createCluster } from '../../src/harness/cluster/lifecycle/create.ts';
-import { randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
-import { releasePorts } from '../../src/harness/cluster/ports/reservations.ts';
 import { runCommand } from './run-command.ts';
 
 let home: string;

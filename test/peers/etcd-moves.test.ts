@@ -4,8 +4,8 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { checkMoves } from '../cluster/data/moves.ts';
 import { Json, Lab } from '../commands/lab.ts';
-import { checkMoves } from '../harness/cluster/data/moves.ts';
 
 let lab: Lab;
 beforeEach(async () => {

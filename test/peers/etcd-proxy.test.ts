@@ -3,11 +3,11 @@
 
 import { once } from 'node:events';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { createCluster } from '../../src/cluster/lifecycle/create.ts';
+import { etcdCommand } from '../../src/cluster/processes/etcd-program.ts';
+import { spawnNode } from '../../src/cluster/processes/node-process.ts';
 import { connect } from '../../src/database/client/connect.ts';
 import { clusterPaths } from '../../src/foundation/home/home.ts';
-import { createCluster } from '../../src/harness/cluster/lifecycle/create.ts';
-import { etcdCommand } from '../../src/harness/cluster/processes/etcd-program.ts';
-import { spawnNode } from '../../src/harness/cluster/processes/node-process.ts';
 import { startCluster } from '../../src/harness/testing/testing.ts';
 import { eventually, Lab } from '../commands/lab.ts';
 import { RawClient } from '../redis/raw-client.ts';

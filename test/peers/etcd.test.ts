@@ -9,9 +9,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
+import { randomBlock } from '../../src/cluster/ports/port-blocks.ts';
 import { connect } from '../../src/database/client/connect.ts';
 import { parseYaml } from '../../src/foundation/home/yaml.ts';
-import { randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
 import { Lab } from '../commands/lab.ts';
 
 let lab: Lab;

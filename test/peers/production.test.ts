@@ -6,8 +6,8 @@ import { join } from 'node:path';
 import { connect as connectTls } from 'node:tls';
 import { execa } from 'execa';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
+import { isAnswered, randomBlock } from '../../src/cluster/ports/port-blocks.ts';
 import { connect } from '../../src/database/client/connect.ts';
-import { isAnswered, randomBlock } from '../../src/harness/cluster/ports/port-blocks.ts';
 import { eventually, Lab } from '../commands/lab.ts';
 
 const hosts = ['127.0.0.2', '127.0.0.3', '127.0.0.4'];

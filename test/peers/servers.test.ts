@@ -9,8 +9,8 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { execa } from 'execa';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { listSockets } from '../../src/harness/cluster/ports/port-occupant.ts';
-import { processFacts } from '../../src/harness/cluster/processes/processes.ts';
+import { listSockets } from '../../src/cluster/ports/port-occupant.ts';
+import { processFacts } from '../../src/cluster/processes/processes.ts';
 import { startCluster, type TestCluster } from '../../src/harness/testing/testing.ts';
 import { eventually } from '../commands/lab.ts';
 

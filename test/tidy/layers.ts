@@ -7,6 +7,7 @@ export const layers = [
   'src/database',
   'src/redis',
   'src/timeline',
+  'src/cluster',
   'src/verification',
   'src/simulation',
   'src/harness',
@@ -33,7 +34,6 @@ export const folderOrders: Readonly<Partial<Record<Layer, readonly string[]>>> =
     'programs',
   ],
   'src/harness': [
-    'cluster',
     'servers',
     'node-managers.ts',
     'proxy',
@@ -44,7 +44,6 @@ export const folderOrders: Readonly<Partial<Record<Layer, readonly string[]>>> =
     'explain',
     'testing',
     'lessons',
-    'bench',
   ],
 };
 

@@ -231,7 +231,7 @@ const proofs: Readonly<Record<RuleName, Proof>> = {
   'clients wait in real time': {
     breaks: [
       { 'src/database/client/a.ts': 'const a = Date.now();' },
-      { 'src/harness/cluster/a.ts': 'const a = new Date().toISOString();' },
+      { 'src/cluster/a.ts': 'const a = new Date().toISOString();' },
       { 'src/harness/testing/a.ts': 'setTimeout(done, 10);' },
     ],
     passes: [
@@ -239,7 +239,7 @@ const proofs: Readonly<Record<RuleName, Proof>> = {
         'src/database/client/a.ts':
           "import { setTimeout } from '../real-time.ts'; setTimeout(a, 1);",
       },
-      { 'src/harness/cluster/a.ts': 'const a = new Date(since);' },
+      { 'src/cluster/a.ts': 'const a = new Date(since);' },
       { 'src/database/node/a.ts': 'const a = Date.now();' },
     ],
   },

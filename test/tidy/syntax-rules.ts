@@ -192,7 +192,7 @@ const clocks = new Set(['Date.now', 'performance.now']);
 /** Tests of other programs replace the global clocks and timers while they use a cluster. */
 export const realTime = everyNode(
   'real-time',
-  (path) => /^src\/(database\/client|harness\/(bench|cluster|runs|servers|testing))\//.test(path),
+  (path) => /^src\/(database\/client|cluster|harness\/(runs|servers|testing))\//.test(path),
   (node, file) => {
     const message = 'a test may have replaced it: import it from src/foundation/real-time.ts';
     if (node.type === 'NewExpression' && nameOf(node.callee) === 'Date')

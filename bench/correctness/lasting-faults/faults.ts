@@ -3,9 +3,9 @@
 // them.
 
 import { setTimeout as sleep } from 'node:timers/promises';
+import { processFacts } from '../../../src/cluster/processes/processes.ts';
+import { waitUntil } from '../../../src/cluster/wait-until.ts';
 import type { Db } from '../../../src/database/client/api.ts';
-import { processFacts } from '../../../src/harness/cluster/processes/processes.ts';
-import { waitUntil } from '../../../src/harness/cluster/wait-until.ts';
 import { timed } from '../../lib/processes.ts';
 
 export interface Victim {

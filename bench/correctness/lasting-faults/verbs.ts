@@ -2,10 +2,10 @@
 // the injected fault. Operations use a client that was connected before the fault; commands connect anew.
 
 import assert from 'node:assert/strict';
+import type { ClusterReport } from '../../../src/cluster/status/report.ts';
+import { waitUntil } from '../../../src/cluster/wait-until.ts';
 import type { Changes } from '../../../src/database/client/api.ts';
 import { DsysError } from '../../../src/foundation/errors.ts';
-import type { ClusterReport } from '../../../src/harness/cluster/status/report.ts';
-import { waitUntil } from '../../../src/harness/cluster/wait-until.ts';
 import type { BenchCluster } from '../../lib/cluster.ts';
 import type { LastingFault, Victim } from './faults.ts';
 

@@ -1,8 +1,8 @@
 // What a cluster that was restored from a rescue must contain, according to the commands that were run.
 
+import type { RescueReport } from '../../../src/cluster/data/rescue.ts';
 import { exitCodes } from '../../../src/foundation/errors.ts';
 import { groupOfKey } from '../../../src/foundation/wire/key-hash.ts';
-import type { RescueReport } from '../../../src/harness/cluster/data/rescue.ts';
 import { partitions } from './generator.ts';
 import { type Value, writesOf } from './key-model.ts';
 import { type Ran, Violation } from './terminal.ts';

@@ -3,12 +3,12 @@
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { RescueReport } from '../../../src/cluster/data/rescue.ts';
+import { activeFaults } from '../../../src/cluster/faults/faults.ts';
+import type { ClusterReport } from '../../../src/cluster/status/report.ts';
+import { waitUntil } from '../../../src/cluster/wait-until.ts';
 import { type Random, seededRandom } from '../../../src/core/model/random.ts';
 import { exitCodes } from '../../../src/foundation/errors.ts';
-import type { RescueReport } from '../../../src/harness/cluster/data/rescue.ts';
-import { activeFaults } from '../../../src/harness/cluster/faults/faults.ts';
-import type { ClusterReport } from '../../../src/harness/cluster/status/report.ts';
-import { waitUntil } from '../../../src/harness/cluster/wait-until.ts';
 import {
   generateDiskLoss,
   generateShape,

@@ -3,10 +3,10 @@
 
 import { execFile } from 'node:child_process';
 import { existsSync, rmSync } from 'node:fs';
+import { readCluster } from '../../../src/cluster/cluster.ts';
+import { isRunning, liveProcess } from '../../../src/cluster/processes/node-process.ts';
 import { exitCodes } from '../../../src/foundation/errors.ts';
 import { type ClusterPaths, clusterPaths, nodePaths } from '../../../src/foundation/home/home.ts';
-import { readCluster } from '../../../src/harness/cluster/cluster.ts';
-import { isRunning, liveProcess } from '../../../src/harness/cluster/processes/node-process.ts';
 
 /** More than the longest default timeout of a command, which is two minutes. */
 const hangsMs = 200_000;

@@ -2,13 +2,13 @@
 
 import { existsSync, readdirSync } from 'node:fs';
 import { basename, join } from 'node:path';
+import type { Cluster } from '../../cluster/cluster.ts';
 import { readJsonObjectIfAny } from '../../foundation/atomic-files.ts';
 import type { DsysError } from '../../foundation/errors.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import type { FailureReport } from '../../verification/artifacts/artifacts.ts';
 import { resultLines } from '../../verification/checkers/report.ts';
 import type { HistoryResult } from '../../verification/checkers/result.ts';
-import type { Cluster } from '../cluster/cluster.ts';
 import type { FoundHistory } from '../runs/stored/history-file.ts';
 import { timelineWithResult } from './checked-timeline.ts';
 

@@ -13,6 +13,23 @@ import {
 } from 'node:fs';
 import { release } from 'node:os';
 import { basename, dirname, join } from 'node:path';
+import { allClusters, type Cluster, damagedClusters, readCluster } from '../../cluster/cluster.ts';
+import { blockPorts, busyPorts, defaultBasePort } from '../../cluster/ports/port-blocks.ts';
+import { occupantText, portOccupant } from '../../cluster/ports/port-occupant.ts';
+import { runProgram } from '../../cluster/processes/child-process.ts';
+import {
+  isNodeVersionSupported,
+  liveProcess,
+  nodeVersionFix,
+} from '../../cluster/processes/node-process.ts';
+import {
+  nodeOfCommand,
+  type RunningProgram,
+  runningPrograms,
+} from '../../cluster/processes/processes.ts';
+import { clusterList } from '../../cluster/status/probe.ts';
+import { recoverySteps } from '../../cluster/status/recovery.ts';
+import type { ClusterReport } from '../../cluster/status/report.ts';
 import type { OpenTransaction } from '../../core/model/status.ts';
 import type { LockInfo } from '../../database/client/api.ts';
 import { onCluster } from '../../database/faults/diagnosis.ts';
@@ -24,23 +41,6 @@ import { packageRoot } from '../../foundation/package.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { findProgram } from '../../foundation/search-path.ts';
 import { findInstallation } from '../../simulation/postgres/installation.ts';
-import { allClusters, type Cluster, damagedClusters, readCluster } from '../cluster/cluster.ts';
-import { blockPorts, busyPorts, defaultBasePort } from '../cluster/ports/port-blocks.ts';
-import { occupantText, portOccupant } from '../cluster/ports/port-occupant.ts';
-import { runProgram } from '../cluster/processes/child-process.ts';
-import {
-  isNodeVersionSupported,
-  liveProcess,
-  nodeVersionFix,
-} from '../cluster/processes/node-process.ts';
-import {
-  nodeOfCommand,
-  type RunningProgram,
-  runningPrograms,
-} from '../cluster/processes/processes.ts';
-import { clusterList } from '../cluster/status/probe.ts';
-import { recoverySteps } from '../cluster/status/recovery.ts';
-import type { ClusterReport } from '../cluster/status/report.ts';
 import { buildLauncher } from '../servers/launcher/installation.ts';
 import { readStatus } from './status.ts';
 

@@ -1,5 +1,8 @@
 // `dsys explain`: collects what is known of a key, and explains it.
 
+import { type Cluster, kindOf } from '../../cluster/cluster.ts';
+import { withConnection } from '../../cluster/connection.ts';
+import { readFailures } from '../../cluster/status/failed-operations.ts';
 import type { Db, ReadResult } from '../../database/client/api.ts';
 import { expectCapability } from '../../database/client/capabilities.ts';
 import { DsysError } from '../../foundation/errors.ts';
@@ -8,9 +11,6 @@ import type { TimelineEvent } from '../../timeline/event.ts';
 import { explainElection } from '../../timeline/explain/election.ts';
 import { type Explanation, explainFailure, explainKey } from '../../timeline/explain/explain.ts';
 import type { FailedOperation, KeyFacts } from '../../timeline/explain/steps.ts';
-import { type Cluster, kindOf } from '../cluster/cluster.ts';
-import { withConnection } from '../cluster/connection.ts';
-import { readFailures } from '../cluster/status/failed-operations.ts';
 import { pastEventsOf } from './timelines.ts';
 
 const readMs = 500;

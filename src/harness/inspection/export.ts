@@ -4,13 +4,13 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs';
 import { isIP, isIPv6 } from 'node:net';
 import { join } from 'node:path';
+import { type Cluster, kindOf } from '../../cluster/cluster.ts';
+import { metricsAddress } from '../../cluster/status/probe.ts';
 import { expectCapability } from '../../database/client/capabilities.ts';
 import { writeFileWhole } from '../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys, quoted } from '../../foundation/errors.ts';
 import { packageRoot } from '../../foundation/package.ts';
 import { tracesOf } from '../../timeline/open-telemetry.ts';
-import { type Cluster, kindOf } from '../cluster/cluster.ts';
-import { metricsAddress } from '../cluster/status/probe.ts';
 import { pastEventsOf } from './timelines.ts';
 
 export interface Exported {

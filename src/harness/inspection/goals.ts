@@ -1,23 +1,23 @@
 // `dsys wait` waits for a condition. A cluster has converged when every replica is in place, and all
 // replicas of a group have the same state hash at the same applied index.
 
+import { type Cluster, kindOf, readCluster } from '../../cluster/cluster.ts';
+import { withConnection } from '../../cluster/connection.ts';
+import { clusterFacts, diagnosed } from '../../cluster/faults/cluster-facts.ts';
+import { nodesWithoutClients } from '../../cluster/faults/start-limits.ts';
+import { findBlockers } from '../../cluster/membership/blockers.ts';
+import { movesOf, unfinishedMoves } from '../../cluster/membership/pending-moves.ts';
+import { lagOfLeaderAddress } from '../../cluster/services/leader-address.ts';
+import { type Observation, observeCluster } from '../../cluster/status/probe.ts';
+import { isDown } from '../../cluster/status/reachability.ts';
+import type { NodeReport } from '../../cluster/status/report.ts';
+import { growingTimeout, waitUntil } from '../../cluster/wait-until.ts';
 import type { Db } from '../../database/client/api.ts';
 import { can } from '../../database/client/capabilities.ts';
 import { disagreement } from '../../database/client/pbft/reply-quorum.ts';
 import { faultsBehind } from '../../database/faults/blame.ts';
 import { inOrder, nodeSteps } from '../../database/faults/diagnosis.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
-import { type Cluster, kindOf, readCluster } from '../cluster/cluster.ts';
-import { withConnection } from '../cluster/connection.ts';
-import { clusterFacts, diagnosed } from '../cluster/faults/cluster-facts.ts';
-import { nodesWithoutClients } from '../cluster/faults/start-limits.ts';
-import { findBlockers } from '../cluster/membership/blockers.ts';
-import { movesOf, unfinishedMoves } from '../cluster/membership/pending-moves.ts';
-import { lagOfLeaderAddress } from '../cluster/services/leader-address.ts';
-import { type Observation, observeCluster } from '../cluster/status/probe.ts';
-import { isDown } from '../cluster/status/reachability.ts';
-import type { NodeReport } from '../cluster/status/report.ts';
-import { growingTimeout, waitUntil } from '../cluster/wait-until.ts';
 import { managerOf } from '../node-managers.ts';
 import { readStatus } from './status.ts';
 import { monotonicMs } from './timelines.ts';

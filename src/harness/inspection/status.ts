@@ -1,10 +1,10 @@
 // The status of a cluster with any kind of nodes. It bypasses the node managers, so that `dsys status` does
 // not load the code that starts nodes.
 
+import type { Cluster } from '../../cluster/cluster.ts';
+import { probeCluster, probeStore } from '../../cluster/status/probe.ts';
+import type { ClusterReport } from '../../cluster/status/report.ts';
 import type { Db } from '../../database/client/api.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import { probeCluster, probeStore } from '../cluster/status/probe.ts';
-import type { ClusterReport } from '../cluster/status/report.ts';
 import { probeServers } from '../servers/server-report.ts';
 
 /** Without `db`, it opens a connection if the nodes need one. */

@@ -3,6 +3,15 @@
 // gap. For a page or a recording, it also samples the replicas of some keys.
 
 import { appendFileSync } from 'node:fs';
+import { type Cluster, consensusOf, readCluster } from '../../cluster/cluster.ts';
+import { connectIfStore } from '../../cluster/connection.ts';
+import { parseEvent } from '../../cluster/events.ts';
+import { isRunning } from '../../cluster/processes/node-process.ts';
+import { Tail, wholeLine } from '../../cluster/processes/tail.ts';
+import { ClusterEvents, conditionOf, serverRoles } from '../../cluster/status/cluster-events.ts';
+import { reportOfResponses } from '../../cluster/status/probe.ts';
+import type { ClusterReport } from '../../cluster/status/report.ts';
+import { pause } from '../../cluster/wait-until.ts';
 import type { NodeStatus } from '../../core/model/status.ts';
 import type { Db, NodeAnswer, QueryOptions } from '../../database/client/api.ts';
 import { type NodeRecord, rounded } from '../../database/events/node-events.ts';
@@ -15,15 +24,6 @@ import { formatEvents, parseEvents, type TimelineEvent } from '../../timeline/ev
 import type { Passage } from '../../timeline/passage.ts';
 import type { ReplicaEvent } from '../../timeline/replica-event.ts';
 import { ReplicaSampler } from '../../timeline/replica-sampler.ts';
-import { type Cluster, consensusOf, readCluster } from '../cluster/cluster.ts';
-import { connectIfStore } from '../cluster/connection.ts';
-import { parseEvent } from '../cluster/events.ts';
-import { isRunning } from '../cluster/processes/node-process.ts';
-import { Tail, wholeLine } from '../cluster/processes/tail.ts';
-import { ClusterEvents, conditionOf, serverRoles } from '../cluster/status/cluster-events.ts';
-import { reportOfResponses } from '../cluster/status/probe.ts';
-import type { ClusterReport } from '../cluster/status/report.ts';
-import { pause } from '../cluster/wait-until.ts';
 import { readStatus } from './status.ts';
 
 const roundMs = 250;

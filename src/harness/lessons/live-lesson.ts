@@ -4,6 +4,17 @@
 //   runLiveLesson ─► questions ─► task ─► checkTask ─► solved ─► closeLesson
 //                     └── Ctrl-C, or any error ─────────────────▲
 
+import { type Cluster, readCluster } from '../../cluster/cluster.ts';
+import { makeHome } from '../../cluster/lifecycle/create.ts';
+import {
+  destroyCluster,
+  reapOnExit,
+  startTemporaryCluster,
+  temporaryName,
+} from '../../cluster/lifecycle/temporary-cluster.ts';
+import { lockAtOnce } from '../../cluster/lock-files.ts';
+import { liveProcess } from '../../cluster/processes/node-process.ts';
+import { assertNotInterrupted, type WaitLimit } from '../../cluster/wait-until.ts';
 import { advice, type Command, DsysError, dsys } from '../../foundation/errors.ts';
 import {
   clusterNames,
@@ -14,17 +25,6 @@ import {
 } from '../../foundation/home/home.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { fillPlaceholders } from '../../verification/scenarios/bindings.ts';
-import { type Cluster, readCluster } from '../cluster/cluster.ts';
-import { makeHome } from '../cluster/lifecycle/create.ts';
-import {
-  destroyCluster,
-  reapOnExit,
-  startTemporaryCluster,
-  temporaryName,
-} from '../cluster/lifecycle/temporary-cluster.ts';
-import { lockAtOnce } from '../cluster/lock-files.ts';
-import { liveProcess } from '../cluster/processes/node-process.ts';
-import { assertNotInterrupted, type WaitLimit } from '../cluster/wait-until.ts';
 import { recordPassage } from '../inspection/timelines.ts';
 import { withLiveStore } from '../runs/live-system.ts';
 import { type Lesson, readLesson } from './lesson.ts';

@@ -10,8 +10,8 @@
 // A published role may be read late, so a phase may let too much through. That causes no false positive,
 // because a violation rests only on the messages that were really delivered.
 
+import type { WaitProgress } from '../../cluster/wait-until.ts';
 import type { JsonMap } from '../../verification/checkers/history/json.ts';
-import type { WaitProgress } from '../cluster/wait-until.ts';
 import type { BrokenInvariant, Publication } from './failed-check.ts';
 import type { Envelope } from './network.ts';
 import type { Forward, ProgramSystem } from './program-system.ts';

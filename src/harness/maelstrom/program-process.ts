@@ -4,11 +4,11 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, fstatSync, openSync } from 'node:fs';
+import { gated, type Reaper } from '../../cluster/processes/child-process.ts';
+import { signalIfAlive } from '../../cluster/processes/processes.ts';
+import { Tail } from '../../cluster/processes/tail.ts';
 import type { Stack } from '../../database/events/node-events.ts';
 import { clearInterval, setImmediate, setInterval } from '../../foundation/real-time.ts';
-import { gated, type Reaper } from '../cluster/processes/child-process.ts';
-import { signalIfAlive } from '../cluster/processes/processes.ts';
-import { Tail } from '../cluster/processes/tail.ts';
 
 export interface ProgramLaunch {
   readonly command: readonly string[];

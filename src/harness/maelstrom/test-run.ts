@@ -8,6 +8,11 @@
 
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { newReaper } from '../../cluster/lifecycle/temporary-cluster.ts';
+import type { Reaper } from '../../cluster/processes/child-process.ts';
+import { assertUnixLineEnds } from '../../cluster/processes/line-ends.ts';
+import { lastLines } from '../../cluster/processes/logs.ts';
+import { assertNotInterrupted, type WaitProgress } from '../../cluster/wait-until.ts';
 import { seededRandom } from '../../core/model/random.ts';
 import { rounded } from '../../database/events/node-events.ts';
 import { percentile } from '../../database/events/operations.ts';
@@ -34,11 +39,6 @@ import type { RandomFaultKind } from '../../verification/faults/random-faults.ts
 import { fillPlaceholders } from '../../verification/scenarios/bindings.ts';
 import { type Recorded, Recorder } from '../../verification/workloads/recorder.ts';
 import { type LoadPlan, runLoad } from '../../verification/workloads/workloads.ts';
-import { newReaper } from '../cluster/lifecycle/temporary-cluster.ts';
-import type { Reaper } from '../cluster/processes/child-process.ts';
-import { assertUnixLineEnds } from '../cluster/processes/line-ends.ts';
-import { lastLines } from '../cluster/processes/logs.ts';
-import { assertNotInterrupted, type WaitProgress } from '../cluster/wait-until.ts';
 import { invalidHistory, timelineFile } from '../runs/stored/run-timeline.ts';
 import {
   createRun,

@@ -2,8 +2,8 @@
 // happens in another thread (lookup-thread.ts), and one listing serves all waiting connections.
 
 import type { Socket } from 'node:net';
+import type { PortPair, SocketListing } from '../../cluster/ports/port-occupant.ts';
 import type { NodeId } from '../../core/model/ids.ts';
-import type { PortPair, SocketListing } from '../cluster/ports/port-occupant.ts';
 
 export type Caller =
   | { readonly kind: 'node'; readonly node: NodeId }

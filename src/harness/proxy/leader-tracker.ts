@@ -1,10 +1,10 @@
 // Decides to which node `{leader.address}` leads, by asking the servers for their roles again and again.
 
+import type { Cluster } from '../../cluster/cluster.ts';
+import { recordEvent } from '../../cluster/events.ts';
+import { pause } from '../../cluster/wait-until.ts';
 import { type NodeId, nodeId } from '../../core/model/ids.ts';
 import { DsysError } from '../../foundation/errors.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import { recordEvent } from '../cluster/events.ts';
-import { pause } from '../cluster/wait-until.ts';
 import { askRoles } from '../servers/adapters/roles.ts';
 
 const everyMs = 200;

@@ -1,23 +1,23 @@
-// The process of a cluster's proxy (harness/cluster/processes/proxy-process.ts starts it). It reads and
+// The process of a cluster's proxy (cluster/processes/proxy-process.ts starts it). It reads and
 // confirms faults.json exactly as a node does, and publishes what it has seen in its state file.
 
 import { basename, dirname } from 'node:path';
 import { parseArgs } from 'node:util';
+import { readCluster } from '../../cluster/cluster.ts';
+import {
+  isDown,
+  type ProxyState,
+  routesOf,
+  writeProxyState,
+} from '../../cluster/processes/proxy-process.ts';
+import { serviceOf } from '../../cluster/services/layout.ts';
+import { hasLeaderAddress, leaderPort } from '../../cluster/services/leader-address.ts';
 import { type NodeId, nodeId } from '../../core/model/ids.ts';
 import { seededRandom } from '../../core/model/random.ts';
 import { systemClock as clock } from '../../database/node/clock.ts';
 import { FaultPlayer } from '../../database/node/fault-player.ts';
 import { counterIn } from '../../database/node/loss-counter.ts';
 import { clusterPaths } from '../../foundation/home/home.ts';
-import { readCluster } from '../cluster/cluster.ts';
-import {
-  isDown,
-  type ProxyState,
-  routesOf,
-  writeProxyState,
-} from '../cluster/processes/proxy-process.ts';
-import { serviceOf } from '../cluster/services/layout.ts';
-import { hasLeaderAddress, leaderPort } from '../cluster/services/leader-address.ts';
 import { Callers } from './callers.ts';
 import { trackLeader } from './leader-tracker.ts';
 import { FaultyProxy } from './proxy.ts';

@@ -6,6 +6,7 @@
 //   client ─► client address of node2 ────────────┘
 
 import { createServer, type Server, type Socket } from 'node:net';
+import type { Call, ProxyState, Route } from '../../cluster/processes/proxy-process.ts';
 import type { NodeId } from '../../core/model/ids.ts';
 import type { LossRule } from '../../foundation/faults/fault.ts';
 import type { NetworkEffect } from '../../foundation/faults/kinds.ts';
@@ -14,7 +15,6 @@ import { isKeyRule, type LossCounter, Losses } from '../../foundation/faults/los
 import { noRules } from '../../foundation/faults/proxy/connection.ts';
 import { type Parties, StreamRules } from '../../foundation/faults/proxy/rules.ts';
 import type { StreamContext } from '../../foundation/faults/proxy/stream.ts';
-import type { Call, ProxyState, Route } from '../cluster/processes/proxy-process.ts';
 import { type Caller, type Callers, closedTooSoon } from './callers.ts';
 import { serveEtcdCalls } from './etcd-calls.ts';
 import { loopback, Relay, socketOptions } from './tcp-relay.ts';

@@ -3,8 +3,6 @@
 // remembers what each socket of a node is, and a node without new sockets is ruled out without the big list.
 
 import { readdirSync } from 'node:fs';
-import type { NodeId } from '../../core/model/ids.ts';
-import { monotonicMs } from '../../foundation/real-time.ts';
 import {
   inodesByPid,
   listSockets,
@@ -12,8 +10,10 @@ import {
   type PortPair,
   readText,
   type SocketListing,
-} from '../cluster/ports/port-occupant.ts';
-import { ProcessTable } from '../cluster/processes/processes.ts';
+} from '../../cluster/ports/port-occupant.ts';
+import { ProcessTable } from '../../cluster/processes/processes.ts';
+import type { NodeId } from '../../core/model/ids.ts';
+import { monotonicMs } from '../../foundation/real-time.ts';
 import type { SocketQuery } from './callers.ts';
 
 /** The column that holds the inode in each of the non-TCP socket tables. */

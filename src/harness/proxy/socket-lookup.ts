@@ -3,8 +3,8 @@
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { Worker } from 'node:worker_threads';
+import type { Cluster } from '../../cluster/cluster.ts';
 import { packageRoot } from '../../foundation/package.ts';
-import type { Cluster } from '../cluster/cluster.ts';
 import type { SocketLookup } from './callers.ts';
 
 const program = 'dist/src/harness/proxy/lookup-thread.js';

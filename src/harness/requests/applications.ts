@@ -2,13 +2,13 @@
 
 import { createReadStream, existsSync } from 'node:fs';
 import { createInterface } from 'node:readline';
+import type { Cluster } from '../../cluster/cluster.ts';
+import { killProcess, liveProcess } from '../../cluster/processes/node-process.ts';
+import { readPidFile } from '../../cluster/processes/processes.ts';
+import { exitOf, waitForExitStatus } from '../../cluster/processes/server-exit.ts';
+import { nodesOfService, serviceOf, startOrder } from '../../cluster/services/layout.ts';
+import { assertNotInterrupted, type WaitLimit } from '../../cluster/wait-until.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import { killProcess, liveProcess } from '../cluster/processes/node-process.ts';
-import { readPidFile } from '../cluster/processes/processes.ts';
-import { exitOf, waitForExitStatus } from '../cluster/processes/server-exit.ts';
-import { nodesOfService, serviceOf, startOrder } from '../cluster/services/layout.ts';
-import { assertNotInterrupted, type WaitLimit } from '../cluster/wait-until.ts';
 import { applicationNodes } from '../servers/application.ts';
 import { dataDirectory, serversOf } from '../servers/endpoints.ts';
 import { waitForServers } from '../servers/readiness.ts';

@@ -4,6 +4,7 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { pipeline } from 'node:stream';
+import { host } from '../../cluster/services/placeholders.ts';
 import { clearTimeout, setTimeout } from '../../foundation/real-time.ts';
 import {
   httpHeadIn,
@@ -17,7 +18,6 @@ import type { SendableRequest } from '../../verification/requests/attempts.ts';
 import { describeRequest } from '../../verification/requests/http-exchange.ts';
 import type { HttpMessage, Reply } from '../../verification/requests/http-message.ts';
 import { limits } from '../../verification/requests/tuning.ts';
-import { host } from '../cluster/services/placeholders.ts';
 
 /** A request whose client waits. Each connection serves only one. */
 export interface HeldRequest {

@@ -5,6 +5,7 @@
 //   restart    a new database, a restart, and the path up to the request      the same
 //   confirm    the same                                                       after their whole time
 
+import { assertNotInterrupted } from '../../cluster/wait-until.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import type { Step } from '../../simulation/trace/steps.ts';
 import { groupBy, netChanges, subjectOf } from '../../verification/effects/changes.ts';
@@ -23,7 +24,6 @@ import type {
   Trial,
   TrialPlan,
 } from '../../verification/requests/trial.ts';
-import { assertNotInterrupted } from '../cluster/wait-until.ts';
 import { withLogLine } from '../servers/start-failure.ts';
 import type { LiveService } from './live-service.ts';
 import { isStartFailure, LiveTrial, type Waiting } from './live-trial.ts';

@@ -3,13 +3,13 @@
 
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
+import type { Cluster } from '../../cluster/cluster.ts';
+import { choosePorts, ownPorts, routesOf } from '../../cluster/processes/proxy-process.ts';
+import { listens, serviceOf } from '../../cluster/services/layout.ts';
+import { host } from '../../cluster/services/placeholders.ts';
+import type { WaitLimit } from '../../cluster/wait-until.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { wallMs } from '../../foundation/real-time.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import { choosePorts, ownPorts, routesOf } from '../cluster/processes/proxy-process.ts';
-import { listens, serviceOf } from '../cluster/services/layout.ts';
-import { host } from '../cluster/services/placeholders.ts';
-import type { WaitLimit } from '../cluster/wait-until.ts';
 import { serversOf } from '../servers/endpoints.ts';
 import { installLauncher } from '../servers/launcher/launcher.ts';
 import { prepareForNobody } from '../servers/nobody-directory.ts';

@@ -1,6 +1,10 @@
 // Runs the happy path against a service that has just started, and records each request with the state before
 // it. A request is held until the work of the previous one has ended, so their writes do not mix.
 
+import { assertUnixLineEnds } from '../../cluster/processes/line-ends.ts';
+import { isMonitored, killProcess } from '../../cluster/processes/node-process.ts';
+import { errorLines, exitOf, outputOf } from '../../cluster/processes/server-exit.ts';
+import { fill, host } from '../../cluster/services/placeholders.ts';
 import { timeOf } from '../../foundation/faults/description.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import { wallMs } from '../../foundation/real-time.ts';
@@ -16,10 +20,6 @@ import type { PathRequest, TimedWrite } from '../../verification/requests/observ
 import type { RequestsSettings } from '../../verification/requests/options.ts';
 import type { Trial } from '../../verification/requests/trial.ts';
 import { limits, pathTuning } from '../../verification/requests/tuning.ts';
-import { assertUnixLineEnds } from '../cluster/processes/line-ends.ts';
-import { isMonitored, killProcess } from '../cluster/processes/node-process.ts';
-import { errorLines, exitOf, outputOf } from '../cluster/processes/server-exit.ts';
-import { fill, host } from '../cluster/services/placeholders.ts';
 import { clientAddress, dataDirectory, launchOf } from '../servers/endpoints.ts';
 import { spawnServer } from '../servers/server-program.ts';
 import type { DatabaseState } from './database.ts';

@@ -8,6 +8,9 @@
 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import type { Cluster } from '../../cluster/cluster.ts';
+import { withKeptLogs } from '../../cluster/processes/kept-logs.ts';
+import { assertNotInterrupted, type WaitProgress } from '../../cluster/wait-until.ts';
 import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
 import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
 import type { Exclusion } from '../../verification/requests/exclusions.ts';
@@ -17,9 +20,6 @@ import { RequestSearch, type SearchObserver } from '../../verification/requests/
 import type { Plan } from '../../verification/requests/trial.ts';
 import { trialTuning } from '../../verification/requests/tuning.ts';
 import { ofCommand } from '../../verification/requests/wording.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import { withKeptLogs } from '../cluster/processes/kept-logs.ts';
-import { assertNotInterrupted, type WaitProgress } from '../cluster/wait-until.ts';
 import { withStoppedServers } from '../runs/server-cluster.ts';
 import type { PathConfig } from '../servers/path-config.ts';
 import { explain, type LiveFailure } from './failures.ts';

@@ -4,10 +4,10 @@
 import { lookup } from 'node:dns/promises';
 import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
+import { listens, parseUpstream } from '../../cluster/services/layout.ts';
+import { fill } from '../../cluster/services/placeholders.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { ServerFacts, Service } from '../../foundation/wire/server-facts.ts';
-import { listens, parseUpstream } from '../cluster/services/layout.ts';
-import { fill } from '../cluster/services/placeholders.ts';
 import { readRecipe } from '../servers/config-file.ts';
 import { buildLauncher } from '../servers/launcher/installation.ts';
 import { findOtherDatabases } from '../servers/other-databases.ts';

@@ -2,6 +2,7 @@
 // a new backend takes longer than most of their queries.
 
 import { connect, type Socket } from 'node:net';
+import { host } from '../../cluster/services/placeholders.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { FieldReader, FrameReader } from '../../simulation/network/protocols/postgres-frames.ts';
 import {
@@ -11,7 +12,6 @@ import {
   type Rows,
   type Sessions,
 } from '../../simulation/postgres/own-sessions.ts';
-import { host } from '../cluster/services/placeholders.ts';
 
 /** An application that keeps a lock must not make dsys wait forever. */
 const limitWaits = `SET lock_timeout = '30s'`;

@@ -6,13 +6,13 @@ import { readFileSync } from 'node:fs';
 import { connect, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { createSecureContext, type SecureContext, TLSSocket } from 'node:tls';
+import { runBriefly } from '../../cluster/processes/child-process.ts';
+import { host } from '../../cluster/services/placeholders.ts';
 import type { Direction } from '../../foundation/faults/proxy/connection.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { Conversation } from '../../simulation/network/protocols/conversation.ts';
 import type { Message } from '../../simulation/network/protocols/message.ts';
 import { openingIn } from '../../simulation/network/protocols/postgres-frames.ts';
-import { runBriefly } from '../cluster/processes/child-process.ts';
-import { host } from '../cluster/services/placeholders.ts';
 
 /** The names of the two sides in reports. */
 export const program = 'app';

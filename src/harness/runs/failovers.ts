@@ -1,9 +1,9 @@
 // Counts the failovers of a run. A cluster with `{leader.address}` is there to test them, so a run that
 // should have caused one, and has not, proves too little.
 
+import type { Cluster } from '../../cluster/cluster.ts';
+import { readProxyState } from '../../cluster/processes/proxy-process.ts';
 import { leaderTarget, outages } from '../../verification/faults/random-faults.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import { readProxyState } from '../cluster/processes/proxy-process.ts';
 import type { ServerPlan } from './workloads/server-work.ts';
 
 export class Failovers {

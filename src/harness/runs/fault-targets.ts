@@ -1,10 +1,10 @@
 // The nodes that random faults may hit: the value of `--target`.
 
+import { expectNode } from '../../cluster/faults/target.ts';
+import { nodesByService } from '../../cluster/services/layout.ts';
 import { expectCapability } from '../../database/client/capabilities.ts';
 import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
 import { leaderTarget } from '../../verification/faults/random-faults.ts';
-import { expectNode } from '../cluster/faults/target.ts';
-import { nodesByService } from '../cluster/services/layout.ts';
 import { withRoleAdapter } from '../servers/adapters/adapter-thread.ts';
 import { applicationNodes, backendNodes } from '../servers/application.ts';
 

@@ -1,6 +1,10 @@
 // A live cluster as a system under test for scenarios and workloads. Afterwards their faults are over,
 // and all nodes run again.
 
+import { type Cluster, kindOf, readCluster } from '../../cluster/cluster.ts';
+import { connectTo, withConnection } from '../../cluster/connection.ts';
+import { joinNode } from '../../cluster/membership/join.ts';
+import { assertNotInterrupted, noProgress } from '../../cluster/wait-until.ts';
 import type { Db } from '../../database/client/api.ts';
 import {
   type Capability,
@@ -11,10 +15,6 @@ import {
 import { capabilitiesFor } from '../../verification/scenarios/player.ts';
 import type { Step } from '../../verification/scenarios/scenario.ts';
 import type { StoreUnderTest, SystemUnderTest } from '../../verification/system-under-test.ts';
-import { type Cluster, kindOf, readCluster } from '../cluster/cluster.ts';
-import { connectTo, withConnection } from '../cluster/connection.ts';
-import { joinNode } from '../cluster/membership/join.ts';
-import { assertNotInterrupted, noProgress } from '../cluster/wait-until.ts';
 import { type LoadedAdapter, withAdapter } from '../servers/adapters/adapter-thread.ts';
 import { hasAdapter } from '../servers/adapters/roles.ts';
 import { serversOf } from '../servers/endpoints.ts';

@@ -1,6 +1,12 @@
 // The processes and the network of a live cluster as a system under test. It remembers its faults, so that it
 // can end them and say which have missed their target.
 
+import { type Cluster, consensusOf, kindOf } from '../../cluster/cluster.ts';
+import { directClients, faultWarnings } from '../../cluster/faults/fault-warnings.ts';
+import { endFaults, startFaults } from '../../cluster/faults/faults.ts';
+import type { PortPair } from '../../cluster/ports/port-occupant.ts';
+import { actOnNodes } from '../../cluster/processes/node-actions.ts';
+import { pause } from '../../cluster/wait-until.ts';
 import type { ConsensusName } from '../../core/model/configuration.ts';
 import { can } from '../../database/client/capabilities.ts';
 import { DsysError } from '../../foundation/errors.ts';
@@ -11,12 +17,6 @@ import {
   type ProcessAction,
   type SystemUnderTest,
 } from '../../verification/system-under-test.ts';
-import { type Cluster, consensusOf, kindOf } from '../cluster/cluster.ts';
-import { directClients, faultWarnings } from '../cluster/faults/fault-warnings.ts';
-import { endFaults, startFaults } from '../cluster/faults/faults.ts';
-import type { PortPair } from '../cluster/ports/port-occupant.ts';
-import { actOnNodes } from '../cluster/processes/node-actions.ts';
-import { pause } from '../cluster/wait-until.ts';
 import { managerOf } from '../node-managers.ts';
 
 /** For each action on a node, the action that undoes it. */

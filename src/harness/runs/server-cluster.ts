@@ -2,25 +2,25 @@
 
 import { existsSync, mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { assert } from '../../core/model/assert.ts';
-import { hasCode } from '../../foundation/atomic-files.ts';
-import { advice, DsysError, dsys } from '../../foundation/errors.ts';
-import { type ClusterPaths, clusterPaths, nodePaths } from '../../foundation/home/home.ts';
-import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
-import { allClusters, type Cluster, readCluster } from '../cluster/cluster.ts';
-import { createCluster, makeHome } from '../cluster/lifecycle/create.ts';
+import { allClusters, type Cluster, readCluster } from '../../cluster/cluster.ts';
+import { createCluster, makeHome } from '../../cluster/lifecycle/create.ts';
 import {
   planTemporaryCluster,
   reapOnExit,
   startTemporaryCluster,
   type TemporaryClusterOptions,
-} from '../cluster/lifecycle/temporary-cluster.ts';
-import type { Reaper } from '../cluster/processes/child-process.ts';
-import { keepLogs } from '../cluster/processes/kept-logs.ts';
-import { waitForExitStatus } from '../cluster/processes/server-exit.ts';
-import { crashedNodes } from '../cluster/status/probe.ts';
-import type { NodeReport } from '../cluster/status/report.ts';
-import { pause } from '../cluster/wait-until.ts';
+} from '../../cluster/lifecycle/temporary-cluster.ts';
+import type { Reaper } from '../../cluster/processes/child-process.ts';
+import { keepLogs } from '../../cluster/processes/kept-logs.ts';
+import { waitForExitStatus } from '../../cluster/processes/server-exit.ts';
+import { crashedNodes } from '../../cluster/status/probe.ts';
+import type { NodeReport } from '../../cluster/status/report.ts';
+import { pause } from '../../cluster/wait-until.ts';
+import { assert } from '../../core/model/assert.ts';
+import { hasCode } from '../../foundation/atomic-files.ts';
+import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { type ClusterPaths, clusterPaths, nodePaths } from '../../foundation/home/home.ts';
+import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
 import { managerOf } from '../node-managers.ts';
 import { recordCrash } from '../servers/server-events.ts';
 

@@ -1,11 +1,11 @@
 // The servers of `dsys run` as a system under test.
 
+import type { Cluster } from '../../cluster/cluster.ts';
+import { nodesOfService, serviceOf, startOrder } from '../../cluster/services/layout.ts';
 import { unsupported } from '../../database/client/capabilities.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { Adapted } from '../../verification/system-under-test.ts';
 import type { Register } from '../../verification/workloads/operations.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import { nodesOfService, serviceOf, startOrder } from '../cluster/services/layout.ts';
 import type { LoadedAdapter } from '../servers/adapters/adapter-thread.ts';
 import {
   AdapterConnection,

@@ -2,6 +2,8 @@
 // are, and by default is left alone by adapters and random faults.
 // `dsys run --recipe NAME -- APP…` adds one.
 
+import { nodesOfService, serverNodes, startOrder } from '../../cluster/services/layout.ts';
+import { fill, placeholdersIn } from '../../cluster/services/placeholders.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { ranges } from '../../foundation/home/settings.ts';
 import type {
@@ -10,8 +12,6 @@ import type {
   Service,
   Texts,
 } from '../../foundation/wire/server-facts.ts';
-import { nodesOfService, serverNodes, startOrder } from '../cluster/services/layout.ts';
-import { fill, placeholdersIn } from '../cluster/services/placeholders.ts';
 
 type Services = Pick<ServerFacts, 'services'>;
 

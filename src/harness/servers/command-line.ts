@@ -2,11 +2,11 @@
 // sees them. A text over several lines must be one command, because only a shell could run more.
 
 import { basename } from 'node:path';
+import { shells } from '../../cluster/processes/line-ends.ts';
+import { placeholdersIn } from '../../cluster/services/placeholders.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { YamlValue } from '../../foundation/home/yaml.ts';
 import type { CommandLine } from '../../foundation/wire/server-facts.ts';
-import { shells } from '../cluster/processes/line-ends.ts';
-import { placeholdersIn } from '../cluster/services/placeholders.ts';
 
 const word = /(?:[^\s'"\\]|\\[\s\S]|'[^']*'|"(?:[^"\\]|\\[\s\S])*")+|\S|\n/g;
 const commentOrWord = new RegExp(`#.*|${word.source}`, 'g');

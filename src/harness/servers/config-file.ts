@@ -3,6 +3,15 @@
 
 import { existsSync } from 'node:fs';
 import { dirname, isAbsolute, join, resolve } from 'node:path';
+import { isTargetWord } from '../../cluster/faults/target.ts';
+import { effectOf, signalNames } from '../../cluster/processes/node-process.ts';
+import { parseUpstream, serverNodes, startOrder } from '../../cluster/services/layout.ts';
+import {
+  fill,
+  findTypo,
+  placeholderNames,
+  placeholdersIn,
+} from '../../cluster/services/placeholders.ts';
 import { readGivenFile } from '../../foundation/atomic-files.ts';
 import { unknownChoice } from '../../foundation/did-you-mean.ts';
 import { DsysError } from '../../foundation/errors.ts';
@@ -17,15 +26,6 @@ import type {
   Service,
   Texts,
 } from '../../foundation/wire/server-facts.ts';
-import { isTargetWord } from '../cluster/faults/target.ts';
-import { effectOf, signalNames } from '../cluster/processes/node-process.ts';
-import { parseUpstream, serverNodes, startOrder } from '../cluster/services/layout.ts';
-import {
-  fill,
-  findTypo,
-  placeholderNames,
-  placeholdersIn,
-} from '../cluster/services/placeholders.ts';
 import { withApplicationsLast } from './application.ts';
 import { readArgument, readCommand, readSteps } from './command-line.ts';
 import { assertInstalled } from './installation.ts';

@@ -1,14 +1,17 @@
 // The directories, addresses and URLs of the servers of a cluster whose ports have been chosen.
 
 import { join } from 'node:path';
-import { assert } from '../../core/model/assert.ts';
-import type { CommandLine, ServerFacts, Texts } from '../../foundation/wire/server-facts.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import type { LaunchOptions } from '../cluster/processes/child-process.ts';
-import { openDirectoryOf } from '../cluster/processes/open-directory.ts';
-import { linkPort, namedPorts, ownPorts, publicPorts } from '../cluster/processes/proxy-process.ts';
-import { nodesOfService, serviceOf, upstreamOf } from '../cluster/services/layout.ts';
-import { hasLeaderAddress, leaderPort } from '../cluster/services/leader-address.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import type { LaunchOptions } from '../../cluster/processes/child-process.ts';
+import { openDirectoryOf } from '../../cluster/processes/open-directory.ts';
+import {
+  linkPort,
+  namedPorts,
+  ownPorts,
+  publicPorts,
+} from '../../cluster/processes/proxy-process.ts';
+import { nodesOfService, serviceOf, upstreamOf } from '../../cluster/services/layout.ts';
+import { hasLeaderAddress, leaderPort } from '../../cluster/services/leader-address.ts';
 import {
   addressOf,
   fill,
@@ -16,7 +19,9 @@ import {
   placeholderValues,
   type Site,
   variablesOf,
-} from '../cluster/services/placeholders.ts';
+} from '../../cluster/services/placeholders.ts';
+import { assert } from '../../core/model/assert.ts';
+import type { CommandLine, ServerFacts, Texts } from '../../foundation/wire/server-facts.ts';
 import { applicationEnv } from './application.ts';
 import { placeForNobody } from './nobody-directory.ts';
 

@@ -14,12 +14,12 @@ import {
   statSync,
 } from 'node:fs';
 import { basename, delimiter, dirname, isAbsolute, join, normalize } from 'node:path';
+import type { Cluster } from '../../cluster/cluster.ts';
+import type { LaunchOptions } from '../../cluster/processes/child-process.ts';
+import { createOpenDirectory, openDirectoryOf } from '../../cluster/processes/open-directory.ts';
+import { nodesOfService } from '../../cluster/services/layout.ts';
 import { isOpenToOthers, nobody, searchVariables } from '../../foundation/nobody.ts';
 import type { ServerFacts, Service } from '../../foundation/wire/server-facts.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import type { LaunchOptions } from '../cluster/processes/child-process.ts';
-import { createOpenDirectory, openDirectoryOf } from '../cluster/processes/open-directory.ts';
-import { nodesOfService } from '../cluster/services/layout.ts';
 
 const programsName = 'node.bin';
 

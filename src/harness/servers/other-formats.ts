@@ -2,11 +2,11 @@
 
 import { existsSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { isTargetWord } from '../../cluster/faults/target.ts';
 import { readEnvFile } from '../../foundation/env-files.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { YamlValue } from '../../foundation/home/yaml.ts';
 import { recipeNames } from '../../foundation/package.ts';
-import { isTargetWord } from '../cluster/faults/target.ts';
 
 const composeNames = ['compose', 'docker-compose'].flatMap((stem) => [
   `${stem}.yaml`,

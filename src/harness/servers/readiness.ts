@@ -1,18 +1,18 @@
 // Decides when a user's server is ready, and explains why if it never is.
 
 import { connect } from 'node:net';
+import type { Cluster } from '../../cluster/cluster.ts';
+import { hasSevereFaults, limitDuringFaults } from '../../cluster/faults/start-limits.ts';
+import { isAnswered } from '../../cluster/ports/port-blocks.ts';
+import { runBriefly } from '../../cluster/processes/child-process.ts';
+import { liveProcess } from '../../cluster/processes/node-process.ts';
+import { isServing, ownPorts } from '../../cluster/processes/proxy-process.ts';
+import { type Address, listens, serviceOf, upstreamOf } from '../../cluster/services/layout.ts';
+import { host } from '../../cluster/services/placeholders.ts';
+import { assertNotInterrupted, type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { clearTimeout, setTimeout } from '../../foundation/real-time.ts';
 import type { CommandLine } from '../../foundation/wire/server-facts.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import { hasSevereFaults, limitDuringFaults } from '../cluster/faults/start-limits.ts';
-import { isAnswered } from '../cluster/ports/port-blocks.ts';
-import { runBriefly } from '../cluster/processes/child-process.ts';
-import { liveProcess } from '../cluster/processes/node-process.ts';
-import { isServing, ownPorts } from '../cluster/processes/proxy-process.ts';
-import { type Address, listens, serviceOf, upstreamOf } from '../cluster/services/layout.ts';
-import { host } from '../cluster/services/placeholders.ts';
-import { assertNotInterrupted, type WaitLimit, waitUntil } from '../cluster/wait-until.ts';
 import { launchOf } from './endpoints.ts';
 import { earlyEnd, type Obstacle, startFailure, usePort } from './start-failure.ts';
 

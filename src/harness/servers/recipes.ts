@@ -2,14 +2,14 @@
 // directory and its adapter. One of them also provides the cluster's URL, leader and workloads.
 
 import { delimiter, join } from 'node:path';
+import { serverNodes } from '../../cluster/services/layout.ts';
+import { fill, namesLeader } from '../../cluster/services/placeholders.ts';
 import { assert } from '../../core/model/assert.ts';
 import { unknownChoice } from '../../foundation/did-you-mean.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { ranges } from '../../foundation/home/settings.ts';
 import { packageRoot, recipeNames } from '../../foundation/package.ts';
 import type { Recipe, ServerFacts, Texts } from '../../foundation/wire/server-facts.ts';
-import { serverNodes } from '../cluster/services/layout.ts';
-import { fill, namesLeader } from '../cluster/services/placeholders.ts';
 import { urlTemplate } from './application.ts';
 import { fillAll } from './endpoints.ts';
 

@@ -1,14 +1,14 @@
 // Adds the crashes and the roles of servers to the event history of their cluster. A server does not write
 // there itself, so the commands that watch it do.
 
+import type { Cluster } from '../../cluster/cluster.ts';
+import { readEvents, recordEvent } from '../../cluster/events.ts';
+import { readPidRecord } from '../../cluster/processes/processes.ts';
+import { namesError } from '../../cluster/processes/server-exit.ts';
+import { crashedNodes } from '../../cluster/status/probe.ts';
+import type { CrashReport } from '../../cluster/status/report.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import { shortened } from '../../timeline/program-events.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import { readEvents, recordEvent } from '../cluster/events.ts';
-import { readPidRecord } from '../cluster/processes/processes.ts';
-import { namesError } from '../cluster/processes/server-exit.ts';
-import { crashedNodes } from '../cluster/status/probe.ts';
-import type { CrashReport } from '../cluster/status/report.ts';
 import { askRoles } from './adapters/roles.ts';
 
 const errorLengthMax = 200;

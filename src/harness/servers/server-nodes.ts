@@ -1,7 +1,6 @@
 // A user's servers as the nodes of a cluster.
 
-import { expectCapability } from '../../database/client/capabilities.ts';
-import type { Cluster } from '../cluster/cluster.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
 import type {
   NodeManager,
   NodeRoles,
@@ -10,9 +9,10 @@ import type {
   Reached,
   ReadyOptions,
   StartedNode,
-} from '../cluster/nodes/node-manager.ts';
-import type { PidRecord } from '../cluster/processes/processes.ts';
-import type { WaitLimit } from '../cluster/wait-until.ts';
+} from '../../cluster/nodes/node-manager.ts';
+import type { PidRecord } from '../../cluster/processes/processes.ts';
+import type { WaitLimit } from '../../cluster/wait-until.ts';
+import { expectCapability } from '../../database/client/capabilities.ts';
 import { askRoles } from './adapters/roles.ts';
 import { serversOf } from './endpoints.ts';
 import { cutPowerOfServers, forgetSyncs } from './launcher/power-cuts.ts';

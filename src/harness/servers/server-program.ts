@@ -4,14 +4,9 @@
 import { randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { assert } from '../../core/model/assert.ts';
-import { type ClusterPaths, nodePaths } from '../../foundation/home/home.ts';
-import { handOver, nobody } from '../../foundation/nobody.ts';
-import { wallMs } from '../../foundation/real-time.ts';
-import type { CommandLine, Service } from '../../foundation/wire/server-facts.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import { type LaunchOptions, spawnMonitored } from '../cluster/processes/child-process.ts';
-import { assertUnixLineEnds } from '../cluster/processes/line-ends.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
+import { type LaunchOptions, spawnMonitored } from '../../cluster/processes/child-process.ts';
+import { assertUnixLineEnds } from '../../cluster/processes/line-ends.ts';
 import {
   identify,
   isMonitored,
@@ -19,13 +14,18 @@ import {
   preparePaths,
   recordOrKill,
   spawnFailed,
-} from '../cluster/processes/node-process.ts';
-import { descriptorMark, markVariable, type PidRecord } from '../cluster/processes/processes.ts';
-import { confirmAddresses } from '../cluster/processes/proxy-process.ts';
-import { exitOf } from '../cluster/processes/server-exit.ts';
-import { serviceOf } from '../cluster/services/layout.ts';
-import { fill } from '../cluster/services/placeholders.ts';
-import { assertNotInterrupted, type WaitLimit, waitUntil } from '../cluster/wait-until.ts';
+} from '../../cluster/processes/node-process.ts';
+import { descriptorMark, markVariable, type PidRecord } from '../../cluster/processes/processes.ts';
+import { confirmAddresses } from '../../cluster/processes/proxy-process.ts';
+import { exitOf } from '../../cluster/processes/server-exit.ts';
+import { serviceOf } from '../../cluster/services/layout.ts';
+import { fill } from '../../cluster/services/placeholders.ts';
+import { assertNotInterrupted, type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
+import { assert } from '../../core/model/assert.ts';
+import { type ClusterPaths, nodePaths } from '../../foundation/home/home.ts';
+import { handOver, nobody } from '../../foundation/nobody.ts';
+import { wallMs } from '../../foundation/real-time.ts';
+import type { CommandLine, Service } from '../../foundation/wire/server-facts.ts';
 import { nameOfCommand } from './command-line.ts';
 import { dataDirectory, launchOf, valuesOf } from './endpoints.ts';
 import { confine, underLauncher } from './launcher/launcher.ts';

@@ -1,9 +1,9 @@
 // What `status` says about servers of the user besides their processes: services, addresses, URLs and roles.
 
+import type { Cluster } from '../../cluster/cluster.ts';
+import { reportOfProcesses } from '../../cluster/status/probe.ts';
+import type { ClusterReport, NodeReport } from '../../cluster/status/report.ts';
 import { DsysError } from '../../foundation/errors.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import { reportOfProcesses } from '../cluster/status/probe.ts';
-import type { ClusterReport, NodeReport } from '../cluster/status/report.ts';
 import { askRoles, type Roles } from './adapters/roles.ts';
 import { clusterUrl, endpointOf, serversOf } from './endpoints.ts';
 import { readyServers } from './readiness.ts';

@@ -10,6 +10,9 @@ import {
   writeFileSync,
 } from 'node:fs';
 import { join, resolve } from 'node:path';
+import { parseUpstream } from '../../cluster/services/layout.ts';
+import { hasLeaderAddress } from '../../cluster/services/leader-address.ts';
+import { findTypo, placeholderNames } from '../../cluster/services/placeholders.ts';
 import { type Advice, DsysError } from '../../foundation/errors.ts';
 import { ranges } from '../../foundation/home/settings.ts';
 import {
@@ -18,9 +21,6 @@ import {
   singleService,
   type Texts,
 } from '../../foundation/wire/server-facts.ts';
-import { parseUpstream } from '../cluster/services/layout.ts';
-import { hasLeaderAddress } from '../cluster/services/leader-address.ts';
-import { findTypo, placeholderNames } from '../cluster/services/placeholders.ts';
 import { type LoadedAdapter, withAdapter, withRoleAdapter } from './adapters/adapter-thread.ts';
 import { withApplication, withSetup } from './application.ts';
 import {

@@ -1,18 +1,18 @@
 // The errors for a server of the user that does not start, or does not become ready.
 
-import { DsysError } from '../../foundation/errors.ts';
-import { nodePaths } from '../../foundation/home/home.ts';
-import { shortened } from '../../timeline/program-events.ts';
-import type { Cluster } from '../cluster/cluster.ts';
+import type { Cluster } from '../../cluster/cluster.ts';
 import {
   errorLines,
   exitOf,
   namesError,
   outputOf,
   waitForExitStatus,
-} from '../cluster/processes/server-exit.ts';
-import { serviceOf } from '../cluster/services/layout.ts';
-import { host } from '../cluster/services/placeholders.ts';
+} from '../../cluster/processes/server-exit.ts';
+import { serviceOf } from '../../cluster/services/layout.ts';
+import { host } from '../../cluster/services/placeholders.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { nodePaths } from '../../foundation/home/home.ts';
+import { shortened } from '../../timeline/program-events.ts';
 import { launcherHint } from './launcher/installation.ts';
 
 /** Why a node is not ready. */

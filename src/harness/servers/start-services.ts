@@ -4,17 +4,17 @@
 //   then, in a new cluster:     setup ─► setUp of the adapter ─► every node has joined, and one leads
 //   last, for applications:     files ─► init ─► command ─► ready ─► setUp of an adapter that names one
 
+import type { Cluster } from '../../cluster/cluster.ts';
+import { hasFaults } from '../../cluster/faults/faults.ts';
+import { limitDuringFaults } from '../../cluster/faults/start-limits.ts';
+import { isServing } from '../../cluster/processes/proxy-process.ts';
+import { nodesOfService, serviceOf, startOrder } from '../../cluster/services/layout.ts';
+import { usesLeaderAddress, waitForLeaderAddress } from '../../cluster/services/leader-address.ts';
+import { namesLeader } from '../../cluster/services/placeholders.ts';
+import { assertNotInterrupted, type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import type { AdapterFile, ServerFacts } from '../../foundation/wire/server-facts.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import { hasFaults } from '../cluster/faults/faults.ts';
-import { limitDuringFaults } from '../cluster/faults/start-limits.ts';
-import { isServing } from '../cluster/processes/proxy-process.ts';
-import { nodesOfService, serviceOf, startOrder } from '../cluster/services/layout.ts';
-import { usesLeaderAddress, waitForLeaderAddress } from '../cluster/services/leader-address.ts';
-import { namesLeader } from '../cluster/services/placeholders.ts';
-import { assertNotInterrupted, type WaitLimit, waitUntil } from '../cluster/wait-until.ts';
 import { type LoadedAdapter, withAdapter } from './adapters/adapter-thread.ts';
 import { AdapterConnection, adaptedNodes } from './adapters/connection.ts';
 import { askRoles, hasAdapter, waitUntilFormed } from './adapters/roles.ts';

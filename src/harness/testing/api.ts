@@ -1,8 +1,8 @@
 // What a test can do with its cluster. Its types refer only to types that the package contains, so they
 // compile in any project.
 
+import type { FaultWarning } from '../../cluster/faults/warning.ts';
 import type { ConnectOptions, Db } from '../../database/client/api.ts';
-import type { FaultWarning } from '../../foundation/faults/warning.ts';
 import type { Evidence } from '../../verification/checkers/evidence.ts';
 
 export interface TestCluster extends AsyncDisposable {

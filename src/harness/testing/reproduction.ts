@@ -1,14 +1,15 @@
 // Reproduces a failed `check()` in the simulator. It saves the run as a scenario, and runs that with
 // different seeds until one is not linearizable either, or time runs out.
 
+import type { Cluster } from '../../cluster/cluster.ts';
+import { bugOf } from '../../cluster/processes/known-bugs.ts';
 import { advice, dsys } from '../../foundation/errors.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
+import { simulatorWith } from '../../simulation/cluster/known-bugs.ts';
 import { saveReplay } from '../../simulation/search/replay-file.ts';
 import { consecutiveSeeds, runSeeds } from '../../simulation/search/run-seeds.ts';
 import { parseScenario } from '../../verification/scenarios/scenario.ts';
-import type { Cluster } from '../cluster/cluster.ts';
-import { bugOf, simulatorWith } from '../cluster/processes/known-bugs.ts';
 import { type RecordedTest, scenarioOf } from './scenario-export.ts';
 
 export interface Reproduction {

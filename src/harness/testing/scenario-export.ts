@@ -1,12 +1,12 @@
 // Writes what happened to a live cluster as a scenario: its faults, and the calls of some keys, one after
 // the other in the order in which they ended. Events that have no equivalent step become comments.
 
+import type { ClusterEvent } from '../../cluster/events.ts';
 import type { ConsensusName } from '../../core/model/configuration.ts';
 import type { KeyAccess, RecordedCall } from '../../database/client/recording-client.ts';
 import { describeEffect } from '../../foundation/faults/description.ts';
 import { isStreamEffect } from '../../foundation/faults/fault.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
-import type { ClusterEvent } from '../cluster/events.ts';
 import type { RecordingStart } from '../runs/stored/recording.ts';
 
 export interface RecordedTest {

@@ -1,6 +1,28 @@
 // The cluster that `startCluster` returns. Its methods do the same as the commands with their names.
 
 import { existsSync } from 'node:fs';
+import { type Cluster, kindOf, readCluster } from '../../cluster/cluster.ts';
+import { deleteAllKeys } from '../../cluster/data/delete-keys.ts';
+import { advanceTime } from '../../cluster/faults/advance.ts';
+import { clientFaults, lossRule } from '../../cluster/faults/client-faults.ts';
+import { faultWarnings } from '../../cluster/faults/fault-warnings.ts';
+import { endFaults, faultReport, lostBy, startFaults } from '../../cluster/faults/faults.ts';
+import {
+  linksOf,
+  partitionOf,
+  selectNodes,
+  shapedSplit,
+  shapeNamed,
+} from '../../cluster/faults/target.ts';
+import type { FaultWarning } from '../../cluster/faults/warning.ts';
+import { joinNode } from '../../cluster/membership/join.ts';
+import { leaveCluster, replaceNode } from '../../cluster/membership/leave.ts';
+import type { Reaper } from '../../cluster/processes/child-process.ts';
+import { actOnNodes, type NodeAction } from '../../cluster/processes/node-actions.ts';
+import { gatewayOf, runningGateway } from '../../cluster/processes/redis-gateway.ts';
+import { crashedNodes } from '../../cluster/status/probe.ts';
+import { recoverySteps } from '../../cluster/status/recovery.ts';
+import { noProgress, waitUntil } from '../../cluster/wait-until.ts';
 import type { NodeId } from '../../core/model/ids.ts';
 import type { ConnectOptions, Db } from '../../database/client/api.ts';
 import { can, expectCapability } from '../../database/client/capabilities.ts';
@@ -10,33 +32,11 @@ import { adviceText, DsysError } from '../../foundation/errors.ts';
 import type { Corruption, LossRule, MessageKind } from '../../foundation/faults/fault.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import { flakyLinks, onLinks, slowLinks } from '../../foundation/faults/proxy/settings.ts';
-import type { FaultWarning } from '../../foundation/faults/warning.ts';
 import { clusterPaths } from '../../foundation/home/home.ts';
 import { parseZone } from '../../foundation/home/settings.ts';
 import { anObject, aString, isObject, wrongArgument } from '../../foundation/input/arguments.ts';
 import { withVerdict } from '../../timeline/verdict.ts';
 import { writeArtifacts } from '../../verification/artifacts/artifacts.ts';
-import { type Cluster, kindOf, readCluster } from '../cluster/cluster.ts';
-import { deleteAllKeys } from '../cluster/data/delete-keys.ts';
-import { advanceTime } from '../cluster/faults/advance.ts';
-import { clientFaults, lossRule } from '../cluster/faults/client-faults.ts';
-import { faultWarnings } from '../cluster/faults/fault-warnings.ts';
-import { endFaults, faultReport, lostBy, startFaults } from '../cluster/faults/faults.ts';
-import {
-  linksOf,
-  partitionOf,
-  selectNodes,
-  shapedSplit,
-  shapeNamed,
-} from '../cluster/faults/target.ts';
-import { joinNode } from '../cluster/membership/join.ts';
-import { leaveCluster, replaceNode } from '../cluster/membership/leave.ts';
-import type { Reaper } from '../cluster/processes/child-process.ts';
-import { actOnNodes, type NodeAction } from '../cluster/processes/node-actions.ts';
-import { gatewayOf, runningGateway } from '../cluster/processes/redis-gateway.ts';
-import { crashedNodes } from '../cluster/status/probe.ts';
-import { recoverySteps } from '../cluster/status/recovery.ts';
-import { noProgress, waitUntil } from '../cluster/wait-until.ts';
 import { partsOfCluster } from '../explain/failure-reports.ts';
 import { type WaitGoal, waitForGoal } from '../inspection/goals.ts';
 import { readStatus } from '../inspection/status.ts';

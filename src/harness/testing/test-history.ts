@@ -2,6 +2,9 @@
 // The cluster records all its clients, even in other processes, so a value that none of them wrote is a
 // violation.
 
+import { type Cluster, consensusOf } from '../../cluster/cluster.ts';
+import { readEvents } from '../../cluster/events.ts';
+import { isRunning } from '../../cluster/processes/node-process.ts';
 import { nowMicros, type RecordedCall } from '../../database/client/recording-client.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
@@ -17,9 +20,6 @@ import {
   latestCalls,
   mayHaveWritten,
 } from '../../verification/recordings/recorded-calls.ts';
-import { type Cluster, consensusOf } from '../cluster/cluster.ts';
-import { readEvents } from '../cluster/events.ts';
-import { isRunning } from '../cluster/processes/node-process.ts';
 import { partsOfCluster, reportOfHistory } from '../explain/failure-reports.ts';
 import {
   historyOfRecording,

@@ -4,6 +4,7 @@
 import { mkdtemp, realpath } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { reapOnExit, startTemporaryCluster } from '../../cluster/lifecycle/temporary-cluster.ts';
 import { type ConsensusName, consensusNames } from '../../core/model/configuration.ts';
 import type { ConflictRules } from '../../core/model/control-row.ts';
 import { forCaller } from '../../database/client/validation/caller-errors.ts';
@@ -25,7 +26,6 @@ import {
   errorWithArtifacts,
   reportOfError,
 } from '../../verification/artifacts/artifacts.ts';
-import { reapOnExit, startTemporaryCluster } from '../cluster/lifecycle/temporary-cluster.ts';
 import { logsOfError } from '../explain/failure-reports.ts';
 import { managerOf } from '../node-managers.ts';
 import { otherDatabaseWarnings } from '../servers/other-databases.ts';
@@ -33,7 +33,7 @@ import { describeServers } from '../servers/server-source.ts';
 import type { TestCluster } from './api.ts';
 import { LiveTestCluster } from './test-cluster.ts';
 
-export type { FaultWarning } from '../../foundation/faults/warning.ts';
+export type { FaultWarning } from '../../cluster/faults/warning.ts';
 export type {
   Evidence,
   FaultEvidence,

@@ -1,5 +1,5 @@
 // The entry point of dist/simulator.cjs, a separate bundle of the simulator into which a deliberate bug can
-// be patched (harness/cluster/processes/known-bugs.ts). The bundle has its own copies of all classes, so
+// be patched (cluster/processes/known-bugs.ts). The bundle has its own copies of all classes, so
 // only plain data goes in and out.
 
 import type { PassageListener } from '../../timeline/passage.ts';

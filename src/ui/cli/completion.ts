@@ -1,13 +1,13 @@
 // Finds what can follow in a command line: commands, flags and values from the manifest, and names from
 // the files in DSYS_HOME. It asks no node, so it is quick even if the cluster is down.
 
+import { openCluster } from '../../cluster/cluster.ts';
+import { activeFaults } from '../../cluster/faults/faults.ts';
+import { targetWords } from '../../cluster/faults/target.ts';
+import { knownBugs } from '../../cluster/processes/known-bugs.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { clusterNames, snapshotNames } from '../../foundation/home/home.ts';
 import { recipeNames, templateNames } from '../../foundation/package.ts';
-import { openCluster } from '../../harness/cluster/cluster.ts';
-import { activeFaults } from '../../harness/cluster/faults/faults.ts';
-import { targetWords } from '../../harness/cluster/faults/target.ts';
-import { knownBugs } from '../../harness/cluster/processes/known-bugs.ts';
 import {
   type CommandDescription,
   type Completions,

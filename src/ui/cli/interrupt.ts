@@ -1,7 +1,7 @@
 // Handles Ctrl-C and other signals that end a command. By default the process exits immediately with code
 // 130; work that must clean up receives an AbortSignal instead, whose reason is the name of the signal.
 
-import type { WaitLimit, WaitProgress } from '../../harness/cluster/wait-until.ts';
+import type { WaitLimit, WaitProgress } from '../../cluster/wait-until.ts';
 import type { Output } from './output.ts';
 
 const controller = new AbortController();

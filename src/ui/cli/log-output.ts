@@ -2,7 +2,7 @@
 // memory does not grow with the logs.
 
 import type { Writable } from 'node:stream';
-import type { FileLine } from '../../harness/cluster/processes/tail.ts';
+import type { FileLine } from '../../cluster/processes/tail.ts';
 
 const batchLength = 64 << 10;
 

@@ -9,10 +9,10 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { parse } from 'node:querystring';
 import { buffer } from 'node:stream/consumers';
+import { newReaper } from '../../cluster/lifecycle/temporary-cluster.ts';
 import { DsysError, exitCodes } from '../../foundation/errors.ts';
 import { keepDefaultVariable } from '../../foundation/home/home.ts';
 import { ownEnvironment, packageRoot } from '../../foundation/package.ts';
-import { newReaper } from '../../harness/cluster/lifecycle/temporary-cluster.ts';
 import { asDsysError, failureJson } from '../terminal/error-text.ts';
 import {
   isLocal,

@@ -1,7 +1,7 @@
 // Text output of `dsys bench`, and the chart of its consistency levels.
 
-import type { BenchPlan, BenchResult } from '../../harness/bench/bench.ts';
-import type { LevelResult } from '../../harness/bench/consistency-levels.ts';
+import type { BenchPlan, BenchResult } from '../../cluster/bench/bench.ts';
+import type { LevelResult } from '../../cluster/bench/consistency-levels.ts';
 import { type Column, columns } from './columns.ts';
 
 export function benchLines(

@@ -1,8 +1,8 @@
 // Formats errors: text for stderr, or a JSON object for stdout with --json. Stack traces are shown
 // only for internal errors and with DSYS_DEBUG=1.
 
+import type { FaultWarning } from '../../cluster/faults/warning.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
-import type { FaultWarning } from '../../foundation/faults/warning.ts';
 import { commandWords, formatAdviceForProgram } from '../../foundation/invocation.ts';
 import { wrapWords } from './columns.ts';
 import { paletteFor } from './text.ts';

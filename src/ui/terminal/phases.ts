@@ -1,7 +1,7 @@
 // Progress output on stderr: a spinner with a bar on a terminal, plain lines otherwise, nothing for
 // scripts. The only file that imports `ora`, which is loaded only for terminals.
 
-import type { WaitProgress } from '../../harness/cluster/wait-until.ts';
+import type { WaitProgress } from '../../cluster/wait-until.ts';
 import { bar, durationText, paletteFor } from './text.ts';
 
 export interface Phases extends WaitProgress {

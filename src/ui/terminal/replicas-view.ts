@@ -1,8 +1,8 @@
 // What the replicas of a key hold, for `dsys get --replicas`: a table of their values, then their logs.
 // Replicas with the same log share one list.
 
+import type { ReplicaReport, ReplicasReport } from '../../cluster/status/replicas.ts';
 import type { ConsensusName } from '../../core/model/configuration.ts';
-import type { ReplicaReport, ReplicasReport } from '../../harness/cluster/status/replicas.ts';
 import { vocabularyOf } from '../../timeline/cluster-state.ts';
 import { listOf } from '../../timeline/format-event.ts';
 import { entryText, shortText, valueText, versionText } from '../../timeline/replica-event.ts';

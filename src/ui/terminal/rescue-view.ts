@@ -1,7 +1,7 @@
 // Says what a rescued snapshot may lack. Long lists are shortened; --json has all of them.
 
+import type { RescueReport, SurvivorHistory } from '../../cluster/data/rescue.ts';
 import type { DoubtfulTransaction } from '../../core/rescue/transactions.ts';
-import type { RescueReport, SurvivorHistory } from '../../harness/cluster/data/rescue.ts';
 import { terminalWidth, wrapWords } from './columns.ts';
 import { count, printable } from './text.ts';
 

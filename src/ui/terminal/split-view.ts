@@ -1,9 +1,5 @@
 // What `dsys split` says about the sides that it has made, and the commands with which to try them.
 
-import { advice, dsys } from '../../foundation/errors.ts';
-import type { NetworkEffect } from '../../foundation/faults/kinds.ts';
-import { formatAdvice } from '../../foundation/invocation.ts';
-import type { Service } from '../../foundation/wire/server-facts.ts';
 import {
   chooseTrial,
   findSides,
@@ -11,9 +7,13 @@ import {
   type Side,
   type Trial,
   type Voters,
-} from '../../harness/cluster/faults/sides.ts';
-import { nodesOfService } from '../../harness/cluster/services/layout.ts';
-import type { ClusterReport, NodeState } from '../../harness/cluster/status/report.ts';
+} from '../../cluster/faults/sides.ts';
+import { nodesOfService } from '../../cluster/services/layout.ts';
+import type { ClusterReport, NodeState } from '../../cluster/status/report.ts';
+import { advice, dsys } from '../../foundation/errors.ts';
+import type { NetworkEffect } from '../../foundation/faults/kinds.ts';
+import { formatAdvice } from '../../foundation/invocation.ts';
+import type { Service } from '../../foundation/wire/server-facts.ts';
 import { vocabularyOf } from '../../timeline/cluster-state.ts';
 
 export interface SplitFacts {

@@ -1,17 +1,17 @@
 // Text output of `dsys status` with its additional views: raft (all groups), ring (distribution of replicas,
 // leaders and keys), links (connections between nodes) and beliefs (results of the failure detectors).
 
-import type { LockInfo } from '../../database/client/api.ts';
-import { exactDuration } from '../../foundation/home/settings.ts';
-import { formatAdvice } from '../../foundation/invocation.ts';
-import type { FaultReport } from '../../harness/cluster/faults/faults.ts';
-import { removedAdvice } from '../../harness/cluster/status/recovery.ts';
+import type { FaultReport } from '../../cluster/faults/faults.ts';
+import { removedAdvice } from '../../cluster/status/recovery.ts';
 import type {
   ClusterReport,
   ControlNodeReport,
   Matrix,
   NodeReport,
-} from '../../harness/cluster/status/report.ts';
+} from '../../cluster/status/report.ts';
+import type { LockInfo } from '../../database/client/api.ts';
+import { exactDuration } from '../../foundation/home/settings.ts';
+import { formatAdvice } from '../../foundation/invocation.ts';
 import { vocabularyOf } from '../../timeline/cluster-state.ts';
 import { type Column, columns, terminalWidth, wrapWords } from './columns.ts';
 import { warningText } from './error-text.ts';

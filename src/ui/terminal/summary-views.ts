@@ -1,13 +1,13 @@
 // The cluster, consensus and data views of `dsys status`. Their length depends on the number of nodes and not
 // on the number of partitions, so each fits a terminal of 80 by 24 for five nodes.
 
+import { warningFor } from '../../cluster/faults/fault-effects.ts';
+import type { FaultReport } from '../../cluster/faults/faults.ts';
+import type { ClusterReport, NodeReport } from '../../cluster/status/report.ts';
 import { byNumber } from '../../core/model/ids.ts';
 import { advice, dsys } from '../../foundation/errors.ts';
 import type { Corrupt } from '../../foundation/faults/fault.ts';
 import { commandWords, formatAdvice } from '../../foundation/invocation.ts';
-import { warningFor } from '../../harness/cluster/faults/fault-effects.ts';
-import type { FaultReport } from '../../harness/cluster/faults/faults.ts';
-import type { ClusterReport, NodeReport } from '../../harness/cluster/status/report.ts';
 import { vocabularyOf } from '../../timeline/cluster-state.ts';
 import { type Column, columns, terminalWidth, wrapWords } from './columns.ts';
 import {

@@ -3,11 +3,8 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { listSockets, type SocketListing } from '../../../src/cluster/ports/port-occupant.ts';
 import { type NodeId, nodeId } from '../../../src/core/model/ids.ts';
-import {
-  listSockets,
-  type SocketListing,
-} from '../../../src/harness/cluster/ports/port-occupant.ts';
 import { Callers } from '../../../src/harness/proxy/callers.ts';
 
 const node1 = nodeId('node1');

@@ -5,8 +5,8 @@ import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'no
 import { createServer, get } from 'node:http';
 import { dirname, join } from 'node:path';
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { readCluster } from '../../../src/cluster/cluster.ts';
 import { clusterPaths } from '../../../src/foundation/home/home.ts';
-import { readCluster } from '../../../src/harness/cluster/cluster.ts';
 import { waitForServers } from '../../../src/harness/servers/readiness.ts';
 import { startCluster } from '../../../src/harness/testing/testing.ts';
 import { eventually, Lab } from '../../commands/lab.ts';

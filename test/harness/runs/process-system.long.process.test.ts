@@ -3,10 +3,10 @@
 import { once } from 'node:events';
 import { connect } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
+import { readCluster } from '../../../src/cluster/cluster.ts';
+import { ownPorts } from '../../../src/cluster/processes/proxy-process.ts';
 import { nodeId } from '../../../src/core/model/ids.ts';
 import { clusterPaths } from '../../../src/foundation/home/home.ts';
-import { readCluster } from '../../../src/harness/cluster/cluster.ts';
-import { ownPorts } from '../../../src/harness/cluster/processes/proxy-process.ts';
 import { ProcessSystem } from '../../../src/harness/runs/process-system.ts';
 import { startCluster } from '../../../src/harness/testing/testing.ts';
 

@@ -4,10 +4,10 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import { delimiter, join } from 'node:path';
 import { afterAll, describe, expect, test } from 'vitest';
+import { serverNodes, startOrder } from '../../../src/cluster/services/layout.ts';
 import { parseConfig } from '../../../src/foundation/home/settings.ts';
 import { parseJsonFile } from '../../../src/foundation/wire/json-file.ts';
 import { readServerFacts } from '../../../src/foundation/wire/server-facts.ts';
-import { serverNodes, startOrder } from '../../../src/harness/cluster/services/layout.ts';
 import {
   fileKeys,
   readServerConfig,

@@ -3,7 +3,7 @@
 
 import { readFileSync } from 'node:fs';
 import { expect, test, vi } from 'vitest';
-import { signalNames } from '../../../src/harness/cluster/processes/node-process.ts';
+import { signalNames } from '../../../src/cluster/processes/node-process.ts';
 import {
   fileKeys,
   readServerConfig,

@@ -8,7 +8,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { afterAll, beforeAll, expect, onTestFinished } from 'vitest';
-import type { Loss } from '../../../src/harness/cluster/nodes/node-manager.ts';
+import type { Loss } from '../../../src/cluster/nodes/node-manager.ts';
 import { buildLauncher } from '../../../src/harness/servers/launcher/installation.ts';
 import {
   applyUndoLogs,

@@ -7,7 +7,7 @@ import { constants } from 'node:os';
 import { createInterface } from 'node:readline';
 import { execa } from 'execa';
 import { expect, onTestFinished, test } from 'vitest';
-import { childrenOf, ProcessTree } from '../../../src/harness/cluster/processes/processes.ts';
+import { childrenOf, ProcessTree } from '../../../src/cluster/processes/processes.ts';
 import { eventually, Lab } from '../../commands/lab.ts';
 import { compilePrograms } from './calls.ts';
 

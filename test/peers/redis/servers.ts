@@ -6,7 +6,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeAll, vi } from 'vitest';
-import { randomBlock } from '../../../src/harness/cluster/ports/port-blocks.ts';
+import { randomBlock } from '../../../src/cluster/ports/port-blocks.ts';
 import { startCluster } from '../../../src/harness/testing/testing.ts';
 import { RawClient } from '../../redis/raw-client.ts';
 

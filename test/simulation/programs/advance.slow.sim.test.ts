@@ -4,6 +4,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterAll, afterEach, describe, expect, test, vi } from 'vitest';
+import * as jumps from '../../../src/cluster/faults/time-jump.ts';
 import { Leases } from '../../../src/core/calls/administration.ts';
 import { ClusterTime } from '../../../src/core/clocks/hlc.ts';
 import * as platforms from '../../../src/database/client/platform/platform.ts';
@@ -12,7 +13,6 @@ import {
   type Program,
   simulate,
 } from '../../../src/simulation/programs/simulate.ts';
-import * as jumps from '../../../src/verification/time-jump.ts';
 
 const out = mkdtempSync(join(tmpdir(), 'dsys-sim-'));
 afterAll(() => rmSync(out, { recursive: true }));

@@ -1,9 +1,9 @@
 // Tests the cluster, consensus and data views with five nodes, 64 partitions and spread leaders.
 
 import { expect, it } from 'vitest';
+import { faultReport } from '../../../src/cluster/faults/faults.ts';
+import { type ClusterReport, clusterReport } from '../../../src/cluster/status/report.ts';
 import { logIndex, nodeId, term } from '../../../src/core/model/ids.ts';
-import { faultReport } from '../../../src/harness/cluster/faults/faults.ts';
-import { type ClusterReport, clusterReport } from '../../../src/harness/cluster/status/report.ts';
 import type { View } from '../../../src/ui/terminal/status-view.ts';
 import {
   clusterLines,
@@ -11,7 +11,7 @@ import {
   dataSummaryLines,
 } from '../../../src/ui/terminal/summary-views.ts';
 import { plain } from '../../../src/ui/terminal/text.ts';
-import { cluster, group, nodeReport, status } from '../../harness/cluster/status/report-facts.ts';
+import { cluster, group, nodeReport, status } from '../../cluster/status/report-facts.ts';
 import { useTerminal } from './terminal.ts';
 
 const names = ['node1', 'node2', 'node3', 'node4', 'node5'].map(nodeId);

@@ -2,11 +2,11 @@
 
 import { describe, expect, it } from 'vitest';
 import { conflictLines } from '../../../commands/conflicts.ts';
+import type { FaultReport } from '../../../src/cluster/faults/faults.ts';
+import { clusterReport } from '../../../src/cluster/status/report.ts';
 import { groupId, logIndex } from '../../../src/core/model/ids.ts';
 import type { PeerStatus } from '../../../src/core/model/status.ts';
 import { DsysError } from '../../../src/foundation/errors.ts';
-import type { FaultReport } from '../../../src/harness/cluster/faults/faults.ts';
-import { clusterReport } from '../../../src/harness/cluster/status/report.ts';
 import { benchLines, levelsChart, levelsLines } from '../../../src/ui/terminal/bench-view.ts';
 import { type Column, columns } from '../../../src/ui/terminal/columns.ts';
 import { failureJson, failureText } from '../../../src/ui/terminal/error-text.ts';
@@ -26,7 +26,7 @@ import {
   nodeReport,
   peerStatus,
   status,
-} from '../../harness/cluster/status/report-facts.ts';
+} from '../../cluster/status/report-facts.ts';
 
 const answers = [status('node1', [1]), status('node2', [0, 2])];
 const dead = nodeReport('node3', {

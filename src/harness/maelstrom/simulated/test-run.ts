@@ -2,6 +2,7 @@
 // but the nodes are guests of the deterministic runtime, and time is that of a scheduler.
 
 import { writeFileSync } from 'node:fs';
+import { noProgress } from '../../../cluster/wait-until.ts';
 import { seededRandom } from '../../../core/model/random.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { globalTimeMs } from '../../../simulation/cluster/machines/machine.ts';
@@ -17,7 +18,6 @@ import type { InterruptedEvent, Step } from '../../../simulation/trace/steps.ts'
 import { show } from '../../../verification/checkers/history/json.ts';
 import type { FaultCounts } from '../../../verification/faults/inject-fault.ts';
 import { type NemesisEvent, TriggerNemesis } from '../../../verification/faults/nemesis.ts';
-import { noProgress } from '../../cluster/wait-until.ts';
 import { timelineFile } from '../../runs/stored/run-timeline.ts';
 import type { Run } from '../../runs/stored/runs.ts';
 import type { FailedCheck } from '../failed-check.ts';

@@ -1,8 +1,8 @@
 // Sends the `ready` request of an application again and again, at a pace that the application can keep up
 // with. The outcomes show its outages, and whether it has recovered.
 
+import { pause, type WaitLimit, waitUntil } from '../../../cluster/wait-until.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
-import { pause, type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
 import { Stalls } from '../stalls.ts';
 import { type OutageEvent, Outages } from './outages.ts';
 import { type Outcome, responseMsMax, SuccessWindow, windowMs } from './success-window.ts';

@@ -6,6 +6,10 @@
 // The first step makes the same demands as the fourth, so that only the faults can be to blame. The last
 // shows that the application's check depends on the servers. Otherwise it proves nothing.
 
+import type { Cluster } from '../../../cluster/cluster.ts';
+import { listens, nodesOfService, serviceOf } from '../../../cluster/services/layout.ts';
+import { crashedNodes } from '../../../cluster/status/probe.ts';
+import { pause, type WaitLimit, waitUntil } from '../../../cluster/wait-until.ts';
 import { nodeId } from '../../../core/model/ids.ts';
 import { type Random, seededRandom } from '../../../core/model/random.ts';
 import { DsysError } from '../../../foundation/errors.ts';
@@ -15,10 +19,6 @@ import { monotonicMs } from '../../../foundation/real-time.ts';
 import type { FaultCounts } from '../../../verification/faults/inject-fault.ts';
 import { injectRandomFaults, leaderTarget } from '../../../verification/faults/random-faults.ts';
 import type { ProcessAction } from '../../../verification/system-under-test.ts';
-import type { Cluster } from '../../cluster/cluster.ts';
-import { listens, nodesOfService, serviceOf } from '../../cluster/services/layout.ts';
-import { crashedNodes } from '../../cluster/status/probe.ts';
-import { pause, type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
 import { type LoadedAdapter, withAdapter } from '../../servers/adapters/adapter-thread.ts';
 import { hasAdapter } from '../../servers/adapters/roles.ts';
 import { applicationNodes, backendNodes, usedNodes } from '../../servers/application.ts';

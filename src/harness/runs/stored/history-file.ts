@@ -4,12 +4,12 @@
 import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
+import { type Cluster, openCluster } from '../../../cluster/cluster.ts';
 import { readGivenBytes } from '../../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { clusterNames, hasCluster } from '../../../foundation/home/home.ts';
 import { decodeText, jsonLinePieces } from '../../../foundation/input/text-file.ts';
 import type { HistoryText } from '../../../verification/checkers/history/history.ts';
-import { type Cluster, openCluster } from '../../cluster/cluster.ts';
 import { historyOfRecording, lastRecordedMs, readRecording } from './recording.ts';
 import { timelineFile } from './run-timeline.ts';
 import { findRun, programTests, type Run, type RunSummary, readSummary } from './runs.ts';

@@ -2,15 +2,15 @@
 // have no common form, so a line gets the time at which it was read.
 
 import { appendFileSync, statSync } from 'node:fs';
+import type { Cluster } from '../../../cluster/cluster.ts';
+import { Tail } from '../../../cluster/processes/tail.ts';
+import { pause } from '../../../cluster/wait-until.ts';
 import { rounded } from '../../../database/events/node-events.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
 import type { TimelineEvent } from '../../../timeline/event.ts';
 import { formatEvents } from '../../../timeline/event.ts';
 import { eventOfLogLine } from '../../../timeline/program-events.ts';
-import type { Cluster } from '../../cluster/cluster.ts';
-import { Tail } from '../../cluster/processes/tail.ts';
-import { pause } from '../../cluster/wait-until.ts';
 import { timelineFile } from './run-timeline.ts';
 import type { Run } from './runs.ts';
 

@@ -1,11 +1,11 @@
 // Writes what happens to a cluster to the directory of a run, while a workload or a recording runs.
 
 import { appendFileSync } from 'node:fs';
+import type { Cluster } from '../../../cluster/cluster.ts';
 import { ClusterState } from '../../../timeline/cluster-state.ts';
 import type { TimelineEvent } from '../../../timeline/event.ts';
 import { formatEvents } from '../../../timeline/event.ts';
 import { ReplicaSampler } from '../../../timeline/replica-sampler.ts';
-import type { Cluster } from '../../cluster/cluster.ts';
 import { followTimeline, initialEvents, monotonicMs } from '../../inspection/timelines.ts';
 import { recordCrashes } from '../../servers/server-events.ts';
 import { timelineFile } from './run-timeline.ts';

@@ -13,6 +13,9 @@ import {
   statSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import type { Cluster } from '../../../cluster/cluster.ts';
+import { type ClusterEvent, readEvents } from '../../../cluster/events.ts';
+import { activeFaults, lostBy } from '../../../cluster/faults/faults.ts';
 import {
   noticeMsMax,
   nowMicros,
@@ -28,16 +31,16 @@ import {
   type FaultEvidence,
   type RunContext,
 } from '../../../verification/checkers/evidence.ts';
-import { formatHistory } from '../../../verification/checkers/history/write-history.ts';
+import {
+  formatHistory,
+  historyEvents,
+} from '../../../verification/checkers/history/write-history.ts';
 import {
   callsSince,
   latestCalls,
   operationsOf,
 } from '../../../verification/recordings/recorded-calls.ts';
 import { needsLink } from '../../../verification/system-under-test.ts';
-import type { Cluster } from '../../cluster/cluster.ts';
-import { type ClusterEvent, historyEvents, readEvents } from '../../cluster/events.ts';
-import { activeFaults, lostBy } from '../../cluster/faults/faults.ts';
 import { createRun, type Run, saveHistory, saveSummary } from './runs.ts';
 
 type Recorded = Pick<Cluster, 'paths' | 'nodes'>;

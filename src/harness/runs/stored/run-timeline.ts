@@ -3,6 +3,9 @@
 
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
+import { Tail, wholeLine } from '../../../cluster/processes/tail.ts';
+import { ClusterEvents } from '../../../cluster/status/cluster-events.ts';
+import { pause } from '../../../cluster/wait-until.ts';
 import type { OperationEvent } from '../../../database/events/node-events.ts';
 import { percentile } from '../../../database/events/operations.ts';
 import { jsonObjectIn, readTextIfAny } from '../../../foundation/atomic-files.ts';
@@ -18,9 +21,6 @@ import {
 } from '../../../verification/checkers/history/history.ts';
 import { readHistory } from '../../../verification/checkers/history/read-history.ts';
 import { showOperation } from '../../../verification/checkers/report.ts';
-import { Tail, wholeLine } from '../../cluster/processes/tail.ts';
-import { ClusterEvents } from '../../cluster/status/cluster-events.ts';
-import { pause } from '../../cluster/wait-until.ts';
 import { summarizeOperation } from './operation-summary.ts';
 import { type Run, readSummary } from './runs.ts';
 

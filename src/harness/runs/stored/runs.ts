@@ -2,6 +2,7 @@
 
 import { mkdirSync, readdirSync, statSync, utimesSync } from 'node:fs';
 import { join } from 'node:path';
+import { processFacts } from '../../../cluster/processes/processes.ts';
 import {
   isMissing,
   readJsonObjectIfAny,
@@ -10,7 +11,6 @@ import {
 import { DsysError } from '../../../foundation/errors.ts';
 import { type ClusterPaths, homeDirectory } from '../../../foundation/home/home.ts';
 import type { HistoryResult, RunFindings } from '../../../verification/checkers/result.ts';
-import { processFacts } from '../../cluster/processes/processes.ts';
 
 export interface Run {
   /** For example `3-register`. */

@@ -5,6 +5,8 @@
 //   after the faults:  in rounds, until the reads are complete and equal or the settle time is over
 
 import { isDeepStrictEqual } from 'node:util';
+import { readPidRecord } from '../../../cluster/processes/processes.ts';
+import { pause, waitUntil } from '../../../cluster/wait-until.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
 import type { Operation } from '../../../verification/checkers/history/history.ts';
@@ -12,8 +14,6 @@ import { isList } from '../../../verification/checkers/history/json.ts';
 import { checkFinalReads } from '../../../verification/checkers/replicas/final-reads.ts';
 import { isAcknowledged } from '../../../verification/workloads/acknowledgments.ts';
 import type { Recorded } from '../../../verification/workloads/recorder.ts';
-import { readPidRecord } from '../../cluster/processes/processes.ts';
-import { pause, waitUntil } from '../../cluster/wait-until.ts';
 import { adaptedNodes } from '../../servers/adapters/connection.ts';
 import { Stalls } from '../stalls.ts';
 import type { NodeClient, ServerClients } from './server-clients.ts';

@@ -1,9 +1,9 @@
 // `--lose TEXT`: while a workload runs, the proxy loses single responses to requests with this text.
 
-import type { Cluster } from '../../cluster/cluster.ts';
-import { lossRule } from '../../cluster/faults/client-faults.ts';
-import { lostBy, startFaults } from '../../cluster/faults/faults.ts';
-import { waitUntil } from '../../cluster/wait-until.ts';
+import type { Cluster } from '../../../cluster/cluster.ts';
+import { lossRule } from '../../../cluster/faults/client-faults.ts';
+import { lostBy, startFaults } from '../../../cluster/faults/faults.ts';
+import { waitUntil } from '../../../cluster/wait-until.ts';
 import { endIfActive } from '../process-system.ts';
 
 const pollMs = 20;

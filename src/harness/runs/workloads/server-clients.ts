@@ -2,11 +2,11 @@
 // sides. Besides the clients that run the workload, every node has one that reads everything
 // (full-reads.ts).
 
+import type { Cluster } from '../../../cluster/cluster.ts';
 import { seededRandom } from '../../../core/model/random.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import type { Recorded, Recorder } from '../../../verification/workloads/recorder.ts';
 import { type LoadPlan, WorkloadClient } from '../../../verification/workloads/workloads.ts';
-import type { Cluster } from '../../cluster/cluster.ts';
 import type { LoadedAdapter } from '../../servers/adapters/adapter-thread.ts';
 import {
   AdapterConnection,

@@ -1,9 +1,9 @@
 // What the parts of a workload on servers of the user have in common.
 
+import type { Cluster } from '../../../cluster/cluster.ts';
+import type { WaitProgress } from '../../../cluster/wait-until.ts';
 import type { Recorder } from '../../../verification/workloads/recorder.ts';
 import type { LoadPlan, ReadableWorkload } from '../../../verification/workloads/workloads.ts';
-import type { Cluster } from '../../cluster/cluster.ts';
-import type { WaitProgress } from '../../cluster/wait-until.ts';
 import type { LoadedAdapter } from '../../servers/adapters/adapter-thread.ts';
 
 export interface ServerPlan extends LoadPlan {

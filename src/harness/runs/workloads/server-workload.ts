@@ -5,6 +5,10 @@
 //
 // After that, and outside the history, it looks for traffic that has bypassed the faults.
 
+import { readEvents } from '../../../cluster/events.ts';
+import { warningAbout } from '../../../cluster/faults/fault-warnings.ts';
+import { crashedNodes } from '../../../cluster/status/probe.ts';
+import { pause, waitUntil } from '../../../cluster/wait-until.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
 import type { FaultCounts } from '../../../verification/faults/inject-fault.ts';
@@ -16,11 +20,6 @@ import {
   type Period,
 } from '../../../verification/workloads/acknowledgments.ts';
 import { runLoad, type WorkloadName } from '../../../verification/workloads/workloads.ts';
-import { readEvents } from '../../cluster/events.ts';
-import { warningAbout } from '../../cluster/faults/fault-warnings.ts';
-import { findShortBypasses } from '../../cluster/faults/short-connections.ts';
-import { crashedNodes } from '../../cluster/status/probe.ts';
-import { pause, waitUntil } from '../../cluster/wait-until.ts';
 import type { LoadedAdapter } from '../../servers/adapters/adapter-thread.ts';
 import { adaptedNodes } from '../../servers/adapters/connection.ts';
 import { waitUntilFormed } from '../../servers/adapters/roles.ts';
@@ -30,6 +29,7 @@ import { searchFiles } from '../../servers/launcher/power-cuts.ts';
 import { recordRoles } from '../../servers/server-events.ts';
 import { withLogLine } from '../../servers/start-failure.ts';
 import { Failovers } from '../failovers.ts';
+import { findShortBypasses } from '../short-connections.ts';
 import { findDoubt } from '../unknown-reasons.ts';
 import { FullReads } from './full-reads.ts';
 import { loseResponses } from './lost-responses.ts';

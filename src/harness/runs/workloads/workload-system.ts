@@ -1,6 +1,11 @@
 // The servers of the user during a workload. A node that cannot be started again is a result of the test and
 // no error of dsys, so it ends the workload instead of being thrown.
 
+import { freezeNodesAt } from '../../../cluster/processes/node-process.ts';
+import { namesError } from '../../../cluster/processes/server-exit.ts';
+import { crashedNodes } from '../../../cluster/status/probe.ts';
+import type { CrashReport } from '../../../cluster/status/report.ts';
+import { waitUntil } from '../../../cluster/wait-until.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import type { ProcessAction } from '../../../verification/system-under-test.ts';
 import {
@@ -8,11 +13,6 @@ import {
   isAcknowledgedWrite,
   type Period,
 } from '../../../verification/workloads/acknowledgments.ts';
-import { freezeNodesAt } from '../../cluster/processes/node-process.ts';
-import { namesError } from '../../cluster/processes/server-exit.ts';
-import { crashedNodes } from '../../cluster/status/probe.ts';
-import type { CrashReport } from '../../cluster/status/report.ts';
-import { waitUntil } from '../../cluster/wait-until.ts';
 import { delayNextSyncs } from '../../servers/launcher/power-cuts.ts';
 import { withLogLine } from '../../servers/start-failure.ts';
 import { ServerSystem } from '../server-system.ts';

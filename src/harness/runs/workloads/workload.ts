@@ -1,6 +1,14 @@
 // Runs a workload on a live cluster: clients, faults, and a recovery phase at the end in which all
 // replicas must become equal. The history is stored with the cluster, for `dsys check`.
 
+import { type Cluster, kindOf } from '../../../cluster/cluster.ts';
+import { readEvents } from '../../../cluster/events.ts';
+import { expectFault } from '../../../cluster/faults/faults.ts';
+import { notOurProcess } from '../../../cluster/processes/node-actions.ts';
+import { liveProcess } from '../../../cluster/processes/node-process.ts';
+import { readExitRecord, readLastAction } from '../../../cluster/processes/processes.ts';
+import { serverNodes, upstreamOf } from '../../../cluster/services/layout.ts';
+import { pause, type WaitProgress, waitUntil } from '../../../cluster/wait-until.ts';
 import type { ReplicaHash } from '../../../core/model/status.ts';
 import type { Db, NodeAnswer } from '../../../database/client/api.ts';
 import {
@@ -23,7 +31,10 @@ import {
   uncheckedEvidence,
   untestedFaultWarnings,
 } from '../../../verification/checkers/evidence.ts';
-import { formatHistory } from '../../../verification/checkers/history/write-history.ts';
+import {
+  formatHistory,
+  historyEvents,
+} from '../../../verification/checkers/history/write-history.ts';
 import {
   type RandomFaultKind,
   randomFaultKinds,
@@ -39,14 +50,6 @@ import {
   type WorkloadPlan,
   workloadNamed,
 } from '../../../verification/workloads/workloads.ts';
-import { type Cluster, kindOf } from '../../cluster/cluster.ts';
-import { historyEvents, readEvents } from '../../cluster/events.ts';
-import { expectFault } from '../../cluster/faults/faults.ts';
-import { notOurProcess } from '../../cluster/processes/node-actions.ts';
-import { liveProcess } from '../../cluster/processes/node-process.ts';
-import { readExitRecord, readLastAction } from '../../cluster/processes/processes.ts';
-import { serverNodes, upstreamOf } from '../../cluster/services/layout.ts';
-import { pause, type WaitProgress, waitUntil } from '../../cluster/wait-until.ts';
 import { withAdapter } from '../../servers/adapters/adapter-thread.ts';
 import { hasAdapter } from '../../servers/adapters/roles.ts';
 import { serversOf } from '../../servers/endpoints.ts';

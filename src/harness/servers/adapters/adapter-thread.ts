@@ -2,12 +2,12 @@
 
 import { basename, join } from 'node:path';
 import { Worker } from 'node:worker_threads';
+import { probeConnections } from '../../../cluster/faults/probe-connections.ts';
 import { assert } from '../../../core/model/assert.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { packageRoot } from '../../../foundation/package.ts';
 import { clearTimeout, setTimeout } from '../../../foundation/real-time.ts';
 import type { ServerFacts } from '../../../foundation/wire/server-facts.ts';
-import { probeConnections } from '../../cluster/faults/probe-connections.ts';
 import type {
   AdapterDescription,
   AdapterError,

@@ -1,13 +1,13 @@
 // One client of an adapter at one node. It connects when it is needed, and again after every error that may
 // have left it in an unknown state.
 
+import type { Cluster } from '../../../cluster/cluster.ts';
+import { ownPorts, routesOf } from '../../../cluster/processes/proxy-process.ts';
+import { listens, serviceOf } from '../../../cluster/services/layout.ts';
+import { leaderPort } from '../../../cluster/services/leader-address.ts';
 import { assert } from '../../../core/model/assert.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import type { Operations } from '../../../verification/workloads/operations.ts';
-import type { Cluster } from '../../cluster/cluster.ts';
-import { ownPorts, routesOf } from '../../cluster/processes/proxy-process.ts';
-import { listens, serviceOf } from '../../cluster/services/layout.ts';
-import { leaderPort } from '../../cluster/services/leader-address.ts';
 import { endpointOf } from '../endpoints.ts';
 import type { AdapterNode } from './adapter.ts';
 import type { LoadedAdapter } from './adapter-thread.ts';

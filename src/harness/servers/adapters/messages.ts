@@ -1,7 +1,7 @@
 // Messages between a command and the thread that runs an adapter.
 
+import type { PortPair } from '../../../cluster/ports/port-occupant.ts';
 import type { AdapterFile, Texts } from '../../../foundation/wire/server-facts.ts';
-import type { PortPair } from '../../cluster/ports/port-occupant.ts';
 import type { AdapterNode } from './adapter.ts';
 
 /** Given to the thread when it starts. */

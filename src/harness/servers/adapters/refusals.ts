@@ -4,7 +4,7 @@
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import net from 'node:net';
-import type { PortPair } from '../../cluster/ports/port-occupant.ts';
+import type { PortPair } from '../../../cluster/ports/port-occupant.ts';
 
 export class Attempt {
   static readonly #current = new AsyncLocalStorage<Attempt>();

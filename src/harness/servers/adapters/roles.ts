@@ -1,13 +1,13 @@
 // Asks the servers of the user, through their adapter, which of them lead and whether they have formed a
 // cluster. Nothing is cached.
 
+import type { Cluster } from '../../../cluster/cluster.ts';
+import { areCut } from '../../../cluster/faults/fault-effects.ts';
+import { faultsIfReadable } from '../../../cluster/faults/faults.ts';
+import { isServing } from '../../../cluster/processes/proxy-process.ts';
+import { lagOfLeaderAddress } from '../../../cluster/services/leader-address.ts';
+import { type WaitLimit, waitUntil } from '../../../cluster/wait-until.ts';
 import { DsysError } from '../../../foundation/errors.ts';
-import type { Cluster } from '../../cluster/cluster.ts';
-import { areCut } from '../../cluster/faults/fault-effects.ts';
-import { faultsIfReadable } from '../../cluster/faults/faults.ts';
-import { isServing } from '../../cluster/processes/proxy-process.ts';
-import { lagOfLeaderAddress } from '../../cluster/services/leader-address.ts';
-import { type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
 import { serversOf } from '../endpoints.ts';
 import { type LoadedAdapter, withAdapter, withRoleAdapter } from './adapter-thread.ts';
 import { AdapterConnection, adaptedNodes } from './connection.ts';

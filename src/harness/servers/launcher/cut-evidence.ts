@@ -3,11 +3,11 @@
 // The same holds if the keys of the workload are in a file that the cuts have spared, or if the server
 // syncs only now and then, and happened to do so just before each cut.
 
+import type { ClusterEvent } from '../../../cluster/events.ts';
+import type { Loss } from '../../../cluster/nodes/node-manager.ts';
+import { nodesOfService } from '../../../cluster/services/layout.ts';
+import { listFiles } from '../../../cluster/status/cluster-events.ts';
 import type { Service } from '../../../foundation/wire/server-facts.ts';
-import type { ClusterEvent } from '../../cluster/events.ts';
-import type { Loss } from '../../cluster/nodes/node-manager.ts';
-import { nodesOfService } from '../../cluster/services/layout.ts';
-import { listFiles } from '../../cluster/status/cluster-events.ts';
 
 interface NodeLoss extends Loss {
   readonly node: string;

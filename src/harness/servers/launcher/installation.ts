@@ -1,9 +1,9 @@
 // Compiles the launcher, and finds out whether it works on this machine. If not, it says why, and what to do.
 
 import { constants, release } from 'node:os';
+import { runBriefly } from '../../../cluster/processes/child-process.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { buildNativeCode, type NativeCode } from '../../../foundation/native-code.ts';
-import { runBriefly } from '../../cluster/processes/child-process.ts';
 
 const folder = 'src/harness/servers/launcher';
 const launcher: NativeCode = {

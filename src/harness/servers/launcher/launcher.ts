@@ -8,12 +8,16 @@
 
 import { chmodSync, existsSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
-import type { Cluster } from '../../cluster/cluster.ts';
-import type { LaunchOptions } from '../../cluster/processes/child-process.ts';
-import { openDirectoryOf } from '../../cluster/processes/open-directory.ts';
-import { launcherName } from '../../cluster/processes/processes.ts';
-import { namedPorts, redirectedRoutes, routesOf } from '../../cluster/processes/proxy-process.ts';
-import { serviceOf } from '../../cluster/services/layout.ts';
+import type { Cluster } from '../../../cluster/cluster.ts';
+import type { LaunchOptions } from '../../../cluster/processes/child-process.ts';
+import { openDirectoryOf } from '../../../cluster/processes/open-directory.ts';
+import { launcherName } from '../../../cluster/processes/processes.ts';
+import {
+  namedPorts,
+  redirectedRoutes,
+  routesOf,
+} from '../../../cluster/processes/proxy-process.ts';
+import { serviceOf } from '../../../cluster/services/layout.ts';
 import { serversOf } from '../endpoints.ts';
 import { buildLauncher } from './installation.ts';
 import { followWrites } from './power-cuts.ts';

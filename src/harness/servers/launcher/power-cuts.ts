@@ -4,15 +4,15 @@
 import { execFileSync } from 'node:child_process';
 import { existsSync, lchownSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Cluster } from '../../../cluster/cluster.ts';
+import { withStartLock } from '../../../cluster/lock-files.ts';
+import type { Loss, PowerCuts } from '../../../cluster/nodes/node-manager.ts';
+import { killNode } from '../../../cluster/processes/node-process.ts';
+import { removeHandedOver } from '../../../cluster/processes/open-directory.ts';
+import { serviceOf } from '../../../cluster/services/layout.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { nobody, searchVariables } from '../../../foundation/nobody.ts';
 import { packageRoot } from '../../../foundation/package.ts';
-import type { Cluster } from '../../cluster/cluster.ts';
-import { withStartLock } from '../../cluster/lock-files.ts';
-import type { Loss, PowerCuts } from '../../cluster/nodes/node-manager.ts';
-import { killNode } from '../../cluster/processes/node-process.ts';
-import { removeHandedOver } from '../../cluster/processes/open-directory.ts';
-import { serviceOf } from '../../cluster/services/layout.ts';
 import { dataDirectory } from '../endpoints.ts';
 import {
   createDelayMark,

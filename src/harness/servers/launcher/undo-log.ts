@@ -23,8 +23,8 @@ import {
   writeSync,
 } from 'node:fs';
 import { join } from 'node:path';
+import type { Loss } from '../../../cluster/nodes/node-manager.ts';
 import { hasCode } from '../../../foundation/atomic-files.ts';
-import type { Loss } from '../../cluster/nodes/node-manager.ts';
 
 export interface UndoPlace {
   /** The node's directory. */

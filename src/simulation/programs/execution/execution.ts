@@ -5,12 +5,12 @@
 //
 // Each of these uses only those to its right, and reports to the left through a few callbacks.
 
+import { jumpOf } from '../../../cluster/faults/time-jump.ts';
 import { nodeId } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
 import { leaseCheckMs } from '../../../database/client/operations/leased-locks.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { expectAmong, wrongArgument } from '../../../foundation/input/arguments.ts';
-import { jumpOf } from '../../../verification/time-jump.ts';
 import { memberNames } from '../../cluster/machines/initial-cluster.ts';
 import type { ProcessSockets } from '../../network/process-sockets.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';

@@ -1,11 +1,11 @@
 // The simulated cluster behind the programs. Its ticks are events of their scheduler. While all programs
 // wait for a long time, its time jumps instead, so an hour of sleep costs no more than a few seconds.
 
+import { unsettledGroups } from '../../../cluster/faults/time-jump.ts';
 import { limits } from '../../../core/model/limits.ts';
 import { seededRandom } from '../../../core/model/random.ts';
 import { type NemesisEvent, TriggerNemesis } from '../../../verification/faults/nemesis.ts';
 import { leaderOf, repeatUntil } from '../../../verification/system-under-test.ts';
-import { unsettledGroups } from '../../../verification/time-jump.ts';
 import { Environment } from '../../cluster/environment.ts';
 import { TimelineObserver } from '../../cluster/observers/timeline.ts';
 import { planOf, SimulatedSystem } from '../../cluster/simulated-system.ts';

@@ -1,15 +1,11 @@
 // Tells the user which faults are active, for the commands that stop and start nodes, because faults remain
 // active across both.
 
+import type { Cluster } from '../../../cluster/cluster.ts';
+import { type FaultReport, faultReport, faultsIfReadable } from '../../../cluster/faults/faults.ts';
 import { healAdvice } from '../../../database/faults/diagnosis.ts';
 import { describeImpact } from '../../../foundation/faults/impact.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
-import type { Cluster } from '../../../harness/cluster/cluster.ts';
-import {
-  type FaultReport,
-  faultReport,
-  faultsIfReadable,
-} from '../../../harness/cluster/faults/faults.ts';
 import { terminalWidth, wrapWords } from '../../terminal/columns.ts';
 import { faultLine, hintLine } from '../../terminal/status-view.ts';
 

@@ -1,11 +1,11 @@
 // Precautions for commands that write to an attached cluster, which may be in production. `dsys attach`
 // selects that cluster, so a later command can reach it without naming it.
 
+import { type Cluster, kindOf, openCluster } from '../../../cluster/cluster.ts';
+import { withConnection } from '../../../cluster/connection.ts';
 import type { Db } from '../../../database/client/api.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
-import { type Cluster, kindOf, openCluster } from '../../../harness/cluster/cluster.ts';
-import { withConnection } from '../../../harness/cluster/connection.ts';
 import type { Output } from '../output.ts';
 
 /** Opens the cluster that a command writes to. If it is attached, names it on stderr. */

@@ -2,14 +2,14 @@
 // result.
 
 import { fstatSync } from 'node:fs';
+import { type Cluster, kindOf, openCluster } from '../../../cluster/cluster.ts';
+import { withConnection } from '../../../cluster/connection.ts';
+import { expectNode } from '../../../cluster/faults/target.ts';
+import { withExplainHint } from '../../../cluster/status/failed-operations.ts';
 import type { Db, Fence, ReadResult } from '../../../database/client/api.ts';
 import { can } from '../../../database/client/capabilities.ts';
 import { advice, DsysError, dsys, exitCodes } from '../../../foundation/errors.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
-import { type Cluster, kindOf, openCluster } from '../../../harness/cluster/cluster.ts';
-import { withConnection } from '../../../harness/cluster/connection.ts';
-import { expectNode } from '../../../harness/cluster/faults/target.ts';
-import { withExplainHint } from '../../../harness/cluster/status/failed-operations.ts';
 import { asDsysError } from '../../terminal/error-text.ts';
 import { printable } from '../../terminal/text.ts';
 import type { CommandResult, Output } from '../output.ts';

@@ -1,10 +1,10 @@
 // Shared by the commands that start faults in a running cluster.
 
+import { type Cluster, openCluster } from '../../../cluster/cluster.ts';
+import type { SelectedNodes } from '../../../cluster/faults/target.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import type { LiveEffect } from '../../../foundation/faults/kinds.ts';
 import { parseDuration } from '../../../foundation/home/settings.ts';
-import { type Cluster, openCluster } from '../../../harness/cluster/cluster.ts';
-import type { SelectedNodes } from '../../../harness/cluster/faults/target.ts';
 import { Args, Flags } from '../command.ts';
 import { clusterFlag, timeFlag } from '../flags.ts';
 import type { CommandResult } from '../output.ts';
@@ -91,9 +91,9 @@ export async function runFault({
 }: FaultInput): Promise<CommandResult> {
   const cluster = await openCluster(flags.name);
   const { managerOf } = await import('../../../harness/node-managers.ts');
-  const { selectNodes } = await import('../../../harness/cluster/faults/target.ts');
-  const { startFaults } = await import('../../../harness/cluster/faults/faults.ts');
-  const { gatewayOf } = await import('../../../harness/cluster/processes/redis-gateway.ts');
+  const { selectNodes } = await import('../../../cluster/faults/target.ts');
+  const { startFaults } = await import('../../../cluster/faults/faults.ts');
+  const { gatewayOf } = await import('../../../cluster/processes/redis-gateway.ts');
   const others = acceptsGateway ? gatewayOf(cluster.paths) : [];
   const drawn = await selectNodes(managerOf(cluster), words, flags.seed, others).catch(
     (cause: unknown) => {
@@ -102,9 +102,9 @@ export async function runFault({
   );
   const wanted = effects(drawn, cluster);
   const result = await startFaults(cluster, wanted, flags.duration ?? null);
-  const { faultReport } = await import('../../../harness/cluster/faults/faults.ts');
+  const { faultReport } = await import('../../../cluster/faults/faults.ts');
   const { endedFaultLine, faultLine } = await import('../../terminal/status-view.ts');
-  const { faultWarnings } = await import('../../../harness/cluster/faults/fault-warnings.ts');
+  const { faultWarnings } = await import('../../../cluster/faults/fault-warnings.ts');
   const started = result.started.map(faultReport);
   const replaced = result.replaced.map(faultReport);
   const noted = (await notes?.(wanted, cluster)) ?? [];

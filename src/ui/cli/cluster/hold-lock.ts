@@ -1,8 +1,8 @@
 // Shared by `dsys lock` and `dsys elect`: takes a lock, runs a command or waits for Ctrl-C, and releases it.
 
+import { withConnection } from '../../../cluster/connection.ts';
 import type { Lock, Office } from '../../../database/client/api.ts';
 import { DsysError } from '../../../foundation/errors.ts';
-import { withConnection } from '../../../harness/cluster/connection.ts';
 import { interruptible, untilAborted } from '../interrupt.ts';
 import { type CommandResult, noOutput, type Output } from '../output.ts';
 import { openForWriting } from './attached.ts';
@@ -54,7 +54,7 @@ async function useLock(
     if (lock.lost.aborted) throw lock.lost.reason;
     throw new DsysError({ code: 'interrupted', message: `released ${name}` });
   }
-  const { runWithLock } = await import('../../../harness/cluster/processes/run-with-lock.ts');
+  const { runWithLock } = await import('../../../cluster/processes/run-with-lock.ts');
   const stdoutToStderr = output.json;
   const exitCode = await runWithLock({ lock, command, signal, stdoutToStderr });
   if (!output.json) {

@@ -1,12 +1,12 @@
 // Shared by kill, stop, start, restart, pause and resume.
 
-import { type Cluster, consensusOf, openCluster } from '../../../harness/cluster/cluster.ts';
+import { type Cluster, consensusOf, openCluster } from '../../../cluster/cluster.ts';
 import type {
   ActionResult,
   NodeAction,
   NodeOutcome,
-} from '../../../harness/cluster/processes/node-actions.ts';
-import type { SignalName } from '../../../harness/cluster/processes/node-process.ts';
+} from '../../../cluster/processes/node-actions.ts';
+import type { SignalName } from '../../../cluster/processes/node-process.ts';
 import { vocabularyOf } from '../../../timeline/cluster-state.ts';
 import { removedLine, selectionLine } from '../../terminal/status-view.ts';
 import { count } from '../../terminal/text.ts';
@@ -63,7 +63,7 @@ export async function runAction(options: {
   const { action, words, flags, output, signal = 'SIGKILL', losesUnsynced = false } = options;
   const cluster = await openCluster(flags.name);
   const { managerOf } = await import('../../../harness/node-managers.ts');
-  const { actOnNodes } = await import('../../../harness/cluster/processes/node-actions.ts');
+  const { actOnNodes } = await import('../../../cluster/processes/node-actions.ts');
   const startsServer = cluster.file.servers && (action === 'start' || action === 'restart');
   const timeoutMs = flags.timeout ?? (startsServer ? serverStartMs : defaultTimeoutMs);
   const result = await actOnNodes(managerOf(cluster), {
@@ -76,13 +76,13 @@ export async function runAction(options: {
     warn: (text) => output.note(text),
   });
   if (action === 'pause') {
-    const { faultWarnings } = await import('../../../harness/cluster/faults/fault-warnings.ts');
+    const { faultWarnings } = await import('../../../cluster/faults/fault-warnings.ts');
     const warnings = faultWarnings(cluster).filter(({ kind }) => kind === 'not-paused');
     return { ...presentAction({ cluster, result, words, signal: null, done: action }), warnings };
   }
   if (action !== 'kill')
     return presentAction({ cluster, result, words, signal: null, done: action });
-  const { effectOf } = await import('../../../harness/cluster/processes/node-process.ts');
+  const { effectOf } = await import('../../../cluster/processes/node-process.ts');
   return presentAction({ cluster, result, words, signal, done: effectOf(signal) });
 }
 

@@ -1,9 +1,9 @@
 // Output of `dsys status`: the report as JSON, or one of the text views.
 
+import { type Cluster, kindOf, readCluster } from '../../../cluster/cluster.ts';
+import type { ClusterReport } from '../../../cluster/status/report.ts';
 import { expectCapability } from '../../../database/client/capabilities.ts';
 import { commandWords, formatAdviceForProgram } from '../../../foundation/invocation.ts';
-import { type Cluster, kindOf, readCluster } from '../../../harness/cluster/cluster.ts';
-import type { ClusterReport } from '../../../harness/cluster/status/report.ts';
 import { brief } from '../../../verification/checkers/evidence.ts';
 import { terminalWidth, wrapWords } from '../../terminal/columns.ts';
 import type { Palette } from '../../terminal/text.ts';
@@ -53,7 +53,7 @@ async function presentReport(
   const shown = await onlyNode(report, request.node);
   const { paletteFor } = await import('../../terminal/text.ts');
   const degraded = report.data.unavailable > 0 || report.nodes.some((node) => node.state !== 'up');
-  const { recoverySteps } = await import('../../../harness/cluster/status/recovery.ts');
+  const { recoverySteps } = await import('../../../cluster/status/recovery.ts');
   const { hintLine } = await import('../../terminal/status-view.ts');
   const steps = recoverySteps(report);
   const { faultLines = [] } = request;
@@ -100,7 +100,7 @@ async function viewLines(report: ClusterReport, view: View, palette: Palette): P
 
 async function onlyNode(report: ClusterReport, word: string | undefined): Promise<ClusterReport> {
   if (word === undefined) return report;
-  const { expectNode } = await import('../../../harness/cluster/faults/target.ts');
+  const { expectNode } = await import('../../../cluster/faults/target.ts');
   const names = report.nodes.map((node) => node.name);
   const name = expectNode(word, names);
   return { ...report, nodes: report.nodes.filter((node) => node.name === name) };
@@ -120,9 +120,9 @@ export async function watchStatus(
   },
 ): Promise<CommandResult> {
   expectView(cluster, options);
-  const { connectIfStore } = await import('../../../harness/cluster/connection.ts');
+  const { connectIfStore } = await import('../../../cluster/connection.ts');
   const { readStatus } = await import('../../../harness/inspection/status.ts');
-  const { pause } = await import('../../../harness/cluster/wait-until.ts');
+  const { pause } = await import('../../../cluster/wait-until.ts');
   const { output } = options;
   const isScreen = process.stdout.isTTY;
   const db = await connectIfStore(cluster);

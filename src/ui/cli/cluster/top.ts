@@ -1,7 +1,7 @@
 // `dsys top`, which `dsys status --watch` shows as well: redraws the screen until `q` or Ctrl-C, and leaves
 // the terminal as it was.
 
-import type { Cluster } from '../../../harness/cluster/cluster.ts';
+import type { Cluster } from '../../../cluster/cluster.ts';
 import type { TopScreen, TopView } from '../../terminal/top-view.ts';
 import { interruptible } from '../interrupt.ts';
 import { type CommandResult, noOutput, type Output } from '../output.ts';

@@ -1,10 +1,10 @@
 // `dsys learn LESSON`: runs a lesson for a learner at a terminal or in the browser, or for a script.
 
+import type { Cluster } from '../../../cluster/cluster.ts';
+import { runDsys } from '../../../cluster/processes/child-process.ts';
+import { assertNotInterrupted, waitUntil } from '../../../cluster/wait-until.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { formatAdvice, formatAdviceForProgram } from '../../../foundation/invocation.ts';
-import type { Cluster } from '../../../harness/cluster/cluster.ts';
-import { runDsys } from '../../../harness/cluster/processes/child-process.ts';
-import { assertNotInterrupted, waitUntil } from '../../../harness/cluster/wait-until.ts';
 import {
   followTimeline,
   monotonicMs,

@@ -1,12 +1,12 @@
 // What `dsys run --faults` prints without a workload: events as they happen, and the application's verdict.
 
+import type { Cluster } from '../../../cluster/cluster.ts';
+import { keepLogs } from '../../../cluster/processes/kept-logs.ts';
+import { assertNotInterrupted } from '../../../cluster/wait-until.ts';
 import { assertNever } from '../../../core/model/assert.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { describeEffect } from '../../../foundation/faults/description.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
-import type { Cluster } from '../../../harness/cluster/cluster.ts';
-import { keepLogs } from '../../../harness/cluster/processes/kept-logs.ts';
-import { assertNotInterrupted } from '../../../harness/cluster/wait-until.ts';
 import { partsOfCluster } from '../../../harness/explain/failure-reports.ts';
 import {
   type ApplicationResult,

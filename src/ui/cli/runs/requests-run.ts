@@ -3,8 +3,8 @@
 import { mkdtempSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { temporaryName } from '../../../cluster/lifecycle/temporary-cluster.ts';
 import { type DsysError, exitCodes } from '../../../foundation/errors.ts';
-import { temporaryName } from '../../../harness/cluster/lifecycle/temporary-cluster.ts';
 import { partsOfCluster } from '../../../harness/explain/failure-reports.ts';
 import { type LiveResult, searchLive } from '../../../harness/requests/requests.ts';
 import { parseCommandFlag } from '../../../harness/servers/command-line.ts';

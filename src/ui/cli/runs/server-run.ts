@@ -2,15 +2,15 @@
 
 import { existsSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Cluster } from '../../../cluster/cluster.ts';
+import { faultWarnings } from '../../../cluster/faults/fault-warnings.ts';
+import { keepLogs, withKeptLogs } from '../../../cluster/processes/kept-logs.ts';
+import { namesLeader } from '../../../cluster/services/placeholders.ts';
+import { crashedNodes } from '../../../cluster/status/probe.ts';
+import { assertNotInterrupted, type WaitProgress } from '../../../cluster/wait-until.ts';
 import { advice, dsys } from '../../../foundation/errors.ts';
 import { selectedCluster } from '../../../foundation/home/home.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
-import type { Cluster } from '../../../harness/cluster/cluster.ts';
-import { faultWarnings } from '../../../harness/cluster/faults/fault-warnings.ts';
-import { keepLogs, withKeptLogs } from '../../../harness/cluster/processes/kept-logs.ts';
-import { namesLeader } from '../../../harness/cluster/services/placeholders.ts';
-import { crashedNodes } from '../../../harness/cluster/status/probe.ts';
-import { assertNotInterrupted, type WaitProgress } from '../../../harness/cluster/wait-until.ts';
 import { timelineWithResult } from '../../../harness/explain/checked-timeline.ts';
 import { partsOfCluster, reportOfHistory } from '../../../harness/explain/failure-reports.ts';
 import { historyOf } from '../../../harness/runs/stored/history-file.ts';

@@ -1,9 +1,9 @@
 // Runs the test of a program for `dsys test`, and formats its result.
 
+import { type FileLine, Tail } from '../../../cluster/processes/tail.ts';
+import { pause } from '../../../cluster/wait-until.ts';
 import { advice, dsys } from '../../../foundation/errors.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
-import { type FileLine, Tail } from '../../../harness/cluster/processes/tail.ts';
-import { pause } from '../../../harness/cluster/wait-until.ts';
 import { explainedTimeline } from '../../../harness/explain/checked-timeline.ts';
 import { reportOfHistory } from '../../../harness/explain/failure-reports.ts';
 import { turnKindsOf } from '../../../harness/maelstrom/fault-turns.ts';

@@ -1,10 +1,10 @@
 // What `dsys workload` and `dsys run --workload` have in common: their flags, and part of their output.
 
+import { freshSeed } from '../../../cluster/faults/target.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { containingCharsMax } from '../../../foundation/faults/fault.ts';
 import { faultName } from '../../../foundation/faults/kinds.ts';
 import type { ServerFacts } from '../../../foundation/wire/server-facts.ts';
-import { freshSeed } from '../../../harness/cluster/faults/target.ts';
 import { resolveFaultTargets } from '../../../harness/runs/fault-targets.ts';
 import type { FoundHistory } from '../../../harness/runs/stored/history-file.ts';
 import { invalidHistory } from '../../../harness/runs/stored/run-timeline.ts';

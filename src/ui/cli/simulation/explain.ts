@@ -1,8 +1,8 @@
 // Explains failed simulations: reduces the plan, lists the events that led to the failure, writes
 // the plan to a file, and prints the commands to reproduce it.
 
+import { planPath, writePlanFile } from '../../../cluster/lifecycle/up-plan.ts';
 import { dsys } from '../../../foundation/errors.ts';
-import { planPath, writePlanFile } from '../../../harness/cluster/lifecycle/up-plan.ts';
 import { EventLog } from '../../../simulation/cluster/observers/event-log.ts';
 import type { Failure } from '../../../simulation/cluster/outcome.ts';
 import {

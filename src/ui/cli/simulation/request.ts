@@ -1,11 +1,11 @@
 // Parses the flags of `dsys sim`.
 
 import { availableParallelism } from 'node:os';
+import { freshSeed } from '../../../cluster/faults/target.ts';
 import { isPbftSize } from '../../../core/model/configuration.ts';
 import { limits } from '../../../core/model/limits.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { millisecondsIn, parseDuration } from '../../../foundation/home/settings.ts';
-import { freshSeed } from '../../../harness/cluster/faults/target.ts';
 import type {
   GeneratorOptions,
   MemberMode,

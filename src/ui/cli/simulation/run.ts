@@ -1,10 +1,10 @@
 // Runs simulations, a single one in this process, several in worker processes.
 
 import { join } from 'node:path';
+import { LineFile } from '../../../cluster/processes/line-file.ts';
+import { yieldToEventLoop } from '../../../cluster/wait-until.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { packageRoot } from '../../../foundation/package.ts';
-import { LineFile } from '../../../harness/cluster/processes/line-file.ts';
-import { yieldToEventLoop } from '../../../harness/cluster/wait-until.ts';
 import type { Observer } from '../../../simulation/cluster/observers/observers.ts';
 import type { Outcome } from '../../../simulation/cluster/outcome.ts';
 import {

@@ -2,9 +2,9 @@
 
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { readTemplate } from '../../../foundation/package.ts';
-import { simulatorWith } from '../../../harness/cluster/processes/known-bugs.ts';
 import { readLesson } from '../../../harness/lessons/lesson.ts';
 import { scriptedLearner, teach } from '../../../harness/lessons/teach.ts';
+import { simulatorWith } from '../../../simulation/cluster/known-bugs.ts';
 import type { Failure, Outcome } from '../../../simulation/cluster/outcome.ts';
 import {
   type Script,

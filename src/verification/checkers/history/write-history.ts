@@ -1,6 +1,7 @@
 // Writes what clients observed as a file that `dsys check` and other checkers read, with the faults and
 // leaders of the cluster on the same time line. formats.ts reads the two formats.
 
+import type { ClusterEvent } from '../../../cluster/events.ts';
 import { type Operation, type ServerDetails, serverDetailsOf } from './history.ts';
 import type { Json } from './json.ts';
 
@@ -28,6 +29,17 @@ export interface HistoryEvent {
   readonly time: number;
   readonly f: string;
   readonly value: Json;
+}
+
+/** Converts cluster events to entries of a history, whose times are microseconds since `startedAt`. */
+export function historyEvents(
+  events: readonly ClusterEvent[],
+  startedAt: number,
+): readonly HistoryEvent[] {
+  return events.flatMap(({ at, kind: f, node, detail }) => {
+    const time = (Date.parse(at) - startedAt) * 1000;
+    return time < 0 ? [] : [{ time, f, value: { node, ...detail } as HistoryEvent['value'] }];
+  });
 }
 
 interface Line {

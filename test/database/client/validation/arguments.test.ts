@@ -1,13 +1,13 @@
 // What a program in plain JavaScript is told when it gets an argument wrong, or an operation fails.
 
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { expectNode } from '../../../../src/cluster/faults/target.ts';
 import type { Db } from '../../../../src/database/client/api.ts';
 import { connect } from '../../../../src/database/client/connect.ts';
 import { recordedDb } from '../../../../src/database/client/recording-client.ts';
 import { withCallerErrors } from '../../../../src/database/client/validation/caller-errors.ts';
 import { checkedDb } from '../../../../src/database/client/validation/checked-client.ts';
 import { DsysError } from '../../../../src/foundation/errors.ts';
-import { expectNode } from '../../../../src/harness/cluster/faults/target.ts';
 import { parseDelay } from '../../../../src/harness/testing/parameters.ts';
 import { startCluster } from '../../../../src/harness/testing/testing.ts';
 import { type FakeCluster, startCluster as startFakeCluster } from '../fake-cluster.ts';

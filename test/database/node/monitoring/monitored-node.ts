@@ -4,7 +4,7 @@ import { nodeId } from '../../../../src/core/model/ids.ts';
 import type { GroupStatus } from '../../../../src/core/model/status.ts';
 import { Operations, Quota } from '../../../../src/database/events/operations.ts';
 import type { MonitoredNode } from '../../../../src/database/node/monitoring/metrics.ts';
-import { group, status } from '../../../harness/cluster/status/report-facts.ts';
+import { group, status } from '../../../cluster/status/report-facts.ts';
 
 export interface Facts {
   /** Changes of the groups' status, by group. */

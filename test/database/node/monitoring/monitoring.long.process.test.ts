@@ -1,9 +1,9 @@
 // What real nodes serve over HTTP, and what `dsys export` makes of it.
 
 import { expect, test, vi } from 'vitest';
+import { readCluster } from '../../../../src/cluster/cluster.ts';
+import { metricsAddress } from '../../../../src/cluster/status/probe.ts';
 import { clusterPaths } from '../../../../src/foundation/home/home.ts';
-import { readCluster } from '../../../../src/harness/cluster/cluster.ts';
-import { metricsAddress } from '../../../../src/harness/cluster/status/probe.ts';
 import { dashboardOf, forPrometheus } from '../../../../src/harness/inspection/export.ts';
 import { startCluster } from '../../../../src/harness/testing/testing.ts';
 

@@ -1,11 +1,11 @@
 // Replicas are compared after a workload.
 
 import { expect, test } from 'vitest';
+import type { Cluster } from '../../../../src/cluster/cluster.ts';
 import { groupId, logIndex, nodeId } from '../../../../src/core/model/ids.ts';
 import type { ReplicaHash } from '../../../../src/core/model/status.ts';
 import type { Db, NodeAnswer } from '../../../../src/database/client/api.ts';
 import type { EtcdHash } from '../../../../src/database/etcd/statuses.ts';
-import type { Cluster } from '../../../../src/harness/cluster/cluster.ts';
 import { settle } from '../../../../src/harness/runs/workloads/workload.ts';
 
 type Answer = NodeAnswer<readonly ReplicaHash[]>;

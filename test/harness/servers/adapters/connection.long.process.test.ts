@@ -3,12 +3,9 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
+import { readCluster } from '../../../../src/cluster/cluster.ts';
+import { directClients, faultWarnings } from '../../../../src/cluster/faults/fault-warnings.ts';
 import { clusterPaths } from '../../../../src/foundation/home/home.ts';
-import { readCluster } from '../../../../src/harness/cluster/cluster.ts';
-import {
-  directClients,
-  faultWarnings,
-} from '../../../../src/harness/cluster/faults/fault-warnings.ts';
 import { withAdapter } from '../../../../src/harness/servers/adapters/adapter-thread.ts';
 import { AdapterConnection } from '../../../../src/harness/servers/adapters/connection.ts';
 import { serversOf } from '../../../../src/harness/servers/endpoints.ts';

@@ -1,0 +1,232 @@
+// Writes entries to a cluster, and counts what has arrived, so that a failure can say how far it got. Keys of
+// the same partition are written together, which is about twice as fast as one by one.
+
+import { dominates } from '../../core/clocks/vector.ts';
+import type { VersionVector } from '../../core/model/ids.ts';
+import { limits } from '../../core/model/limits.ts';
+import type { Db } from '../../database/client/api.ts';
+import { can } from '../../database/client/capabilities.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { wallMs } from '../../foundation/real-time.ts';
+import { groupOfKey } from '../../foundation/wire/key-hash.ts';
+import { isInternal, registrationPrefix } from '../../redis/storage/effect-log.ts';
+import { decodeHead } from '../../redis/storage/encoding.ts';
+import { assertNotInterrupted, type WaitProgress, waitUntil } from '../wait-until.ts';
+import {
+  checkEntry,
+  findSiblingLoss,
+  type MovedEntry,
+  type NamedKey,
+  nameOf,
+  type StoreRules,
+} from './entry.ts';
+import type { Remarks } from './remarks.ts';
+
+/** A transaction of etcd can have 128 operations. */
+export const batchKeysMax = 100;
+/** Limits the memory of the batches that are being filled or sent. A larger value is written on its own. */
+const batchBytesMax = 128 << 10;
+const batchesMax = 64;
+/** A generous timeout, because the nodes may be busy for a while. */
+export const timeoutMs = 30_000;
+
+export interface Destination extends StoreRules {
+  readonly db: Pick<Db, 'put' | 'get' | 'batch'>;
+  readonly partitions: number;
+}
+
+export interface Writing {
+  /** The number of keys that the entries were found to have. */
+  readonly keys: number;
+  readonly remarks: Remarks;
+  readonly progress: WaitProgress;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/**
+ * Returns the number of keys that were written. After a failure of either side, it waits for the writes that
+ * were sent, so that the numbers in the error are final.
+ */
+export async function writeEntries(
+  entries: AsyncIterable<MovedEntry>,
+  destination: Destination,
+  writing: Writing,
+): Promise<number> {
+  const writer = new Writer(destination, writing);
+  const registrations: MovedEntry[] = [];
+  try {
+    for await (const entry of entries) {
+      assertNotInterrupted(writing);
+      // The source may have changed since it was checked.
+      checkEntry(entry, destination);
+      // Before writing the head of a large Redis collection, finish all queued writes. The parts of a
+      // collection must be written in the order in which they were exported (redis/storage/export.ts).
+      if (decodeHead(entry.value) !== null) await writer.flush();
+      if (entry.key.startsWith(registrationPrefix)) registrations.push(entry);
+      else await writer.add(entry);
+    }
+    await writer.flush();
+    for (const entry of registrations) await writer.add(entry);
+    await writer.flush();
+    return writer.written;
+  } catch (cause) {
+    await writer.stop(cause);
+    throw cause instanceof DsysError ? withCounts(cause, writer, writing.keys) : cause;
+  }
+}
+
+function withCounts(error: DsysError, { written, uncertain }: Writer, keys: number): DsysError {
+  const more = uncertain === 0 ? '' : `, and up to ${uncertain} more may have been`;
+  return error.with({
+    message: `${error.message}\n${written} of ${keys} keys were written${more}`,
+    details: { ...error.details, written, uncertain, keys },
+    libraryWording: error.libraryWording,
+  });
+}
+
+/**
+ * Sends the entries in one request. If that is refused, sends each half on its own, because the request may
+ * only have been too large. So a refusal that remains is that of one entry, and the error names it.
+ */
+export async function sendOrSplit<Item extends NamedKey>(
+  entries: readonly Item[],
+  send: (entries: readonly Item[]) => Promise<void>,
+): Promise<void> {
+  try {
+    await send(entries);
+  } catch (cause) {
+    const [first] = entries;
+    if (!(cause instanceof DsysError) || first === undefined) throw cause;
+    const isRefusal = cause.outcome === 'failed' && !cause.retryable;
+    if (!isRefusal || entries.length === 1)
+      throw cause.with({
+        message: `${nameOf(first)}: ${cause.message}`,
+        details: { ...cause.details, key: first.key, line: first.line },
+        libraryWording: cause.libraryWording,
+      });
+    const half = Math.ceil(entries.length / 2);
+    await sendOrSplit(entries.slice(0, half), send);
+    await sendOrSplit(entries.slice(half), send);
+  }
+}
+
+class Writer {
+  written = 0;
+  /** Keys whose write has an unknown outcome, or that have only some of their concurrent values. */
+  uncertain = 0;
+  readonly #to: Destination;
+  readonly #writing: Writing;
+  readonly #batches = new Map<number, { entries: MovedEntry[]; bytes: number }>();
+  readonly #open = new Set<Promise<void>>();
+  #failure: { readonly cause: unknown } | null = null;
+
+  constructor(to: Destination, writing: Writing) {
+    this.#to = to;
+    this.#writing = writing;
+  }
+
+  /** Queues an entry. Rejects if an earlier write has failed. */
+  async add(entry: MovedEntry): Promise<void> {
+    const bytes = Buffer.byteLength(entry.key) + entry.value.length;
+    if (entry.siblings || bytes > batchBytesMax || !can(this.#to.kind, 'transactions'))
+      return this.#start([entry]);
+    const partition = groupOfKey(entry.key, this.#to.partitions);
+    const batch = this.#batches.get(partition) ?? { entries: [], bytes: 0 };
+    this.#batches.set(partition, batch);
+    batch.bytes += bytes;
+    if (batch.entries.push(entry) < batchKeysMax && batch.bytes < batchBytesMax) return;
+    this.#batches.delete(partition);
+    await this.#start(batch.entries);
+  }
+
+  async flush(): Promise<void> {
+    for (const { entries } of this.#batches.values()) await this.#start(entries);
+    this.#batches.clear();
+    await Promise.all(this.#open);
+    if (this.#failure !== null) throw this.#failure.cause;
+  }
+
+  async stop(cause: unknown): Promise<void> {
+    this.#failure ??= { cause };
+    await Promise.all(this.#open);
+  }
+
+  async #start(entries: readonly MovedEntry[]): Promise<void> {
+    if (this.#open.size >= batchesMax) await Promise.race(this.#open);
+    if (this.#failure !== null) throw this.#failure.cause;
+    const ended: Promise<void> = sendOrSplit(entries, (part) => this.#send(part))
+      .catch((cause: unknown) => {
+        this.#failure ??= { cause };
+      })
+      .finally(() => this.#open.delete(ended));
+    this.#open.add(ended);
+  }
+
+  async #send(entries: readonly MovedEntry[]): Promise<void> {
+    if (this.#failure !== null) return;
+    const { remarks, progress, keys: total } = this.#writing;
+    const live = entries.filter((entry) => remarks.admit(entry, this.#to));
+    const keys = live.filter(({ key }) => !isInternal(key)).length;
+    const [first] = live;
+    try {
+      if (live.length > 1) await this.#to.db.batch(live.map(putOf), { timeoutMs });
+      else if (first !== undefined) await putAlone(first, this.#to);
+    } catch (cause) {
+      if (cause instanceof DsysError && cause.outcome === 'unknown') this.uncertain += keys;
+      throw cause;
+    }
+    this.written += keys;
+    progress.begin(`writing the keys: ${this.written} of ${total}`);
+  }
+}
+
+function putOf({ key, value, expiresAt }: MovedEntry) {
+  if (expiresAt === undefined) return { put: key, value };
+  const ttlMs = Math.max(1, Math.min(expiresAt.getTime() - wallMs(), limits.ttlMsMax));
+  return { put: key, value, ttlMs };
+}
+
+async function putAlone(entry: MovedEntry, to: Destination): Promise<void> {
+  if (entry.siblings !== undefined && findSiblingLoss(entry, to) === null)
+    return putSiblings(entry, to);
+  const { put: key, value, ...ttl } = putOf(entry);
+  await to.db.put(key, value, { timeoutMs, ...ttl });
+}
+
+/**
+ * Siblings are ordered by the time of their write. So this writes the oldest first, and all of them through
+ * the same node, whose clock never goes back.
+ */
+async function putSiblings({ key, value, siblings = [] }: MovedEntry, { db }: Destination) {
+  const older = siblings.slice(1).flatMap((sibling) => sibling.value ?? []);
+  const [oldest = value, ...later] = [value, ...older].reverse();
+  let last = await db.put(key, oldest, { timeoutMs });
+  try {
+    for (const each of later) {
+      // With an empty context, the value becomes a sibling instead of replacing the others.
+      last = await db.put(key, each, { timeoutMs, consistency: 'one', context: {}, via: last.via });
+      await awaitMerge(db, key, last.version.vector);
+    }
+  } catch (cause) {
+    if (!(cause instanceof DsysError)) throw cause;
+    // The key has lost its former value, but it lacks some of the new ones.
+    throw cause.with({ outcome: 'unknown', libraryWording: cause.libraryWording });
+  }
+}
+
+/** A write at `one` is on a single disk until it is merged, and reads at quorum do not see it. */
+async function awaitMerge(
+  db: Destination['db'],
+  key: string,
+  written: VersionVector,
+): Promise<void> {
+  const ask = async () => {
+    const { version } = await db.get(key, { timeoutMs });
+    return (version !== null && dominates(version.vector, written)) || null;
+  };
+  if (await waitUntil({ ask, everyMs: 5, timeoutMs })) return;
+  throw new DsysError({
+    code: 'outcome-unknown',
+    message: `a concurrent value was not merged within ${timeoutMs / 1000} s`,
+  });
+}

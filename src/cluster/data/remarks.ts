@@ -1,0 +1,82 @@
+// Collects what a copy, save or restore leaves out or changes, so that none of it happens in silence. Each
+// kind becomes one warning with a few examples, however many entries it concerns.
+
+import type { Db } from '../../database/client/api.ts';
+import { can } from '../../database/client/capabilities.ts';
+import { type Cluster, kindOf } from '../cluster.ts';
+import { findSiblingLoss, hasExpired, type MovedEntry, nameOf, type StoreRules } from './entry.ts';
+
+const kinds = {
+  expired: ['expired keys are left out', 'a TTL keeps running while a key is in a file'],
+  siblings: [
+    'only the latest of several concurrent values is kept',
+    'a cluster with --conflicts siblings keeps all of them',
+  ],
+  'large-siblings': [
+    'a cluster gets only the latest of concurrent values that have about 4 MiB or more together',
+    'it would refuse the others, but a snapshot file has all of them',
+  ],
+  unmerged: [
+    'writes at one that are not merged yet may be missing',
+    'heal the cluster and wait for it to converge, then try again',
+  ],
+  'no-header': [
+    'the first row is not the header key,value, so it counts as data',
+    'if it is a header, add --header',
+  ],
+  title: ['rows above the header are left out', 'delete them to avoid this warning'],
+  fields: ['other fields than key and value are left out', 'delete them to avoid this warning'],
+  rows: [
+    'lines that look like rows are inside quotes, so they are part of one cell',
+    'if they are rows, put the cell with the quote in quotes, and write that quote twice',
+  ],
+  'key-spaces': ['spaces around keys are removed', 'to keep them, put the key in quotes'],
+  'value-spaces': ['spaces around values are kept', 'put the value in quotes, or delete them'],
+  invisible: ['invisible characters in keys are kept', 'put the key in quotes, or delete them'],
+} as const;
+
+const examplesMax = 5;
+
+export interface DataWarning {
+  readonly kind: keyof typeof kinds | 'rescued';
+  readonly message: string;
+  readonly hint: string;
+}
+
+export class Remarks {
+  readonly #found = new Map<keyof typeof kinds, { examples: string[]; more: number }>();
+
+  add(kind: keyof typeof kinds, example: string): void {
+    const found = this.#found.get(kind) ?? { examples: [], more: 0 };
+    this.#found.set(kind, found);
+    if (found.examples.includes(example)) return;
+    if (found.examples.length < examplesMax) found.examples.push(example);
+    else found.more += 1;
+  }
+
+  /** Notes what such a cluster would not get of the entry. Returns false if it gets nothing. */
+  admit(entry: MovedEntry, rules: StoreRules): boolean {
+    const loss = hasExpired(entry) ? 'expired' : findSiblingLoss(entry, rules);
+    if (loss !== null) this.add(loss, nameOf(entry));
+    return loss !== 'expired';
+  }
+
+  get warnings(): DataWarning[] {
+    return [...this.#found].map(([kind, { examples, more }]) => {
+      const [what, hint] = kinds[kind];
+      const list = `${examples.join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+      return { kind, message: `${what} (${list})`, hint };
+    });
+  }
+}
+
+/** A scan at quorum does not see the writes that are still in the journal of a single node. */
+export async function findUnmergedWrites(cluster: Cluster, db: Db): Promise<DataWarning[]> {
+  if (!can(kindOf(cluster), 'writes at one')) return [];
+  const remarks = new Remarks();
+  for (const status of await db.status({ timeoutMs: 1000 })) {
+    const pending = status.ok ? status.answer.pendingOneWrites : 0;
+    if (pending > 0) remarks.add('unmerged', `${pending} on ${status.node}`);
+  }
+  return remarks.warnings;
+}

@@ -1,0 +1,182 @@
+// The file of a snapshot: JSON lines, of which the first describes the cluster and each other one is a key
+// (entry-lines.ts). The file may come from somebody else, or from an editor, so every line is validated.
+
+import { invalid } from '../../database/client/dispatch/requests.ts';
+import { jsonObjectIn } from '../../foundation/atomic-files.ts';
+import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { assertClusterName } from '../../foundation/home/home.ts';
+import {
+  type ClusterConfig,
+  parseSetting,
+  parseWhole,
+  ranges,
+  settingNames,
+} from '../../foundation/home/settings.ts';
+import { isInternal } from '../../redis/storage/effect-log.ts';
+import { checkEntry, findSiblingLoss, type MovedEntry, rulesOfSettings } from './entry.ts';
+import {
+  badLine,
+  expectFields,
+  type Fields,
+  isObject,
+  parseLine,
+  parseSavedEntry,
+  parseText,
+  parseTime,
+  readLines,
+} from './entry-lines.ts';
+import type { DataWarning } from './remarks.ts';
+import { visitUnique } from './repeated-keys.ts';
+
+/** The version of the file format. Increase it when the meaning of the lines changes. */
+const format = 1;
+
+export interface Header {
+  readonly cluster: string;
+  /** The number of keys, not counting the internal keys of large Redis collections. */
+  readonly keys: number;
+  /** ISO 8601, UTC. */
+  readonly savedAt: string;
+  readonly settings: ClusterConfig;
+  /** The ports of the cluster. Absent in snapshots of earlier versions. */
+  readonly basePort?: number;
+  /** The `RescueReport` of a rescued snapshot. It is not validated, because it is only used for a warning. */
+  readonly rescue?: object | undefined;
+}
+
+export function formatHeader(header: Header): string {
+  return JSON.stringify({ format, ...header });
+}
+
+/** True if the text is meant as the first line of a snapshot, even if it is not valid. */
+export function isHeaderLine(text: string): boolean {
+  const fields = jsonObjectIn(text);
+  return typeof fields?.format === 'number' && !('key' in fields);
+}
+
+/**
+ * Reads the whole file. Rejects with the first error and its line. A restore also needs each entry to fit
+ * the saved settings, whereas a copy checks only the entries that it selects, against its destination.
+ */
+export async function validateSnapshot(path: string, { isCopy = false } = {}): Promise<Header> {
+  const header = await readHeader(path);
+  const rules = rulesOfSettings(header.settings);
+  let count = 0;
+  const visit = (entry: MovedEntry): void => {
+    if (!isInternal(entry.key)) count += 1;
+    if (isCopy) return;
+    checkEntry(entry, rules);
+    if (findSiblingLoss(entry, rules) === 'siblings')
+      throw badLine(entry.line ?? 0, 'has siblings, but the settings give its key another policy');
+  };
+  await visitUnique(() => readEntries(path), visit).catch((cause: unknown) => {
+    throw asDamage(path, cause);
+  });
+  if (count === header.keys) return header;
+  throw damaged(path, `it has ${count} of ${header.keys} keys that its first line announces`);
+}
+
+export async function readHeader(path: string): Promise<Header> {
+  try {
+    for await (const line of readLines(path)) {
+      if (!isHeaderLine(line.text)) throw notASnapshot(path, line.line);
+      const found = parseLine(line, (fields) => fields.format);
+      if (found === format) return parseLine(line, parseHeader);
+      throw new DsysError({
+        code: 'storage-format',
+        message: `${path} has format ${found}; this version of dsys reads format ${format}`,
+        hint: 'restore it with the version that saved it',
+      });
+    }
+  } catch (cause) {
+    throw asDamage(path, cause);
+  }
+  throw damaged(path, 'it is empty');
+}
+
+export async function* readEntries(path: string): AsyncGenerator<MovedEntry> {
+  const lines = readLines(path);
+  await lines.next();
+  for await (const line of lines) yield parseSavedEntry(line);
+}
+
+/** Repeats the losses of a rescue, because its snapshot may be used much later, or by somebody else. */
+export function rescueWarnings({ rescue }: Header): DataWarning[] {
+  if (!isObject(rescue)) return [];
+  const listed = (name: string): unknown[] => (Array.isArray(rescue[name]) ? rescue[name] : []);
+  const counted = (name: string, what: string) =>
+    listed(name).length === 0 ? [] : [`${what}: ${listed(name).length}`];
+  const times = listed('survivors').flatMap((each) =>
+    isObject(each) && typeof each.lastWriteAt === 'string' ? [each.lastWriteAt] : [],
+  );
+  const newest = times.sort().at(-1);
+  const losses = [
+    newest === undefined ? 'recent writes may be missing' : `it has no write after ${newest}`,
+    ...counted('lostPartitions', 'lost partitions'),
+    ...counted('incompletePartitions', 'incomplete partitions'),
+    ...counted('partialTransactions', 'partial transactions'),
+    ...counted('undecidedTransactions', 'undecided transactions'),
+    ...counted('lostCollections', 'lost Redis collections'),
+    ...counted('damage', 'unreadable files'),
+    ...counted('unread', 'disks that were not read'),
+  ];
+  const message = `this snapshot was rescued from ${listed('from').join(', ')}; ${losses.join('; ')}`;
+  return [{ kind: 'rescued', message, hint: 'the first line of its file has the details' }];
+}
+
+function parseHeader({ cluster, keys, savedAt, settings, basePort, rescue }: Fields): Header {
+  if (typeof keys !== 'number') throw invalid('"keys" must be the number of keys');
+  return {
+    cluster: assertClusterName(parseText(cluster, 'cluster')),
+    keys,
+    savedAt: parseTime(savedAt, 'savedAt').toISOString(),
+    settings: parseSettings(settings),
+    ...(basePort !== undefined && {
+      basePort: parseWhole(JSON.stringify(basePort), ranges.basePort),
+    }),
+    ...(isObject(rescue) && { rescue }),
+  };
+}
+
+/**
+ * The settings that a snapshot keeps: all except the cluster's name and ports. Restoring a file therefore
+ * never opens a port for Redis clients.
+ */
+const savedSettings = settingNames.filter((name) => !['name', 'basePort', 'redis'].includes(name));
+
+function parseSettings(settings: unknown): ClusterConfig {
+  if (!isObject(settings)) throw invalid('"settings" must be an object');
+  expectFields(settings, savedSettings);
+  const { zones, deadNodeTimeout, conflicts = {} } = settings;
+  if (!isObject(conflicts)) throw invalid('"conflicts" must be an object');
+  const asInYaml = {
+    ...settings,
+    ...(Array.isArray(zones) && { zones: zones.map((zone) => parseText(zone, 'zones')).join() }),
+    ...(typeof deadNodeTimeout === 'number' && { deadNodeTimeout: `${deadNodeTimeout}ms` }),
+  };
+  return Object.fromEntries(
+    Object.entries(asInYaml).map(([name, value]) => [name, parseSetting('settings', name, value)]),
+  );
+}
+
+function notASnapshot(path: string, line: number): DsysError {
+  return new DsysError({
+    code: 'storage-corrupt',
+    message: `${path} is not a snapshot: line ${line} is not the header of one`,
+    hint: advice`to load CSV or JSON lines into a running cluster: ${dsys`copy ${path} CLUSTER`}`,
+  });
+}
+
+function asDamage(path: string, cause: unknown): unknown {
+  if (!(cause instanceof DsysError) || cause.code.startsWith('storage-')) return cause;
+  if ('file' in cause.details) return cause.with({ code: 'storage-corrupt' });
+  return damaged(path, cause.message).with({ details: cause.details });
+}
+
+function damaged(path: string, why: string): DsysError {
+  return new DsysError({
+    code: 'storage-corrupt',
+    message: `${path} is damaged: ${why}`,
+    hint: 'correct the file, or save the snapshot again; no cluster was changed',
+  });
+}

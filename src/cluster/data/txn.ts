@@ -1,0 +1,275 @@
+// The language of `dsys txn`: one step on each line, in a file, on stdin, or typed by a person.
+//
+//   check stock 5      stop here if the key has another value; an empty value means: no value
+//   get user:1001
+//   put user:1001 Alice
+//   put "my key" "a value"   # a comment
+//   del cart:17
+//   incr orders 1
+//
+// The syntax is described in docs/reference/transaction-files.md.
+
+import type {
+  Db,
+  Transaction,
+  TransactionOptions,
+  TransactionValue,
+} from '../../database/client/api.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { parseDelta } from '../../foundation/home/settings.ts';
+import {
+  findInvisible,
+  findStrayInWord,
+  type StrayCharacter,
+  strayHint,
+  withoutStrings,
+} from '../../foundation/input/characters.ts';
+
+const kinds = ['check', 'get', 'put', 'del', 'incr'] as const;
+const syntaxPage = 'docs/reference/transaction-files.md';
+
+export interface TxnStep {
+  readonly kind: (typeof kinds)[number];
+  readonly key: string;
+  readonly value: string;
+  /** Set if the line can be read in two ways. */
+  readonly warning?: StepWarning;
+}
+
+export interface StepWarning {
+  readonly message: string;
+  /** Each is printed on a line of its own. */
+  readonly hints: readonly string[];
+}
+
+export interface ScriptRead extends TransactionValue {
+  readonly key: string;
+}
+
+interface ScriptResult {
+  readonly txnId: string | null;
+  readonly reads: readonly ScriptRead[];
+}
+
+const blanks = /[\t\p{Zs}]+/u;
+/** Double quotes enclose a JSON string. Single and curly quotes enclose text without escapes. */
+const quoted = /^(?:"[^"\\]*(?:\\.[^"\\]*)*"|'[^']*'|“[^”]*”|‘[^’]*’)(?![^\t\p{Zs}])/su;
+const onlyComment = /^\s*(#|$)/;
+const decimal = /^[+-]?\d+([.,]\d+)*$/;
+/** A warning repeats its step twice, and must still fit the terminal. */
+const shownStepLengthMax = 50;
+
+export function parseScript(text: string): readonly TxnStep[] {
+  return text.split('\n').flatMap((line, at) => parseLine(line, `line ${at + 1}`) ?? []);
+}
+
+/** Returns null for an empty line or a comment. */
+export function parseLine(given: string, where = 'this step'): TxnStep | null {
+  const line = given.trim();
+  if (onlyComment.test(line)) return null;
+  const [word, afterWord] = splitWord(line);
+  refuseStray(findStrayInWord(word), where);
+  const kind = kinds.find((each) => each === word.toLowerCase());
+  if (kind === undefined || afterWord === '') throw notAStep(line, where);
+  const [inQuotes] = quoted.exec(afterWord) ?? [];
+  const [spelling, rest] = splitWord(afterWord, inQuotes?.length);
+  const isQuoted = inQuotes !== undefined;
+  if (!isQuoted) refuseStray(findStrayInWord(spelling), where);
+  if (!isQuoted && /^"[^"]*$/.test(spelling)) throw badQuotes(where);
+  const key = isQuoted ? (unquote(spelling) ?? refuseEscape(where)) : spelling;
+  if ((kind === 'get' || kind === 'del') && !onlyComment.test(rest)) throw notAStep(line, where);
+  const step = { kind, key, value: parseValue(kind, rest, isQuoted, where) };
+  const other = otherReading(step, rest, isQuoted);
+  return other === null ? step : { ...step, warning: createWarning(step, other, where) };
+}
+
+/** Splits at the first run of blanks at or after `from`. */
+function splitWord(text: string, from = 0): readonly [word: string, rest: string] {
+  const found = blanks.exec(text.slice(from));
+  if (found === null) return [text, ''];
+  const end = from + found.index;
+  return [text.slice(0, end), text.slice(end + found[0].length)];
+}
+
+/**
+ * After a key without quotes, the value is the rest of the line, because files rely on that to store JSON
+ * strings and text with a #. Quotes around the key make quotes and comments in the value syntax too.
+ */
+function parseValue(
+  kind: TxnStep['kind'],
+  rest: string,
+  isKeyQuoted: boolean,
+  where: string,
+): string {
+  const inQuotes = isKeyQuoted ? wholeQuoted(rest) : null;
+  if (inQuotes !== null) return unquote(inQuotes) ?? refuseEscape(where);
+  if (isKeyQuoted && rest.startsWith('"')) throw badQuotes(where);
+  const [before, comment] = splitComment(rest);
+  // Neither `#fff` nor `Issue # 5` looks like a comment.
+  const isProse = /^#\s/.test(comment) && /\p{L}/u.test(comment);
+  const isComment = isProse && (isKeyQuoted ? before !== '' : decimal.test(before));
+  const value = isComment || !hasText(kind) ? before : rest;
+  refuseStray(findInvisible(value.split(blanks).join(' ')), where);
+  return value;
+}
+
+function hasText(kind: TxnStep['kind']): boolean {
+  return kind === 'put' || kind === 'check';
+}
+
+/** The quoted string that makes up the text, apart from a comment. */
+function wholeQuoted(text: string): string | null {
+  const [found] = quoted.exec(text) ?? [];
+  return found !== undefined && onlyComment.test(text.slice(found.length)) ? found : null;
+}
+
+/** Splits at the first word that begins with #. A # in a JSON string does not count. */
+function splitComment(text: string): readonly [before: string, comment: string] {
+  const at = withoutStrings(text).search(/(?<!\S)#/);
+  return at < 0 ? [text, ''] : [text.slice(0, at).trimEnd(), text.slice(at)];
+}
+
+/** Returns null if the text has an invalid escape. */
+function unquote(text: string): string | null {
+  if (!text.startsWith('"')) return text.slice(1, -1);
+  try {
+    const content: string = JSON.parse(text.replaceAll('\t', '\\t'));
+    return /\p{Surrogate}/u.test(content) ? null : content;
+  } catch {
+    return null;
+  }
+}
+
+function refuseEscape(where: string): never {
+  throw new DsysError({
+    code: 'usage',
+    message: `${where} has an invalid escape in double quotes`,
+    hint: 'write a backslash as \\\\, or use single quotes',
+  });
+}
+
+interface OtherReading {
+  /** How the step was read, where the other reading differs. */
+  readonly finding: string;
+  readonly key: string;
+  readonly value: string;
+}
+
+/** Returns what else the author of a step may have meant, or null if the step is unambiguous. */
+function otherReading(step: TxnStep, rest: string, isKeyQuoted: boolean): OtherReading | null {
+  const { kind, key, value } = step;
+  if (!isKeyQuoted && /^["']/.test(key))
+    return { finding: 'the quote is part of the key', key: key.replace(/["']/g, ''), value };
+  // If the value differs from its spelling, it had quotes or a comment, which were read as syntax.
+  if (kind === 'get' || kind === 'del' || value !== rest) return null;
+  const inQuotes = wholeQuoted(value);
+  if (inQuotes !== null) {
+    const content = unquote(inQuotes) ?? inQuotes.slice(1, -1);
+    return { finding: 'the quotes are part of the value', key, value: content };
+  }
+  const [before, comment] = splitComment(value);
+  if (comment !== '')
+    return { finding: 'the # is part of the value, not a comment', key, value: before };
+  if (/^=\s/.test(value))
+    return { finding: 'the = is part of the value', key, value: value.slice(1).trimStart() };
+  const at = isKeyQuoted || value !== '' ? -1 : key.indexOf('=');
+  if (at <= 0) return null;
+  return { finding: 'the = is part of the key', key: key.slice(0, at), value: key.slice(at + 1) };
+}
+
+function createWarning(step: TxnStep, other: OtherReading, where: string): StepWarning {
+  const spell = ({ key, value }: Omit<TxnStep, 'kind'>): string =>
+    [step.kind, quote(key), ...(hasText(step.kind) || value !== '' ? [quote(value)] : [])].join(
+      ' ',
+    );
+  const hints =
+    spell(step).length > shownStepLengthMax
+      ? ['write both the key and the value in quotes', `see ${syntaxPage}`]
+      : [`if you mean that, write: ${spell(step)}`, `if not, write: ${spell(other)}`];
+  return { message: `${where}: ${other.finding}`, hints };
+}
+
+function quote(text: string): string {
+  return /["\\]/.test(text) && !/['\p{Cc}]/u.test(text) ? `'${text}'` : JSON.stringify(text);
+}
+
+function notAStep(line: string, where: string): DsysError {
+  return new DsysError({
+    code: 'usage',
+    message: `${where} is not a step of a transaction: ${JSON.stringify(line)}`,
+    hint: 'use get KEY, put KEY VALUE, del KEY, incr KEY [N] or check KEY VALUE; quote a key with spaces',
+  });
+}
+
+function badQuotes(where: string): DsysError {
+  return new DsysError({
+    code: 'usage',
+    message: `${where} has a double quote that does not enclose a whole key or value`,
+    hint: `close it at the end of the key or value; see ${syntaxPage}`,
+  });
+}
+
+/** Unicode spaces never get here: they separate words, and are data inside a value. */
+function refuseStray(stray: StrayCharacter | null, where: string): void {
+  if (stray === null) return;
+  throw new DsysError({
+    code: 'usage',
+    message: `${where} contains ${stray.name}`,
+    hint: `${strayHint}; to keep it, write the key and the value in quotes`,
+  });
+}
+
+/** Runs all steps as one transaction. Rejects with `condition-failed` if a check fails. */
+export async function runScript(
+  db: Db,
+  steps: readonly TxnStep[],
+  options: TransactionOptions,
+): Promise<ScriptResult> {
+  let last: Transaction | null = null;
+  const reads = await db.transaction(async (tx) => {
+    last = tx;
+    const found: ScriptRead[] = [];
+    for (const step of steps) {
+      const read = await runStep(tx, step);
+      if (read !== null) found.push(read);
+    }
+    return found;
+  }, options);
+  return { reads, txnId: (last as Transaction | null)?.id ?? null };
+}
+
+/** Returns what the step has read, if it reads. */
+export async function runStep(
+  tx: Transaction,
+  { kind, key, value }: TxnStep,
+): Promise<ScriptRead | null> {
+  switch (kind) {
+    case 'put':
+      tx.put(key, value);
+      return null;
+    case 'del':
+      tx.del(key);
+      return null;
+    case 'incr':
+      await tx.incr(key, value === '' ? 1 : parseDelta(value));
+      return null;
+    case 'get':
+      return { key, ...(await tx.get(key)) };
+    case 'check': {
+      const read = { key, ...(await tx.get(key)) };
+      if ((read.found ? read.text : '') !== value) throw checkFailed(read, value);
+      return read;
+    }
+  }
+}
+
+function checkFailed({ key, text, found }: ScriptRead, expected: string): DsysError {
+  const stored = text === null ? 'a binary value' : JSON.stringify(text);
+  const value = found ? stored : 'no value';
+  return new DsysError({
+    code: 'condition-failed',
+    message: `txn: ${key} has ${value}, not ${expected === '' ? 'no value' : JSON.stringify(expected)}`,
+    hint: 'nothing was changed: read the key again and decide with its present value',
+    details: { key },
+  });
+}

@@ -1,0 +1,143 @@
+// Starts nodes of any kind, and undoes a start that has failed.
+
+import { existsSync, statSync } from 'node:fs';
+import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { nodePaths } from '../../foundation/home/home.ts';
+import type { Cluster } from '../cluster.ts';
+import { diagnosed } from '../faults/cluster-facts.ts';
+import { faultsIfReadable } from '../faults/faults.ts';
+import { withStartLock } from '../lock-files.ts';
+import type { NodeManager, StartedNode } from '../nodes/node-manager.ts';
+import { isGone } from '../nodes/store-readiness.ts';
+import { assertPortsFree, portsOfAddresses } from '../ports/port-blocks.ts';
+import { killLeftovers, killProcess, liveNodes, liveProcess } from '../processes/node-process.ts';
+import { writeLastAction } from '../processes/processes.ts';
+import {
+  hasProxy,
+  namedPorts,
+  proxyName,
+  readProxyState,
+  routesOf,
+  startProxy,
+  stopIdleProxy,
+} from '../processes/proxy-process.ts';
+import { Tail } from '../processes/tail.ts';
+import { upstreamOf } from '../services/layout.ts';
+import type { WaitLimit } from '../wait-until.ts';
+
+const initMsMax = 60_000;
+
+/**
+ * Spawns the nodes in parallel, and adds them to `started`, so that the caller has the others if one fails.
+ * `limit` applies to the init steps of servers.
+ */
+export function startNodes(
+  manager: NodeManager,
+  names: readonly string[],
+  started: StartedNode[],
+  limit: WaitLimit = { timeoutMs: initMsMax },
+): Promise<void> {
+  const { cluster } = manager;
+  return withStartLock(cluster.paths, async () => {
+    const running = liveNodes(cluster.paths, names);
+    if (running.length > 0) throw alreadyStarted(cluster, running);
+    await killLeftovers(cluster.paths, names);
+    await startProxy(cluster);
+    const own = names.filter((name) => upstreamOf(cluster, name) === null);
+    const spawned = await Promise.allSettled(own.map((name) => startNode(manager, name, limit)));
+    started.push(...spawned.flatMap((one) => (one.status === 'fulfilled' ? [one.value] : [])));
+    const failed = spawned.find((one) => one.status === 'rejected');
+    if (failed !== undefined) throw failed.reason;
+  });
+}
+
+async function startNode(
+  manager: NodeManager,
+  name: string,
+  limit: WaitLimit,
+): Promise<StartedNode> {
+  const { cluster } = manager;
+  const path = nodePaths(cluster.paths, name).log;
+  const offset = statSync(path, { throwIfNoEntry: false })?.size ?? 0;
+  const hasFullDisk = faultsIfReadable(cluster).some(
+    ({ effect }) => effect.kind === 'disk-full' && effect.node === name,
+  );
+  const record = await manager.spawn(name, limit);
+  return { name, record, tail: new Tail({ name, path }, offset), hasFullDisk };
+}
+
+/** Returns the started nodes that must end. If one failed for a reason of its own, the others stay up. */
+export function nodesToUndo(
+  { file }: Cluster,
+  started: readonly StartedNode[],
+  cause: unknown,
+): readonly StartedNode[] {
+  if (!(cause instanceof DsysError)) return started;
+  const { code, details } = cause;
+  if (code === 'storage-wiped' || (code === 'start-failed' && 'exit' in details)) return [];
+  const failed = file.servers && started.find(({ name }) => name === details.node);
+  return failed ? [failed] : started;
+}
+
+/** Undoes a start. The nodes that were still running then count as stopped, not as crashed. */
+export async function killStarted(
+  { paths }: Cluster,
+  nodes: readonly StartedNode[],
+): Promise<void> {
+  for (const { name, record } of nodes.filter((node) => !isGone(node)))
+    writeLastAction(nodePaths(paths, name), record, { action: 'stop', signal: 'SIGKILL' });
+  await Promise.all(nodes.map(({ record }) => killProcess(record)));
+}
+
+function alreadyStarted({ paths }: Cluster, names: readonly string[]): DsysError {
+  const facts = { code: 'still-running', details: { nodes: names } } as const;
+  // A node's log is created before its process, so without one, the process is older than the directory.
+  if (names.some((name) => !existsSync(nodePaths(paths, name).log))) {
+    const cluster = paths.name;
+    return new DsysError({
+      ...facts,
+      message: `processes of a deleted cluster ${cluster} still run: ${names.join(', ')}`,
+      hint: advice`stop them: ${dsys`down --name ${cluster}`}; then try again`,
+    });
+  }
+  return new DsysError({
+    ...facts,
+    message: `another command has already started ${names.join(', ')}`,
+    hint: advice`nothing else to do; see ${dsys`status`}`,
+  });
+}
+
+/** Starts nodes and waits until they respond. Returns their pids. */
+export async function bringUp(
+  manager: NodeManager,
+  names: readonly string[],
+  timeoutMs: number,
+): Promise<ReadonlyMap<string, number>> {
+  const { cluster } = manager;
+  await killLeftovers(cluster.paths, names);
+  await assertPortsFree(names.flatMap((name) => portsOf(cluster, name)));
+  const started: StartedNode[] = [];
+  try {
+    await startNodes(manager, names, started);
+    await manager.waitUntilBack(started, { timeoutMs });
+  } catch (cause) {
+    const failure = diagnosed(cluster, cause);
+    await killStarted(cluster, nodesToUndo(cluster, started, cause));
+    await stopIdleProxy(cluster);
+    throw failure;
+  }
+  return new Map(started.map(({ name, record }) => [name, record.pid]));
+}
+
+/** The ports that must be free before the node starts. */
+export function portsOf(cluster: Cluster, name: string): number[] {
+  if (upstreamOf(cluster, name) !== null) return [];
+  if (hasProxy(cluster) && liveProcess(cluster.paths, proxyName) !== null) {
+    const own = namedPorts(cluster, name).map((port) => port.own);
+    const isClosed = readProxyState(cluster.paths)?.down.some((node) => node === name);
+    const routes = isClosed ? routesOf(cluster).filter(({ to }) => to === name) : [];
+    return [...own, ...routes.map(({ port }) => port)];
+  }
+  const member = cluster.file.members.find(({ node }) => node === name);
+  return member === undefined ? [] : portsOfAddresses(member.addresses);
+}

@@ -1,0 +1,480 @@
+// Plans `dsys up`: create a cluster, resume a stopped one, or move it to other ports. Checks
+// everything that could prevent it and changes nothing.
+
+import { accessSync, constants, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { isPbftSize, liarsMax } from '../../core/model/configuration.ts';
+import type { ConflictRules } from '../../core/model/control-row.ts';
+import { can, expectCapability, unsupported } from '../../database/client/capabilities.ts';
+import { writeFileWhole } from '../../foundation/atomic-files.ts';
+import { type Advice, advice, DsysError, dsys } from '../../foundation/errors.ts';
+import {
+  clusterNames,
+  clusterPaths,
+  defaultName,
+  nameToStart,
+} from '../../foundation/home/home.ts';
+import { type ClusterConfig, ranges, readConfigFile } from '../../foundation/home/settings.ts';
+import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
+import { type Cluster, consensusOf, kindOf, knownBlocks, readCluster } from '../cluster.ts';
+import { freshSeed } from '../faults/target.ts';
+import type { NodeManager } from '../nodes/node-manager.ts';
+import { nodesPaused } from '../nodes/store-readiness.ts';
+import {
+  assertPortsFree,
+  blockPorts,
+  busyPorts,
+  chooseBlock,
+  portsOfAddresses,
+  useOtherPorts,
+} from '../ports/port-blocks.ts';
+import { assertEtcdInstalled } from '../processes/etcd-program.ts';
+import { bugOf, expectBug } from '../processes/known-bugs.ts';
+import { assertNodeVersion, liveProcess } from '../processes/node-process.ts';
+import { recordedProcess } from '../processes/processes.ts';
+import { processOf } from '../processes/proxy-process.ts';
+import { assertGatewayFits, gatewayPort } from '../processes/redis-gateway.ts';
+import { namesAddresses } from '../services/placeholders.ts';
+import type { WaitLimit } from '../wait-until.ts';
+import { memberNames, type NewCluster } from './create.ts';
+import { portsOf } from './start.ts';
+
+type WaitFor = 'ready' | 'listening' | 'none';
+
+type Settings = { readonly [Name in keyof ClusterConfig]?: ClusterConfig[Name] | undefined };
+
+/** Settings given by the user; the others have defaults. */
+export interface UpOptions extends Settings {
+  /** Default: DSYS_HOME. */
+  readonly home?: string;
+  readonly config?: string | undefined;
+  readonly seed?: string | undefined;
+  /** A deliberate bug in the nodes of a new cluster. */
+  readonly bug?: string | undefined;
+  /** Set if the nodes of a new cluster are a user's own servers. */
+  readonly servers?: ServerFacts | undefined;
+  /** Needed if the nodes may be a user's servers. Default: `storeManagerOf`. */
+  readonly managerOf?: (cluster: Cluster) => NodeManager;
+  /** Runs when the files of the cluster exist, before any node is started. */
+  readonly prepare?: (cluster: Cluster) => Promise<void>;
+  readonly wait: WaitFor;
+  readonly limit: WaitLimit;
+  /** True if no node may outlive the command. */
+  readonly foreground?: boolean;
+}
+
+export interface UpPlan {
+  readonly name: string;
+  /** The cluster to create, or null if an existing one is resumed. */
+  readonly create: NewCluster | null;
+  /** Nodes that will be started. */
+  readonly start: readonly string[];
+  readonly basePort: number;
+  /** True if the existing cluster is first moved to the planned ports. */
+  readonly isMove: boolean;
+  readonly nodes: number;
+  /** Port of the Redis gateway; null: none is started. */
+  readonly redis: number | null;
+}
+
+const defaults = {
+  nodes: 3,
+  replication: 3,
+  partitions: 64,
+  leaders: 'together',
+  engine: 'dsys',
+  consensus: 'raft',
+  deadNodeTimeout: 600_000,
+} as const;
+
+/** The name of the cluster, and the content of dsys.yaml unless it describes another cluster. */
+export async function nameAndConfig(
+  options: UpOptions,
+): Promise<{ readonly name: string; readonly config: ClusterConfig }> {
+  const config = (await readConfigFile(options.config)) ?? {};
+  const named = options.config === undefined ? undefined : config.name;
+  const name = (await nameToStart(options.name ?? named)) ?? defaultName;
+  const isOther = options.config === undefined && (config.name ?? name) !== name;
+  return { name, config: isOther ? {} : config };
+}
+
+/** Rejects if the cluster cannot be started. */
+export async function planUp(options: UpOptions): Promise<UpPlan> {
+  assertNodeVersion();
+  if (options.bug !== undefined) expectBug(options.bug);
+  const { name, config } = await nameAndConfig(options);
+  const wanted = { ...config, ...given(options) };
+  if (clusterNames().includes(name)) return planResume(name, options, config);
+  if (config.hasServices) throw servicesNeedRun(options.config);
+  return planCreate(name, wanted, options);
+}
+
+function servicesNeedRun(config = 'dsys.yaml'): DsysError {
+  return new DsysError({
+    code: 'config-invalid',
+    message: `${config} describes servers of your own, not a dsys store`,
+    hint: advice`start them with ${dsys`run --config ${config}`}`,
+  });
+}
+
+async function planResume(
+  name: string,
+  options: UpOptions,
+  config: ClusterConfig,
+): Promise<UpPlan> {
+  const cluster = readCluster(clusterPaths(name));
+  expectCapability(kindOf(cluster), 'processes');
+  assertSameShape(cluster, options, config);
+  const nodes = cluster.nodes.length;
+  const start = cluster.nodes.filter(
+    (node) => liveProcess(cluster.paths, processOf(cluster, node)) === null,
+  );
+  // Refuse to start while nodes are paused, because the cluster is ready only when every node responds.
+  const paused = cluster.nodes.filter((node) => isPaused(cluster, node));
+  if (start.length > 0 && paused.length > 0) throw nodesPaused(paused);
+  const { basePort: has } = cluster.file;
+  const basePort = options.basePort ?? unlessInitial(config.basePort, initialPort(cluster)) ?? has;
+  const isMove = basePort !== has;
+  // Earlier versions moved every cluster, so the way back to the initial ports stays open.
+  if (isMove && cluster.file.etcd && keepsAddresses(cluster) && basePort !== initialPort(cluster))
+    throw cannotMove(cluster, { isFlag: options.basePort !== undefined });
+  if (isMove && start.length < nodes) throw runsOnOtherPorts(name, has, basePort);
+  if (isMove)
+    await assertPortsFree(
+      blockPorts(basePort, nodes),
+      keepsAddresses(cluster) ? '' : useOtherPorts,
+    );
+  else await assertOwnPortsFree(cluster, start);
+  const redis = options.redis ?? config.redis ?? gatewayPort(cluster.paths);
+  if (redis !== null) {
+    expectCapability(kindOf(cluster), 'redis');
+    await assertGatewayFits(cluster.paths, redis);
+  }
+  return { name, create: null, start, basePort, isMove, nodes, redis };
+}
+
+/**
+ * etcd stores the addresses of its members with its data, so after a move they would never find each other.
+ * A user's servers may do the same with any address that their settings give them. dsys cannot know that, so
+ * it moves them on request, but warns and never suggests it.
+ */
+export function keepsAddresses({ file: { etcd, servers }, nodes }: Cluster): boolean {
+  return servers === undefined ? etcd !== undefined && nodes.length > 1 : namesAddresses(servers);
+}
+
+/** If another program uses a port, suggests moving a stopped cluster to other ports. */
+async function assertOwnPortsFree(cluster: Cluster, start: readonly string[]): Promise<void> {
+  const { name } = cluster.paths;
+  const busy = await busyPorts(start.flatMap((node) => portsOf(cluster, node)));
+  if (busy.length === 0) return;
+  const canMove = start.length === cluster.nodes.length && !keepsAddresses(cluster);
+  const free = canMove ? await chooseBlock(cluster.nodes.length, knownBlocks()) : null;
+  if (free === null) return assertPortsFree(busy);
+  await assertPortsFree(
+    busy,
+    advice`move the cluster: ${dsys`up --name ${name} --base-port ${free}`}`,
+  );
+}
+
+/** The first port with which the cluster was created. */
+function initialPort({ file }: Cluster): number | undefined {
+  const [first] = file.birth.members;
+  return first === undefined ? undefined : portsOfAddresses(first.addresses)[0];
+}
+
+function isPaused({ paths }: Cluster, node: string): boolean {
+  const record = liveProcess(paths, node);
+  return record !== null && recordedProcess(record).condition === 'paused';
+}
+
+export function nodesOf({ nodes, consensus }: ClusterConfig): number {
+  return nodes ?? (consensus === 'pbft' ? 4 : defaults.nodes);
+}
+
+/** Plans a new cluster, whatever dsys.yaml says. */
+export async function planCreate(
+  name: string,
+  wanted: ClusterConfig,
+  options: UpOptions,
+): Promise<UpPlan> {
+  const { engine = defaults.engine, consensus = defaults.consensus } = wanted;
+  const nodes = nodesOf(wanted);
+  const store = consensus === 'raft' && engine === 'etcd' ? engine : consensus;
+  const kind = options.servers === undefined ? store : 'servers';
+  const hasOneLog = kind !== 'raft';
+  if (hasOneLog) assertFitsOneLog(kind, wanted, options);
+  if (consensus === 'pbft') assertPbftSize(nodes);
+  if (engine === 'etcd') await assertEtcdInstalled();
+  const partitions = hasOneLog ? 1 : defaults.partitions;
+  const replicas = hasOneLog ? nodes : Math.min(defaults.replication, nodes);
+  const replication = wanted.replication ?? replicas;
+  if (replication > nodes) throw tooFewNodes(nodes, replication);
+  const basePort = await freeBlock(nodes, wanted.basePort);
+  const { redis = null } = wanted;
+  const paths = clusterPaths(name, options.home);
+  if (redis !== null) await assertGatewayFits(paths, redis);
+  const create = {
+    paths,
+    nodes,
+    basePort,
+    replication,
+    engine,
+    consensus,
+    partitions: wanted.partitions ?? partitions,
+    deadNodeTimeoutMs: wanted.deadNodeTimeout ?? defaults.deadNodeTimeout,
+    leaders: wanted.leaders ?? defaults.leaders,
+    zones: wanted.zones ?? [],
+    conflicts: wanted.conflicts ?? {},
+    seed: options.seed ?? String(freshSeed()),
+    bug: options.bug,
+    servers: options.servers,
+  };
+  return { name, create, start: memberNames(create), basePort, isMove: false, nodes, redis };
+}
+
+const ofPartitions = ['replication', 'partitions', 'leaders', 'zones', 'conflicts', 'bug'] as const;
+const unfitSettings = {
+  servers: {
+    names: [...ofPartitions, 'engine', 'consensus', 'redis'],
+    hint: 'leave it out',
+  },
+  etcd: {
+    names: ofPartitions,
+    hint: 'leave it out, or use the engine of dsys: --engine dsys',
+  },
+  pbft: {
+    names: [...ofPartitions, 'deadNodeTimeout', 'engine', 'redis'],
+    hint: 'leave it out, or use Raft: --consensus raft',
+  },
+} as const;
+
+/**
+ * Rejects settings that do not apply to etcd, PBFT or a user's servers, all of which have a single
+ * partition.
+ */
+function assertFitsOneLog(
+  kind: keyof typeof unfitSettings,
+  wanted: ClusterConfig,
+  { bug }: UpOptions,
+): void {
+  const given = { ...wanted, bug, engine: wanted.engine === 'etcd' ? 'etcd' : undefined };
+  const { names, hint } = unfitSettings[kind];
+  const unfit = names.find((name) => given[name] !== undefined);
+  if (unfit !== undefined) throw unsupported(kind, `the setting ${unfit}`, hint);
+}
+
+function assertPbftSize(nodes: number): void {
+  if (isPbftSize(nodes)) return;
+  const fewer = 3 * liarsMax(nodes) + 1;
+  const more = fewer + 3;
+  const isTooMany = more > ranges.nodes.max;
+  const use = fewer < 4 ? 'use more' : isTooMany ? `use ${fewer}` : `use ${fewer} or ${more}`;
+  const why =
+    fewer < 4
+      ? `with ${nodes}, none of them may lie`
+      : `${nodes} tolerate no more lies than ${fewer}`;
+  throw new DsysError({
+    code: 'invalid-argument',
+    message: `PBFT needs 4, 7, 10, … nodes; ${why}`,
+    hint: advice`${use}: ${dsys`up --consensus pbft --nodes ${isTooMany ? fewer : more}`}`,
+  });
+}
+
+async function freeBlock(nodes: number, wanted: number | undefined): Promise<number> {
+  if (wanted === undefined) return chooseBlock(nodes, knownBlocks());
+  await assertPortsFree(blockPorts(wanted, nodes), useOtherPorts);
+  return wanted;
+}
+
+function given(options: UpOptions): ClusterConfig {
+  const { nodes, basePort, replication, partitions, leaders, zones } = options;
+  const { deadNodeTimeout, conflicts, redis, engine, consensus } = options;
+  const entries = Object.entries({
+    conflicts,
+    nodes,
+    basePort,
+    replication,
+    partitions,
+    leaders,
+    zones,
+    deadNodeTimeout,
+    redis,
+    engine,
+    consensus,
+  });
+  return Object.fromEntries(entries.filter(([, value]) => value !== undefined));
+}
+
+/**
+ * Flags must match the current cluster. dsys.yaml may also match the cluster as it was created,
+ * because nobody updates the file when nodes join or leave.
+ */
+function assertSameShape(cluster: Cluster, asked: UpOptions, config: ClusterConfig): void {
+  const { name, settings, birth } = cluster.file;
+  const bug = bugOf(cluster.paths);
+  if (asked.bug !== undefined && asked.bug !== bug)
+    throw otherSetting(name, { flag: 'bug', value: asked.bug, has: bug ?? 'none', isFlag: true });
+  const has = consensusOf(cluster);
+  const { consensus = config.consensus ?? has } = asked;
+  if (consensus !== has) {
+    const isFlag = asked.consensus !== undefined;
+    throw otherSetting(name, { flag: 'consensus', value: consensus, has, isFlag });
+  }
+  const nodes = asked.nodes ?? unlessInitial(config.nodes, birth.members.length);
+  if (nodes !== undefined && nodes !== cluster.nodes.length)
+    throw wrongSize(cluster, { nodes, isFlag: asked.nodes !== undefined });
+  const initial = birth.settings;
+  const { replication = unlessInitial(config.replication, initial.replicationFactor) } = asked;
+  const pairs = [
+    ['replication', replication, settings.replicationFactor],
+    ['partitions', asked.partitions ?? config.partitions, settings.partitions],
+    ['leaders', asked.leaders ?? config.leaders, settings.leaders ?? defaults.leaders],
+    ['engine', asked.engine ?? config.engine, cluster.file.etcd ? 'etcd' : 'dsys'],
+    [
+      'conflicts',
+      rulesText(asked.conflicts ?? config.conflicts),
+      rulesText(birth.conflicts) ?? 'lww',
+    ],
+  ] as const;
+  for (const [flag, value, has] of pairs) {
+    if (value === undefined || value === has) continue;
+    throw otherSetting(name, { flag, value, has, isFlag: asked[flag] !== undefined });
+  }
+}
+
+/** Formats conflict rules as --conflicts and dsys.yaml accept them. Equal rules give equal texts. */
+function rulesText(rules: ConflictRules | undefined): string | undefined {
+  if (rules === undefined) return undefined;
+  const entries = Object.entries(rules).filter(
+    ([prefix, policy]) => prefix !== '' || policy !== 'lww',
+  );
+  if (entries.every(([prefix]) => prefix === '')) return rules[''] ?? 'lww';
+  return JSON.stringify(Object.fromEntries(entries.sort()));
+}
+
+function unlessInitial(
+  number: number | undefined,
+  initial: number | undefined,
+): number | undefined {
+  return number === initial ? undefined : number;
+}
+
+function tooFewNodes(nodes: number, replication: number): DsysError {
+  return new DsysError({
+    code: 'invalid-argument',
+    message: `a replication factor of ${replication} needs at least ${replication} nodes, not ${nodes}`,
+    hint: `use more nodes (--nodes ${replication}) or fewer replicas (--replication ${nodes})`,
+  });
+}
+
+/** What to do if a setting does not match an existing cluster. */
+function keepHint(
+  name: string,
+  { flag, has, isFlag }: { flag: string; has: string | number; isFlag: boolean },
+): Advice {
+  return isFlag
+    ? advice`start it unchanged: ${dsys`up --name ${name}`}`
+    : `set ${flag}: ${has} in dsys.yaml`;
+}
+
+function wrongSize(
+  { file, nodes: { length: found } }: Cluster,
+  { nodes, isFlag }: { nodes: number; isFlag: boolean },
+): DsysError {
+  const { name } = file;
+  const kind = kindOf({ file });
+  const resize = can(kind, 'members')
+    ? advice`resize it: ${dsys`join`}, ${dsys`leave NODE`}; `
+    : '';
+  const ofEtcd = dsys`up --engine etcd --nodes ${nodes} --name NAME`;
+  const another = {
+    raft: dsys`up --nodes ${nodes} --name NAME`,
+    pbft: dsys`up --consensus pbft --nodes ${nodes} --name NAME`,
+    etcd: ofEtcd,
+    attached: ofEtcd,
+    servers: dsys`run --nodes ${nodes} --name NAME -- SERVER`,
+  }[kind];
+  return new DsysError({
+    code: 'wrong-size',
+    message: `cluster ${name} has ${found} ${found === 1 ? 'node' : 'nodes'}, not ${nodes}`,
+    hint: [
+      advice`${keepHint(name, { flag: 'nodes', has: found, isFlag })}; `,
+      advice`${resize}or create another: ${another}`,
+    ],
+    details: { cluster: name, nodes: found, asked: nodes },
+  });
+}
+
+function otherSetting(
+  name: string,
+  setting: {
+    readonly flag: string;
+    readonly value: string | number;
+    readonly has: string | number;
+    readonly isFlag: boolean;
+  },
+): DsysError {
+  const { flag, value, has } = setting;
+  const change =
+    flag === 'replication' ? advice`change it: ${dsys`configure --replication ${value}`}; ` : '';
+  return new DsysError({
+    code: 'already-exists',
+    message: `cluster ${name} already exists with ${flag} ${has}, not ${value}`,
+    hint: [
+      advice`${keepHint(name, setting)}; `,
+      advice`${change}or create another: ${dsys`up --name NAME --${flag} ${value}`}`,
+    ],
+    details: { cluster: name },
+  });
+}
+
+function cannotMove(cluster: Cluster, { isFlag }: { readonly isFlag: boolean }): DsysError {
+  const { name, basePort: has } = cluster.file;
+  return unsupported(
+    kindOf(cluster),
+    "a move to other ports, because its servers have stored each other's addresses",
+    keepHint(name, { flag: 'basePort', has, isFlag }),
+  );
+}
+
+function runsOnOtherPorts(name: string, has: number, asked: number): DsysError {
+  return new DsysError({
+    code: 'still-running',
+    message: `cluster ${name} is running on other ports (from ${has})`,
+    hint: [
+      advice`stop it first: ${dsys`down --name ${name}`}; `,
+      advice`then move it: ${dsys`up --name ${name} --base-port ${asked}`}`,
+    ],
+    details: { cluster: name, basePort: has },
+  });
+}
+
+/** Returns the path of the file in which the simulation plan of a failed seed is saved. */
+export function planPath(directory: string, seed: string): string {
+  return join(directory, `sim-${seed.replace(/[^A-Za-z0-9._-]/g, '_')}.json`);
+}
+
+export function writePlanFile(path: string, text: string): void {
+  writeFileWhole(path, text);
+}
+
+/** Throws unless `path` is a writable directory. */
+export function expectDirectory(path: string, flag: string): void {
+  try {
+    accessSync(path, constants.W_OK);
+    if (statSync(path).isDirectory()) return;
+  } catch (cause) {
+    throw notUsable(path, flag, cause);
+  }
+  throw notUsable(path, flag, new Error('not a directory'));
+}
+
+function notUsable(path: string, flag: string, cause: unknown): DsysError {
+  const why = cause instanceof Error ? cause.message : String(cause);
+  return new DsysError({
+    code: 'invalid-argument',
+    message: `${flag}: cannot write to ${path}: ${why}`,
+    hint: 'use a writable directory',
+    cause,
+  });
+}

@@ -1,0 +1,72 @@
+// The etcd servers of `dsys up --engine etcd`.
+
+import { mkdirSync } from 'node:fs';
+import { dirname } from 'node:path';
+import { etcdMemberDirectory, hasLostEtcdData } from '../../database/faults/lost-disks.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { nodePaths } from '../../foundation/home/home.ts';
+import type { Cluster } from '../cluster.ts';
+import { runProgram } from './child-process.ts';
+import { killProcess, spawnNode } from './node-process.ts';
+import type { PidRecord } from './processes.ts';
+import { confirmAddresses, ownPorts, publicPorts } from './proxy-process.ts';
+
+const versionMsMax = 10_000;
+
+export async function assertEtcdInstalled(): Promise<void> {
+  const { ok, output } = await runProgram({
+    file: 'etcd',
+    args: ['--version'],
+    timeoutMs: versionMsMax,
+  });
+  const [, major = '0', minor = '0'] = /etcd Version: (\d+)\.(\d+)/.exec(output) ?? [];
+  if (ok && (Number(major) > 3 || (Number(major) === 3 && Number(minor) >= 4))) return;
+  throw new DsysError({
+    code: 'start-failed',
+    message: ok ? `etcd ${major}.${minor} is too old` : 'the program etcd is not installed',
+    hint: 'install etcd 3.4 or newer, for example with apt-get install etcd-server, and add it to PATH',
+  });
+}
+
+/**
+ * Rejects with `storage-wiped` if the server has lost its data. etcd would start as a new member, and a
+ * majority of those would discard acknowledged writes.
+ */
+export async function spawnEtcd(cluster: Cluster, node: string): Promise<PidRecord> {
+  const paths = nodePaths(cluster.paths, node);
+  const directory = etcdMemberDirectory(paths);
+  if (hasLostEtcdData(paths))
+    throw new DsysError({
+      code: 'storage-wiped',
+      message: `${node} did not start: ${directory} is missing: the data directory was deleted or emptied`,
+      details: { node },
+    });
+  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  const record = await spawnNode(cluster.paths, node, etcdCommand(cluster, node));
+  await confirmAddresses(cluster.paths, [node]).catch(async (cause: unknown) => {
+    await killProcess(record);
+    throw cause;
+  });
+  return record;
+}
+
+/** The data directory comes last, so that the process can be recognized (processes.ts). */
+export function etcdCommand(cluster: Cluster, node: string): readonly string[] {
+  const { file, paths, nodes } = cluster;
+  const own = ownPorts(cluster, node);
+  const advertised = publicPorts(cluster, node);
+  const url = (port: number) => `http://127.0.0.1:${port}`;
+  const flags = {
+    name: node,
+    'listen-client-urls': url(own.client),
+    'advertise-client-urls': url(advertised.client),
+    'listen-peer-urls': url(own.peer),
+    'initial-advertise-peer-urls': url(advertised.peer),
+    'initial-cluster': nodes
+      .map((name) => `${name}=${url(publicPorts(cluster, name).peer)}`)
+      .join(','),
+    'initial-cluster-token': file.clusterId,
+    'data-dir': dirname(etcdMemberDirectory(nodePaths(paths, node))),
+  };
+  return ['etcd', ...Object.entries(flags).flatMap(([name, value]) => [`--${name}`, value])];
+}

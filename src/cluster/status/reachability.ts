@@ -1,0 +1,173 @@
+// Decides which voters of a group can take part in a commit. The nodes report whom they hear from, which
+// also covers a node that does not respond to clients. The active faults count too, because an idle group
+// does not notice that it can no longer store or send log entries.
+
+import { majority } from '../../core/model/configuration.ts';
+import { nodeId } from '../../core/model/ids.ts';
+import { limits } from '../../core/model/limits.ts';
+import type { NodeStatus, PeerStatus } from '../../core/model/status.ts';
+import { isStreamEffect, type MessageKind } from '../../foundation/faults/fault.ts';
+import { isNetworkEffect, type LiveEffect } from '../../foundation/faults/kinds.ts';
+import { linkState } from '../../foundation/faults/links.ts';
+import type { NodeCondition } from '../../timeline/event.ts';
+import { type GroupView, withNamedLeader } from '../membership/pending-moves.ts';
+
+export interface ReachabilityFacts {
+  readonly nodes: readonly { readonly name: string; readonly state: NodeCondition }[];
+  /** The statuses of the nodes that responded. */
+  readonly answers: readonly NodeStatus[];
+  /**
+   * True if a quorum is known to have just responded, even if this machine cannot reach all of its members.
+   */
+  readonly hasQuorum?: boolean;
+  /** For nodes that do not report their connections: whether a fault separates the two. */
+  readonly areCut?: ((one: string, other: string) => boolean) | undefined;
+  /** The active faults. Absent for etcd, which reports no peers, and empty for PBFT, which has no appends. */
+  readonly raftEffects?: readonly LiveEffect[] | undefined;
+}
+
+const silenceMs = limits.silenceTicks * limits.tickMs;
+/** With this delay, a disk cannot complete a write within the default timeout. */
+const stalledDiskMs = 2000;
+
+export function isDown(state: NodeCondition): boolean {
+  return ['paused', 'stopped', 'killed', 'crashed'].includes(state);
+}
+
+/**
+ * Fills in a leader that did not respond. Followers name a leader until they elect the next one, so they are
+ * believed only if its process runs and a quorum still hears from it.
+ */
+export function withSilentLeader(view: GroupView, facts: ReachabilityFacts): GroupView {
+  if (view.leader !== null) return view;
+  const named = withNamedLeader(view);
+  if (facts.nodes.some(({ name, state }) => name === named.leader && isDown(state))) return view;
+  if (facts.hasQuorum) return named;
+  const followers = view.voters.filter(
+    (voter) =>
+      view.reports.get(voter)?.leader === named.leader && vouchesFor(voter, named.leader, facts),
+  );
+  return followers.length > 0 && followers.length + 1 >= majority(view.voters.length)
+    ? named
+    : view;
+}
+
+/** The voters that can store the leader's entries. */
+export function usableVoters({ voters, leader }: GroupView, facts: ReachabilityFacts): string[] {
+  const cutOff = cutOffFrom(leader, facts);
+  const { raftEffects: effects = [] } = facts;
+  const writer = leader === null ? null : nextWriter(effects, leader, voters);
+  const isAlive = (voter: string): boolean =>
+    statusOf(voter, facts) !== undefined ||
+    (voter === leader && facts.raftEffects !== undefined) ||
+    vouchesFor(leader, voter, facts);
+  return voters.filter(
+    (voter) =>
+      isAlive(voter) &&
+      !cutOff.includes(voter) &&
+      diskProblem(effects, voter) === null &&
+      (writer === null || canReplicate(effects, writer, voter)),
+  );
+}
+
+/**
+ * A leader whose entries are dropped still sends heartbeats, so it is replaced only at the next write.
+ * Returns a voter that can then take over, or else the leader.
+ */
+export function nextWriter(
+  effects: readonly LiveEffect[],
+  leader: string,
+  voters: readonly string[],
+): string {
+  const reachesMajority = (faults: readonly LiveEffect[], node: string) =>
+    voters.filter((voter) => canReplicate(faults, node, voter)).length >= majority(voters.length);
+  const others = effects.filter(({ kind }) => kind !== 'drop');
+  if (others.length === effects.length || !reachesMajority(others, leader)) return leader;
+  return [leader, ...voters].find((node) => reachesMajority(effects, node)) ?? leader;
+}
+
+/** Does the observer hear from a running node that did not respond to us? */
+function vouchesFor(
+  observer: string | null,
+  node: string | null,
+  facts: ReachabilityFacts,
+): boolean {
+  if (facts.raftEffects === undefined || statusOf(node, facts) !== undefined) return false;
+  const peer = statusOf(observer, facts)?.peers.find((each) => each.node === node);
+  const runs = facts.nodes.some(({ name, state }) => name === node && !isDown(state));
+  return runs && peer?.connected === true && peer.silentMs < silenceMs;
+}
+
+function statusOf(node: string | null, { answers }: ReachabilityFacts): NodeStatus | undefined {
+  return answers.find((answer) => answer.node === node);
+}
+
+/** Returns the nodes that respond to us, but cannot exchange messages with `node` in some direction. */
+export function cutOffFrom(node: string | null, facts: ReachabilityFacts): readonly string[] {
+  if (node === null) return [];
+  const own = statusOf(node, facts);
+  const isCutOff = (other: NodeStatus) =>
+    misses(other, node) || (own && (misses(own, other.node) || facts.areCut?.(node, other.node)));
+  return facts.answers.filter(isCutOff).map((other) => other.node);
+}
+
+/** True if the observer is disconnected from the peer, or suspects it. */
+export function isDoubted({ connected, belief }: PeerStatus): boolean {
+  return !connected || belief === 'suspect' || belief === 'dead';
+}
+
+/**
+ * Is the observer cut off from the node? A suspicion alone does not count: it may be an outdated rumor
+ * about a node that has just returned or been replaced.
+ */
+function misses(observer: NodeStatus, node: string): boolean {
+  const peer = observer.peers.find((each) => each.node === node);
+  if (peer === undefined || !isDoubted(peer)) return false;
+  return !peer.connected || peer.silentMs >= silenceMs;
+}
+
+/** Do the faults keep the node from ever responding to a client? */
+export function isHidden(effects: readonly LiveEffect[], node: string): boolean {
+  return effects.some((effect) => {
+    if (effect.kind === 'corrupt') return effect.node === node && effect.how === 'silent';
+    if (effect.kind !== 'clients' || isStreamEffect(effect)) return false;
+    return (
+      effect.node === node &&
+      effect.first === null &&
+      ['refuse', 'reset', 'ignore', 'lose'].includes(effect.how)
+    );
+  });
+}
+
+export function diskProblem(
+  effects: readonly LiveEffect[],
+  node: string,
+): 'full' | 'too slow' | null {
+  const own = effects.filter((effect) => 'node' in effect && effect.node === node);
+  if (own.some(({ kind }) => kind === 'disk-full')) return 'full';
+  const delayMs = own.reduce(
+    (sum, each) => sum + (each.kind === 'disk-slow' ? each.delayMs : 0),
+    0,
+  );
+  return delayMs >= stalledDiskMs ? 'too slow' : null;
+}
+
+/** Do the faults let the leader's entries, or its snapshots, reach the node and be acknowledged? */
+export function canReplicate(
+  effects: readonly LiveEffect[],
+  leader: string,
+  node: string,
+  what: 'entries' | 'snapshots' = 'entries',
+): boolean {
+  const arrives = (kind: MessageKind, from: string, to: string): boolean => {
+    const link = linkState(effects.filter(isNetworkEffect), { from: nodeId(from), to: nodeId(to) });
+    const isRejected = effects.some(
+      (each) => each.kind === 'corrupt' && each.how === 'bad-signature' && each.node === from,
+    );
+    return !link.isCut && link.loss < 1 && !link.dropped.has(kind) && !isRejected;
+  };
+  if (leader === node || effects.length === 0) return true;
+  return what === 'entries'
+    ? arrives('append', leader, node) && arrives('appended', node, leader)
+    : arrives('install-snapshot', leader, node) && arrives('snapshot-ack', node, leader);
+}

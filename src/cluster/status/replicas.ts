@@ -1,0 +1,98 @@
+// Asks every node what it holds of a key. No node needs another for that, so it also works during a split.
+// Also lists the keys that the page offers.
+
+import type { ReplicaState } from '../../core/model/replica-view.ts';
+import type { Db, NodeAnswer } from '../../database/client/api.ts';
+import { expectCapability } from '../../database/client/capabilities.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { groupOfKey } from '../../foundation/wire/key-hash.ts';
+import { scanVisible } from '../../redis/storage/effect-log.ts';
+import { type Cluster, kindOf } from '../cluster.ts';
+import { withConnection } from '../connection.ts';
+import { probeCluster } from './probe.ts';
+import type { NodeState } from './report.ts';
+
+export type ReplicaReport = { readonly node: string; readonly state: NodeState } & (
+  | ({ readonly responded: true } & ReplicaState)
+  /** `error` says why a running node did not respond. It is null if the node's state explains it. */
+  | { readonly responded: false; readonly value: null; readonly error: string | null }
+);
+
+export interface ReplicasReport {
+  readonly key: string;
+  readonly partition: number;
+  readonly replicas: readonly ReplicaReport[];
+}
+
+type Answer = NodeAnswer<ReplicaState | null>;
+
+/** The timeout of a second attempt, for running nodes that were slow to respond on a busy machine. */
+const retryMs = 1500;
+
+export function readReplicas(
+  cluster: Cluster,
+  key: string,
+  timeoutMs = retryMs,
+): Promise<ReplicasReport> {
+  expectCapability(kindOf(cluster), 'store');
+  return withConnection(cluster, (db) => askReplicas(cluster, db, key, timeoutMs));
+}
+
+async function askReplicas(
+  cluster: Cluster,
+  db: Db,
+  key: string,
+  timeoutMs: number,
+): Promise<ReplicasReport> {
+  const [first, { nodes, consensus }] = await Promise.all([
+    db.replicas(key),
+    probeCluster(cluster, db),
+  ]);
+  const isLate = ({ node, ok }: Answer): boolean =>
+    !ok && nodes.some(({ name, state }) => name === node && isRunning(state));
+  const answers = first.some(isLate) ? await db.replicas(key, { timeoutMs }) : first;
+  const partition = groupOfKey(key, cluster.file.settings.partitions);
+  const owners = consensus.partitions.find(({ id }) => id === partition)?.replicas ?? [];
+  const replicas = nodes.flatMap(({ name: node, state }): ReplicaReport[] => {
+    const answer = answers.find((each) => each.node === node);
+    if (answer?.ok)
+      return answer.answer === null ? [] : [{ node, state, responded: true, ...answer.answer }];
+    // If no node says where the partition is, any of them may have a replica.
+    if (owners.length > 0 && !owners.some((owner) => owner === node)) return [];
+    const error = answer !== undefined && isRunning(state) ? reasonOf(answer) : null;
+    return [{ node, state, responded: false, value: null, error }];
+  });
+  return { key, partition, replicas };
+}
+
+function isRunning(state: NodeState): boolean {
+  return state === 'up' || state === 'suspect';
+}
+
+/**
+ * Explains a failed query. The key was valid, so `invalid-argument` means that the node does not know the
+ * query.
+ */
+function reasonOf({ error }: Extract<Answer, { readonly ok: false }>): string {
+  return error.code === 'invalid-argument'
+    ? 'it runs an older version of dsys, which does not show its replicas; restart it'
+    : error.message;
+}
+
+/** Returns the first keys with this prefix, or null if they cannot be scanned, as without a majority. */
+export async function listKeys(
+  cluster: Cluster,
+  prefix: string,
+  limit: number,
+): Promise<readonly string[] | null> {
+  try {
+    return await withConnection(cluster, async (db) => {
+      const keys: string[] = [];
+      for await (const { key } of scanVisible(db, { prefix, limit })) keys.push(key);
+      return keys;
+    });
+  } catch (cause) {
+    if (cause instanceof DsysError) return null;
+    throw cause;
+  }
+}

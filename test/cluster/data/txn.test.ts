@@ -1,0 +1,86 @@
+// The syntax of transaction files.
+
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { parseLine, parseScript, runScript } from '../../../src/cluster/data/txn.ts';
+import { inCluster } from '../../database/client/simulated.ts';
+
+it.each([
+  ['put "my key" hello', 'my key', 'hello'],
+  ["put 'my key' 'C:\\new'", 'my key', 'C:\\new'],
+  ['put “my key” “a b”', 'my key', 'a b'],
+  ['put "a\\"b" " x\\n"  # note', 'a"b', ' x\n'],
+  ['put "k" two words # note', 'k', 'two words'],
+  ['PUT\t city \t New  York ', 'city', 'New  York'],
+  ['put stock 5 # after the sale', 'stock', '5'],
+  ['check price -1.50 # as agreed', 'price', '-1.50'],
+  ['put k {"title": "Issue # five"}', 'k', '{"title": "Issue # five"}'],
+  ['put "k" {"title": "Issue # five"}', 'k', '{"title": "Issue # five"}'],
+  ['put language C# or F#', 'language', 'C# or F#'],
+  ['put k "a" or "b"', 'k', '"a" or "b"'],
+  ['put a=b c', 'a=b', 'c'],
+  ['put #tag', '#tag', ''],
+  ['incr n   -2 #sold', 'n', '-2'],
+  ['incr "my n" # by one', 'my n', ''],
+  ['del "a # b" # gone', 'a # b', ''],
+])('reads %s without a warning', (line, key, value) => {
+  expect(parseLine(line)).toEqual({ kind: expect.any(String), key, value });
+});
+
+it.each([
+  ['put note "hello"', ['note', '"hello"'], ['note', 'hello']],
+  ['put note "a\\nb"', ['note', '"a\\nb"'], ['note', 'a\nb']],
+  ["check note 'a b' # c", ['note', "'a b' # c"], ['note', 'a b']],
+  ['put title Issue # 5', ['title', 'Issue # 5'], ['title', 'Issue']],
+  ['put "title" Issue # 5', ['title', 'Issue # 5'], ['title', 'Issue']],
+  ['put city Rome # in Italy', ['city', 'Rome # in Italy'], ['city', 'Rome']],
+  ['put flat 12 # 4', ['flat', '12 # 4'], ['flat', '12']],
+  ['put color #fff', ['color', '#fff'], ['color', '']],
+  ['put "page" # Title', ['page', '# Title'], ['page', '']],
+  ['put name = Alice', ['name', '= Alice'], ['name', 'Alice']],
+  ['check stock=5', ['stock=5', ''], ['stock', '5']],
+  ['incr stock=-1', ['stock=-1', ''], ['stock', '-1']],
+  ['get "users":1', ['"users":1', ''], ['users:1', '']],
+])('keeps the text of %s, and shows how to write both meanings', (line, kept, other) => {
+  const [step] = parseScript(`# first\n\n${line}`);
+  expect([step?.key, step?.value]).toEqual(kept);
+  expect(step?.warning?.message).toMatch(/^line 3: /);
+  const offered = step?.warning?.hints.join('\n').replace(/^.*?write: /gm, '') ?? '';
+  expect(parseScript(offered)).toEqual(
+    [kept, other].map(([key, value]) => ({ kind: step?.kind, key, value })),
+  );
+});
+
+it.each([
+  ['put "my key hello', 'double quote'],
+  ['put "k" "a" b', 'double quote'],
+  ['put "C:\\dir" 1', 'invalid escape'],
+  ['put "k" "\\ud800"', 'invalid escape'],
+  ['get "a" b', 'not a step'],
+  ['put', 'not a step'],
+])('refuses %s', (line, message) => {
+  expect(() => parseScript(`get a\n${line}`)).toThrow(new RegExp(`^line 2 .*${message}`));
+});
+
+it('reads any key and value that are written as JSON strings', () => {
+  const unit = fc.oneof(
+    fc.constantFrom(...' \t\n#="\'\\“”\u200B\u2028'),
+    fc.string({ unit: 'binary', maxLength: 1 }),
+  );
+  const text = fc.string({ unit });
+  fc.assert(
+    fc.property(text, text, (key, value) => {
+      const line = `put ${JSON.stringify(key)} ${JSON.stringify(value)} # "note"`;
+      expect(parseScript(line)).toEqual([{ kind: 'put', key, value }]);
+    }),
+    { seed: 1, numRuns: 500 },
+  );
+});
+
+it('does not take a binary value for a missing one', () =>
+  inCluster(async (db) => {
+    await db.put('k', Uint8Array.of(255));
+    await expect(runScript(db, parseScript('check k'), {})).rejects.toThrow(
+      'k has a binary value, not no value',
+    );
+  }));
