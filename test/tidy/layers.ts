@@ -28,7 +28,6 @@ export const folderOrders: Readonly<Partial<Record<Layer, readonly string[]>>> =
     'network',
     'runtime',
     'postgres',
-    'trace',
     'search',
     'cluster',
     'programs',

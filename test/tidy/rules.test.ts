@@ -40,7 +40,7 @@ const proofs: Readonly<Record<RuleName, Proof>> = {
   'a folder of an ordered layer imports only the folders before it': {
     breaks: [
       { 'src/simulation/files/node/a.ts': "import { a } from '../../runtime/a.ts';" },
-      { 'src/simulation/trace/a.ts': "import type { A } from '../cluster/plans/a.ts';" },
+      { 'src/simulation/search/a.ts': "import type { A } from '../cluster/plans/a.ts';" },
       { 'src/simulation/files/a.ts': "import { a } from '../unlisted/a.ts';" },
     ],
     passes: [

@@ -1,17 +1,17 @@
 // Tells a confirmed finding from the steps of its run, for the terminal and for the page.
 
-import {
-  formatAdviceOn,
-  formatStory,
-  withDifferences,
-} from '../../simulation/trace/finding-story.ts';
-import { eventsOfSteps } from '../../simulation/trace/step-events.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
 import { withVerdict } from '../../timeline/verdict.ts';
 import { type Cause, requestOf } from '../../verification/requests/causes.ts';
 import { formatFinding, trialOf } from '../../verification/requests/findings.ts';
 import { provesNothing } from '../../verification/requests/survey.ts';
 import { ofCommand } from '../../verification/requests/wording.ts';
+import {
+  formatAdviceOn,
+  formatStory,
+  withDifferences,
+} from '../../verification/trace/finding-story.ts';
+import { eventsOfSteps } from '../../verification/trace/step-events.ts';
 import type { Steps } from './live-runs.ts';
 import { program, server } from './sql-proxy.ts';
 

@@ -12,8 +12,8 @@ import {
   type RequestHead,
   withConnectionClose,
   withoutInterimResponses,
-} from '../../simulation/network/protocols/http.ts';
-import { HttpReader } from '../../simulation/network/protocols/http-reader.ts';
+} from '../../verification/protocols/http.ts';
+import { HttpReader } from '../../verification/protocols/http-reader.ts';
 import type { SendableRequest } from '../../verification/requests/attempts.ts';
 import { describeRequest } from '../../verification/requests/http-exchange.ts';
 import type { HttpMessage, Reply } from '../../verification/requests/http-message.ts';

@@ -7,7 +7,6 @@
 
 import { assertNotInterrupted } from '../../cluster/wait-until.ts';
 import { wallMs } from '../../foundation/real-time.ts';
-import type { Step } from '../../simulation/trace/steps.ts';
 import { groupBy, netChanges, subjectOf } from '../../verification/effects/changes.ts';
 import type {
   IdleObservations,
@@ -24,6 +23,7 @@ import type {
   Trial,
   TrialPlan,
 } from '../../verification/requests/trial.ts';
+import type { Step } from '../../verification/trace/steps.ts';
 import { withLogLine } from '../servers/start-failure.ts';
 import type { LiveService } from './live-service.ts';
 import { isStartFailure, LiveTrial, type Waiting } from './live-trial.ts';

@@ -3,19 +3,19 @@
 
 import { DsysError } from '../../foundation/errors.ts';
 import { wallMs } from '../../foundation/real-time.ts';
-import { CallList } from '../../simulation/network/call-list.ts';
-import { handshake, type Message } from '../../simulation/network/protocols/message.ts';
-import type { ProgramEvent, Step } from '../../simulation/trace/steps.ts';
 import type { CallFault } from '../../verification/faults/planned-fault.ts';
+import { handshake, type Message } from '../../verification/protocols/message.ts';
 import {
   Attempts,
   type SendableRequest,
   type TrialHost,
 } from '../../verification/requests/attempts.ts';
+import { CallList } from '../../verification/requests/call-list.ts';
 import type { Exclusion } from '../../verification/requests/exclusions.ts';
 import type { Attempt, Call, TrialObservations } from '../../verification/requests/observations.ts';
 import { formatOutcome } from '../../verification/requests/survey.ts';
 import type { TrialPlan } from '../../verification/requests/trial.ts';
+import type { ProgramEvent, Step } from '../../verification/trace/steps.ts';
 import type { LiveService } from './live-service.ts';
 import type { PathSettings } from './recording.ts';
 import { type Link, program, type SqlObserver } from './sql-proxy.ts';

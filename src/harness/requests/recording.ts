@@ -9,7 +9,7 @@ import { timeOf } from '../../foundation/faults/description.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import type { CommandLine } from '../../foundation/wire/server-facts.ts';
-import type { Message } from '../../simulation/network/protocols/message.ts';
+import type { Message } from '../../verification/protocols/message.ts';
 import type { SendableRequest } from '../../verification/requests/attempts.ts';
 import {
   describeReply,

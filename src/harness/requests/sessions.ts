@@ -4,14 +4,9 @@
 import { connect, type Socket } from 'node:net';
 import { host } from '../../cluster/services/placeholders.ts';
 import { DsysError } from '../../foundation/errors.ts';
-import { FieldReader, FrameReader } from '../../simulation/network/protocols/postgres-frames.ts';
-import {
-  encodeQuery,
-  encodeStartup,
-  parseError,
-  type Rows,
-  type Sessions,
-} from '../../simulation/postgres/own-sessions.ts';
+import { encodeQuery, encodeStartup, parseError } from '../../simulation/postgres/own-sessions.ts';
+import type { Rows, Sessions } from '../../verification/postgres/sessions.ts';
+import { FieldReader, FrameReader } from '../../verification/protocols/postgres-frames.ts';
 
 /** An application that keeps a lock must not make dsys wait forever. */
 const limitWaits = `SET lock_timeout = '30s'`;

@@ -10,9 +10,9 @@ import { runBriefly } from '../../cluster/processes/child-process.ts';
 import { host } from '../../cluster/services/placeholders.ts';
 import type { Direction } from '../../foundation/faults/proxy/connection.ts';
 import { wallMs } from '../../foundation/real-time.ts';
-import { Conversation } from '../../simulation/network/protocols/conversation.ts';
-import type { Message } from '../../simulation/network/protocols/message.ts';
-import { openingIn } from '../../simulation/network/protocols/postgres-frames.ts';
+import { Conversation } from '../../verification/protocols/conversation.ts';
+import type { Message } from '../../verification/protocols/message.ts';
+import { openingIn } from '../../verification/protocols/postgres-frames.ts';
 
 /** The names of the two sides in reports. */
 export const program = 'app';

@@ -9,8 +9,8 @@ import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { assertNotInterrupted } from '../../cluster/wait-until.ts';
 import { wallMs } from '../../foundation/real-time.ts';
-import { emptyMark, preliminary, withoutValues } from '../../simulation/network/call-list.ts';
-import { findsNothing, type Message } from '../../simulation/network/protocols/message.ts';
+import { findsNothing, type Message } from '../../verification/protocols/message.ts';
+import { emptyMark, preliminary, withoutValues } from '../../verification/requests/call-list.ts';
 import type { Link } from './sql-proxy.ts';
 import { liveTuning } from './tuning.ts';
 

@@ -1,14 +1,14 @@
 // Turns writes of the log into SQL that takes them back, or makes them again. It touches only their rows, so
 // its cost does not depend on the size of the database. Triggers and foreign keys are off in dsys's sessions.
 
-import { messageTable, unknownRow } from '../../simulation/postgres/decoding.ts';
-import type { StoredTable } from '../../simulation/postgres/write-log.ts';
 import {
   countVersions,
   groupBy,
   type Row,
   type Write,
 } from '../../verification/effects/changes.ts';
+import { messageTable, unknownRow } from '../../verification/postgres/decoding.ts';
+import type { StoredTable } from '../../verification/postgres/write-log.ts';
 
 /** The settings of one undo. A row that a worker has locked makes it fail at once, and it is tried again. */
 const settings = `SET LOCAL lock_timeout = '50ms'; SET LOCAL search_path = public`;

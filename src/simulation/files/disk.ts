@@ -2,11 +2,11 @@
 
 import { resolve } from 'node:path';
 import type { Random } from '../../core/model/random.ts';
+import type { FileObserver, Loss } from '../../verification/trace/file-operation.ts';
 import type { Guest } from '../guest/guest.ts';
 import { FileSystem } from './file-system.ts';
 import type { File } from './inodes.ts';
 import { Mount } from './mount.ts';
-import type { FileObserver, Loss } from './operation.ts';
 import { type Output, SystemCalls } from './system-calls.ts';
 
 export interface DiskOptions {

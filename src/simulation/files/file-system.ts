@@ -3,6 +3,11 @@
 
 import { constants } from 'node:fs';
 import type { Random } from '../../core/model/random.ts';
+import type {
+  FileOperation,
+  InjectedErrorCode,
+  Loss,
+} from '../../verification/trace/file-operation.ts';
 import { Contents, pageBytes } from './contents.ts';
 import { Errno } from './errors.ts';
 import {
@@ -17,7 +22,6 @@ import {
   type Location,
 } from './inodes.ts';
 import { Journal } from './journal.ts';
-import type { FileOperation, InjectedErrorCode, Loss } from './operation.ts';
 import { Watches } from './watches.ts';
 
 /** The circumstances of one system call. */

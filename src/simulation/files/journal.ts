@@ -11,9 +11,9 @@
 // 4. The kernel writes everything back by itself within 35 seconds, and earlier if there is much of it.
 
 import { pick, type Random } from '../../core/model/random.ts';
+import type { FileOperation, Loss } from '../../verification/trace/file-operation.ts';
 import type { Contents } from './contents.ts';
 import type { File, Inode } from './inodes.ts';
-import type { FileOperation, Loss } from './operation.ts';
 import { drop, loseWrites, type Write } from './torn-writes.ts';
 
 export interface Change {

@@ -1,14 +1,14 @@
 // Runs the system calls of one guest on its disk, synchronously or in simulated time, and reports them to
 // the observer. Nothing takes effect after the guest has died.
 
-import type { Guest } from '../guest/guest.ts';
-import { Errno, systemError, withCode } from './errors.ts';
 import {
   type FileObserver,
   type FileOperation,
   type InjectedErrorCode,
   injectableErrors,
-} from './operation.ts';
+} from '../../verification/trace/file-operation.ts';
+import type { Guest } from '../guest/guest.ts';
+import { Errno, systemError, withCode } from './errors.ts';
 import type { Steps, SystemCall } from './steps.ts';
 import type { SystemCalls } from './system-calls.ts';
 

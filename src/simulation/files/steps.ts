@@ -1,9 +1,9 @@
 // Each function of `node:fs` is written once, as a generator that yields its system calls. A mount runs it
 // either synchronously or in simulated time, which gives the synchronous, callback and promise forms.
 
+import type { FileOperation } from '../../verification/trace/file-operation.ts';
 import { errnoOf, type FailedCall } from './errors.ts';
 import type { Request } from './file-system.ts';
-import type { FileOperation } from './operation.ts';
 
 export interface SystemCall<Result = unknown> {
   readonly operation: FileOperation;

@@ -4,6 +4,11 @@
 import { constants } from 'node:fs';
 import { join, resolve } from 'node:path';
 import type { Random } from '../../core/model/random.ts';
+import {
+  changesDisk,
+  type FileMethod,
+  type FileOperation,
+} from '../../verification/trace/file-operation.ts';
 import type { Guest } from '../guest/guest.ts';
 import { expectNoProcessPath } from '../guest/process-table.ts';
 import { Contents } from './contents.ts';
@@ -19,7 +24,6 @@ import {
   type Inode,
   type Location,
 } from './inodes.ts';
-import { changesDisk, type FileMethod, type FileOperation } from './operation.ts';
 import { realContents } from './real-files.ts';
 import { perform, type Steps } from './steps.ts';
 

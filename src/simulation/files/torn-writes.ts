@@ -1,8 +1,8 @@
 // What a power cut does to the writes to one file that were not synced. journal.ts describes the model.
 
 import { pick, type Random } from '../../core/model/random.ts';
+import type { DataLossKind } from '../../verification/trace/file-operation.ts';
 import { type Contents, pageBytes, pagesOf } from './contents.ts';
-import type { DataLossKind } from './operation.ts';
 
 const sectorBytes = 512;
 

@@ -2,12 +2,10 @@
 // That takes a stack trace for each of them, so it is done only for the one run that is shown to the user.
 
 import { createHook, executionAsyncResource } from 'node:async_hooks';
+import { Sources } from '../../timeline/source-lines.ts';
+import type { CallClue, LazyLocation, SqlClue } from '../../verification/protocols/message.ts';
 import { currentGuest, type Guest } from './guest.ts';
-import { Sources } from './source-lines.ts';
 import { outermostLocationIn, traceHere, usersLocationIn } from './source-locations.ts';
-
-/** Computes a source location on demand, because formatting a stack trace is slow and few steps are shown. */
-export type LazyLocation = () => string | null;
 
 /** Where a promise, a timer or a socket was created. Its text is made only when it is needed. */
 interface Origin {
@@ -53,15 +51,6 @@ export async function withOrigins<Result>(work: () => Promise<Result>): Promise<
 
 export function trackOrigins(guest: Guest): void {
   tracked.set(guest, new Map());
-}
-
-/** What identifies the call that has made a client send a message: its method, or its SQL. */
-export type CallClue = { readonly method: string } | SqlClue;
-
-interface SqlClue {
-  readonly sql: string;
-  /** True for the first statement of its connection. */
-  readonly isFirst: boolean;
 }
 
 /**

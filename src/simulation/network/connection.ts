@@ -4,13 +4,13 @@
 import type { Random } from '../../core/model/random.ts';
 import { type Direction, FaultyConnection } from '../../foundation/faults/proxy/connection.ts';
 import type { Piece, StreamRule } from '../../foundation/faults/proxy/stream.ts';
+import { Conversation } from '../../verification/protocols/conversation.ts';
+import type { Message } from '../../verification/protocols/message.ts';
 import { originHere } from '../guest/origins.ts';
 import type { Scheduler } from '../guest/scheduler.ts';
 import type { Address } from './address.ts';
 import { ConnectionEnd, type EndCode } from './connection-end.ts';
 import type { NetworkObserver } from './observer.ts';
-import { Conversation } from './protocols/conversation.ts';
-import type { Message } from './protocols/message.ts';
 import { SilenceTimer } from './silence.ts';
 
 /** One side of a connection. */

@@ -2,23 +2,24 @@
 // it wants, and choose the response that the process gets. It works on bytes, and so with every client.
 
 import type { Piece } from '../../foundation/faults/proxy/stream.ts';
-import type { SendableRequest } from '../../verification/requests/attempts.ts';
-import type { HttpMessage, Reply } from '../../verification/requests/http-message.ts';
-import { limits } from '../../verification/requests/tuning.ts';
-import { outside } from '../guest/guest.ts';
-import { type LazyLocation, outermostOriginHere } from '../guest/origins.ts';
-import type { Address } from './address.ts';
-import { ConnectionEnd } from './connection-end.ts';
-import type { ProcessSockets } from './process-sockets.ts';
 import {
   httpHeadIn,
   httpRequestIn,
   type RequestHead,
   withConnectionClose,
   withoutInterimResponses,
-} from './protocols/http.ts';
-import { HttpReader } from './protocols/http-reader.ts';
-import { beginsHello, decodeHello } from './protocols/tls.ts';
+} from '../../verification/protocols/http.ts';
+import { HttpReader } from '../../verification/protocols/http-reader.ts';
+import type { LazyLocation } from '../../verification/protocols/message.ts';
+import { beginsHello, decodeHello } from '../../verification/protocols/tls.ts';
+import type { SendableRequest } from '../../verification/requests/attempts.ts';
+import type { HttpMessage, Reply } from '../../verification/requests/http-message.ts';
+import { limits } from '../../verification/requests/tuning.ts';
+import { outside } from '../guest/guest.ts';
+import { outermostOriginHere } from '../guest/origins.ts';
+import type { Address } from './address.ts';
+import { ConnectionEnd } from './connection-end.ts';
+import type { ProcessSockets } from './process-sockets.ts';
 
 type RawReply = Reply | Pick<HttpMessage, 'bytes'>;
 

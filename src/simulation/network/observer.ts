@@ -2,7 +2,8 @@
 
 import type { Direction } from '../../foundation/faults/proxy/connection.ts';
 import type { StreamRule } from '../../foundation/faults/proxy/stream.ts';
-import type { Message } from './protocols/message.ts';
+import type { Message } from '../../verification/protocols/message.ts';
+import type { NetworkFailure } from '../../verification/trace/steps.ts';
 
 /** Observes what one process does on the network. */
 export interface NetworkObserver {
@@ -64,12 +65,4 @@ export interface Send {
   readonly bytes: number;
   /** Applies a fault to this direction of this connection, beginning with these bytes. */
   inject(rule: StreamRule, durationMs: number): void;
-}
-
-export interface NetworkFailure {
-  readonly during: 'lookup' | 'connect' | 'connection';
-  readonly peer: string;
-  readonly code: string;
-  /** The address on which the peer listens instead, if that explains the failure. */
-  readonly boundTo?: string;
 }

@@ -1,15 +1,13 @@
 // What the sessions of the programs have done in one run, as their backends report it. The decoded log lacks
 // this: commits without rows, changes of the schema, and the time of a message outside a transaction.
 
+import type { Activity } from '../../verification/postgres/write-log.ts';
 import type { TurnResult, Wait } from './backend.ts';
 
-export class Activity {
-  /** Grows whenever the schema may have changed. It is 0 while the schema is that of the setup. */
+export class BackendActivity implements Activity {
   schemaVersion = 0;
   schemaChangedMs = 0;
-  /** The times of the commits, by the ids of their transactions. */
   readonly commits = new Map<number, number>();
-  /** Gets the number of rows that each commit has changed. */
   onCommit: ((rows: number) => void) | null = null;
   /** The sessions whose current transaction has run DDL, which takes effect only when it commits. */
   readonly #definers = new Set<number>();
@@ -30,7 +28,6 @@ export class Activity {
       this.#logEnds.push({ position: wait.logPosition, atMs });
   }
 
-  /** Returns when the log has reached this position, by a binary search. */
   findTime(position: number): number {
     let low = 0;
     for (let high = this.#logEnds.length - 1; low < high; ) {

@@ -4,9 +4,9 @@
 import { once } from 'node:events';
 import { basename, join } from 'node:path';
 import { DsysError } from '../../foundation/errors.ts';
+import { account } from '../../verification/postgres/sessions.ts';
 import type { Installation } from './installation.ts';
 import type { PrivateDirectory } from './private-directory.ts';
-import { account } from './variables.ts';
 
 const name = 'data';
 

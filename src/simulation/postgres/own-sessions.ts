@@ -2,21 +2,20 @@
 // numbers, and end before any program gets a turn.
 
 import { DsysError } from '../../foundation/errors.ts';
+import {
+  account,
+  type Rows,
+  type Sessions,
+  sessionSettings,
+} from '../../verification/postgres/sessions.ts';
+import {
+  FieldReader,
+  FrameReader,
+  withLength,
+} from '../../verification/protocols/postgres-frames.ts';
 import type { Scheduler } from '../guest/scheduler.ts';
-import { FieldReader, FrameReader, withLength } from '../network/protocols/postgres-frames.ts';
 import { firstPid, type Turn, type TurnResult } from './backend.ts';
 import type { Refusal } from './refusals.ts';
-import { account } from './variables.ts';
-
-export type Rows = readonly (readonly string[])[];
-
-export interface Sessions {
-  /** Runs each statement in a transaction of its own. Returns the rows of each, by its name. */
-  query<Name extends string>(
-    database: string,
-    listStatements: () => Partial<Record<Name, string>>,
-  ): Promise<Partial<Record<Name, Rows>>>;
-}
 
 export interface Backends {
   takeTurn(pid: number, seed: number, turn: Turn): Promise<TurnResult | Refusal>;
@@ -29,23 +28,6 @@ export interface Clock {
 
 const lockRetryMs = 10;
 const lockRetriesMax = 3000;
-/** These override what the setup has chosen for the role or the database. */
-const parameters = {
-  user: account,
-  client_encoding: 'UTF8',
-  search_path: 'pg_catalog',
-  TimeZone: 'UTC',
-  DateStyle: 'ISO',
-  standard_conforming_strings: 'on',
-  extra_float_digits: 1,
-  statement_timeout: 0,
-  lock_timeout: 0,
-  synchronous_commit: 'local',
-  // The user's event triggers must not fire.
-  session_replication_role: 'replica',
-  default_transaction_read_only: 'off',
-  default_transaction_isolation: 'read committed',
-};
 
 export class OwnSessions implements Sessions {
   readonly #backends: Backends;
@@ -105,7 +87,7 @@ function encodeSession(database: string, statements: readonly string[]): Buffer 
 }
 
 export function encodeStartup(database: string): Buffer {
-  const startup = Object.entries({ ...parameters, database }).flat();
+  const startup = Object.entries({ user: account, ...sessionSettings, database }).flat();
   return frame('', `\0\x03\0\0${startup.join('\0')}\0\0`);
 }
 

@@ -7,16 +7,17 @@
 import { join } from 'node:path';
 import { buildNativeCode, type NativeCode } from '../../foundation/native-code.ts';
 import { clearInterval, setInterval } from '../../foundation/real-time.ts';
+import type { Catalog } from '../../verification/postgres/catalog.ts';
+import { account } from '../../verification/postgres/sessions.ts';
+import { createSlotIfIdle } from '../../verification/postgres/write-log.ts';
 import { Backend, type Turn, type TurnResult } from './backend.ts';
-import type { Catalog } from './catalog.ts';
 import { createDataDirectory } from './data-directory.ts';
 import { findInstallation } from './installation.ts';
 import { PrivateDirectory } from './private-directory.ts';
 import { processorSecondsMax, type Refusal } from './refusals.ts';
 import { runInEachDatabase, runSetup, type Setup } from './setup.ts';
 import { Supervisor } from './supervisor.ts';
-import { account, port, socketName } from './variables.ts';
-import { createSlotIfIdle } from './write-log.ts';
+import { port, socketName } from './variables.ts';
 
 const folder = 'src/simulation/postgres';
 const lockstep: NativeCode = {

@@ -9,10 +9,11 @@ import { Worker } from 'node:worker_threads';
 import { DsysError } from '../../foundation/errors.ts';
 import { packageRoot } from '../../foundation/package.ts';
 import { setTimeout } from '../../foundation/real-time.ts';
+import { account } from '../../verification/postgres/sessions.ts';
 import { usersLocationIn } from '../guest/source-locations.ts';
 import { extensionHint, missingExtension, processorSecondsMax } from './refusals.ts';
 import { findErrorOfDump, planSqlFile, type Script } from './sql-file.ts';
-import { type Address, account, port, setupUrl, setupVariables, socketName } from './variables.ts';
+import { type Address, port, setupUrl, setupVariables, socketName } from './variables.ts';
 
 /** The absolute path of an SQL file, or a function. */
 export type Setup = string | ((url: string) => unknown);

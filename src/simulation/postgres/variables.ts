@@ -4,11 +4,10 @@
 
 import { dirname } from 'node:path';
 import { envFilesIn, readEnvFile } from '../../foundation/env-files.ts';
+import { account } from '../../verification/postgres/sessions.ts';
 
 type Variable = readonly [name: string, value: string];
 
-/** The user, the password and the database. The server accepts any password. */
-export const account = 'postgres';
 export const port = 5432;
 export const socketName = `.s.PGSQL.${port}`;
 

@@ -2,8 +2,8 @@
 // everywhere if a single run takes long.
 
 import { monotonicMs } from '../../foundation/real-time.ts';
+import type { Step } from '../../verification/trace/steps.ts';
 import { outside } from '../guest/guest.ts';
-import type { Step } from '../trace/steps.ts';
 import { loopIn } from './execution/watchdog.ts';
 import type { Settings } from './settings.ts';
 

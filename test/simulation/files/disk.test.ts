@@ -5,14 +5,14 @@ import fs from 'node:fs';
 import { createRequire } from 'node:module';
 import { describe, expect, test } from 'vitest';
 import { isInjectedFileError } from '../../../src/simulation/files/errors.ts';
+import { currentGuest, type Guest } from '../../../src/simulation/guest/guest.ts';
 import {
   changesDisk,
   type FileMethod,
   type FileObserver,
   formatFileOperation,
   type InjectedErrorCode,
-} from '../../../src/simulation/files/operation.ts';
-import { currentGuest, type Guest } from '../../../src/simulation/guest/guest.ts';
+} from '../../../src/verification/trace/file-operation.ts';
 import { type Form, outcomeOf, realDirectory, treeOf } from './comparison.ts';
 import { Machine, originalFs, startMs } from './machine.ts';
 

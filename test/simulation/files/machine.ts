@@ -3,10 +3,10 @@
 import fs from 'node:fs';
 import { seededRandom } from '../../../src/core/model/random.ts';
 import { Disk, type DiskOptions } from '../../../src/simulation/files/disk.ts';
-import type { FileObserver, Loss } from '../../../src/simulation/files/operation.ts';
 import { Guest } from '../../../src/simulation/guest/guest.ts';
 import { Scheduler } from '../../../src/simulation/guest/scheduler.ts';
 import { inRuntime, installRuntime } from '../../../src/simulation/runtime/runtime.ts';
+import type { FileObserver, Loss } from '../../../src/verification/trace/file-operation.ts';
 
 /** The functions as a module has them that was loaded before dsys. */
 export const originalFs = { ...fs };

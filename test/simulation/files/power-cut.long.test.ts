@@ -3,7 +3,7 @@
 
 import fs from 'node:fs';
 import { expect, test } from 'vitest';
-import { formatLoss } from '../../../src/simulation/files/operation.ts';
+import { formatLoss } from '../../../src/verification/trace/file-operation.ts';
 import { Machine } from './machine.ts';
 
 const flush = { flush: true };

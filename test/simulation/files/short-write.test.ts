@@ -2,8 +2,8 @@
 
 import fs from 'node:fs';
 import { expect, test } from 'vitest';
-import { formatProgramEvent } from '../../../src/simulation/trace/format-step.ts';
-import type { ProgramEvent } from '../../../src/simulation/trace/steps.ts';
+import { formatProgramEvent } from '../../../src/verification/trace/format-step.ts';
+import type { ProgramEvent } from '../../../src/verification/trace/steps.ts';
 import { Machine } from './machine.ts';
 
 test('a short write is shown with its count', async () => {

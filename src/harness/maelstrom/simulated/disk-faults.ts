@@ -3,19 +3,19 @@
 
 import type { Random } from '../../../core/model/random.ts';
 import type { Disk } from '../../../simulation/files/disk.ts';
-import {
-  type FileOperation,
-  type InjectedErrorCode,
-  injectableErrors,
-  type Loss,
-} from '../../../simulation/files/operation.ts';
-import { formatProgramEvent } from '../../../simulation/trace/format-step.ts';
-import type { Step } from '../../../simulation/trace/steps.ts';
 import type { TimelineEvent } from '../../../timeline/event.ts';
 import type { EndFault } from '../../../verification/faults/inject-fault.ts';
 import type { DiskInjector } from '../../../verification/faults/nemesis.ts';
 import type { DiskEffect } from '../../../verification/faults/planned-fault.ts';
 import type { SystemUnderTest } from '../../../verification/system-under-test.ts';
+import {
+  type FileOperation,
+  type InjectedErrorCode,
+  injectableErrors,
+  type Loss,
+} from '../../../verification/trace/file-operation.ts';
+import { formatProgramEvent } from '../../../verification/trace/format-step.ts';
+import type { Step } from '../../../verification/trace/steps.ts';
 
 interface DiskFaultsOptions {
   readonly system: SystemUnderTest;

@@ -1,12 +1,12 @@
 // Cuts the power of a node in the middle of an event. A node that responds first and saves afterwards does
 // both in one event, so a cut between two events would never lose what it has confirmed.
 
-import { changesDisk, type FileOperation } from '../../../simulation/files/operation.ts';
 import type {
   DiskEffect,
   DiskMoment,
   PlannedFault,
 } from '../../../verification/faults/planned-fault.ts';
+import { changesDisk, type FileOperation } from '../../../verification/trace/file-operation.ts';
 
 export type InsideCut = PlannedFault & {
   readonly effect: DiskEffect & { readonly inside: DiskMoment };

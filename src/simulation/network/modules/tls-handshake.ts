@@ -3,7 +3,7 @@
 
 import type { Duplex } from 'node:stream';
 import type { ConnectionOptions } from 'node:tls';
-import { decodeHello, encodeHello, type Hello } from '../protocols/tls.ts';
+import { decodeHello, encodeHello, type Hello } from '../../../verification/protocols/tls.ts';
 import { systemError } from '../system-errors.ts';
 
 export interface ServerSettings {

@@ -3,9 +3,9 @@
 
 import { inspect } from 'node:util';
 import { wrongArgument } from '../../../foundation/input/arguments.ts';
+import type { Location } from '../../../verification/trace/steps.ts';
 import type { Guest } from '../../guest/guest.ts';
 import { locationIn, traceHere } from '../../guest/source-locations.ts';
-import type { Location } from '../../trace/steps.ts';
 import { isMistake } from './excuses/bugs.ts';
 
 /** A condition that has not been true yet. */

@@ -1,8 +1,8 @@
 // Describes how a process ended: as the ending of a run, and as a step of its trace.
 
 import { inspect, stripVTControlCharacters } from 'node:util';
+import type { Step } from '../../../verification/trace/steps.ts';
 import { locationIn } from '../../guest/source-locations.ts';
-import type { Step } from '../../trace/steps.ts';
 import type { ErrorEnding } from './contract.ts';
 import { isFailedAssertion } from './excuses/bugs.ts';
 import type { Decision } from './excuses/excuses.ts';

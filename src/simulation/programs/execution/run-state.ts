@@ -7,14 +7,14 @@ import type { NemesisEvent } from '../../../verification/faults/nemesis.ts';
 import { type CallFault, isClusterEffect } from '../../../verification/faults/planned-fault.ts';
 import { OutsideEffects } from '../../../verification/requests/outside-effects.ts';
 import { variantTuning } from '../../../verification/requests/tuning.ts';
+import type { Step, Transaction } from '../../../verification/trace/steps.ts';
 import { UseLog } from '../../guest/leftover-state.ts';
 import { Scheduler } from '../../guest/scheduler.ts';
 import { findHttpMock } from '../../network/modules/mocks.ts';
 import { Network } from '../../network/network.ts';
-import { Activity } from '../../postgres/activity.ts';
+import { BackendActivity } from '../../postgres/activity.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
 import { baselineSeed } from '../../search/target.ts';
-import type { Step, Transaction } from '../../trace/steps.ts';
 import type { Settings } from '../settings.ts';
 import type { FaultName } from '../types.ts';
 import type { Chooser, Ending, Excuse, RunOptions, RunRecord } from './contract.ts';
@@ -49,7 +49,7 @@ export class RunState implements ServiceRun {
   /** The seed for the random numbers of all programs but the test. */
   readonly programSeed: string;
   readonly variant: number;
-  readonly activity = new Activity();
+  readonly activity = new BackendActivity();
   readonly settings: Settings;
   readonly chooser: Chooser;
   readonly scheduler = new Scheduler();

@@ -4,11 +4,11 @@
 import { seededRandom } from '../../../core/model/random.ts';
 import type { Db } from '../../../database/client/api.ts';
 import type { CallFault } from '../../../verification/faults/planned-fault.ts';
+import type { FaultSite, Location, ProgramEvent } from '../../../verification/trace/steps.ts';
 import { type Guest, outside } from '../../guest/guest.ts';
 import { originHere, trackOrigins, waitingAt } from '../../guest/origins.ts';
 import type { Host } from '../../network/host.ts';
 import { ProcessSockets } from '../../network/process-sockets.ts';
-import type { FaultSite, Location, ProgramEvent } from '../../trace/steps.ts';
 import type { FileProgram } from '../program-options.ts';
 import type { FaultName, Program } from '../types.ts';
 import { setWorld } from './current-world.ts';

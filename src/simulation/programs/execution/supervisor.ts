@@ -1,9 +1,9 @@
 // Restarts the programs that a fault has brought down, as systemd or Kubernetes would. Any other end of a
 // process ends the run.
 
+import type { Step } from '../../../verification/trace/steps.ts';
 import { unsettledAwait } from '../../runtime/process/script-process.ts';
 import { seedTuning } from '../../search/tuning.ts';
-import type { Step } from '../../trace/steps.ts';
 import type { ErrorEnding } from './contract.ts';
 import type { Cause } from './excuses/event-causes.ts';
 import { isExpected } from './expected-errors.ts';

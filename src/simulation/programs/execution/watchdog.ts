@@ -3,9 +3,9 @@
 
 import { timeOf } from '../../../foundation/faults/description.ts';
 import { shortened } from '../../../timeline/program-events.ts';
+import { formatProgramEvent } from '../../../verification/trace/format-step.ts';
+import type { Step } from '../../../verification/trace/steps.ts';
 import type { Scheduler } from '../../guest/scheduler.ts';
-import { formatProgramEvent } from '../../trace/format-step.ts';
-import type { Step } from '../../trace/steps.ts';
 
 export interface WatchdogOptions {
   readonly scheduler: Scheduler;

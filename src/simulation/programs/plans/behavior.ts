@@ -2,7 +2,7 @@
 // errors that its programs have seen, and what they have logged. A fault is worth following if it leads to
 // behavior that the run without faults does not have.
 
-import type { Step } from '../../trace/steps.ts';
+import type { Step } from '../../../verification/trace/steps.ts';
 
 const textLengthMax = 48;
 

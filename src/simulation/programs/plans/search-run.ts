@@ -2,11 +2,11 @@
 // a replay, and watches for behavior that is worth a further run.
 
 import type { CallFault } from '../../../verification/faults/planned-fault.ts';
+import type { Step } from '../../../verification/trace/steps.ts';
 import { usersLineHere } from '../../guest/source-locations.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
 import { baselineSeed } from '../../search/target.ts';
 import { extensionTuning } from '../../search/tuning.ts';
-import type { Step } from '../../trace/steps.ts';
 import type { Chooser } from '../execution/contract.ts';
 import type { Observations, Visit } from '../execution/injection/points.ts';
 import type { Settings } from '../settings.ts';

@@ -5,9 +5,13 @@ import { formatFinding, trialOf } from '../../../verification/requests/findings.
 import type { Attempt, TrialObservations } from '../../../verification/requests/observations.ts';
 import { formatOutcome } from '../../../verification/requests/survey.ts';
 import { ofLibrary } from '../../../verification/requests/wording.ts';
+import {
+  formatAdviceOn,
+  formatStory,
+  withDifferences,
+} from '../../../verification/trace/finding-story.ts';
+import type { Step } from '../../../verification/trace/steps.ts';
 import { withOrigins } from '../../guest/origins.ts';
-import { formatAdviceOn, formatStory, withDifferences } from '../../trace/finding-story.ts';
-import type { Step } from '../../trace/steps.ts';
 import type { RunRecord } from '../execution/contract.ts';
 import { execute } from '../execution/execution.ts';
 import { CallLog } from '../execution/trials/call-log.ts';

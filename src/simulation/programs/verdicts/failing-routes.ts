@@ -1,8 +1,8 @@
 // Finds a route that cannot work in the simulation. A test that tolerates failed requests because of the
 // faults would otherwise pass without having tested it.
 
-import { isServerError } from '../../network/protocols/http.ts';
-import type { Step } from '../../trace/steps.ts';
+import { isServerError } from '../../../verification/protocols/http.ts';
+import type { Step } from '../../../verification/trace/steps.ts';
 import type { UsageProblem } from '../execution/services/service.ts';
 import { adviseOnUnknownHost } from '../program-options.ts';
 

@@ -10,11 +10,15 @@ import {
   noEvidence,
   withContext,
 } from '../../../verification/checkers/evidence.ts';
+import {
+  formatCounterexample,
+  formatFullTrace,
+  formatTrace,
+} from '../../../verification/trace/counterexample.ts';
+import { eventsOfSteps, eventsOfTransactions } from '../../../verification/trace/step-events.ts';
 import type { RecordedResult } from '../../search/replay-file.ts';
 import { withoutNumbers } from '../../search/search.ts';
 import { baselineSeed } from '../../search/target.ts';
-import { formatCounterexample, formatFullTrace, formatTrace } from '../../trace/counterexample.ts';
-import { eventsOfSteps, eventsOfTransactions } from '../../trace/step-events.ts';
 import type { Ending, RunOptions, RunRecord } from '../execution/contract.ts';
 import { isExpected } from '../execution/expected-errors.ts';
 import { serviceNames } from '../execution/services/services.ts';

@@ -10,10 +10,10 @@ import { type LiveResult, searchLive } from '../../../harness/requests/requests.
 import { parseCommandFlag } from '../../../harness/servers/command-line.ts';
 import type { ServerConfig } from '../../../harness/servers/config-file.ts';
 import { collectLists, type PathConfig } from '../../../harness/servers/path-config.ts';
-import { indentAdvice } from '../../../simulation/trace/finding-story.ts';
 import { type FailureReport, writeArtifacts } from '../../../verification/artifacts/artifacts.ts';
 import { count, formatSummary, wrap } from '../../../verification/requests/summary.ts';
 import { isUndecided } from '../../../verification/requests/survey.ts';
+import { indentAdvice } from '../../../verification/trace/finding-story.ts';
 import { verdictText } from '../../terminal/text.ts';
 import type { ReportingOutput } from '../artifacts.ts';
 import { Flags } from '../command.ts';

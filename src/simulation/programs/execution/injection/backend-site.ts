@@ -2,11 +2,11 @@
 // statements themselves are messages on the network, and get their steps and faults from network-site.ts.
 
 import type { CallFault } from '../../../../verification/faults/planned-fault.ts';
-import { handshake, type Message } from '../../../network/protocols/message.ts';
+import { handshake, type Message } from '../../../../verification/protocols/message.ts';
+import type { Transaction } from '../../../../verification/trace/steps.ts';
 import { hasWritten } from '../../../postgres/activity.ts';
 import type { TurnResult } from '../../../postgres/backend.ts';
 import { pointWeights } from '../../../search/tuning.ts';
-import type { Transaction } from '../../../trace/steps.ts';
 import type { Session, SessionObserver, Sessions } from '../services/postgres-sessions.ts';
 import type { ServiceRun } from '../services/service.ts';
 import type { SiteContext } from './site.ts';

@@ -10,10 +10,10 @@ import {
   type CallTrigger,
   isClusterEffect,
 } from '../../../../verification/faults/planned-fault.ts';
+import type { Call, Location } from '../../../../verification/trace/steps.ts';
 import { currentGuest, outside } from '../../../guest/guest.ts';
 import { originHere } from '../../../guest/origins.ts';
 import type { Scheduler } from '../../../guest/scheduler.ts';
-import type { Call, Location } from '../../../trace/steps.ts';
 import type { SimulatedCluster } from '../simulated-cluster.ts';
 import { GuestLink } from './guest-link.ts';
 import type { SiteContext } from './site.ts';

@@ -8,7 +8,7 @@ import {
   type InjectedErrorCode,
   injectableErrors,
   pointNameOf,
-} from '../../../files/operation.ts';
+} from '../../../../verification/trace/file-operation.ts';
 import { originHere } from '../../../guest/origins.ts';
 import type { Machine } from '../machines.ts';
 import type { SiteContext } from './site.ts';

@@ -5,18 +5,18 @@ import { assertNever } from '../../../../core/model/assert.ts';
 import type { Direction } from '../../../../foundation/faults/proxy/connection.ts';
 import type { StreamRule } from '../../../../foundation/faults/proxy/stream.ts';
 import type { CallFault, ConnectionEffect } from '../../../../verification/faults/planned-fault.ts';
+import { isServerError } from '../../../../verification/protocols/http.ts';
+import { handshake, type Message } from '../../../../verification/protocols/message.ts';
+import type { NetworkFailure } from '../../../../verification/trace/steps.ts';
 import { outside } from '../../../guest/guest.ts';
 import { originHere } from '../../../guest/origins.ts';
 import type { Network } from '../../../network/network.ts';
 import type {
   ConnectResult,
-  NetworkFailure,
   NetworkObserver,
   ObservedConnection,
   Send,
 } from '../../../network/observer.ts';
-import { isServerError } from '../../../network/protocols/http.ts';
-import { handshake, type Message } from '../../../network/protocols/message.ts';
 import { pointWeights } from '../../../search/tuning.ts';
 import type { FaultName } from '../../types.ts';
 import type { Recovery } from '../recovery.ts';

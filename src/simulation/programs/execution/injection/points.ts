@@ -3,7 +3,7 @@
 
 import { faultName } from '../../../../foundation/faults/kinds.ts';
 import type { CallFault } from '../../../../verification/faults/planned-fault.ts';
-import type { Message } from '../../../network/protocols/message.ts';
+import type { Message } from '../../../../verification/protocols/message.ts';
 import type { FaultName } from '../../types.ts';
 
 export interface InjectionPoint {

@@ -2,8 +2,8 @@
 // file access, reports its injection points, and injects the faults that are specific to it.
 
 import type { CallFault } from '../../../../verification/faults/planned-fault.ts';
+import type { FaultSite, Location, ProgramEvent } from '../../../../verification/trace/steps.ts';
 import type { Guest } from '../../../guest/guest.ts';
-import type { FaultSite, Location, ProgramEvent } from '../../../trace/steps.ts';
 import type { FaultName } from '../../types.ts';
 import type { Excuses } from '../excuses/excuses.ts';
 import type { FaultHistory } from '../excuses/fault-history.ts';

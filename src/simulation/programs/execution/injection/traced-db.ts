@@ -8,7 +8,7 @@ import type {
   Transaction,
 } from '../../../../database/client/api.ts';
 import { ttlMsDefault } from '../../../../database/client/operations/leased-locks.ts';
-import type { Call, CallResult, InnerCall } from '../../../trace/steps.ts';
+import type { Call, CallResult, InnerCall } from '../../../../verification/trace/steps.ts';
 
 export interface TracedCall<Result> {
   /** Describes the call so far. The description of a transaction grows while it runs. */

@@ -3,15 +3,15 @@
 
 import net, { type Socket } from 'node:net';
 import tls from 'node:tls';
-import type { Guest } from '../../../guest/guest.ts';
-import type { Connection } from '../../../network/connection.ts';
-import type { Network } from '../../../network/network.ts';
+import { account } from '../../../../verification/postgres/sessions.ts';
 import {
   openingHeaderBytes,
   openingIn,
   withLength,
-} from '../../../network/protocols/postgres-frames.ts';
-import { account } from '../../../postgres/variables.ts';
+} from '../../../../verification/protocols/postgres-frames.ts';
+import type { Guest } from '../../../guest/guest.ts';
+import type { Connection } from '../../../network/connection.ts';
+import type { Network } from '../../../network/network.ts';
 import type { Sessions } from './postgres-sessions.ts';
 
 interface ListenerOptions {

@@ -2,9 +2,9 @@
 // port, address or table fails every request. A test that tolerates failed requests because of the faults
 // would then pass without testing anything.
 
-import { handshake, type Message } from '../../../network/protocols/message.ts';
+import { handshake, type Message } from '../../../../verification/protocols/message.ts';
+import type { Step } from '../../../../verification/trace/steps.ts';
 import { port } from '../../../postgres/variables.ts';
-import type { Step } from '../../../trace/steps.ts';
 import type { UsageObserver, UsageProblem } from './service.ts';
 
 /** These succeed even if the database has no tables. */

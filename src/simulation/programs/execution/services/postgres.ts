@@ -6,11 +6,12 @@
 //                                                      injection/backend-site.ts (faults and steps)
 
 import { expectAmong, wrongArgument } from '../../../../foundation/input/arguments.ts';
+import { account } from '../../../../verification/postgres/sessions.ts';
+import { WriteLog } from '../../../../verification/postgres/write-log.ts';
 import { OwnSessions } from '../../../postgres/own-sessions.ts';
 import { PostgresServer } from '../../../postgres/server.ts';
 import type { Setup } from '../../../postgres/setup.ts';
-import { account, connectionVariables, port } from '../../../postgres/variables.ts';
-import { WriteLog } from '../../../postgres/write-log.ts';
+import { connectionVariables, port } from '../../../postgres/variables.ts';
 import { addDataFile } from '../../../search/fingerprints.ts';
 import { resolveGivenFile } from '../../given-file.ts';
 import { BackendSite } from '../injection/backend-site.ts';

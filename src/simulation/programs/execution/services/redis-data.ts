@@ -5,7 +5,7 @@ import { emptyVector } from '../../../../core/clocks/vector.ts';
 import { logIndex, term, type Version } from '../../../../core/model/ids.ts';
 import type { TransactionPutOptions } from '../../../../database/client/api.ts';
 import { isInternal } from '../../../../redis/storage/effect-log.ts';
-import type { LostWrites } from '../../../trace/steps.ts';
+import type { LostWrites } from '../../../../verification/trace/steps.ts';
 import type { ServiceRun } from './service.ts';
 
 /** A stored value. It never changes, so a key is unchanged for as long as it has the same item. */

@@ -1,13 +1,13 @@
 // What the simulator must know about a server that it provides to the user's programs.
 
 import type { DsysError } from '../../../../foundation/errors.ts';
+import type { WriteLog } from '../../../../verification/postgres/write-log.ts';
+import type { Message } from '../../../../verification/protocols/message.ts';
+import type { LostWrites, Step, Transaction } from '../../../../verification/trace/steps.ts';
 import type { Scheduler } from '../../../guest/scheduler.ts';
 import type { Network } from '../../../network/network.ts';
 import type { ObservedConnection } from '../../../network/observer.ts';
-import type { Message } from '../../../network/protocols/message.ts';
-import type { Activity } from '../../../postgres/activity.ts';
-import type { WriteLog } from '../../../postgres/write-log.ts';
-import type { LostWrites, Step, Transaction } from '../../../trace/steps.ts';
+import type { BackendActivity } from '../../../postgres/activity.ts';
 import type { FaultName, World } from '../../types.ts';
 import type { FaultHistory } from '../excuses/fault-history.ts';
 import type { SiteContext } from '../injection/site.ts';
@@ -49,7 +49,7 @@ export interface ServiceRun {
   /** The number of a variant of the option `requests`, or else 0. */
   readonly variant: number;
   /** What the sessions of PostgreSQL have done. */
-  readonly activity: Activity;
+  readonly activity: BackendActivity;
   readonly scheduler: Scheduler;
   readonly network: Network;
   readonly settings: { readonly faults: readonly FaultName[] };

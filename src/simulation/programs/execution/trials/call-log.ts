@@ -1,10 +1,10 @@
 // The chooser of a trial in the simulator. Besides the calls, it notes effects that are not compared.
 
 import type { CallFault } from '../../../../verification/faults/planned-fault.ts';
+import { CallList, withoutValues } from '../../../../verification/requests/call-list.ts';
 import { limits } from '../../../../verification/requests/tuning.ts';
-import { changesDisk } from '../../../files/operation.ts';
-import { CallList, withoutValues } from '../../../network/call-list.ts';
-import { roleOf, type Step } from '../../../trace/steps.ts';
+import { changesDisk } from '../../../../verification/trace/file-operation.ts';
+import { roleOf, type Step } from '../../../../verification/trace/steps.ts';
 import { type ProgramSettings, programOf } from '../../program-options.ts';
 import type { Chooser } from '../contract.ts';
 import type { Visit } from '../injection/points.ts';

@@ -3,6 +3,7 @@
 
 import { timeOf } from '../../../../foundation/faults/description.ts';
 import { groupBy, netChanges, subjectOf } from '../../../../verification/effects/changes.ts';
+import type { RequestHead } from '../../../../verification/protocols/http.ts';
 import {
   describeReply,
   describeRequest,
@@ -20,7 +21,6 @@ import type { Trial } from '../../../../verification/requests/trial.ts';
 import { limits, pathTuning } from '../../../../verification/requests/tuning.ts';
 import { type InterceptedRequest, interceptRequests } from '../../../network/interceptor.ts';
 import type { ProcessSockets } from '../../../network/process-sockets.ts';
-import type { RequestHead } from '../../../network/protocols/http.ts';
 import {
   forgetEffects,
   readEffects,

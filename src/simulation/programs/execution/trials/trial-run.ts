@@ -4,6 +4,7 @@
 //   request ──── settleMs ────► retry, if it has failed ──── settleMs ────► read the writes
 
 import type { CallFault } from '../../../../verification/faults/planned-fault.ts';
+import type { WriteLog } from '../../../../verification/postgres/write-log.ts';
 import { Attempts, type SendableRequest } from '../../../../verification/requests/attempts.ts';
 import type { Reply } from '../../../../verification/requests/http-message.ts';
 import type {
@@ -16,7 +17,6 @@ import type { Trial, Variant } from '../../../../verification/requests/trial.ts'
 import { trialTuning } from '../../../../verification/requests/tuning.ts';
 import { outside } from '../../../guest/guest.ts';
 import type { InterceptedRequest } from '../../../network/interceptor.ts';
-import type { WriteLog } from '../../../postgres/write-log.ts';
 import type { RunState } from '../run-state.ts';
 import type { Controls } from '../world.ts';
 import type { CallLog } from './call-log.ts';

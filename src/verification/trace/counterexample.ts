@@ -2,8 +2,8 @@
 // trace whose hash shows whether two runs were the same.
 
 import { stripVTControlCharacters } from 'node:util';
-import { handshake, type Message } from '../network/protocols/message.ts';
-import { withoutMiddle } from '../network/protocols/sql.ts';
+import { handshake, type Message } from '../protocols/message.ts';
+import { withoutMiddle } from '../protocols/sql.ts';
 import { shownConnection } from './format-network.ts';
 import { formatProgramEvent } from './format-step.ts';
 import { mostRelevant } from './relevant-steps.ts';

@@ -2,9 +2,9 @@
 
 import { expect, test } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
-import { Conversation } from '../../../src/simulation/network/protocols/conversation.ts';
-import { describeSql } from '../../../src/simulation/network/protocols/sql.ts';
-import { formatMessage } from '../../../src/simulation/trace/format-network.ts';
+import { Conversation } from '../../../src/verification/protocols/conversation.ts';
+import { describeSql } from '../../../src/verification/protocols/sql.ts';
+import { formatMessage } from '../../../src/verification/trace/format-network.ts';
 
 /** A write that begins with `>` is from the caller, and one with `<` from the callee. */
 function messagesOf(...writes: readonly string[]) {

@@ -1,10 +1,13 @@
 // Which steps of a run are shown, and how they read.
 
 import { expect, test } from 'vitest';
-import { describeSql } from '../../../src/simulation/network/protocols/sql.ts';
-import { formatCounterexample, formatTrace } from '../../../src/simulation/trace/counterexample.ts';
-import { eventsOfSteps } from '../../../src/simulation/trace/step-events.ts';
-import type { ProgramEvent, Step } from '../../../src/simulation/trace/steps.ts';
+import { describeSql } from '../../../src/verification/protocols/sql.ts';
+import {
+  formatCounterexample,
+  formatTrace,
+} from '../../../src/verification/trace/counterexample.ts';
+import { eventsOfSteps } from '../../../src/verification/trace/step-events.ts';
+import type { ProgramEvent, Step } from '../../../src/verification/trace/steps.ts';
 
 const del = (key: string): ProgramEvent => ({
   kind: 'call',

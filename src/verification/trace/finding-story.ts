@@ -2,21 +2,17 @@
 // come from the simulator or from real processes.
 
 import type { TimelineEvent } from '../../timeline/event.ts';
-import { groupBy } from '../../verification/effects/changes.ts';
-import { differencesIn } from '../../verification/effects/reference.ts';
-import { formatSideBySide, tabulate } from '../../verification/effects/side-by-side.ts';
-import { type Cause, requestOf } from '../../verification/requests/causes.ts';
-import {
-  type Finding,
-  formatFinding,
-  formatRemedies,
-} from '../../verification/requests/findings.ts';
-import type { TrialObservations } from '../../verification/requests/observations.ts';
-import { wrap } from '../../verification/requests/summary.ts';
-import type { Wording } from '../../verification/requests/wording.ts';
-import { preliminary } from '../network/call-list.ts';
-import { findsNothing } from '../network/protocols/message.ts';
-import { withoutMiddle } from '../network/protocols/sql.ts';
+import { groupBy } from '../effects/changes.ts';
+import { differencesIn } from '../effects/reference.ts';
+import { formatSideBySide, tabulate } from '../effects/side-by-side.ts';
+import { findsNothing } from '../protocols/message.ts';
+import { withoutMiddle } from '../protocols/sql.ts';
+import { preliminary } from '../requests/call-list.ts';
+import { type Cause, requestOf } from '../requests/causes.ts';
+import { type Finding, formatFinding, formatRemedies } from '../requests/findings.ts';
+import type { TrialObservations } from '../requests/observations.ts';
+import { wrap } from '../requests/summary.ts';
+import type { Wording } from '../requests/wording.ts';
 import { formatCounterexample } from './counterexample.ts';
 import { roleOf, type Step } from './steps.ts';
 

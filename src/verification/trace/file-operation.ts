@@ -1,5 +1,4 @@
-// What the rest of the simulator sees of a disk: its operations, and what a power cut has lost. Both are
-// plain data, so that they can go into a trace.
+// The operations of a simulated disk, and what a power cut has lost, as the plain data of a trace.
 
 import { relative } from 'node:path';
 

@@ -1,9 +1,9 @@
 // The lines of test_decoding, for the cases in which they say less than a whole write.
 
 import { expect, it } from 'vitest';
-import type { Table } from '../../../src/simulation/postgres/catalog.ts';
-import { parseDecodedLines } from '../../../src/simulation/postgres/decoding.ts';
 import { netChanges } from '../../../src/verification/effects/changes.ts';
+import type { Table } from '../../../src/verification/postgres/catalog.ts';
+import { parseDecodedLines } from '../../../src/verification/postgres/decoding.ts';
 
 const table: Table = { table: 't', kind: 'table', columns: [], keyColumns: ['id'] };
 

@@ -2,13 +2,19 @@
 
 import type { BatchOperation, PutOptions } from '../../database/client/api.ts';
 import type { ErrorCode } from '../../foundation/errors.ts';
-import type { Operation } from '../../verification/checkers/history/history.ts';
-import type { NemesisEvent } from '../../verification/faults/nemesis.ts';
-import type { CallFault } from '../../verification/faults/planned-fault.ts';
-import { changesDisk, type FileOperation, type Loss } from '../files/operation.ts';
-import type { LazyLocation } from '../guest/origins.ts';
-import type { NetworkFailure } from '../network/observer.ts';
-import type { Message } from '../network/protocols/message.ts';
+import type { Operation } from '../checkers/history/history.ts';
+import type { NemesisEvent } from '../faults/nemesis.ts';
+import type { CallFault } from '../faults/planned-fault.ts';
+import type { LazyLocation, Message } from '../protocols/message.ts';
+import { changesDisk, type FileOperation, type Loss } from './file-operation.ts';
+
+export interface NetworkFailure {
+  readonly during: 'lookup' | 'connect' | 'connection';
+  readonly peer: string;
+  readonly code: string;
+  /** The address on which the peer listens instead, if that explains the failure. */
+  readonly boundTo?: string;
+}
 
 /** A step of a run of a user's program. */
 export interface Step {

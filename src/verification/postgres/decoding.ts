@@ -2,10 +2,10 @@
 //
 //   table public.stock: UPDATE: old-key: note[text]:'it''s' new-tuple: note[text]:null
 
-import type { Row, Write } from '../../verification/effects/changes.ts';
-import type { Exclusion, Reason } from '../../verification/requests/exclusions.ts';
-import { toText } from '../../verification/requests/http-message.ts';
-import type { TimedWrite } from '../../verification/requests/observations.ts';
+import type { Row, Write } from '../effects/changes.ts';
+import type { Exclusion, Reason } from '../requests/exclusions.ts';
+import { toText } from '../requests/http-message.ts';
+import type { TimedWrite } from '../requests/observations.ts';
 import type { Catalog, Table } from './catalog.ts';
 
 interface Source extends Pick<Catalog, 'tables'> {

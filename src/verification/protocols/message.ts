@@ -1,7 +1,6 @@
 // What a program has written to a connection, in the terms of its protocol.
 
-import type { Mail } from '../../../verification/requests/mail.ts';
-import type { LazyLocation } from '../../guest/origins.ts';
+import type { Mail } from '../requests/mail.ts';
 
 export interface Message {
   /** `data` is anything that is neither a request nor a response. */
@@ -41,6 +40,18 @@ export interface Message {
   readonly isWebSocket?: boolean;
   /** Set on the reply with which an SMTP server accepts a mail. */
   readonly mail?: Mail;
+}
+
+/** Computes a source location on demand, because formatting a stack trace is slow and few steps are shown. */
+export type LazyLocation = () => string | null;
+
+/** What identifies the call that has made a client send a message: its method, or its SQL. */
+export type CallClue = { readonly method: string } | SqlClue;
+
+export interface SqlClue {
+  readonly sql: string;
+  /** True for the first statement of its connection. */
+  readonly isFirst: boolean;
 }
 
 /** An error that PostgreSQL has sent. */

@@ -1,8 +1,8 @@
 // Embeds the lines of user code that a timeline refers to, so that the web UI can show them on any machine.
 
 import { readFileSync } from 'node:fs';
-import type { Stack } from '../../database/events/node-events.ts';
-import { type SourceEvent, shortened } from '../../timeline/program-events.ts';
+import type { Stack } from '../database/events/node-events.ts';
+import { type SourceEvent, shortened } from './program-events.ts';
 
 const codeLengthMax = 200;
 

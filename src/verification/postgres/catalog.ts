@@ -1,9 +1,9 @@
 // Reads the tables and the schema of a database from its catalog. Logical decoding leaves out the catalog,
 // so a change of the schema is found by comparing two readings, and becomes a row of the table `pg_catalog`.
 
-import type { Row, Write } from '../../verification/effects/changes.ts';
-import { variantTuning } from '../../verification/requests/tuning.ts';
-import type { Rows } from './own-sessions.ts';
+import type { Row, Write } from '../effects/changes.ts';
+import { variantTuning } from '../requests/tuning.ts';
+import type { Rows } from './sessions.ts';
 
 export interface Table extends Pick<Write, 'table' | 'partition' | 'keyColumns' | 'generated'> {
   readonly columns: readonly string[];

@@ -7,9 +7,9 @@ import {
   shortened,
   type TransactionEvent,
 } from '../../timeline/program-events.ts';
-import type { CallFault } from '../../verification/faults/planned-fault.ts';
-import { Sources } from '../guest/source-lines.ts';
-import type { Message } from '../network/protocols/message.ts';
+import { Sources } from '../../timeline/source-lines.ts';
+import type { CallFault } from '../faults/planned-fault.ts';
+import type { Message } from '../protocols/message.ts';
 import { isRedundant, placeOf, sentenceOf } from './counterexample.ts';
 import { mostRelevant } from './relevant-steps.ts';
 import {

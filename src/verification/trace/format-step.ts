@@ -4,10 +4,10 @@ import { assertNever } from '../../core/model/assert.ts';
 import type { BatchOperation, PutOptions } from '../../database/client/api.ts';
 import { describeEffect, offsetOf, timeOf } from '../../foundation/faults/description.ts';
 import { exactDuration } from '../../foundation/home/settings.ts';
-import { showOperation } from '../../verification/checkers/report.ts';
-import type { MessageCause } from '../../verification/faults/nemesis.ts';
-import type { CallFault, NodeEffect } from '../../verification/faults/planned-fault.ts';
-import { formatBytes, formatFileOperation, formatLoss } from '../files/operation.ts';
+import { showOperation } from '../checkers/report.ts';
+import type { MessageCause } from '../faults/nemesis.ts';
+import type { CallFault, NodeEffect } from '../faults/planned-fault.ts';
+import { formatBytes, formatFileOperation, formatLoss } from './file-operation.ts';
 import {
   formatBackendFault,
   formatConnectionFault,

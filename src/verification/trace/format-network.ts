@@ -2,11 +2,10 @@
 // ids and values, which packages often take from a counter or a pool that outlives a run.
 
 import { timeOf } from '../../foundation/faults/description.ts';
-import type { CallFault, ConnectionEffect } from '../../verification/faults/planned-fault.ts';
-import { formatBytes } from '../files/operation.ts';
-import type { NetworkFailure } from '../network/observer.ts';
-import { excerptOf, type Message } from '../network/protocols/message.ts';
-import type { LostWrites, NetworkSite, Purpose } from './steps.ts';
+import type { CallFault, ConnectionEffect } from '../faults/planned-fault.ts';
+import { excerptOf, type Message } from '../protocols/message.ts';
+import { formatBytes } from './file-operation.ts';
+import type { LostWrites, NetworkFailure, NetworkSite, Purpose } from './steps.ts';
 
 export function formatMessage(message: Message, purpose: Purpose): string {
   const text = textOf(message, purpose);

@@ -1,11 +1,11 @@
 // Follows what the two sides of a connection write, and turns it into messages for counterexamples and
 // injection points. It knows HTTP/1, WebSocket, Redis, PostgreSQL and SMTP. It never changes a byte.
 
-import type { Direction } from '../../../foundation/faults/proxy/connection.ts';
-import { RequestReader, replyOf } from '../../../redis/resp.ts';
-import { formatBytes } from '../../files/operation.ts';
-import type { CallClue } from '../../guest/origins.ts';
+import type { Direction } from '../../foundation/faults/proxy/connection.ts';
+import { RequestReader, replyOf } from '../../redis/resp.ts';
+import { formatBytes } from '../trace/file-operation.ts';
 import { httpRequestIn, httpStatusIn, withoutInterimResponses } from './http.ts';
+import type { CallClue } from './message.ts';
 import { type Content, excerptOf, type Message } from './message.ts';
 import { PostgresDialog, type PostgresMessage } from './postgres.ts';
 import { openingIn } from './postgres-frames.ts';

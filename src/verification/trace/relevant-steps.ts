@@ -2,7 +2,7 @@
 // and keep-alives, are left out first. Of the others, those nearest to a fault or to the end stay. Requests
 // and writes get lines of their own, because an ORM can put hundreds of reads between them and the failure.
 
-import { findsNothing, type Message } from '../network/protocols/message.ts';
+import { findsNothing, type Message } from '../protocols/message.ts';
 import { formatProgramEvent } from './format-step.ts';
 import { connectionOf, messageOf, roleOf, type Step } from './steps.ts';
 

@@ -1,10 +1,10 @@
 // Lists the calls that programs make during a trial of `requests`, and says where its fault belongs. Visits
 // count from the beginning of an attempt, so the fault cannot hit an earlier request, and can be repeated.
 
-import type { CallFault } from '../../verification/faults/planned-fault.ts';
-import type { FaultInjector } from '../../verification/requests/attempts.ts';
-import type { Call, Place } from '../../verification/requests/observations.ts';
-import { findsNothing, type Message } from './protocols/message.ts';
+import type { CallFault } from '../faults/planned-fault.ts';
+import { findsNothing, type Message } from '../protocols/message.ts';
+import type { FaultInjector } from './attempts.ts';
+import type { Call, Place } from './observations.ts';
 
 const values = /'[^']*'|\/\*.*?\*\/|[\w-]*\d[\w-]*/g;
 /** These statements only prepare or give up the work of others. */

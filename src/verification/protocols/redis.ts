@@ -1,6 +1,6 @@
 // Describes the commands and replies of the Redis protocol (RESP2 and RESP3).
 
-import type { Words } from '../../../redis/resp.ts';
+import type { Words } from '../../redis/resp.ts';
 import { type Content, excerptOf, handshake } from './message.ts';
 
 const reads = /^(M?GET|H(M?GET|GETALL)|EXISTS|P?TTL|[LX]LEN|[LZX]RANGE|SCAN|PING)$/;

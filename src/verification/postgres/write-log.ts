@@ -3,12 +3,11 @@
 // tables, and needs no trigger or lock on them. What the database keeps in other ways is named.
 
 import { DsysError } from '../../foundation/errors.ts';
-import type { Write } from '../../verification/effects/changes.ts';
-import type { Exclusion } from '../../verification/requests/exclusions.ts';
-import type { CatalogTable, DatabaseEffects } from '../../verification/requests/observations.ts';
-import type { Variant } from '../../verification/requests/trial.ts';
-import { limits, variantTuning } from '../../verification/requests/tuning.ts';
-import type { Activity } from './activity.ts';
+import type { Write } from '../effects/changes.ts';
+import type { Exclusion } from '../requests/exclusions.ts';
+import type { CatalogTable, DatabaseEffects } from '../requests/observations.ts';
+import type { Variant } from '../requests/trial.ts';
+import { limits, variantTuning } from '../requests/tuning.ts';
 import {
   type Catalog,
   compareSchemas,
@@ -21,8 +20,8 @@ import {
   type Table,
 } from './catalog.ts';
 import { messageTable, parseDecodedLines } from './decoding.ts';
-import type { Rows, Sessions } from './own-sessions.ts';
-import { account } from './variables.ts';
+import type { Rows, Sessions } from './sessions.ts';
+import { account } from './sessions.ts';
 
 export interface Server {
   readonly mainDatabase: string;
@@ -119,6 +118,19 @@ interface Beginning {
   readonly identities: Rows;
   /** The highest id of a sequence. */
   readonly lastSequence: number;
+}
+
+/** What the sessions of the programs have done, as far as the decoded log lacks it. */
+export interface Activity {
+  /** Grows whenever the schema may have changed. It is 0 while the schema is that of the setup. */
+  schemaVersion: number;
+  schemaChangedMs: number;
+  /** The times of the commits, by the ids of their transactions. */
+  readonly commits: Map<number, number>;
+  /** Gets the number of rows that each commit has changed. */
+  onCommit: ((rows: number) => void) | null;
+  /** Returns when the log has reached this position. */
+  findTime(position: number): number;
 }
 
 export class WriteLog {
