@@ -17,7 +17,10 @@ const { '': _root, ...packages } = read('package-lock.json').packages;
 const isComplete = existsSync('node_modules/.package-lock.json');
 
 if (!isComplete || !Object.entries(packages).every(isInstalled)) {
-  // With NODE_ENV=production, npm would leave out the compiler and the bundled packages.
-  const words = ['ci', '--include=dev', '--no-audit', '--no-fund'];
+  // With NODE_ENV=production, npm would leave out the compiler and the bundled packages. No script is needed:
+  // the addons come compiled, and the caller builds what it needs.
+  const words = 'ci --include=dev --ignore-scripts --prefer-offline --no-audit --no-fund'.split(
+    ' ',
+  );
   process.exitCode = spawnSync('npm', words, { stdio: 'inherit' }).status ?? 1;
 }

@@ -2,13 +2,21 @@
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { packageRoot } from '../src/foundation/package.ts';
+import type { Built } from './bundles.ts';
+
+export function buildLicenses(inputs: readonly string[]): Built {
+  const embedded = [
+    `Lua 5.1 (MIT), in wasmoon-lua5.1\n\nCopyright (C) 1994-2012 Lua.org, PUC-Rio\n\n${termsOf('MIT')}`,
+    `libsodium (ISC), in the addons of zeromq\n\n${read('.build/notices/libsodium.txt')}`,
+  ];
+  return { inputs, files: { 'dist/licenses.txt': licensesOf('dsys', inputs, embedded) } };
+}
 
 /** `inputs`: the bundled files, relative to the root. `embedded`: notices of code inside these packages. */
 export function licensesOf(
   what: string,
   inputs: readonly string[],
-  embedded: readonly string[] = [],
+  embedded: readonly string[],
 ): string {
   const folders = inputs.flatMap((file) => /^.*node_modules\/(?:@[^/]+\/)?[^/]+/.exec(file) ?? []);
   const notices = [...new Set(folders)].map((folder) => noticeOf(folder, inputs));
@@ -18,7 +26,7 @@ export function licensesOf(
 }
 
 /** The standard text of a license, without a copyright line. */
-export function termsOf(license: string): string {
+function termsOf(license: string): string {
   if (license === 'MIT') return read('LICENSE').replace(/^.*?(?=Permission is)/s, '');
   if (license === 'Apache-2.0')
     return read('node_modules/@grpc/grpc-js/LICENSE').replace(
@@ -51,10 +59,10 @@ function otherNotices(folder: string, inputs: readonly string[]): ReadonlySet<st
 }
 
 function textsIn(folder: string, names: RegExp): readonly string[] {
-  const files = readdirSync(join(packageRoot(), folder)).filter((file) => names.test(file));
+  const files = readdirSync(folder).filter((file) => names.test(file));
   return files.map((file) => read(join(folder, file)));
 }
 
 function read(path: string): string {
-  return readFileSync(join(packageRoot(), path), 'utf8').trim();
+  return readFileSync(path, 'utf8').trim();
 }

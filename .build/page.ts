@@ -1,36 +1,25 @@
-// Build step: bundles the page of the viewer into one HTML file without references to other files.
+// Bundles the page of the viewer into one HTML file without references to other files.
 
 import { createHash } from 'node:crypto';
-import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
-import { build } from 'esbuild';
-import { packageRoot } from '../src/foundation/package.ts';
+import { readFileSync } from 'node:fs';
+import { type Built, bundle } from './bundles.ts';
 import { licensesOf } from './licenses.ts';
 
-const root = packageRoot();
-
-async function buildPage(): Promise<readonly string[]> {
-  const { outputFiles, metafile } = await build({
-    absWorkingDir: root,
-    metafile: true,
-    entryPoints: [join(root, 'src/ui/viewer/page/main.tsx')],
-    tsconfig: join(root, 'src/ui/viewer/page/tsconfig.json'),
-    outdir: join(root, 'dist'),
-    bundle: true,
-    write: false,
+export async function buildPage(): Promise<Built> {
+  const entryPoints = ['src/ui/viewer/page/main.tsx'];
+  const { inputs, files } = await bundle({
+    entryPoints,
+    outdir: '.',
     minify: true,
-    format: 'iife',
     target: 'es2022',
-    legalComments: 'none',
-    logLevel: 'warning',
   });
-  const textOf = (suffix: string): string =>
-    outputFiles.find(({ path }) => path.endsWith(suffix))?.text.trim() ?? '';
-  const inputs = Object.keys(metafile.inputs);
-  const own = `dsys\n\n${readFileSync(join(root, 'LICENSE'), 'utf8').trim()}`;
-  const licenses = licensesOf('This page', inputs, [own]);
-  writeFileSync(join(root, 'dist', 'viewer.html'), pageOf(textOf('.js'), textOf('.css'), licenses));
-  return inputs;
+  const read = (name: string): string =>
+    Buffer.from(files[name] ?? '')
+      .toString()
+      .trim();
+  const own = `dsys\n\n${readFileSync('LICENSE', 'utf8').trim()}`;
+  const page = pageOf(read('main.js'), read('main.css'), licensesOf('This page', inputs, [own]));
+  return { inputs, files: { 'dist/viewer.html': page } };
 }
 
 /** The browser runs no script but this one, and the page can only reach its own server. */
@@ -64,6 +53,3 @@ ${licenses.replaceAll('--', '- -')}-->
 </html>
 `;
 }
-
-/** All files that were bundled, relative to the root. */
-export const pageInputs = await buildPage();

@@ -74,21 +74,31 @@ stage_long() {
   DSYS_TESTS=long vitest test/vitest.config.ts
 }
 
-# The package is made from the clone, so one build serves both.
 stage_package() {
   expect_test_to_install
   git clone --quiet "$root" "$work/clone"
   cd "$work/clone"
   DSYS_HOME=$work/home-clone first_commands
   expect_tests_without_data
-  local tarball
-  tarball=$work/$(npm pack --silent --pack-destination "$work" | tail -n 1)
-  npm install --global --no-audit --no-fund --prefix "$work/prefix" "$tarball"
   cd "$work"
+  # The command of docs/guide/installing.md.
+  npm install --global --no-audit --no-fund --prefix "$work/prefix" "$(npm pack "git+file://$work/clone")"
+  expect_bug_in_read_only_installation
   DSYS_HOME=$work/home-tarball "$work/prefix/bin/dsys" up --nodes 3
   DSYS_HOME=$work/home-tarball main_job "$work/prefix/bin/dsys"
   DSYS_HOME=$work/home-demo "$work/prefix/bin/dsys" demo
 }
+
+# Root can write any file, so it runs the commands as the user nobody.
+expect_bug_in_read_only_installation() (
+  dsys=(env "DSYS_HOME=$work/open/home" "$work/prefix/bin/dsys")
+  [ "$(id -u)" -ne 0 ] || dsys=(setpriv --reuid 65534 --regid 65534 --clear-groups "${dsys[@]}")
+  chmod a+x "$work"
+  mkdir -m 777 "$work/open"
+  chmod -R a-w "$work/prefix"
+  trap '"${dsys[@]}" down; chmod -R u+w "$work/prefix"' EXIT
+  step 'up --bug stale-read --timeout 3m' 'BUG'
+)
 
 # The stage `tests` runs the tests themselves. Here npm has no packages to install from, so it must fail at that step.
 expect_test_to_install() {

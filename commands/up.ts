@@ -3,7 +3,7 @@
 import type { Cluster } from '../src/cluster/cluster.ts';
 import type { UpResult } from '../src/cluster/lifecycle/up.ts';
 import type { UpOptions, UpPlan } from '../src/cluster/lifecycle/up-plan.ts';
-import { knownBugs } from '../src/cluster/processes/known-bugs.ts';
+import { readBug } from '../src/cluster/processes/known-bugs.ts';
 import { consensusNames } from '../src/core/model/configuration.ts';
 import type { ConflictRules } from '../src/core/model/control-row.ts';
 import { advice, dsys, exitCodes } from '../src/foundation/errors.ts';
@@ -262,7 +262,7 @@ function endpointLines(endpoints: readonly string[] | undefined): string[] {
 }
 
 function bugLines(name: string | null): string[] {
-  const bug = name === null ? undefined : knownBugs()[name];
+  const bug = name === null ? undefined : readBug(name);
   if (bug === undefined) return [];
   return [
     wrapWords(`  BUG       ${bug.story}`.split(' '), { width: 80, indent: ' '.repeat(12) }),

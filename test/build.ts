@@ -14,5 +14,8 @@ export const compiledImports = {
 
 /** Runs once before the tests, so that they never test an outdated build. */
 export function setup(): void {
-  execSync('node .build/build-if-stale.js', { cwd: root, stdio: 'inherit' });
+  execSync('node .build/run.js .build/build.ts modules bugs.json viewer.html', {
+    cwd: root,
+    stdio: 'inherit',
+  });
 }

@@ -12,7 +12,6 @@ const { files, dependencies } = JSON.parse(read('package.json')) as {
   files: string[];
   dependencies: object;
 };
-const isPacked = (path: string): boolean => files.some((each) => `${path}/`.startsWith(`${each}/`));
 const isDirectory = (path: string): boolean => statSync(new URL(path, root)).isDirectory();
 const addedByNpm = ['package.json', 'README.md', 'LICENSE'];
 /** Follows `files` instead of asking `npm pack`, which would build the package first. */
@@ -33,9 +32,12 @@ function matches(names: RegExp, pattern: RegExp): string[] {
 }
 
 it('has every file of dist/ that its code names', () => {
-  const paths = matches(/\.c?js$/, /packageRoot\(\s*\),\s*["`](dist\/[^"`]+)/g);
-  expect(paths).toContain('dist/bugs.json');
-  expect(paths.filter((path) => !isPacked(path))).toEqual([]);
+  const paths = matches(/\.c?js$/, /"(dist\/[^"]+)"/g);
+  expect(paths).toContain('dist/lib/redis/main.js');
+  const computed = ['bugs.json', 'viewer.html', 'simulator.cjs', 'node.cjs.map'].map(
+    (name) => `dist/${name}`,
+  );
+  expect([...paths, ...computed].filter((path) => !packed.includes(path))).toEqual([]);
 });
 
 it('has every file and heading that its README and its manual link to', () => {

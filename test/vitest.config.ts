@@ -70,6 +70,11 @@ export default defineConfig({
     root,
     // Quick and long tests often wait, so it takes a third worker to keep two cores busy.
     maxWorkers: selected === 'quick' || selected === 'long' ? 3 : 2,
+    coverage: {
+      include: ['{src,commands}/**/*.{ts,tsx}'],
+      reporter: ['text-summary', 'html'],
+      reportOnFailure: true,
+    },
     projects: [
       { test: { ...common, ...compiledImports, name: 'built', include: built } },
       { test: { ...common, name: 'isolated', include: isolated, exclude: built } },

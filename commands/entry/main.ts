@@ -1,6 +1,8 @@
 // Entry point of the command line: finds the command and runs it, or shows help.
 
+import { findChangedInput, readBuildRecord } from '../../src/foundation/build.ts';
 import { exitCodes } from '../../src/foundation/errors.ts';
+import { mapUncaughtErrors } from '../../src/foundation/stack-traces.ts';
 import { type Config, settings } from '../../src/ui/cli/command.ts';
 import {
   allCommandsHelp,
@@ -12,7 +14,7 @@ import {
 } from '../../src/ui/cli/help.ts';
 import { interrupt } from '../../src/ui/cli/interrupt.ts';
 import { reportFailure, unknownCommand, wantsJson } from '../../src/ui/cli/usage-error.ts';
-import { asDsysError, failureText } from '../../src/ui/terminal/error-text.ts';
+import { asDsysError, failureText, warningLines } from '../../src/ui/terminal/error-text.ts';
 import { readManifest } from '../../src/ui/terminal/manifest.ts';
 import { type CommandLoader, commands } from './commands.ts';
 
@@ -32,6 +34,7 @@ const helpFlags = ['--help', '-h'];
 
 /** Runs one command and sets the exit code. */
 export async function main(host: ProcessContext): Promise<void> {
+  mapUncaughtErrors();
   settings.enableAutoTranspile = false;
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGQUIT'] as const) {
     host.once(signal, () => onInterrupt(host, signal));
@@ -50,6 +53,7 @@ export async function main(host: ProcessContext): Promise<void> {
     if (!settled) reportFailure(new Error('the command stopped before it finished'), context);
   });
   try {
+    if (host.stderr.isTTY) warnIfOutdated(host.stderr);
     await dispatch(argv);
   } catch (cause) {
     reportFailure(cause, context);
@@ -57,6 +61,21 @@ export async function main(host: ProcessContext): Promise<void> {
   settled = true;
   if (terminalIsGone) hangUp(host);
 }
+
+/** Only for a terminal, because scripts may compare the output, and should not pay for the check. */
+function warnIfOutdated(terminal: NodeJS.WriteStream): void {
+  const parts = import.meta.url.endsWith('/frequent.cjs') ? ['frequent'] : ['dsys', 'node'];
+  const changed = parts
+    .flatMap((part) => readBuildRecord(part) ?? [])
+    .map(findChangedInput)
+    .find(Boolean);
+  if (changed === undefined) return;
+  const message = `${changed} has changed since dsys was built`;
+  terminal.write(`${warningLines({ message, hint: 'run npm run build, or npm run dev' })}\n`);
+}
+
+/** For .build/manifest.js. */
+export const commandLoaders = commands;
 
 /** Exits by SIGHUP, because Node.js aborts if it exits in any other way after its terminal was closed. */
 function hangUp(host: ProcessContext): void {

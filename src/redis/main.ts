@@ -10,6 +10,7 @@ import { FaultPlayer } from '../database/node/fault-player.ts';
 import { lossesIn } from '../database/node/loss-counter.ts';
 import { gatewayClient } from '../foundation/faults/losses.ts';
 import { followJumps } from '../foundation/home/clock-file.ts';
+import { mapUncaughtErrors } from '../foundation/stack-traces.ts';
 import { GatewayFaults } from './faults.ts';
 import { jumps } from './keyspace.ts';
 import { RedisServer } from './server.ts';
@@ -18,6 +19,7 @@ import { Gateway } from './session.ts';
 const tickMs = 500;
 const sweepMs = 10_000;
 
+mapUncaughtErrors();
 const text = { type: 'string' } as const;
 const { values } = parseArgs({ options: { port: text, home: text, node: text } });
 const { port = '', home = '', node = '' } = values;

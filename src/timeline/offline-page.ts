@@ -1,10 +1,8 @@
 // Builds the web UI as a single HTML file that contains its events, for `--html`. It works without a
 // server.
 
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { deflateRawSync } from 'node:zlib';
-import { packageRoot } from '../foundation/package.ts';
+import { readBuiltFile } from '../foundation/build.ts';
 import type { TimelineEvent } from './event.ts';
 import { type PageFacts, packEvents } from './packed-events.ts';
 import { startOf } from './verdict.ts';
@@ -75,7 +73,7 @@ const placeholder = '{"facts":null}';
 
 /** Returns the built page (.build/page.ts), with its initial data filled in. */
 export function pageWith(facts: PageFacts): string {
-  const page = readFileSync(join(packageRoot(), 'dist', 'viewer.html'), 'utf8');
+  const page = readBuiltFile('viewer.html');
   // Escape `<`, which could close the HTML element that contains the JSON.
   const json = JSON.stringify(facts).replaceAll('<', '\\u003c');
   return page.replace(placeholder, () => json);

@@ -100,7 +100,7 @@ export function reapOnExit({ root }: Pick<ClusterPaths, 'root'>): Reaper {
 }
 
 export function newReaper(): Reaper {
-  return spawnReaper([join(packageRoot(), 'dist/src/cluster/processes/reaper.js')]);
+  return spawnReaper([join(packageRoot(), 'dist/lib/cluster/processes/reaper.js')]);
 }
 
 export function destroyCluster(paths: ClusterPaths): Promise<void> {

@@ -4,39 +4,66 @@
 import { existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { writeFileWhole } from '../../foundation/atomic-files.ts';
+import { readBuiltFile } from '../../foundation/build.ts';
 import { didYouMean } from '../../foundation/did-you-mean.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { ClusterPaths } from '../../foundation/home/home.ts';
 import { nodeProgram, packageRoot } from '../../foundation/package.ts';
 
-interface Difference {
+/**
+ * By the name for users. `id` names the mutant in test/mutants/bugs, and `workload` has the arguments of
+ * `dsys workload` that reveal it, which `npm run bugs` checks.
+ */
+export const knownBugs: Readonly<Record<string, Readonly<Record<'id' | 'workload', string>>>> = {
+  'stale-read': { id: 'read-without-confirmation', workload: 'register --faults pause' },
+  'no-fsync': { id: 'append-acknowledged-before-durable', workload: 'register --faults power-cut' },
+  'no-fsync-at-one': {
+    id: 'tentative-acknowledged-before-durable',
+    workload: 'set --consistency one --faults power-cut',
+  },
+  'forgotten-write': {
+    id: 'tentative-forgotten-at-offer',
+    workload: 'set --consistency one --faults kill,flaky,slow',
+  },
+  'double-vote': { id: 'double-vote', workload: 'register --faults kill,flaky,slow' },
+  'early-commit': {
+    id: 'heartbeat-commit-unclamped',
+    workload: 'register --faults split,isolate',
+  },
+  'log-cut': { id: 'log-repair-cuts-committed', workload: 'register --faults reorder,dup,slow' },
+  'stuck-follower': {
+    id: 'conflict-hint-off-by-one',
+    workload: 'register --faults split,isolate',
+  },
+  'applied-twice': { id: 'applied-index-behind-state', workload: 'counter --faults kill' },
+  'read-skew': { id: 'read-ignores-transactions', workload: 'append --faults slow,pause' },
+  'write-skew': { id: 'transaction-reads-unchecked', workload: 'append' },
+  'no-read-locks': { id: 'transaction-without-read-locks', workload: 'append' },
+};
+
+/** Replacing `removed` characters at `at` by `text` puts the bug into a bundle. */
+export interface Difference {
   readonly at: number;
   readonly removed: number;
   readonly text: string;
 }
 
+/** `story` says what is wrong, and what follows from it. */
+type Bug = Readonly<
+  Record<'story' | 'workload', string> & Record<'node' | 'simulator', Difference>
+>;
+
 const marker = '// dsys up --bug ';
 
-interface Bug {
-  /** What is wrong, and what follows from it. */
-  readonly story: string;
-  /** The arguments of `dsys workload` that reveal the bug. */
-  readonly workload: string;
-}
-
-/** All deliberate bugs, by name. */
-export function knownBugs(): Readonly<Record<string, Bug>> {
-  return readBugs();
-}
-
-function readBugs(): Readonly<Record<string, Bug & Record<'node' | 'simulator', Difference>>> {
-  return JSON.parse(readFileSync(join(packageRoot(), 'dist/bugs.json'), 'utf8'));
+export function readBug(name: string): Bug | undefined {
+  return JSON.parse(readBuiltFile('bugs.json'))[name];
 }
 
 /** Throws `usage` for an unknown name. */
 export function expectBug(name: string): void {
-  const names = Object.keys(readBugs());
-  if (names.includes(name)) return;
+  const names = Object.keys(knownBugs);
+  // The build may take a while or fail, so it must precede the creation of a cluster.
+  if (names.includes(name) && readBug(name)) return;
   const similar = didYouMean(name, names);
   throw new DsysError({
     code: 'usage',
@@ -56,9 +83,10 @@ export function writeBrokenProgram(paths: ClusterPaths, name: string): void {
 
 /** Returns the path of a bundle, and its text with this bug, or without one if `name` is null. */
 export function bundleWith(bundle: 'node' | 'simulator', name: string | null) {
+  // This comes first, because it may build the bundle.
+  const { at = 0, removed = 0, text = '' } = readBug(name ?? '')?.[bundle] ?? {};
   const filename = join(packageRoot(), `dist/${bundle}.cjs`);
   const original = readFileSync(filename, 'utf8');
-  const { at = 0, removed = 0, text = '' } = readBugs()[name ?? '']?.[bundle] ?? {};
   return { filename, text: original.slice(0, at) + text + original.slice(at + removed) };
 }
 

@@ -74,7 +74,7 @@ interface ServerPorts {
 }
 
 export const proxyName = 'tcp.proxy';
-const program = 'dist/src/harness/proxy/main.js';
+const program = 'dist/lib/harness/proxy/main.js';
 const shownLines = 8;
 const pollMs = 5;
 /** The proxy responds within milliseconds; more on a very busy machine. */

@@ -30,7 +30,7 @@ interface RedisGateway {
   readonly pid: number;
 }
 
-const program = 'dist/src/redis/main.js';
+const program = 'dist/lib/redis/main.js';
 const stopMsMax = 5000;
 
 /** Returns the gateway's process name as a list, which is empty if the cluster has no gateway. */

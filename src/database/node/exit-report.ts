@@ -7,6 +7,7 @@ import type { NodeId } from '../../core/model/ids.ts';
 import type { NodeEvent } from '../../core/model/records.ts';
 import { type Advice, DsysError, exitCodes } from '../../foundation/errors.ts';
 import type { Trace } from '../../foundation/io.ts';
+import { sourceStack } from '../../foundation/stack-traces.ts';
 
 export interface ExitReport {
   readonly at: string;
@@ -34,7 +35,7 @@ export function reportOf(error: unknown): ExitReport {
     ...base,
     exitCode: exitCodes.bug,
     code: 'internal',
-    message: `${kind}: ${error instanceof Error ? (error.stack ?? error.message) : String(error)}`,
+    message: `${kind}: ${sourceStack(error)}`,
     hint: 'please report this bug, with the file node.log in the same directory',
   };
 }

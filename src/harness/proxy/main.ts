@@ -18,6 +18,7 @@ import { systemClock as clock } from '../../database/node/clock.ts';
 import { FaultPlayer } from '../../database/node/fault-player.ts';
 import { counterIn } from '../../database/node/loss-counter.ts';
 import { clusterPaths } from '../../foundation/home/home.ts';
+import { mapUncaughtErrors } from '../../foundation/stack-traces.ts';
 import { Callers } from './callers.ts';
 import { trackLeader } from './leader-tracker.ts';
 import { FaultyProxy } from './proxy.ts';
@@ -25,6 +26,7 @@ import { lookupInThread } from './socket-lookup.ts';
 
 const tickMs = 500;
 
+mapUncaughtErrors();
 const options = { home: { type: 'string' }, node: { type: 'string' } } as const;
 const { home = '', node: self = '' } = parseArgs({ options }).values;
 const cluster = readCluster(clusterPaths(basename(home), dirname(home)));

@@ -7,7 +7,7 @@ import type { Cluster } from '../../cluster/cluster.ts';
 import { packageRoot } from '../../foundation/package.ts';
 import type { SocketLookup } from './callers.ts';
 
-const program = 'dist/src/harness/proxy/lookup-thread.js';
+const program = 'dist/lib/harness/proxy/lookup-thread.js';
 
 /** The thread starts with the first question, and again after an error. */
 export function lookupInThread(cluster: Cluster): SocketLookup {

@@ -6,6 +6,7 @@
 //          Workload                 Checks (invariants, coverage, checks at the end)
 
 import { seededRandom } from '../../core/model/random.ts';
+import { sourceStack } from '../../foundation/stack-traces.ts';
 import { type CheckContext, type Checks, createChecks, createPbftChecks } from './checks/checks.ts';
 import { type LastLevel, Workload } from './clients/workload.ts';
 import { Environment } from './environment.ts';
@@ -229,6 +230,6 @@ function describeFailure(error: unknown, now: number): Failure {
       invariant === 'progress' || invariant === 'lasting-progress' ? 'liveness' : 'correctness';
     return { kind, invariant, message, tick: now };
   }
-  const message = error instanceof Error ? (error.stack ?? error.message) : String(error);
+  const message = sourceStack(error);
   return { kind: 'crash', invariant: 'assertion', message, tick: now };
 }

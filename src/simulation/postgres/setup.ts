@@ -91,7 +91,7 @@ async function warnOfIgnoredSettings(target: Target): Promise<void> {
 }
 
 async function withRelay(target: Target, work: (relay: Address) => Promise<void>): Promise<void> {
-  const program = join(packageRoot(), 'dist/src/simulation/postgres/tcp-relay.js');
+  const program = join(packageRoot(), 'dist/lib/simulation/postgres/tcp-relay.js');
   const workerData = { path: join(target.directory, socketName), port };
   // The test's flags and NODE_OPTIONS could load a test runner or a loader into the thread.
   const thread = new Worker(program, { workerData, execArgv: [], env: {} });

@@ -13,9 +13,6 @@ import { reportFailure } from './usage-error.ts';
 
 export { Args, type Config, Flags, type Interfaces, settings };
 
-/** Loads oclif's configuration module, which only the build needs. */
-export const importConfig = () => import('@oclif/core/config');
-
 const globalFlags = {
   json: Flags.boolean({
     description: 'print one JSON value, even for errors',

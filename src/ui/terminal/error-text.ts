@@ -4,6 +4,7 @@
 import type { FaultWarning } from '../../cluster/faults/warning.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { commandWords, formatAdviceForProgram } from '../../foundation/invocation.ts';
+import { sourceStack } from '../../foundation/stack-traces.ts';
 import { wrapWords } from './columns.ts';
 import { paletteFor } from './text.ts';
 
@@ -71,7 +72,8 @@ export function failureText(error: DsysError): string {
   const mark = error.code === 'interrupted' ? '' : `${red('✖')} `;
   const lines = `${mark}${error.message}`.split('\n').map((line) => wrapped(line.split(' ')));
   if (error.hint !== '') lines.push(wrapped([dim('→'), ...commandWords(error.advice)], '  '));
-  if (error.code === 'internal' && process.env.DSYS_DEBUG === '1') lines.push(stackOf(error));
+  if (error.code === 'internal' && process.env.DSYS_DEBUG === '1')
+    lines.push(sourceStack(error.cause instanceof Error ? error.cause : error));
   return `${lines.join('\n')}\n`;
 }
 
@@ -88,11 +90,6 @@ function withOutcome(
 ): Readonly<Record<string, unknown>> {
   const isUnknown = error.outcome === 'unknown' && error.code !== 'not-at-all';
   return isUnknown ? { ...details, outcome: 'unknown' } : details;
-}
-
-function stackOf(error: DsysError): string {
-  const { cause } = error;
-  return (cause instanceof Error ? cause.stack : error.stack) ?? '';
 }
 
 export type Warning = Pick<FaultWarning, 'message' | 'hint'>;

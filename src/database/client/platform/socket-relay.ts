@@ -43,7 +43,7 @@ export function openRelayedSocket(options: SocketOptions): ClientSocket {
 }
 
 function startHolder(): void {
-  const child = fork(join(packageRoot(), 'dist/src/database/client/platform/socket-process.js'), {
+  const child = fork(join(packageRoot(), 'dist/lib/database/client/platform/socket-process.js'), {
     serialization: 'advanced',
     // Keep Ctrl-C away from this process, because the program may handle it and still need its connections.
     detached: true,

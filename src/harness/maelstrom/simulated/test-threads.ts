@@ -74,7 +74,7 @@ class Thread implements PoolWorker<Job, SimulatedTestResult> {
   async run(job: Job): Promise<SimulatedTestResult> {
     const signal = this.#signal;
     assertNotInterrupted({ signal });
-    const path = join(packageRoot(), 'dist/src/harness/maelstrom/simulated/worker.js');
+    const path = join(packageRoot(), 'dist/lib/harness/maelstrom/simulated/worker.js');
     this.#thread ??= new Worker(path, { execArgv: flags, workerData: this.#heartbeat });
     const stuck = new AbortController();
     const watch = job.port === null ? this.#watch(job.plan, stuck) : undefined;

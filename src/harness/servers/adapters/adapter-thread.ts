@@ -19,7 +19,7 @@ import type {
 
 export type AdapterOutcome = { readonly value: unknown } | { readonly error: AdapterError };
 
-const program = 'dist/src/harness/servers/adapters/worker.js';
+const program = 'dist/lib/harness/servers/adapters/worker.js';
 /** The timeout for loading an adapter. A large driver takes seconds to load on a busy machine. */
 const loadMsMax = 20_000;
 /** How long an idle thread is kept for the next request, because loading the adapter takes long. */

@@ -24,7 +24,7 @@ import {
   type UndoPlace,
 } from './undo-log.ts';
 
-const taskProgram = 'dist/src/harness/servers/launcher/as-nobody.js';
+const taskProgram = 'dist/lib/harness/servers/launcher/as-nobody.js';
 
 function undoPlaceOf(cluster: Cluster, node: string): UndoPlace {
   const data = dataDirectory(cluster, node);

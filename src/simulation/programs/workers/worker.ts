@@ -5,6 +5,7 @@ import { connect } from 'node:net';
 import { dirname, join } from 'node:path';
 import { DsysError } from '../../../foundation/errors.ts';
 import { clearInterval, setInterval } from '../../../foundation/real-time.ts';
+import { sourceStack } from '../../../foundation/stack-traces.ts';
 import { inRuntime } from '../../runtime/runtime.ts';
 import type { ProgramPlan } from '../plans/search-run.ts';
 import { runProgramPlan } from '../run-plan.ts';
@@ -61,6 +62,6 @@ async function execute(plan: ProgramPlan, settings: Settings): Promise<WorkerMes
     return { run };
   } catch (error) {
     if (error instanceof DsysError) return { error: dataOf(error) };
-    return { error: { code: 'internal', message: String(Object(error).stack ?? error) } };
+    return { error: { code: 'internal', message: sourceStack(error) } };
   }
 }

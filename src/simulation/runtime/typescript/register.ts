@@ -18,7 +18,7 @@ if (Number.parseInt(process.versions.node, 10) >= 26) nodeModule.registerHooks({
 else {
   const folder = new TemporaryDirectory(join(tmpdir(), 'dsys-register-')).path;
   shareOutputIn(folder);
-  const hooks = join(packageRoot(), 'dist/src/simulation/runtime/typescript/import-hooks.js');
+  const hooks = join(packageRoot(), 'dist/lib/simulation/runtime/typescript/import-hooks.js');
   nodeModule.register(pathToFileURL(hooks), { data: folder });
 }
 

@@ -1,5 +1,4 @@
-// A clone is built by `npm ci` and `npm pack`, but only if its source has changed. Uses the scripts of dsys
-// with a build that only creates a marker.
+// How npm installs and builds a clone. Uses the scripts of dsys with a build that only creates a marker.
 
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,7 +13,6 @@ let folder: string;
 beforeEach(() => {
   folder = mkdtempSync(join(tmpdir(), 'dsys-npx-'));
   const { name, version, bin, scripts } = JSON.parse(readFileSync(source, 'utf8'));
-  const build = 'node build.cjs';
   write(
     'package.json',
     JSON.stringify({
@@ -22,15 +20,16 @@ beforeEach(() => {
       version,
       bin,
       type: 'module',
-      scripts: { ...scripts, build, 'build:unchecked': build },
+      scripts,
     }),
   );
-  for (const script of ['.build/install.js', '.build/build-if-stale.js'])
-    write(script, readFileSync(new URL(script, source), 'utf8'));
+  write('.build/install.js', readFileSync(new URL('.build/install.js', source), 'utf8'));
   write('bin/dsys.js', '#!/usr/bin/env node\nconsole.log("dsys ran")');
-  const files = '["dist/dsys.cjs", ".oclif.manifest.json", "built"]';
-  const make = `const fs = require("node:fs"); fs.mkdirSync("dist", { recursive: true });`;
-  write('build.cjs', `${make} for (const file of ${files}) fs.writeFileSync(file, "")`);
+  const mark = `(await import('node:fs')).writeFileSync('built', '');`;
+  write(
+    '.build/run.js',
+    `if (process.argv[2].includes('start')) console.log('started'); else ${mark}`,
+  );
 });
 afterEach(() => rmSync(folder, { recursive: true, force: true }));
 
@@ -48,33 +47,10 @@ async function run(file: string, ...args: string[]): Promise<{ output: string; b
   return { output: stdout, built: existsSync(mark) };
 }
 
-it('npm and npx use the existing build, unless there is none or the source has changed', async () => {
+it('npm install and npm pack build the clone, and npx does not', async () => {
   expect(await run('npm', 'install')).toMatchObject({ built: true });
   expect(await run('npx', 'dsys')).toEqual({ output: 'dsys ran', built: false });
-  expect(await run('npm', 'install')).toMatchObject({ built: false });
-  write('src/changed.ts', '');
-  expect(await run('npm', 'install')).toMatchObject({ built: true });
-  expect(await run('npm', 'pack')).toMatchObject({ built: false });
-  rmSync(join(folder, 'dist'), { recursive: true });
   expect(await run('npm', 'pack')).toMatchObject({ built: true });
-});
-
-it('deleting a source file makes the build stale', async () => {
-  write('src/core/old.ts', '');
-  await run('npm', 'run', 'build');
-  rmSync(join(folder, 'src/core/old.ts'));
-  expect(await run('npm', 'run', 'build:if-stale')).toMatchObject({ built: true });
-});
-
-it.each([
-  'bin/frequent.json',
-  'test/mutants/bugs/double-vote.json',
-  'node_modules/yaml/package.json',
-  'node_modules/@oclif/core/package.json',
-])('a change to %s makes the build stale', async (file) => {
-  await run('npm', 'run', 'build');
-  write(file, '{}');
-  expect(await run('npm', 'run', 'build:if-stale')).toMatchObject({ built: true });
 });
 
 it('npm start installs what the lock file has, but only once, even in production', async () => {
@@ -88,10 +64,9 @@ it('npm start installs what the lock file has, but only once, even in production
   };
   const start = async () => (await run('env', 'NODE_ENV=production', 'npm', 'start')).output;
   const installed = () => readFileSync(join(folder, 'node_modules/tool/package.json'), 'utf8');
-  write('dist/.build/start.js', 'console.log("started")');
   await pack('1.0.0');
   expect(await start()).toMatch(/added 1 package.*started$/s);
-  expect(await start()).toMatch(/start\.js\s+started$/);
+  expect(await start()).toMatch(/start\.ts\s+started$/);
   await run('npm', 'ci', '--omit=dev');
   await start();
   expect(installed()).toContain('1.0.0');

@@ -1,0 +1,94 @@
+// The parts of the build. Each records its inputs in dist/parts, and is built again when one has changed.
+
+import { execFileSync } from 'node:child_process';
+import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
+import { findChangedInput, readBuildRecord } from '../src/foundation/build.ts';
+import { buildBugs } from './bugs.ts';
+import { type Built, buildModules, bundle, bundles, libraries, listSources } from './bundles.ts';
+import { buildLicenses } from './licenses.ts';
+import { buildPage } from './page.ts';
+
+type Parts = Record<string, () => Built | Promise<Built>>;
+
+/** The quick ones come first, so that `npm run dev` has them ready soonest. */
+const always: Parts = {
+  packages: () => bundle(bundles.packages),
+  node: () => bundle(bundles.node),
+  monitoring: () => bundle(bundles.monitoring),
+  frequent: () => bundle(bundles.frequent),
+  dsys: () => bundle(bundles.dsys),
+  manifest: () => ({
+    inputs: ['dist/dsys.cjs', ...listSources('templates')],
+    files: {
+      '.oclif.manifest.json': execFileSync(process.execPath, ['.build/manifest.js'], {
+        stdio: 'pipe',
+      }),
+    },
+  }),
+  lib: () => bundle(bundles.lib),
+};
+
+const atFirstUse: Parts = { 'viewer.html': buildPage, 'bugs.json': buildBugs };
+const bundled = { ...always, ...atFirstUse };
+
+const parts: Parts = {
+  ...bundled,
+  modules: buildModules,
+  licenses: () =>
+    buildLicenses(Object.keys(bundled).flatMap((name) => readBuildRecord(name)?.inputs ?? [])),
+  types: buildTypes,
+};
+
+/** Inputs of every part. */
+export const configuration = [
+  'package.json',
+  'tsconfig.json',
+  'bin/frequent.json',
+  ...listSources('.build'),
+];
+
+/** Updates the parts that are always needed, and the wanted ones, which may be `all`. */
+export async function build(wanted: readonly string[], onBuilt?: (name: string) => void) {
+  // Without records, files of an earlier build would stay and be packed.
+  if (!existsSync('dist/parts')) rmSync('dist/lib', { recursive: true, force: true });
+  for (const [name, make] of Object.entries(parts)) {
+    const last = readBuildRecord(name);
+    if (last?.outputs.every(existsSync) && !findChangedInput(last)) continue;
+    // dsys builds such a file only if it is missing.
+    if (name in atFirstUse) rmSync(`dist/${name}`, { force: true });
+    if (!(name in always || wanted.includes(name) || wanted.includes('all'))) continue;
+    const startedAt = Date.now();
+    const { inputs, files } = await make();
+    for (const [path, contents] of Object.entries(files)) replaceFile(path, contents);
+    for (const path of last?.outputs ?? []) if (!(path in files)) rmSync(path, { force: true });
+    // The modules that plugins generate are not files.
+    const paths = [...configuration, ...inputs].filter(existsSync);
+    replaceFile(
+      `dist/parts/${name}.json`,
+      JSON.stringify({ startedAt, inputs: paths, outputs: Object.keys(files) }),
+    );
+    onBuilt?.(name);
+  }
+}
+
+/** A command that starts during a build must not read half a file. */
+function replaceFile(path: string, contents: string | Uint8Array): void {
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(`${path}.${process.pid}`, contents);
+  renameSync(`${path}.${process.pid}`, path);
+}
+
+/** Checks all types, and returns only the declarations that the libraries refer to. */
+function buildTypes(): Built {
+  execFileSync('node_modules/.bin/tsc', { stdio: 'inherit' });
+  const files: Record<string, string> = {};
+  const modules = new Set(libraries);
+  for (const name of modules) {
+    const text = readFileSync(`dist/types/src/${name}.d.ts`, 'utf8');
+    files[`dist/lib/${name}.d.ts`] = text;
+    for (const [, path = ''] of text.matchAll(/(?:from |import[ (])['"](\.[^'"]+)\.[jt]s['"]/g))
+      modules.add(join(dirname(name), path));
+  }
+  return { inputs: ['src', 'commands', 'bench'].flatMap(listSources), files };
+}

@@ -1,0 +1,137 @@
+// The build, in a copy of the source. Each test continues with the files that the previous one has left.
+
+import {
+  appendFileSync,
+  cpSync,
+  existsSync,
+  mkdtempSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { execa } from 'execa';
+import { afterAll, expect, it, onTestFinished, vi } from 'vitest';
+import { packageRoot } from '../../src/foundation/package.ts';
+import { Lab } from './lab.ts';
+
+const cwd = mkdtempSync(join(tmpdir(), 'dsys (Übung) '));
+const path = (file: string) => join(cwd, file);
+const folders = ['.build', 'bin', 'commands', 'src', 'templates', 'test/mutants/bugs'];
+for (const part of [...folders, 'package.json', 'tsconfig.json', 'LICENSE'])
+  cpSync(join(packageRoot(), part), path(part), { recursive: true });
+symlinkSync(join(packageRoot(), 'node_modules'), path('node_modules'));
+const lab = (await Lab.open()).of(path('bin/dsys.js'));
+
+afterAll(async () => {
+  await lab.close();
+  rmSync(cwd, { recursive: true });
+});
+
+const build = (...words: string[]) =>
+  execa(process.execPath, ['.build/run.js', '.build/build.ts', ...words], {
+    cwd,
+    all: true,
+    reject: false,
+  });
+const builtAt = (file: string) => statSync(path(`dist/${file}`)).mtimeMs;
+
+/** Replaces the file, as editors do. Returns the place of the change, such as `commands/put.ts:12`. */
+function edit(file: string, before: string, after: string): string {
+  const text = readFileSync(path(file), 'utf8');
+  expect(text).toContain(before);
+  writeFileSync(path('edited'), text.replace(before, after));
+  renameSync(path('edited'), path(file));
+  return `${file}:${text.slice(0, text.indexOf(before)).split('\n').length}`;
+}
+
+it('says that a clone is not built', async () => {
+  const stderr = `✖ dsys is not built\n  → run npm ci in ${cwd}\n`;
+  for (const command of ['get', 'up'])
+    expect(await lab.run([command])).toMatchObject({ code: 70, stderr });
+});
+
+it('builds the bugs and the page at their first use, and nothing twice', async () => {
+  expect(await build()).toMatchObject({ exitCode: 0, all: '' });
+  expect(['dist/bugs.json', 'dist/viewer.html'].map(path).filter(existsSync)).toEqual([]);
+  const before = builtAt('dsys.cjs');
+  const up = await lab.up('--nodes', '1', '--bug', 'stale-read');
+  expect(up).toMatchObject({ code: 0, stdout: expect.stringContaining('BUG') });
+  await lab.succeed(['ui', '--html', path('page.html')]);
+  expect(readFileSync(path('page.html'), 'utf8')).toContain('<div id="app">');
+  await lab.succeed(['down']);
+  expect(builtAt('dsys.cjs')).toBe(before);
+});
+
+it('warns on a terminal while the source is newer than the build', async () => {
+  const output = async (command: string) => (await lab.startOnTerminal([command])).stdout;
+  expect(await output('ls')).not.toContain('warning');
+  appendFileSync(path('src/database/node/loop.ts'), '\n');
+  expect(await output('ls')).toContain('warning: src/database/node/loop.ts has changed');
+  appendFileSync(path('commands/put.ts'), '\n');
+  expect(await output('--version')).toContain('warning: commands/put.ts has changed');
+  expect((await lab.run(['--version'])).stderr).toBe('');
+});
+
+it('builds only what is outdated or missing, and drops the bugs of the earlier node', async () => {
+  const before = builtAt('packages/yaml.cjs');
+  rmSync(path('dist/monitoring.cjs'));
+  await build();
+  expect(builtAt('packages/yaml.cjs')).toBe(before);
+  expect(['dist/monitoring.cjs', 'dist/bugs.json'].map(path).map(existsSync)).toEqual([
+    true,
+    false,
+  ]);
+});
+
+it('fails if a source file was deleted, also at first use', async () => {
+  renameSync(path('commands/put.ts'), path('put.ts'));
+  onTestFinished(() => renameSync(path('put.ts'), path('commands/put.ts')));
+  expect(await build()).toMatchObject({ exitCode: 1, all: expect.stringContaining('put.ts') });
+  const up = await lab.up('--name', 'unbuilt', '--bug', 'stale-read');
+  expect(up.stderr).toContain('dist/bugs.json is missing, and could not be built');
+  expect(existsSync(join(lab.home, 'unbuilt'))).toBe(false);
+});
+
+it('rebuilds after each change, also after an error, until the build itself changes', async () => {
+  const dev = build('--watch');
+  onTestFinished(() => void dev.kill());
+  let output = '';
+  dev.all.on('data', (text) => {
+    output += text;
+  });
+  const printed = async (text: RegExp) => {
+    await vi.waitUntil(() => text.test(output), 200_000);
+    output = '';
+  };
+  await printed(/ready/);
+  edit('commands/put.ts', "'write a value'", "'store a value");
+  await printed(/Unterminated string/);
+  edit('commands/put.ts', "'store a value", "'store a value'");
+  await printed(/built manifest.*ready/s);
+  expect((await lab.run(['put', '--help'])).stdout).toMatch(/store a value/i);
+  appendFileSync(path('bin/frequent.json'), '\n');
+  expect((await dev).all).toContain('start npm run dev again');
+});
+
+it('names the line of the source when a command, a node or the gateway crashes', async () => {
+  const crashAt = (file: string, text: string, crash = "JSON.parse('');") =>
+    `${edit(file, text, `${crash} ${text}`)}:`;
+  const main = 'commands/entry/main.ts';
+  const caught = crashAt(main, 'const { version } =');
+  const uncaught = crashAt(main, 'const manifest =', "setImmediate(() => JSON.parse(''));");
+  const node = crashAt('src/database/node/main.ts', 'await loop.start();');
+  const gateway = crashAt('src/redis/main.ts', 'jumps.aheadMs =');
+  await build();
+  expect((await lab.shell('DSYS_DEBUG=1 dsys --version')).stderr).toContain(`(${caught}`);
+  expect((await lab.run(['-h'])).stderr).toContain(`(${uncaught}`);
+  await lab.succeed(['rm', 'default', '--yes']);
+  expect((await lab.up('--nodes', '1')).stderr).toContain(`(${node}`);
+  await expect(execa(process.execPath, [path('dist/lib/redis/main.js')])).rejects.toThrow(
+    `at ${gateway}`,
+  );
+});
