@@ -2,12 +2,11 @@
 
 import { spawnSync } from 'node:child_process';
 import { realpathSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { quoted } from '../src/foundation/errors.ts';
-import { packageRoot } from '../src/foundation/package.ts';
 import { findProgram } from '../src/foundation/search-path.ts';
 
-const bin = join(packageRoot(), 'bin');
+const bin = resolve('bin');
 // Started by this path, dsys prints hints with the same path. npm runs scripts in the root of the clone, so
 // go back to where the user will type them.
 const command = join(bin, 'dsys');

@@ -129,7 +129,7 @@ it('names the line of the source when a command, a node or the gateway crashes',
   await build();
   expect((await lab.shell('DSYS_DEBUG=1 dsys --version')).stderr).toContain(`(${caught}`);
   expect((await lab.run(['-h'])).stderr).toContain(`(${uncaught}`);
-  await lab.succeed(['rm', 'default', '--yes']);
+  await lab.succeed(['rm', 'lab', '--yes']);
   expect((await lab.up('--nodes', '1')).stderr).toContain(`(${node}`);
   await expect(execa(process.execPath, [path('dist/lib/redis/main.js')])).rejects.toThrow(
     `at ${gateway}`,
