@@ -18,8 +18,8 @@ interface PrintedCommand {
   readonly rest: string;
 }
 
-function commandsIn(path: string): PrintedCommand[] {
-  const text = readFileSync(join(root, path), 'utf8')
+function commandsIn(path: string, source: string): PrintedCommand[] {
+  const text = source
     .replace(/\/\*[\s\S]*?\*\/|\/\/ .*/g, '')
     .replaceAll('dsys`', 'dsys ')
     .replace(/\$\{(?!dsys )[^}]*\}/g, 'VALUE');
@@ -35,7 +35,7 @@ const files = ['src', 'commands'].flatMap((folder) =>
     .filter((name) => name.endsWith('.ts') && !name.startsWith('build/'))
     .map((name) => join(folder, name)),
 );
-const told = files.flatMap(commandsIn);
+const told = files.flatMap((path) => commandsIn(path, readFileSync(join(root, path), 'utf8')));
 const commands = new Map(readCommands().map((command) => [command.id, command]));
 /** Words that follow "dsys" in sentences and are not commands. */
 const prose = [
@@ -89,7 +89,19 @@ function faultOf(
 
 describe('the commands in messages', () => {
   it('are found', () => {
-    expect(told.length).toBeGreaterThan(80);
+    const lines = told.map(({ command, rest }) => `${command}${rest}`);
+    expect(lines).toEqual(expect.arrayContaining(['up', 'heal', 'start VALUE', 'logs VALUE']));
+    expect(lines.length).toBeGreaterThan(80);
+  });
+
+  it.each([
+    ["'see dsys stauts'", 'unknown command stauts'],
+    ['dsys`up --nodez 3`', 'up has no flag --nodez'],
+    ['dsys`get KEY VALUE`', 'get takes 1 arguments'],
+    ['dsys`get KEY --via NODE` // not dsys stauts', null],
+  ])('are checked in %s', (source, fault) => {
+    const found = commandsIn('example.ts', source);
+    expect(found.map((one) => faultOf(commands.get(one.command), one))).toEqual([fault]);
   });
 
   it('are accepted by dsys', () => {
