@@ -2,7 +2,13 @@
 // FAST_CHECK_SEED=N. Afterwards, the next file in the same process gets the original environment and timers.
 
 import fc from 'fast-check';
-import { afterAll, vi } from 'vitest';
+import { afterAll, expect, vi } from 'vitest';
+import './polling.ts';
+
+// Long tests measure real processes, and those of the runtime check how it replaces the timers of Node.js.
+// None of these files shares its process.
+const needsRealTime = /\.(long|slow)\.[^/]*$|\/test\/simulation\/runtime\//;
+if (!needsRealTime.test(expect.getState().testPath ?? '')) await import('./steady-clock.ts');
 
 fc.configureGlobal({ seed: Number(process.env.FAST_CHECK_SEED ?? 1) });
 

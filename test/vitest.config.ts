@@ -58,6 +58,7 @@ const hangsMs = 300_000;
 const common = {
   testTimeout: hangsMs,
   hookTimeout: hangsMs,
+  expect: { poll: { timeout: 60_000 } },
   setupFiles: ['test/setup.ts'],
   // Otherwise all hints would begin with npx.
   env: { PATH: `${join(root, 'test/installed')}:${process.env.PATH}` },

@@ -97,7 +97,7 @@ it('a client that reads slowly gets everything, and leaves no listeners behind',
   expect(bytes).toBe(20_000_240);
 });
 
-const patiently = { timeout: 60_000, interval: 1 };
+const often = { interval: 1 };
 
 it.each(['end', 'resetAndDestroy'] as const)(
   'a blocked client that has gone (%s) takes no element',
@@ -105,7 +105,7 @@ it.each(['end', 'resetAndDestroy'] as const)(
     using gone = new RawClient(port);
     using other = new RawClient(port);
     const shows = (text: string) =>
-      vi.waitFor(async () => expect(await other.call('info')).toContain(text), patiently);
+      vi.waitFor(async () => expect(await other.call('info')).toContain(text), often);
     gone.send('blpop jobs 0');
     await shows('blocked_clients:1');
     gone.send('ping');
@@ -134,7 +134,7 @@ it('CLIENT KILL closes a connection, and CLIENT UNBLOCK ends its wait', async ()
   victim.send('blpop jobs 0');
   await vi.waitFor(
     async () => expect(await other.call(`client unblock ${id}`)).toBe(':1\r\n'),
-    patiently,
+    often,
   );
   expect(await victim.read()).toBe('*-1\r\n');
   expect(await other.call(`client kill id ${id}`)).toBe(':1\r\n');

@@ -107,9 +107,7 @@ describe('process states', () => {
 
   it('include the command line', async () => {
     // `spawn` returns during exec, possibly before the kernel has set the command line.
-    await expect
-      .poll(() => processCommand(record.pid), { timeout: 60_000 })
-      .toContain('setInterval');
+    await expect.poll(() => processCommand(record.pid)).toContain('setInterval');
   });
 });
 

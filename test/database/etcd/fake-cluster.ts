@@ -1,5 +1,6 @@
 // Fake etcd servers with a client. Everything ends with `endAll`, for `afterEach`.
 
+import { vi } from 'vitest';
 import type { Db } from '../../../src/database/client/api.ts';
 import { loadPlatform } from '../../../src/database/client/platform/real-platform.ts';
 import { openEtcd } from '../../../src/database/etcd/engine.ts';
@@ -33,6 +34,10 @@ export async function openClient(
     typeof each === 'string' ? { node: `node${at + 1}`, server: each } : each,
   );
   const cluster = { members, clusterId: clusterId ?? null };
+  // gRPC computes from `Date` how much time a request has left, so a stall would use that time up. With a
+  // fixed date, only its timers end a request.
+  vi.setSystemTime(Date.now());
+  ends.push(() => vi.useRealTimers());
   const platform = await loadPlatform();
   const db = openEtcd({ tls: null, login: login ?? null }, cluster, { platform });
   ends.unshift(() => db.close());

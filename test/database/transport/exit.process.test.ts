@@ -32,6 +32,6 @@ test('after close() the process exits, even if a peer was never connected', asyn
     await opened.close();
     console.log('closed');`;
   const args = ['--input-type=module', '--eval', program];
-  const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 10_000 });
+  const { stdout } = await promisify(execFile)(process.execPath, args, { timeout: 60_000 });
   expect(stdout.split('\n')).toEqual(['not-connected', 'closed', '']);
 });

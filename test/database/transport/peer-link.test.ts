@@ -6,8 +6,6 @@ import { limits } from '../../../src/core/model/limits.ts';
 import { PeerLink } from '../../../src/database/transport/peer-link.ts';
 import type { Dealer } from '../../../src/database/transport/zeromq.ts';
 
-const patiently = { timeout: 60_000 };
-
 it('has room for new frames after ZeroMQ has refused many', async () => {
   const gone = Object.assign(new Error('no connection'), { code: 'EAGAIN' });
   const send = vi.fn().mockRejectedValue(gone);
@@ -22,7 +20,7 @@ it('has room for new frames after ZeroMQ has refused many', async () => {
   const count = Math.ceil(limits.peerCreditBytes / frame.length) + 1;
   for (let i = 1; i <= count; i++) {
     link.send(frame);
-    await vi.waitFor(() => expect(onDrop).toHaveBeenCalledTimes(i), patiently);
+    await vi.waitFor(() => expect(onDrop).toHaveBeenCalledTimes(i));
   }
   expect(new Set(onDrop.mock.calls.map(([reason]) => reason))).toEqual(new Set(['send-failed']));
   expect(send).toHaveBeenCalledTimes(count);

@@ -11,7 +11,7 @@ import { ClusterFixture } from './fixture.ts';
 const node1 = nodeId('node1');
 const node2 = nodeId('node2');
 const until = (condition: () => boolean): Promise<void> =>
-  vi.waitUntil(condition, { timeout: 10_000, interval: 2 }).then(() => undefined);
+  vi.waitUntil(condition, { interval: 2 }).then(() => undefined);
 
 transportContract('ZeroMQ', async () => {
   const cluster = await ClusterFixture.make();
