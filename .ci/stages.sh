@@ -22,6 +22,7 @@ recipe       commit   one anomaly of a real server, and its control
 long         commit   the long tests, most of them with real processes
 torture      commit   real clusters under load, faults and random commands
 slow         nightly  the slowest of our own tests, and the large benchmarks
+stalls       nightly  the quick tests, with workers stopped at random moments
 more-seeds   nightly  more new seeds, and known ones that cover every event
 all-mutants  nightly  the simulator or a test finds every mutant
 more-pages   nightly  the page in Chromium: lessons, diagrams and large runs
@@ -264,6 +265,11 @@ stage_slow() {
   bench correctness/simulated-samples --rounds 100
   bench simulation/services --rounds 300
   bench correctness/live-samples --rounds 4 --seconds 6
+}
+
+stage_stalls() {
+  is_installed pgrep || apt_install procps
+  counted .ci/stalled-tests
 }
 
 stage_more_seeds() {
