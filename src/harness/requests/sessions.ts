@@ -1,15 +1,18 @@
 // The sessions in which dsys itself queries a real PostgreSQL. They bypass the proxy, and stay open because
 // a new backend takes longer than most of their queries.
 
-import { connect, type Socket } from 'node:net';
+import pg from 'pg';
 import { host } from '../../cluster/services/placeholders.ts';
 import { DsysError } from '../../foundation/errors.ts';
-import { encodeQuery, encodeStartup, parseError } from '../../simulation/postgres/own-sessions.ts';
-import type { Rows, Sessions } from '../../verification/postgres/sessions.ts';
-import { FieldReader, FrameReader } from '../../verification/protocols/postgres-frames.ts';
+import {
+  account,
+  type Rows,
+  type Sessions,
+  sessionSettings,
+} from '../../verification/postgres/sessions.ts';
 
 /** An application that keeps a lock must not make dsys wait forever. */
-const limitWaits = `SET lock_timeout = '30s'`;
+const settings = { ...sessionSettings, lock_timeout: '30s' };
 
 export class LiveSessions implements Sessions {
   readonly #port: number;
@@ -51,54 +54,59 @@ export class LiveSessions implements Sessions {
 }
 
 class Session {
-  readonly #socket: Socket;
-  readonly #waiting: ((result: Rows | string) => void)[] = [];
-  #error: string | null = null;
+  readonly #client: pg.Client;
+  readonly #connected: Promise<unknown>;
+  #endReason = 'its session has ended';
 
   constructor(port: number, database: string, onNotification: () => void) {
-    const reader = new FrameReader();
-    const rows: string[][] = [];
-    this.#socket = connect({ host, port, noDelay: true });
-    this.#socket.on('data', (bytes) => {
-      for (const { type, body } of reader.frames(bytes)) {
-        const fields = new FieldReader(body);
-        if (type === 'A') onNotification();
-        if (type === 'E') this.#error = parseError(body);
-        if (type === 'D') rows.push([...fields.list(() => String(fields.value()))]);
-        if (type !== 'Z') continue;
-        const result = rows.splice(0);
-        this.#waiting.shift()?.(this.#error ?? result);
-        this.#error = null;
-      }
+    this.#client = createClient(port, database);
+    // Ignore the error event, because the next query reports a lost connection.
+    this.#client.on('notification', onNotification).on('error', () => undefined);
+    this.#client.connection.on('errorMessage', ({ severity, message }) => {
+      if (severity === 'FATAL') this.#endReason = message;
     });
-    this.#socket.on('error', () => undefined).on('close', () => this.#onClose());
-    // The startup message and the setting each get a response that nobody needs.
-    this.#waiting.push(
-      () => undefined,
-      () => undefined,
-    );
-    this.#socket.write(Buffer.concat([encodeStartup(database), encodeQuery(limitWaits)]));
+    this.#connected = this.#client.connect();
   }
 
   async run(text: string): Promise<Rows> {
-    const result = await new Promise<Rows | string>((resolve) => {
-      this.#waiting.push(resolve);
-      if (this.#socket.destroyed) this.#onClose();
-      else this.#socket.write(encodeQuery(text));
-    });
-    if (typeof result !== 'string') return result;
-    throw new DsysError({
-      code: 'unavailable',
-      message: `a query of dsys has failed in PostgreSQL: ${result}`,
-      hint: 'the application must leave the user postgres, its sessions and the database postgres alone',
-    });
+    try {
+      await this.#connected;
+      // pg returns an array only if the text has several statements.
+      const results = [await this.#client.query({ text, rowMode: 'array' })].flat();
+      return results.flatMap(({ rows }) => rows.map((row) => row.map(String)));
+    } catch (error) {
+      const why = error instanceof pg.DatabaseError ? error.message : this.#endReason;
+      throw new DsysError({
+        code: 'unavailable',
+        message: `a query of dsys has failed in PostgreSQL: ${why}`,
+        hint: 'the application must leave the user postgres, its sessions and the database postgres alone',
+      });
+    }
   }
 
   close(): void {
-    this.#socket.destroy();
+    // `end` would wait for the running queries.
+    this.#client.connection.stream.destroy();
   }
+}
 
-  #onClose(): void {
-    for (const resolve of this.#waiting.splice(0)) resolve(this.#error ?? 'its session has ended');
-  }
+function createClient(port: number, database: string): pg.Client {
+  const config = {
+    host,
+    port,
+    database,
+    user: account,
+    options: Object.entries(settings)
+      .map(([name, value]) => `--${name}=${value}`.replaceAll(' ', '\\ '))
+      .join(' '),
+    pipeline: true,
+    types: { getTypeParser: () => String },
+    // pg would take these from the user's PG* variables.
+    password: account,
+    ssl: false,
+    sslnegotiation: 'postgres',
+    replication: 'false',
+    application_name: 'dsys',
+  } as const;
+  return new pg.Client(config);
 }

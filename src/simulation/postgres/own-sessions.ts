@@ -86,12 +86,12 @@ function encodeSession(database: string, statements: readonly string[]): Buffer 
   return Buffer.concat([encodeStartup(database), ...statements.map(encodeQuery), frame('X', '')]);
 }
 
-export function encodeStartup(database: string): Buffer {
+function encodeStartup(database: string): Buffer {
   const startup = Object.entries({ user: account, ...sessionSettings, database }).flat();
   return frame('', `\0\x03\0\0${startup.join('\0')}\0\0`);
 }
 
-export function encodeQuery(statement: string): Buffer {
+function encodeQuery(statement: string): Buffer {
   return frame('Q', `${statement}\0`);
 }
 
@@ -100,7 +100,7 @@ function frame(type: string, body: string): Buffer {
 }
 
 /** Returns the message of an ErrorResponse. */
-export function parseError(body: Buffer): string {
+function parseError(body: Buffer): string {
   return /\0M([^\0]*)/.exec(body.toString())?.[1] ?? 'an error';
 }
 
