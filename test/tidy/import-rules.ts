@@ -72,6 +72,23 @@ function checkFolders(file: SourceFile, { specifier }: Import): string | null {
     : `${own}/ may not import ${other}/: pass the value as an option, or move the code to an earlier folder`;
 }
 
+/** The parts of the harness that start a simulation, or check that one can start. */
+const simulatorUsers = [
+  'src/harness/maelstrom/simulated/',
+  'src/harness/testing/reproduction.ts',
+  'src/harness/inspection/doctor.ts',
+];
+
+export const realHarness: Rule = (tree) => eachImport(tree, checkHarness, 'real-harness');
+
+function checkHarness(file: SourceFile, { specifier }: Import): string | null {
+  if (layerOf(file.path) !== 'src/harness') return null;
+  if (simulatorUsers.some((path) => file.path.startsWith(path))) return null;
+  return targetOf(file, specifier)?.startsWith('src/simulation/')
+    ? 'real runs may not import src/simulation: move the shared code to src/verification'
+    : null;
+}
+
 /** Relative imports must name an existing file with its extension. */
 export const importsResolve: Rule = (tree) =>
   eachImport(

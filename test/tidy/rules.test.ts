@@ -49,6 +49,17 @@ const proofs: Readonly<Record<RuleName, Proof>> = {
       { 'src/simulation/guest/a.ts': "import { a } from '../../foundation/a.ts';" },
     ],
   },
+  'the harness imports the simulator only for simulations': {
+    breaks: [
+      { 'src/harness/requests/a.ts': "import { a } from '../../simulation/a.ts';" },
+      { 'src/harness/maelstrom/a.ts': "import type { A } from '../../simulation/a.ts';" },
+    ],
+    passes: [
+      { 'src/harness/requests/a.ts': "import { a } from '../../verification/a.ts';" },
+      { 'src/harness/maelstrom/simulated/a.ts': "import { a } from '../../../simulation/a.ts';" },
+      { 'src/ui/a.ts': "import { a } from '../simulation/a.ts';" },
+    ],
+  },
   'a relative import names an existing file with its extension': {
     breaks: [
       { 'src/errors.ts': "import { a } from './gone.ts';" },

@@ -1,7 +1,14 @@
 // The rules for source code (docs/internals/architecture.md). Each is a pure function from the source
 // files to their violations.
 
-import { folderOrder, importsResolve, layerOrder, noBarrels, nodePrefix } from './import-rules.ts';
+import {
+  folderOrder,
+  importsResolve,
+  layerOrder,
+  noBarrels,
+  nodePrefix,
+  realHarness,
+} from './import-rules.ts';
 import { corePurity } from './purity-rules.ts';
 import { fileSize, functionSize, lineLength, parameterCount, shortRun } from './size-rules.ts';
 import type { Rule } from './source.ts';
@@ -30,6 +37,7 @@ import {
 export const rules = {
   'a layer imports only the layers before it, and core imports nothing else': layerOrder,
   'a folder of an ordered layer imports only the folders before it': folderOrder,
+  'the harness imports the simulator only for simulations': realHarness,
   'a relative import names an existing file with its extension': importsResolve,
   'imports of Node modules have the prefix node:': nodePrefix,
   'there are no re-exports': noBarrels,
