@@ -9,7 +9,7 @@ import { join } from 'node:path';
 import { waitUntil } from '../../src/cluster/wait-until.ts';
 import type { Db } from '../../src/database/client/api.ts';
 import { nodeProgram } from '../../src/foundation/package.ts';
-import { monotonicMs } from '../../src/harness/inspection/timelines.ts';
+import { timelineMs } from '../../src/harness/inspection/timelines.ts';
 import { parseEvents, type TimelineEvent } from '../../src/timeline/event.ts';
 import { BenchCluster } from '../lib/cluster.ts';
 import { runFor } from '../lib/load.ts';
@@ -149,15 +149,15 @@ function stepsOf({ key, began, ended }: Put, events: readonly TimelineEvent[]) {
 /** One caller. Returns the median duration of each step. */
 async function timelineOf(db: Db, seconds: number): Promise<(readonly [string, number])[]> {
   const puts: Put[] = [];
-  const since = monotonicMs();
+  const since = timelineMs();
   await runFor({
     inFlight: 1,
     seconds,
     operation: async (number) => {
       const key = `timed:${number}`;
-      const began = monotonicMs();
+      const began = timelineMs();
       await db.put(key, smallValue);
-      puts.push({ key, began, ended: monotonicMs() });
+      puts.push({ key, began, ended: timelineMs() });
     },
   });
   const answers = await db.records(since);

@@ -11,7 +11,7 @@ import { type Cluster, kindOf } from '../cluster.ts';
 import { connectTo, withConnection } from '../connection.ts';
 import { endFaults, startFaults } from '../faults/faults.ts';
 import { findLeader } from '../status/probe.ts';
-import { pause, type WaitProgress } from '../wait-until.ts';
+import { pause, type WaitProgress, waitUntil } from '../wait-until.ts';
 import { type LatencySummary, latencyRecorder, uniquePrefix } from './bench.ts';
 
 const levels = ['one', 'quorum', 'all'] as const;
@@ -146,9 +146,12 @@ async function injectScheduledFaults(
   const startedAt = monotonicMs();
   const leader = (await findLeader(cluster)) ?? cluster.nodes[0] ?? '';
   const other = cluster.nodes.find((node) => node !== leader) ?? leader;
+  const waitForShare = (share: number) => {
+    const timeoutMs = startedAt + share * seconds * 1000 - monotonicMs();
+    return waitUntil({ ask: () => isOver() || null, everyMs: 20, timeoutMs });
+  };
   for (const { from, to, what } of schedule) {
-    const dueMs = startedAt + from * seconds * 1000;
-    while (!isOver() && monotonicMs() < dueMs) await pause(20);
+    await waitForShare(from);
     if (isOver()) return;
     const effect: LiveEffect =
       what === 'cut'
@@ -162,7 +165,7 @@ async function injectScheduledFaults(
             jitterMs: 0,
           };
     const { started } = await startFaults(cluster, [effect], (to - from) * seconds * 1000);
-    while (!isOver() && monotonicMs() < startedAt + to * seconds * 1000) await pause(20);
+    await waitForShare(to);
     for (const { id } of started) await endFaults(cluster, id).catch(() => undefined);
   }
 }

@@ -18,9 +18,9 @@ import { disagreement } from '../../database/client/pbft/reply-quorum.ts';
 import { faultsBehind } from '../../database/faults/blame.ts';
 import { inOrder, nodeSteps } from '../../database/faults/diagnosis.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { monotonicMs } from '../../foundation/real-time.ts';
 import { managerOf } from '../node-managers.ts';
 import { readStatus } from './status.ts';
-import { monotonicMs } from './timelines.ts';
 
 export const waitGoals = ['leader', 'all-up', 'converged'] as const;
 export type WaitGoal = (typeof waitGoals)[number];

@@ -15,6 +15,7 @@ import { pause } from '../../cluster/wait-until.ts';
 import type { NodeStatus } from '../../core/model/status.ts';
 import type { Db, NodeAnswer, QueryOptions } from '../../database/client/api.ts';
 import { type NodeRecord, rounded } from '../../database/events/node-events.ts';
+import { monotonicMs } from '../../database/node/clock.ts';
 import { isMissing } from '../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import type { ClusterPaths } from '../../foundation/home/home.ts';
@@ -82,12 +83,12 @@ export async function pastWithReplicasOf(cluster: Cluster): Promise<readonly Tim
   const events = await new Follower(cluster, db, new ReplicaSampler()).catchUp();
   // Add an event at the current time, so that the page's timeline extends to now. Otherwise it would end at
   // the last change, and a fault that has ended would look as if it were still active.
-  return [...events, { t: monotonicMs(), kind: 'note', node: null, text: 'This page was written' }];
+  return [...events, { t: timelineMs(), kind: 'note', node: null, text: 'This page was written' }];
 }
 
 /** Adds a passage of a lesson to the timeline, for any viewer that is following it. */
 export function recordPassage({ passages }: ClusterPaths, passage: Passage): void {
-  const line = formatEvents([{ t: monotonicMs(), kind: 'passage', passage }]);
+  const line = formatEvents([{ t: timelineMs(), kind: 'passage', passage }]);
   try {
     appendFileSync(passages, line, { mode: 0o600 });
   } catch (cause) {
@@ -107,7 +108,7 @@ export class TimelineCollector {
     this.#db = await connectIfStore(cluster);
     this.#follower = new Follower(cluster, this.#db, new ReplicaSampler());
     const now = clusterStateAt((await this.#follower.next()) ?? [], Number.POSITIVE_INFINITY);
-    now.t = monotonicMs();
+    now.t = timelineMs();
     this.events.push(...initialEvents(now));
   }
 
@@ -118,7 +119,7 @@ export class TimelineCollector {
   async catchUp(passage?: Passage): Promise<void> {
     if (this.#follower === null) return;
     for (const event of await this.#follower.catchUp()) this.events.push(event);
-    if (passage !== undefined) this.events.push({ t: monotonicMs(), kind: 'passage', passage });
+    if (passage !== undefined) this.events.push({ t: timelineMs(), kind: 'passage', passage });
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -141,12 +142,12 @@ class Follower {
   #cluster: Cluster;
   readonly #db: Db | null;
   readonly #sampler: ReplicaSampler | undefined;
-  readonly #began = monotonicMs();
+  readonly #began = timelineMs();
   readonly #clusterState = new ClusterState();
   readonly #clusterEvents: ClusterEvents;
   readonly #file: Tail;
   readonly #passages: Tail;
-  readonly #epochMs = wallMs() - monotonicMs();
+  readonly #epochMs = wallMs() - timelineMs();
   /** For each node, the time up to which its records have been fetched. */
   readonly #until = new Map<string, number>();
   /**
@@ -190,7 +191,7 @@ class Follower {
     ]
       .map((event) => this.#inOrder(event))
       .sort((a, b) => a.t - b.t);
-    const opening = isFirst ? [this.#openingAt(happened[0]?.t ?? monotonicMs())] : [];
+    const opening = isFirst ? [this.#openingAt(happened[0]?.t ?? timelineMs())] : [];
     const events = [...opening, ...happened].filter((event) => this.#isNews(event));
     if (statuses !== null) events.push(...(await this.#corrections(statuses, isFirst)));
     this.#lastAt = events.at(-1)?.t ?? this.#lastAt;
@@ -209,7 +210,7 @@ class Follower {
    * node that was not already down is reported as stopped now.
    */
   removal(): readonly TimelineEvent[] {
-    const t = monotonicMs();
+    const t = timelineMs();
     const stopped = this.#clusterState.sortedNodes
       .filter(({ condition }) => !['stopped', 'killed', 'crashed'].includes(condition))
       .map(({ name }) => conditionOf(t, name, 'stopped'));
@@ -242,7 +243,7 @@ class Follower {
     const db = this.#db;
     const sampler = this.#sampler;
     if (db === null || sampler === undefined) return [];
-    const t = monotonicMs();
+    const t = timelineMs();
     const ended = sampler.chooseKeys(t);
     const samples = sampler.keys.map(async (key) =>
       (await db.replicas(key, { truncate: true })).flatMap((each) =>
@@ -278,7 +279,7 @@ class Follower {
 
   /** Clamps an event's time to keep the order, because events arrive late and clocks may be ahead. */
   #inOrder(event: TimelineEvent): TimelineEvent {
-    const t = Math.min(Math.max(event.t, this.#lastAt), monotonicMs());
+    const t = Math.min(Math.max(event.t, this.#lastAt), timelineMs());
     return t === event.t ? event : { ...event, t };
   }
 
@@ -302,10 +303,10 @@ class Follower {
 
   #newClusterEvents(): TimelineEvent[] {
     // Recompute the offset each time, because the wall clock may have been changed.
-    this.#clusterEvents.epochMs = wallMs() - monotonicMs();
+    this.#clusterEvents.epochMs = wallMs() - timelineMs();
     const events = [...this.#file.newLines()].flatMap((line) => parseEvent(wholeLine(line)) ?? []);
     const happened = events.flatMap((event) => this.#clusterEvents.translate(event));
-    return [...happened, ...this.#clusterEvents.expire(monotonicMs())];
+    return [...happened, ...this.#clusterEvents.expire(timelineMs())];
   }
 
   /** Rereads cluster.json, because members may change. Returns false if the cluster is gone. */
@@ -330,7 +331,7 @@ class Follower {
       this.#db === null
         ? await readStatus(this.#cluster)
         : await reportOfResponses(this.#cluster, this.#db, answers);
-    const t = Math.max(monotonicMs(), this.#lastAt);
+    const t = Math.max(timelineMs(), this.#lastAt);
     const events = [
       ...nodes.map(({ name, state }) => conditionOf(t, name, state)),
       ...answers.flatMap((status) => eventsOf(status, t)),
@@ -374,6 +375,8 @@ function eventsOf({ node, groups, peers }: NodeStatus, t: number): readonly Node
     ]),
   ];
 }
-export function monotonicMs(): number {
-  return rounded(Number(process.hrtime.bigint()) / 1e6);
+
+/** The current time, on the clock that the nodes use for their events. */
+export function timelineMs(): number {
+  return rounded(monotonicMs());
 }

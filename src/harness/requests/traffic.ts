@@ -7,7 +7,7 @@
 
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { assertNotInterrupted } from '../../cluster/wait-until.ts';
+import { assertNotInterrupted, waitUntil } from '../../cluster/wait-until.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { findsNothing, type Message } from '../../verification/protocols/message.ts';
 import { emptyMark, preliminary, withoutValues } from '../../verification/requests/call-list.ts';
@@ -106,7 +106,12 @@ export class Traffic {
       this.isQuietFor(patience.quietMs) &&
       ![...this.#links].some((link) => this.#isBusy(link)) &&
       (!patience.awaitsPolls || [...this.#polls].every(hasPolled));
-    return this.waitFor(hasEnded, timeoutMs, () => this.#activeMs + patience.quietMs);
+    const endMs = wallMs() + timeoutMs;
+    return this.waitFor(async () => {
+      // Waking up costs processor time, so sleep until the work can have ended.
+      await this.sleepUntil(Math.min(endMs, this.#activeMs + patience.quietMs));
+      return hasEnded();
+    }, timeoutMs);
   }
 
   isRoutine(message: Message): boolean {
@@ -118,21 +123,13 @@ export class Traffic {
     return wallMs() - this.#activeMs >= ms;
   }
 
-  /**
-   * Returns false after the timeout, and rejects after Ctrl-C. Waking up costs processor time, so the
-   * condition is not checked before the time of day that `earliestMs` returns.
-   */
-  async waitFor(
-    condition: () => boolean,
-    timeoutMs: number,
-    earliestMs = () => 0,
-  ): Promise<boolean> {
-    const endMs = wallMs() + timeoutMs;
-    while (!condition()) {
-      if (wallMs() >= endMs) return false;
-      await this.sleepUntil(Math.min(endMs, Math.max(wallMs() + pollMs, earliestMs())));
-    }
-    return true;
+  /** Returns false after the timeout, and rejects after Ctrl-C. */
+  async waitFor(condition: () => boolean | Promise<boolean>, timeoutMs: number): Promise<boolean> {
+    const signal = this.#signal;
+    const ask = async () => (await condition()) || null;
+    const isMet = await waitUntil({ ask, everyMs: pollMs, timeoutMs, signal });
+    assertNotInterrupted({ signal });
+    return isMet !== null;
   }
 
   async sleepUntil(atMs: number): Promise<void> {

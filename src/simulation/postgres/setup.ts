@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { join, relative } from 'node:path';
 import { runInThisContext } from 'node:vm';
 import { Worker } from 'node:worker_threads';
+import { pause } from '../../cluster/wait-until.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { packageRoot } from '../../foundation/package.ts';
 import { setTimeout } from '../../foundation/real-time.ts';
@@ -166,7 +167,7 @@ async function expectNoClients(target: Target): Promise<void> {
   const sql = `SELECT count(*) - 1 FROM pg_stat_activity WHERE backend_type = 'client backend'`;
   for (let attempt = 1; attempt <= closingAttempts; attempt++) {
     if (Number(await query(target, sql)) === 0) return;
-    await new Promise((resolve) => setTimeout(resolve, closingPauseMs));
+    await pause(closingPauseMs);
   }
   throw setupFailed('it left a connection open', 'close it, as with await pool.end()');
 }

@@ -5,12 +5,12 @@
 //
 // run-plan.ts joins the three for one run, and search-seeds.ts repeats that for each seed.
 
+import { yieldToEventLoop } from '../../cluster/wait-until.ts';
 import * as library from '../../database/client/connect.ts';
 import { connectOverride } from '../../database/client/platform/platform.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { wrongArgument } from '../../foundation/input/arguments.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
-import { setImmediate } from '../../foundation/real-time.ts';
 import { installRuntime } from '../runtime/runtime.ts';
 import { hashOf } from '../search/search.ts';
 import { currentWorld, sometimes } from './execution/current-world.ts';
@@ -102,7 +102,7 @@ export async function simulate(
     const failure = error.with({ message, cause: error.cause });
     // Node.js prints the source line of the first stack frame, which should be the user's call. So wait for
     // an immediate, which removes the scheduler's frames from the stack.
-    await new Promise((resolve) => setImmediate(resolve));
+    await yieldToEventLoop();
     Error.captureStackTrace(failure, simulate);
     throw failure;
   }

@@ -7,6 +7,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
+import { assertNotInterrupted } from '../../cluster/wait-until.ts';
 import { readJsonObjectIfAny } from '../../foundation/atomic-files.ts';
 import { DsysError, type DsysErrorOptions, quoted } from '../../foundation/errors.ts';
 import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
@@ -170,7 +171,7 @@ export async function replayInTest(
   await once(child, 'close').catch(hear);
   const response = readJsonObjectIfAny(file) as ReplayResponse | null;
   await folder.remove();
-  if (signal.aborted) throw new DsysError({ code: 'interrupted', message: 'interrupted' });
+  assertNotInterrupted({ signal });
   if (response !== null && 'run' in response) return response.run;
   throw new DsysError(response?.error ?? notReached(request.caller, words, output));
 }

@@ -6,7 +6,7 @@ import { ClusterState } from '../../../timeline/cluster-state.ts';
 import type { TimelineEvent } from '../../../timeline/event.ts';
 import { formatEvents } from '../../../timeline/event.ts';
 import { ReplicaSampler } from '../../../timeline/replica-sampler.ts';
-import { followTimeline, initialEvents, monotonicMs } from '../../inspection/timelines.ts';
+import { followTimeline, initialEvents, timelineMs } from '../../inspection/timelines.ts';
 import { recordCrashes } from '../../servers/server-events.ts';
 import { timelineFile } from './run-timeline.ts';
 import type { Run } from './runs.ts';
@@ -26,7 +26,7 @@ export function recordTimeline(cluster: Cluster, run: Run, signal: AbortSignal):
 
 /** The times are relative to the beginning of the recording. */
 async function record(cluster: Cluster, run: Run, signal: AbortSignal): Promise<void> {
-  const began = monotonicMs();
+  const began = timelineMs();
   // The values of keys that were used earlier do not belong in the run.
   const sampler = new ReplicaSampler(began);
   let isFirst = true;

@@ -16,7 +16,7 @@ const plainMs = 1000;
 
 export async function showTop(cluster: Cluster, output: Output): Promise<CommandResult> {
   const { followTimeline } = await import('../../../harness/inspection/timelines.ts');
-  const { monotonicMs } = await import('../../../harness/inspection/timelines.ts');
+  const { timelineMs } = await import('../../../harness/inspection/timelines.ts');
   const { TopView } = await import('../../terminal/top-view.ts');
   const { paletteFor } = await import('../../terminal/text.ts');
   const view = new TopView();
@@ -30,7 +30,7 @@ export async function showTop(cluster: Cluster, output: Output): Promise<Command
     try {
       for await (const events of followTimeline(cluster, signal, { isPaced: true })) {
         view.apply(events);
-        const now = monotonicMs();
+        const now = timelineMs();
         if (now < shownAt + (isScreen ? 0 : plainMs)) continue;
         shownAt = now;
         const { columns = 80, rows = 24 } = process.stdout;

@@ -7,9 +7,9 @@ import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { formatAdvice, formatAdviceForProgram } from '../../../foundation/invocation.ts';
 import {
   followTimeline,
-  monotonicMs,
   recordPassage,
   TimelineCollector,
+  timelineMs,
 } from '../../../harness/inspection/timelines.ts';
 import { type Lesson, readLesson } from '../../../harness/lessons/lesson.ts';
 import {
@@ -233,7 +233,7 @@ class LessonPage implements Learner, ViewerSource {
     if (attemptAt(id).finishedAt === before || this.#task === null) return;
     this.#next = nextLesson(id);
     const passages = [solvedPassage(id, true), ...solutionPassages(this.#task)];
-    yield passages.map((passage) => ({ t: monotonicMs(), kind: 'passage', passage }));
+    yield passages.map((passage) => ({ t: timelineMs(), kind: 'passage', passage }));
     // The page offers the next lesson as long as the timeline is open.
     if (this.#next !== null) await untilAborted(signal);
   }
