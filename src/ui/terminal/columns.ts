@@ -3,6 +3,7 @@
 
 import process from 'node:process';
 import { stripVTControlCharacters } from 'node:util';
+import { oneLine } from './text.ts';
 
 export interface Column<Row> {
   readonly title: string;
@@ -65,31 +66,37 @@ function fitted<Row>(
   const room = Math.max(wrappedMin, width - total(shape) + wrappedMin);
   return shape.map((column) =>
     column.wraps
-      ? { ...column, cell: (row) => wrapWords(column.cell(row).split(' '), { width: room }) }
+      ? { ...column, cell: (row) => wrapWords(column.cell(row), { width: room }) }
       : column,
   );
 }
 
 interface Folding {
-  readonly width: number;
+  /** Default: the width of the terminal. */
+  readonly width?: number;
   /** Indentation of continuation lines. */
   readonly indent?: string;
   readonly between?: string;
 }
 
-/** Wraps words into lines of at most `width` characters. */
+/** Wraps a text at its spaces, or a list between its items, into lines of at most `width` characters. */
 export function wrapWords(
-  words: readonly string[],
-  { width, indent = '', between = ' ' }: Folding,
+  words: string | readonly string[],
+  { width = terminalWidth(), indent = '', between = ' ' }: Folding,
 ): string {
   const lines: string[] = [];
-  for (const word of words) {
+  for (const word of typeof words === 'string' ? words.split(' ') : words) {
     const last = lines.at(-1);
     const longer = `${last}${between}${word}`;
     if (last !== undefined && visibleLength(longer) <= width) lines[lines.length - 1] = longer;
     else lines.push(lines.length === 0 ? word : `${indent}${word}`);
   }
   return lines.join('\n');
+}
+
+/** Escapes and wraps one line of the result of a run. */
+export function wrapResult(line: string): string {
+  return wrapWords(oneLine(line), { indent: '    ' });
 }
 
 /** Length without color codes. */

@@ -84,5 +84,5 @@ async function entryLines({ log, commitIndex, lastIndex }: Responded): Promise<s
 }
 
 function paragraph(text: string): string {
-  return wrapWords(text.split(' '), { width, indent: '  ' });
+  return wrapWords(text, { width, indent: '  ' });
 }

@@ -12,9 +12,7 @@ export function rescueLines(report: RescueReport): string[] {
   const item = (text: string) =>
     `  ${wrapWords(['-', ...text.split(' ')], { width, indent: '    ' })}`;
   return [
-    ...report.survivors.map((each) =>
-      wrapWords(historyText(each).split(' '), { width, indent: '  ' }),
-    ),
+    ...report.survivors.map((each) => wrapWords(historyText(each), { width, indent: '  ' })),
     'The snapshot may contain writes that were never acknowledged, and it may lack:',
     ...[...missingData(report), ...missingTransactions(report)].map(printable).map(item),
   ];

@@ -5,6 +5,7 @@ import type { Command } from '../../foundation/errors.ts';
 import { faultName } from '../../foundation/faults/kinds.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import type { PlanSummary } from '../../simulation/cluster/run-totals.ts';
+import { wrapWords } from './columns.ts';
 import { count, durationText, type Palette } from './text.ts';
 
 export interface TimeFacts {
@@ -108,16 +109,9 @@ const indent = '  ';
 
 /** A heading, followed by its items in wrapped lines. */
 function wrapped(heading: string, items: readonly string[]): string[] {
-  const lines: string[] = [];
-  let line = '';
-  for (const item of items) {
-    if (line !== '' && indent.length + line.length + 3 + item.length > width) {
-      lines.push(`${indent}${line}`);
-      line = '';
-    }
-    line += line === '' ? item : ` · ${item}`;
-  }
-  return [heading, ...lines, `${indent}${line === '' ? 'none' : line}`];
+  const [first = 'none', ...others] = items;
+  const text = wrapWords([indent + first, ...others], { width, indent, between: ' · ' });
+  return [heading, ...text.split('\n')];
 }
 
 function namedCounts(counts: Readonly<Record<string, number>>): string[] {

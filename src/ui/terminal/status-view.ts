@@ -13,7 +13,7 @@ import type { LockInfo } from '../../database/client/api.ts';
 import { exactDuration } from '../../foundation/home/settings.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import { vocabularyOf } from '../../timeline/cluster-state.ts';
-import { type Column, columns, terminalWidth, wrapWords } from './columns.ts';
+import { type Column, columns, wrapWords } from './columns.ts';
 import { warningText } from './error-text.ts';
 import {
   bar,
@@ -104,7 +104,7 @@ export function headLine(report: ClusterReport, palette: Palette): string {
     ...(report.faults.length === 0 ? [] : [`faults ${report.faults.length}`]),
     ...(report.cluster.bug === null ? [] : [red(`bug ${report.cluster.bug}`)]),
   ];
-  return wrapWords(facts, { width: terminalWidth(), indent: '        ', between: '  ' });
+  return wrapWords(facts, { indent: '        ', between: '  ' });
 }
 
 /** Describes the quorum. It may be unknown if running nodes do not respond. */
@@ -223,7 +223,7 @@ export function dataLines(report: ClusterReport): string[] {
     `pending one-writes ${known ? data.pendingOneWrites : 'unknown'}`,
     ...(data.conflicts > 0 ? [`conflicts ${data.conflicts}`] : []),
   ];
-  return wrapWords(facts, { width: terminalWidth(), indent: '       ', between: '  ' }).split('\n');
+  return wrapWords(facts, { indent: '       ', between: '  ' }).split('\n');
 }
 
 /**
@@ -286,9 +286,8 @@ export function crashLines(
   { red, dim }: Palette,
 ): string[] {
   if (crash === null) return [];
-  const words = `${name} crashed: ${crash.message}`.split(' ');
   return [
-    red(wrapWords(words, { width: terminalWidth(), indent: '  ' })),
+    red(wrapWords(`${name} crashed: ${crash.message}`, { indent: '  ' })),
     ...(crash.hint === '' ? [] : [`  ${dim('→')} ${crash.hint}`]),
     ...crash.lastLines.map((line) => `  ${dim('│')} ${line}`),
     `  log: ${crash.log}`,

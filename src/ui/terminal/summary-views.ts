@@ -9,7 +9,7 @@ import { advice, dsys } from '../../foundation/errors.ts';
 import type { Corrupt } from '../../foundation/faults/fault.ts';
 import { commandWords, formatAdvice } from '../../foundation/invocation.ts';
 import { vocabularyOf } from '../../timeline/cluster-state.ts';
-import { type Column, columns, terminalWidth, wrapWords } from './columns.ts';
+import { type Column, columns, wrapWords } from './columns.ts';
 import {
   cell,
   cutOffLines,
@@ -245,5 +245,5 @@ function labeled(label: string, words: readonly string[]): string[] {
 }
 
 function wrap(words: readonly string[]): string[] {
-  return wrapWords(words, { width: terminalWidth(), indent: '       ' }).split('\n');
+  return wrapWords(words, { indent: '       ' }).split('\n');
 }

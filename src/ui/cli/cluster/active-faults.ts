@@ -25,7 +25,7 @@ export function faultNotice(cluster: Pick<Cluster, 'paths'> & Partial<Cluster>):
   const name = cluster.file?.servers && cluster.paths.name;
   const ids = faults.map(({ id }) => id);
   const wrapped = (text: string): string =>
-    `  ${wrapWords(text.split(' '), { width: terminalWidth() - 2, indent: '     ' })}`;
+    `  ${wrapWords(text, { width: terminalWidth() - 2, indent: '     ' })}`;
   return {
     faults,
     lines: [

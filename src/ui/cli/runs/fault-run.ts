@@ -16,8 +16,8 @@ import {
   injectUntilAborted,
 } from '../../../harness/runs/applications/fault-run.ts';
 import { countsText, secondsText } from '../../../verification/checkers/evidence.ts';
-import { terminalWidth, wrapWords } from '../../terminal/columns.ts';
-import { oneLine, verdictText } from '../../terminal/text.ts';
+import { wrapResult } from '../../terminal/columns.ts';
+import { verdictText } from '../../terminal/text.ts';
 import type { ReportingOutput } from '../artifacts.ts';
 import { type CommandResult, type Output, verdictCodes } from '../output.ts';
 
@@ -72,8 +72,6 @@ function resultLines(result: ApplicationResult, logs: string | null): readonly s
   const { verdict, why, outcomes, faults, failovers, longestOutageMs, warnings } = result;
   const survived = `the application works again; its longest outage was ${secondsText(longestOutageMs)}`;
   const streak = verdict === 'valid' ? `; the last ${result.finalSuccesses} were ok` : '';
-  const wrapped = (line: string) =>
-    wrapWords(oneLine(line).split(' '), { width: terminalWidth(), indent: '    ' });
   return [
     `REQUESTS  ${outcomes.ok} ok, ${outcomes.fail} failed${streak}`,
     `FAULTS    ${countsText(faults.injected) || 'none'}`,
@@ -81,11 +79,11 @@ function resultLines(result: ApplicationResult, logs: string | null): readonly s
     ...(logs === null ? [] : [`LOGS      ${logs}`]),
     '',
     verdictText(verdict),
-    wrapped(why ?? survived),
+    wrapResult(why ?? survived),
     ...(verdict === 'valid'
       ? [`failures rarer than 1 in ${result.missedOneIn} requests can go unnoticed`]
       : []),
-    ...warnings.map((warning) => wrapped(`warning: ${warning}`)),
+    ...warnings.map((warning) => wrapResult(`warning: ${warning}`)),
   ];
 }
 

@@ -30,9 +30,9 @@ import {
 import type { Detail } from '../../../verification/checkers/evidence.ts';
 import { resultJson, resultLines } from '../../../verification/checkers/report.ts';
 import type { HistoryResult } from '../../../verification/checkers/result.ts';
-import { terminalWidth, wrapWords } from '../../terminal/columns.ts';
+import { wrapResult } from '../../terminal/columns.ts';
 import { crashLines } from '../../terminal/status-view.ts';
-import { durationText, oneLine, plain, verdictText } from '../../terminal/text.ts';
+import { durationText, plain, verdictText } from '../../terminal/text.ts';
 import type { ReportingOutput } from '../artifacts.ts';
 import { type CommandResult, verdictCodes } from '../output.ts';
 import { writePage } from '../viewer.ts';
@@ -141,11 +141,9 @@ function verdictLines(
   { run }: WorkloadResult,
   detail: Detail,
 ): readonly string[] {
-  const wrapped = (line: string) =>
-    wrapWords(oneLine(line).split(' '), { width: terminalWidth(), indent: '    ' });
   return [
     `${verdictText(checked.verdict)}  run ${run.name}`,
-    ...resultLines(checked, detail).map(wrapped),
+    ...resultLines(checked, detail).map(wrapResult),
     formatAdvice(advice`  see it  ${dsys`ui ${run.name} --open`}`),
     ...(checked.verdict !== 'valid'
       ? [formatAdvice(advice`  why     ${dsys`explain ${run.name}`}`)]

@@ -22,7 +22,7 @@ import { writtenBy } from '../../../harness/runs/stored/verdicts.ts';
 import { type FailureReport, reportOfError } from '../../../verification/artifacts/artifacts.ts';
 import { countsText, type Detail } from '../../../verification/checkers/evidence.ts';
 import { resultJson, resultLines } from '../../../verification/checkers/report.ts';
-import { terminalWidth, wrapWords } from '../../terminal/columns.ts';
+import { wrapResult } from '../../terminal/columns.ts';
 import { count, oneLine, verdictText } from '../../terminal/text.ts';
 import type { Viewer } from '../../viewer/server.ts';
 import type { ReportingOutput } from '../artifacts.ts';
@@ -168,8 +168,6 @@ export function checkLines({
 
 function verdictLines({ checked, run }: TestResult, detail: Detail): readonly string[] {
   const { verdict, witness = [] } = checked;
-  const wrapped = (line: string) =>
-    wrapWords(oneLine(line).split(' '), { width: terminalWidth(), indent: '    ' });
   // Point to the last write in the witness, because a lost write explains more than the read that misses
   // it.
   const line = (witness.findLast((each) => writtenBy(each) !== null) ?? witness.at(-1))?.line;
@@ -180,7 +178,7 @@ function verdictLines({ checked, run }: TestResult, detail: Detail): readonly st
   ];
   return [
     `${verdictText(verdict)}  run ${run.name}`,
-    ...resultLines(checked, detail).map(wrapped),
+    ...resultLines(checked, detail).map(wrapResult),
     ...next.map(formatAdvice),
   ];
 }

@@ -14,10 +14,11 @@ import {
 import { hashOf, withoutNumbers } from '../../../simulation/search/search.ts';
 import { encodePlan } from '../../../simulation/search/stored-plan.ts';
 import { evidenceLines } from '../../../verification/checkers/evidence.ts';
+import { wrapWords } from '../../terminal/columns.ts';
 import { count, oneLine, verdictText } from '../../terminal/text.ts';
 import { interruptible } from '../interrupt.ts';
 import { type CommandResult, verdictCodes } from '../output.ts';
-import { eventsOf, storyLines, wrapped } from './program.ts';
+import { eventsOf, storyLines } from './program.ts';
 
 /**
  * Replays a program's failure. `command` runs the test that called `simulate`; if it is empty, the original
@@ -101,7 +102,7 @@ export function presentProgramReplay(
       '',
       `${verdictText(outcome)}  seed ${seed} ${verdictWords[verdict]}`,
       ...[...evidenceLines(evidence, detail), ...describe(comparison, run)].map((line) =>
-        wrapped(line, 4),
+        wrapWords(line, { indent: '    ' }),
       ),
     ],
     names: [verdict],

@@ -20,9 +20,9 @@ import {
 import { baselineSeed } from '../../../simulation/search/target.ts';
 import type { FailureReport } from '../../../verification/artifacts/artifacts.ts';
 import { type Detail, evidenceLines } from '../../../verification/checkers/evidence.ts';
-import { terminalWidth, wrapWords } from '../../terminal/columns.ts';
+import { wrapResult, wrapWords } from '../../terminal/columns.ts';
 import { RunProgress } from '../../terminal/phases.ts';
-import { count, oneLine, verdictText } from '../../terminal/text.ts';
+import { count, verdictText } from '../../terminal/text.ts';
 import type { ReportingOutput } from '../artifacts.ts';
 import { interruptible } from '../interrupt.ts';
 import type { CommandResult } from '../output.ts';
@@ -106,7 +106,7 @@ function presentFinding(wanted: TestPlan, found: TestSearchResult, run: Run): Co
     ...(verdict === 'valid' ? [] : storyLines(story, why)),
     // For a failure, show the evidence of that one run, as `dsys explain` and the page do.
     ...evidenceLines(verdict === 'valid' ? evidence : checkedRun.checked.evidence, detail).map(
-      (line) => wrapped(line, 4),
+      (line) => wrapWords(line, { indent: '    ' }),
     ),
     ...[...next, advice`  every message  ${dsys`ui ${run.name} --open`}`].map(formatAdvice),
   ];
@@ -127,13 +127,9 @@ export function eventsOf(run: Run): RecordedResult['events'] {
   return explainedTimeline(historyOf(run));
 }
 
-export function wrapped(line: string, indent: number): string {
-  return wrapWords(line.split(' '), { width: terminalWidth(), indent: ' '.repeat(indent) });
-}
-
 export function storyLines(story: readonly string[], why: string): readonly string[] {
   return [
-    ...story.map((line) => wrapped(line, 18)),
-    ...(why === '' ? [] : [wrapped(oneLine(why), 4)]),
+    ...story.map((line) => wrapWords(line, { indent: ' '.repeat(18) })),
+    ...(why === '' ? [] : [wrapResult(why)]),
   ];
 }

@@ -19,7 +19,7 @@ import {
   readScenario,
   type Scenario,
 } from '../../../verification/scenarios/scenario.ts';
-import { terminalWidth, wrapWords } from '../../terminal/columns.ts';
+import { wrapWords } from '../../terminal/columns.ts';
 import { passagePrinter } from '../../terminal/passage-view.ts';
 import { paletteFor } from '../../terminal/text.ts';
 import type { ReportingOutput } from '../artifacts.ts';
@@ -77,10 +77,7 @@ export async function replayScenario(
     failure === null ? `PASSED  seed ${seed} passes` : `FAILED  seed ${seed}: ${failure.message}`;
   return {
     json: { file, seed, verdict, failure: failed, before: null, ticks, traceHash },
-    text: () => [
-      wrapWords(result.split(' '), { width: terminalWidth(), indent: '  ' }),
-      `trace ${traceHash}`,
-    ],
+    text: () => [wrapWords(result, { indent: '  ' }), `trace ${traceHash}`],
     names: [verdict],
     exitCode: failure === null ? 0 : 1,
   };
