@@ -2,11 +2,12 @@
 
 import { DsysError } from '../src/foundation/errors.ts';
 import { clusterNames } from '../src/foundation/home/home.ts';
+import { count } from '../src/foundation/phrases.ts';
 import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
-import { count, durationText } from '../src/ui/terminal/text.ts';
+import { durationText } from '../src/ui/terminal/text.ts';
 
 export default class Copy extends DsysCommand<typeof Copy> {
   static override summary = 'copy keys from a cluster or a file to a cluster';

@@ -4,13 +4,14 @@ import { kindOf } from '../src/cluster/cluster.ts';
 import { deleteKeys } from '../src/cluster/data/delete-keys.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
+import { count } from '../src/foundation/phrases.ts';
 import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
 import { presentWrite, runOperation, tryToRead } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { dataFlags, fenceFlag, ifVersionFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult, Output } from '../src/ui/cli/output.ts';
 import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
-import { count, printable } from '../src/ui/terminal/text.ts';
+import { printable } from '../src/ui/terminal/text.ts';
 
 export default class Del extends DsysCommand<typeof Del> {
   static override summary = 'delete a key, or all keys with a prefix';

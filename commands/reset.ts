@@ -9,11 +9,11 @@ import { recordedProcess } from '../src/cluster/processes/processes.ts';
 import { can, expectCapability } from '../src/database/client/capabilities.ts';
 import { type Advice, advice, dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
+import { count } from '../src/foundation/phrases.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, quietFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
-import { count } from '../src/ui/terminal/text.ts';
 
 export default class Reset extends DsysCommand<typeof Reset> {
   static override summary = 'delete all keys of a running cluster';

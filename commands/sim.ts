@@ -3,6 +3,7 @@
 
 import { expectDirectory } from '../src/cluster/lifecycle/up-plan.ts';
 import { adviceText } from '../src/foundation/errors.ts';
+import { count } from '../src/foundation/phrases.ts';
 import { generateAnyPlan, memberModes } from '../src/simulation/cluster/plans/generate-plan.ts';
 import { nodesRange, ticksRange } from '../src/simulation/cluster/plans/plan-file.ts';
 import {
@@ -49,7 +50,7 @@ import {
   formatCount,
   timeLine,
 } from '../src/ui/terminal/simulation-view.ts';
-import { count, paletteFor } from '../src/ui/terminal/text.ts';
+import { paletteFor } from '../src/ui/terminal/text.ts';
 
 export default class Sim extends DsysCommand<typeof Sim> {
   static override summary = 'search for bugs in dsys itself, in deterministic simulation';

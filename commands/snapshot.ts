@@ -8,6 +8,7 @@ import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
 import { clusterNames } from '../src/foundation/home/home.ts';
 import { ranges } from '../src/foundation/home/settings.ts';
 import { formatAdvice, formatAdviceForProgram } from '../src/foundation/invocation.ts';
+import { count } from '../src/foundation/phrases.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
@@ -15,7 +16,7 @@ import type { CommandResult, Output } from '../src/ui/cli/output.ts';
 import { columns } from '../src/ui/terminal/columns.ts';
 import { warningLines } from '../src/ui/terminal/error-text.ts';
 import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
-import { count, durationText } from '../src/ui/terminal/text.ts';
+import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 30_000;
 const actions = ['save', 'restore', 'ls', 'rm'] as const;

@@ -1,10 +1,11 @@
 // `dsys wait --for GOAL`: waits for a condition; fails on timeout.
 
 import { openCluster } from '../src/cluster/cluster.ts';
+import { count } from '../src/foundation/phrases.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
-import { count, durationText } from '../src/ui/terminal/text.ts';
+import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 10_000;
 

@@ -1,7 +1,7 @@
 // A message as a short label for diagrams: `append {"term":3,"entries":[…]}` becomes
 // `append term 3, entries (2)`. Long messages are recorded only in part, so the JSON may end anywhere.
 
-import { shortened } from './program-events.ts';
+import { shortened } from '../foundation/phrases.ts';
 
 const listLengthMax = 24;
 const textLengthMax = 60;

@@ -1,6 +1,7 @@
 // What a user's program does besides sending messages, as events of a timeline (event.ts).
 
 import type { Moment, Stack } from '../database/events/node-events.ts';
+import { shortened } from '../foundation/phrases.ts';
 
 /** One line of the standard error of a node, or of the log of a server. */
 export interface LogEvent extends Moment {
@@ -126,8 +127,4 @@ export function fieldOf(fields: PublishedState | null, name: string): string | n
 /** For example `leader, term 3, commit 7`. */
 export function stateText(fields: PublishedState): string {
   return fields.map(([name, text]) => (name === 'role' ? text : `${name} ${text}`)).join(', ');
-}
-
-export function shortened(text: string, lengthMax: number): string {
-  return text.length <= lengthMax ? text : `${text.slice(0, lengthMax)}…`;
 }

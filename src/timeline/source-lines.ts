@@ -2,7 +2,8 @@
 
 import { readFileSync } from 'node:fs';
 import type { Stack } from '../database/events/node-events.ts';
-import { type SourceEvent, shortened } from './program-events.ts';
+import { shortened } from '../foundation/phrases.ts';
+import type { SourceEvent } from './program-events.ts';
 
 const codeLengthMax = 200;
 

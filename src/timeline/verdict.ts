@@ -1,8 +1,8 @@
 // Makes the event for the verdict on a run, and finds the operations in it that matter most.
 
 import type { OperationEvent } from '../database/events/node-events.ts';
+import { shortened } from '../foundation/phrases.ts';
 import type { TimelineEvent, VerdictEvent, WitnessOperation } from './event.ts';
-import { shortened } from './program-events.ts';
 
 const textLengthMax = 2000;
 const itemsMax = 40;

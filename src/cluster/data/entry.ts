@@ -16,6 +16,7 @@ import { isReserved } from '../../database/etcd/values.ts';
 import { DsysError, type ErrorCode } from '../../foundation/errors.ts';
 import { readJump } from '../../foundation/home/clock-file.ts';
 import type { ClusterConfig } from '../../foundation/home/settings.ts';
+import { shortened } from '../../foundation/phrases.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import type { ExportedEntry } from '../../redis/storage/export.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
@@ -87,7 +88,7 @@ const shownKeyLengthMax = 80;
 
 /** Names the entry in a message. A key is quoted if it is not obvious where it begins and ends. */
 export function nameOf({ key, line }: NamedKey): string {
-  const start = key.length > shownKeyLengthMax ? `${key.slice(0, shownKeyLengthMax)}…` : key;
+  const start = shortened(key, shownKeyLengthMax);
   const shown = /^[^\p{Z}\p{C}"]+$/u.test(start) ? start : JSON.stringify(start);
   return line === undefined ? shown : `line ${line}: ${shown}`;
 }

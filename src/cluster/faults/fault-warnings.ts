@@ -8,6 +8,7 @@ import { isStreamEffect } from '../../foundation/faults/fault.ts';
 import type { ActiveFault } from '../../foundation/faults/file.ts';
 import { isNetworkEffect } from '../../foundation/faults/kinds.ts';
 import { directionsOf } from '../../foundation/faults/proxy/rules.ts';
+import { listSome } from '../../foundation/phrases.ts';
 import type { Cluster } from '../cluster.ts';
 import { listSockets, type OpenSocket, type PortPair } from '../ports/port-occupant.ts';
 import { liveProcess, nodesByPid } from '../processes/node-process.ts';
@@ -251,9 +252,7 @@ function uncheckedWarning({ cluster, faults }: Facts, problem: string): FaultWar
 }
 
 function examples(texts: readonly string[]): string {
-  const distinct = [...new Set(texts)].sort();
-  const more = distinct.length - examplesMax;
-  return `${distinct.slice(0, examplesMax).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+  return listSome([...new Set(texts)].sort(), examplesMax);
 }
 
 // Faults that have nothing to hit.

@@ -5,6 +5,7 @@
 
 import { DsysError } from '../../foundation/errors.ts';
 import { clusterPaths } from '../../foundation/home/home.ts';
+import { count } from '../../foundation/phrases.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { type Cluster, moveCluster, readCluster } from '../cluster.ts';
 import { recordEvent } from '../events.ts';
@@ -109,13 +110,13 @@ async function startAndWait(attempt: Attempt): Promise<UpResult> {
   const started: StartedNode[] = [];
   try {
     await attempt.prepare?.(cluster);
-    progress.begin(`starting ${nodesText(plan.start.length)}`);
+    progress.begin(`starting ${count(plan.start.length, 'node')}`);
     for await (const group of manager.groupsToStart(plan.start, occasionOf(plan), limit))
       await startNodes(manager, group, started, limit);
     const pids = Object.fromEntries(started.map(({ name, record }) => [name, record.pid]));
     const shown = Object.values(pids).join(' ');
     const isOnlyProxy = started.length === 0 && hasProxy(cluster);
-    const spawned = `${nodesText(started.length)} spawned (pids ${shown})`;
+    const spawned = `${count(started.length, 'node')} spawned (pids ${shown})`;
     progress.done(timed(isOnlyProxy ? 'the proxy runs' : spawned, attempt));
     recordEvent(cluster.paths, { kind: plan.create ? 'up' : 'resume', detail: { pids } });
     const { report, isReady } = await waitFor(attempt, started);
@@ -195,10 +196,6 @@ function lostPortRace(cause: unknown): boolean {
 function portsLine({ basePort, nodes, start }: UpPlan): string {
   if (start.length < nodes) return `ports of ${start.join(', ')} free`;
   return `ports ${basePort}–${basePort + blockSize(nodes) - 1} free`;
-}
-
-function nodesText(count: number): string {
-  return count === 1 ? '1 node' : `${count} nodes`;
 }
 
 function timed(text: string, attempt: Attempt): string {

@@ -1,7 +1,7 @@
 // Reads the logs of nodes: their ends for reports, and all of them merged by time. A log may have any size,
 // so it is never read at once.
 
-import { shortened } from '../../timeline/program-events.ts';
+import { shortened } from '../../foundation/phrases.ts';
 import {
   blockBytes,
   type FileLine,

@@ -5,6 +5,7 @@ import type { NodeRecord } from '../../database/events/node-events.ts';
 import { beliefs } from '../../database/events/recorder.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import { exactDuration } from '../../foundation/home/settings.ts';
+import { listSome } from '../../foundation/phrases.ts';
 import {
   type ConditionEvent,
   faultEvent,
@@ -222,9 +223,7 @@ function lossIn({ droppedBytes, droppedByFile }: ClusterEvent['detail']): {
 const filesShownMax = 3;
 
 export function listFiles(files: readonly string[]): string {
-  const names = [...new Set(files)];
-  const more = names.length > filesShownMax ? ` and ${names.length - filesShownMax} more` : '';
-  return `${names.slice(0, filesShownMax).join(', ')}${more}`;
+  return listSome([...new Set(files)], filesShownMax);
 }
 
 /** Excludes the Redis gateway, whose condition is taken only from its status. */

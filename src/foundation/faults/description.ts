@@ -1,6 +1,7 @@
 // Describes faults in a few words, for lists of faults, events and traces.
 
 import { limits } from '../../core/model/limits.ts';
+import { count } from '../phrases.ts';
 import {
   type Configure,
   durationOf,
@@ -145,7 +146,7 @@ function linksOf({ from, to, oneWay }: OnLinks): string {
 }
 
 function lossOf({ nodes, key, operation, times, before, containing, links }: LossRule): string {
-  const what = `${times} ${before ? 'request' : 'response'}${times === 1 ? '' : 's'}`;
+  const what = count(times, before ? 'request' : 'response');
   const which =
     containing === undefined
       ? `${operation ?? 'write'} ${key}`

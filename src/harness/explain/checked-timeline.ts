@@ -1,8 +1,8 @@
 // The timeline of a recorded run or a history file, together with the verdict on it.
 
+import { shortened } from '../../foundation/phrases.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import type { Clue, TimelineEvent, WitnessOperation } from '../../timeline/event.ts';
-import { shortened } from '../../timeline/program-events.ts';
 import { operationsOf, withVerdict } from '../../timeline/verdict.ts';
 import { checkText } from '../../verification/checkers/check.ts';
 import type { Operation } from '../../verification/checkers/history/history.ts';

@@ -6,6 +6,7 @@ import { readFailures } from '../../cluster/status/failed-operations.ts';
 import type { Db, ReadResult } from '../../database/client/api.ts';
 import { expectCapability } from '../../database/client/capabilities.ts';
 import { DsysError } from '../../foundation/errors.ts';
+import { shortened } from '../../foundation/phrases.ts';
 import { groupOfKey } from '../../foundation/wire/key-hash.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
 import { explainElection } from '../../timeline/explain/election.ts';
@@ -75,5 +76,5 @@ const shownMax = 40;
 
 function valueWords(text: string | null): string {
   if (text === null) return 'a deletion or binary value';
-  return JSON.stringify(text.length > shownMax ? `${text.slice(0, shownMax)}…` : text);
+  return JSON.stringify(shortened(text, shownMax));
 }

@@ -1,7 +1,7 @@
 // A client of a program under test. It always talks to the same node, and checks the form of every response.
 
 import { DsysError } from '../../foundation/errors.ts';
-import { shortened } from '../../timeline/program-events.ts';
+import { shortened } from '../../foundation/phrases.ts';
 import {
   canonical,
   isList,

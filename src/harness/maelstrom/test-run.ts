@@ -17,8 +17,9 @@ import { seededRandom } from '../../core/model/random.ts';
 import { rounded } from '../../database/events/node-events.ts';
 import { percentile } from '../../database/events/operations.ts';
 import { DsysError } from '../../foundation/errors.ts';
+import { shortened } from '../../foundation/phrases.ts';
 import { clearTimeout, monotonicMs, setTimeout, wallMs } from '../../foundation/real-time.ts';
-import { readState, shortened, statePrefix } from '../../timeline/program-events.ts';
+import { readState, statePrefix } from '../../timeline/program-events.ts';
 import { checkText } from '../../verification/checkers/check.ts';
 import {
   omissionReasons,

@@ -2,8 +2,9 @@
 
 import { LineFile } from '../../cluster/processes/line-file.ts';
 import type { Stack } from '../../database/events/node-events.ts';
+import { shortened } from '../../foundation/phrases.ts';
 import type { TimelineEvent, TimelineHeader } from '../../timeline/event.ts';
-import { eventOfLogLine, shortened } from '../../timeline/program-events.ts';
+import { eventOfLogLine } from '../../timeline/program-events.ts';
 import { Sources } from '../../timeline/source-lines.ts';
 import type { Envelope } from './network.ts';
 import { isClient, type Message } from './protocol.ts';

@@ -8,7 +8,7 @@ import { namesError } from '../../cluster/processes/server-exit.ts';
 import { crashedNodes } from '../../cluster/status/probe.ts';
 import type { CrashReport } from '../../cluster/status/report.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
-import { shortened } from '../../timeline/program-events.ts';
+import { shortened } from '../../foundation/phrases.ts';
 import { askRoles } from './adapters/roles.ts';
 
 const errorLengthMax = 200;

@@ -12,7 +12,7 @@ import { serviceOf } from '../../cluster/services/layout.ts';
 import { host } from '../../cluster/services/placeholders.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
-import { shortened } from '../../timeline/program-events.ts';
+import { shortened } from '../../foundation/phrases.ts';
 import { launcherHint } from './launcher/installation.ts';
 
 /** Why a node is not ready. */

@@ -2,8 +2,8 @@
 // for runs whose messages are not recorded, where only the times can connect a fault with an operation.
 
 import { timeOf } from '../../foundation/faults/description.ts';
+import { shortened } from '../../foundation/phrases.ts';
 import type { Clue, WitnessOperation } from '../event.ts';
-import { shortened } from '../program-events.ts';
 import { lastOf, startOf } from '../verdict.ts';
 import type { Outage } from './outages.ts';
 

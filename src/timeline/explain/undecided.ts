@@ -3,11 +3,11 @@
 // node.
 
 import type { OperationEvent } from '../../database/events/node-events.ts';
+import { shortened } from '../../foundation/phrases.ts';
 import type { ObservedNode } from '../cluster-state.ts';
 import type { Row } from '../diagram.ts';
 import type { VerdictEvent } from '../event.ts';
 import { operationText } from '../format-event.ts';
-import { shortened } from '../program-events.ts';
 import { startOf } from '../verdict.ts';
 import { lastErrorIn } from './crash.ts';
 import { type Cause, type Finding, findingAt, inOrder, noFault, summaryAt } from './findings.ts';

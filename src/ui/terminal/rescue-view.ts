@@ -2,8 +2,9 @@
 
 import type { RescueReport, SurvivorHistory } from '../../cluster/data/rescue.ts';
 import type { DoubtfulTransaction } from '../../core/rescue/transactions.ts';
+import { count, listSome } from '../../foundation/phrases.ts';
 import { terminalWidth, wrapWords } from './columns.ts';
-import { count, printable } from './text.ts';
+import { printable } from './text.ts';
 
 const listedMax = 5;
 
@@ -36,35 +37,31 @@ function historyText({ node, lastWriteAt, down }: SurvivorHistory): string {
 function* missingData(report: RescueReport): Generator<string> {
   const { unread, lostPartitions, incompletePartitions, lostCollections } = report;
   const share = (groups: readonly number[]) =>
-    `${groups.length} of ${count(report.partitions, 'partition')} (${list(groups)})`;
+    `${groups.length} of ${count(report.partitions, 'partition')} (${listSome(groups, listedMax)})`;
   yield `recent writes that ${report.from.join(', ')} had not received`;
   if (unread.length > 0) yield `what is only on ${unread.join(', ')}; --from all reads every disk`;
   if (lostPartitions.length > 0) yield `all keys of ${share(lostPartitions)}: no surviving replica`;
   if (incompletePartitions.length > 0)
     yield `even writes at level all in ${share(incompletePartitions)}: replicas were being moved`;
+  const collections = listSome(lostCollections, listedMax);
   if (lostCollections.length > 0)
-    yield `Redis collections that have lost a part, and were left out: ${list(lostCollections)}`;
+    yield `Redis collections that have lost a part, and were left out: ${collections}`;
   for (const damage of report.damage) yield `what could not be read: ${damage}`;
 }
 
 function* missingTransactions(report: RescueReport): Generator<string> {
   const { partialTransactions: partial, undecidedTransactions: undecided } = report;
   const where = ({ missing }: DoubtfulTransaction) =>
-    `${missing.length === 1 ? 'partition' : 'partitions'} ${list(missing)}`;
+    `${missing.length === 1 ? 'partition' : 'partitions'} ${listSome(missing, listedMax)}`;
   for (const each of partial.slice(0, listedMax)) {
-    const saved = each.keys.length === 0 ? '' : `; it also wrote ${list(each.keys)}`;
+    const saved = each.keys.length === 0 ? '' : `; it also wrote ${listSome(each.keys, listedMax)}`;
     yield `the writes of the partial transaction ${each.name} in ${where(each)}${saved}`;
   }
   for (const { name, keys } of undecided.slice(0, listedMax))
-    yield `the writes of the undecided transaction ${name} to ${list(keys)}`;
+    yield `the writes of the undecided transaction ${name} to ${listSome(keys, listedMax)}`;
   const more = partial.slice(listedMax).length + undecided.slice(listedMax).length;
   if (more > 0)
     yield `writes of ${count(more, 'more transaction')}, listed in the first line of the snapshot's file`;
   if (!report.hasWholeLogs && report.partitions > 1)
     yield 'parts of older transactions, which cannot be checked because the logs no longer have them';
-}
-
-function list(items: readonly (string | number)[]): string {
-  const more = items.length > listedMax ? ` and ${items.length - listedMax} more` : '';
-  return `${items.slice(0, listedMax).join(', ')}${more}`;
 }

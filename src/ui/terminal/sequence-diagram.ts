@@ -5,6 +5,7 @@
 //    0.4 ms      │      ●       │     logs 118
 
 import { byNumber } from '../../core/model/ids.ts';
+import { cutToWidth } from '../../foundation/phrases.ts';
 import type { Explanation } from '../../timeline/explain/explain.ts';
 import { allLanes, clientLane, type DiagramStep } from '../../timeline/explain/steps.ts';
 import { summarizeMessage } from '../../timeline/message-summary.ts';
@@ -45,8 +46,8 @@ export function sequenceLines(
  */
 function inTwoLines(text: string, max: number): readonly [string, string] {
   const space = text.lastIndexOf(' ', max);
-  if (text.length <= max || space < max / 3) return [shortened(text, max), ''];
-  return [text.slice(0, space), shortened(text.slice(space + 1), max - 2)];
+  if (text.length <= max || space < max / 3) return [cutToWidth(text, max), ''];
+  return [text.slice(0, space), cutToWidth(text.slice(space + 1), max - 2)];
 }
 
 /** Sorts the lanes in the same order as on the run's page. */
@@ -97,10 +98,6 @@ function drawn({ from, to, isLost }: DiagramStep, lanes: readonly string[], widt
   line[start] = start < end ? '├' : '┤';
   line[start < end ? end - 1 : end + 1] = isLost ? '✕' : start < end ? '►' : '◄';
   return line.join('');
-}
-
-function shortened(text: string, max: number): string {
-  return text.length <= max ? text : `${text.slice(0, Math.max(0, max - 1))}…`;
 }
 
 /** Formats the steps as a Mermaid diagram, for use in documents. */

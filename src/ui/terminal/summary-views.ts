@@ -8,6 +8,7 @@ import { byNumber } from '../../core/model/ids.ts';
 import { advice, dsys } from '../../foundation/errors.ts';
 import type { Corrupt } from '../../foundation/faults/fault.ts';
 import { commandWords, formatAdvice } from '../../foundation/invocation.ts';
+import { count } from '../../foundation/phrases.ts';
 import { vocabularyOf } from '../../timeline/cluster-state.ts';
 import { type Column, columns, wrapWords } from './columns.ts';
 import {
@@ -25,7 +26,7 @@ import {
   type View,
   zoneColumns,
 } from './status-view.ts';
-import { count, sizeText } from './text.ts';
+import { sizeText } from './text.ts';
 
 type Partition = ClusterReport['consensus']['partitions'][number];
 

@@ -1,10 +1,11 @@
 // The screen of `dsys top`: nodes with their throughput, active faults, and the latest events.
 
 import type { RateEvent, Role } from '../../database/events/node-events.ts';
+import { count } from '../../foundation/phrases.ts';
 import { ClusterState, type ObservedNode } from '../../timeline/cluster-state.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
 import { EventFormatter, type EventLine } from '../../timeline/format-event.ts';
-import { count, type Palette, sparkline } from './text.ts';
+import { type Palette, sparkline } from './text.ts';
 
 export interface TopScreen {
   readonly columns: number;

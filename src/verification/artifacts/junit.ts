@@ -1,7 +1,7 @@
 // A JUnit report with the elements that GitLab, Jenkins and the actions for GitHub have in common. It is
 // well-formed XML 1.0 and of limited size, whatever its texts contain.
 
-import { shortened } from '../../timeline/program-events.ts';
+import { shortened } from '../../foundation/phrases.ts';
 
 export interface TestCase {
   readonly name: string;

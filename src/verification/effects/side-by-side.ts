@@ -1,6 +1,6 @@
 // Formats a comparison as a table: the changes without faults on the left, and those of the run on the right.
 
-import { shortened } from '../../timeline/program-events.ts';
+import { shortened } from '../../foundation/phrases.ts';
 import { groupBy, placeOf, subjectOf } from './changes.ts';
 import { type Cell, type Comparison, differencesIn, type MaskedChange } from './reference.ts';
 

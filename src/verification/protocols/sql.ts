@@ -1,7 +1,7 @@
 // Describes an SQL statement: a name for injection points, and a short text for counterexamples. It only
 // looks at keywords, so it needs no grammar and accepts any text.
 
-import { shortened } from '../../timeline/program-events.ts';
+import { shortened } from '../../foundation/phrases.ts';
 import type { Content } from './message.ts';
 
 /** Comments, and the quoted parts inside which nothing is a comment or a keyword. */

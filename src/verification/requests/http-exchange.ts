@@ -1,7 +1,7 @@
 // Names the requests of a happy path, and decides whether their responses report a success.
 
 import { DsysError } from '../../foundation/errors.ts';
-import { shortened } from '../../timeline/program-events.ts';
+import { shortened } from '../../foundation/phrases.ts';
 import { splitIntoLeaves } from '../effects/leaves.ts';
 import { decompressBody, type HttpMessage, type HttpRequest, type Reply } from './http-message.ts';
 import type { Attempt, Outcome, PathRequest } from './observations.ts';

@@ -1,5 +1,6 @@
 // The summary of a search of `requests`: a line for each request, and what was not compared.
 
+import { count } from '../../foundation/phrases.ts';
 import { groupBy } from '../effects/changes.ts';
 import { requestOf } from './causes.ts';
 import { formatFinding, trialOf } from './findings.ts';
@@ -44,10 +45,6 @@ function formatAccepted(
   );
   const groups = groupBy(known, (each) => (each.count > 0 ? 'Accepted:' : unused));
   return [...groups].flatMap(([heading, all]) => [heading, ...all.map(({ id }) => `  ${id}`)]);
-}
-
-export function count(number: number, word: string): string {
-  return `${number} ${word}${number === 1 ? '' : 's'}`;
 }
 
 export function wrap(text: string, indent: string): readonly string[] {

@@ -1,6 +1,7 @@
 // The operations of a simulated disk, and what a power cut has lost, as the plain data of a trace.
 
 import { relative } from 'node:path';
+import { count, cutToWidth } from '../../foundation/phrases.ts';
 
 export type InjectedErrorCode = 'ENOSPC' | 'EIO';
 
@@ -98,7 +99,7 @@ const sqlLengthMax = 80;
 
 function shortSql(sql: string): string {
   const line = sql.replaceAll(/\s+/g, ' ').replace(/[ ;]+$/, '');
-  return line.length > sqlLengthMax ? `${line.slice(0, sqlLengthMax - 1)}…` : line;
+  return cutToWidth(line, sqlLengthMax);
 }
 
 /** Names an operation as an injection point: by its method, or by the first words of its statement. */
@@ -110,6 +111,6 @@ function shortPath(path: string, directory: string): string {
   return `${path}/`.startsWith(`${directory}/`) ? relative(directory, path) || '.' : path;
 }
 
-export function formatBytes(count: number): string {
-  return count === 1 ? '1 byte' : `${count} bytes`;
+export function formatBytes(bytes: number): string {
+  return count(bytes, 'byte');
 }

@@ -1,10 +1,10 @@
 // The steps of a run of `simulate` as events of a timeline, for the sequence diagram of the page.
 
+import { shortened } from '../../foundation/phrases.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
 import {
   clusterLane,
   type StepEvent,
-  shortened,
   type TransactionEvent,
 } from '../../timeline/program-events.ts';
 import { Sources } from '../../timeline/source-lines.ts';

@@ -4,6 +4,7 @@
 // waiting. Successful calls capture no stack.
 
 import { DsysError } from '../../../foundation/errors.ts';
+import { shortened } from '../../../foundation/phrases.ts';
 import type { ClusterFacts } from '../../faults/blame.ts';
 import { diagnose } from '../../faults/diagnosis.ts';
 import type { Db, Transaction } from '../api.ts';
@@ -42,7 +43,7 @@ function callerError(cause: unknown, key: unknown, readFacts: ReadFacts): unknow
   const { message = error.message, hint = error.advice } = error.libraryWording;
   const own = { message, hint, cause: error.cause };
   if (typeof key !== 'string' || key === '') return error.with(own);
-  const shown = key.length > shownKeyLengthMax ? `${key.slice(0, shownKeyLengthMax)}…` : key;
+  const shown = shortened(key, shownKeyLengthMax);
   const details = { ...error.details, key };
   return error.with({ ...own, message: `${message} (key ${JSON.stringify(shown)})`, details });
 }

@@ -2,8 +2,8 @@
 // request that is always rejected, or that rejection.
 
 import type { MessageEvent } from '../../../database/events/node-events.ts';
+import { shortened } from '../../../foundation/phrases.ts';
 import { listOf, messageText } from '../../../timeline/format-event.ts';
-import { shortened } from '../../../timeline/program-events.ts';
 
 export interface Repeat {
   /** The most recent of the repeated messages. */

@@ -10,9 +10,9 @@ import type { OperationEvent } from '../../../database/events/node-events.ts';
 import { percentile } from '../../../database/events/operations.ts';
 import { jsonObjectIn, readTextIfAny } from '../../../foundation/atomic-files.ts';
 import { DsysError } from '../../../foundation/errors.ts';
+import { shortened } from '../../../foundation/phrases.ts';
 import { wallMs } from '../../../foundation/real-time.ts';
 import { parseEvents, type TimelineEvent } from '../../../timeline/event.ts';
-import { shortened } from '../../../timeline/program-events.ts';
 import {
   type HistoryText,
   type Malformed,

@@ -1,13 +1,13 @@
 // The result of a check as an event of a run's timeline.
 
 import { appendFileSync } from 'node:fs';
+import { shortened } from '../../../foundation/phrases.ts';
 import {
   type Clue,
   formatEvents,
   type VerdictEvent,
   type WitnessOperation,
 } from '../../../timeline/event.ts';
-import { shortened } from '../../../timeline/program-events.ts';
 import { lastOf, verdictEvent } from '../../../timeline/verdict.ts';
 import { evidenceLines } from '../../../verification/checkers/evidence.ts';
 import type { Operation } from '../../../verification/checkers/history/history.ts';

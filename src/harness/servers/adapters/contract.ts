@@ -3,7 +3,7 @@
 
 import { inspect } from 'node:util';
 import { didYouMean } from '../../../foundation/did-you-mean.ts';
-import { shortened } from '../../../timeline/program-events.ts';
+import { shortened } from '../../../foundation/phrases.ts';
 import type { AdapterWorkloads, ClientAdapter } from './adapter.ts';
 import type { AdapterDescription } from './messages.ts';
 

@@ -7,7 +7,7 @@ import { pathToFileURL } from 'node:url';
 import { parentPort, workerData } from 'node:worker_threads';
 import { assertNever } from '../../../core/model/assert.ts';
 import { hasCode } from '../../../foundation/atomic-files.ts';
-import { shortened } from '../../../timeline/program-events.ts';
+import { shortened } from '../../../foundation/phrases.ts';
 import type { AdapterModule, ClientAdapter } from './adapter.ts';
 import { ContractError, checkedResult, describeAdapter } from './contract.ts';
 import { Destinations } from './destinations.ts';

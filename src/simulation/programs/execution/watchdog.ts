@@ -2,7 +2,7 @@
 // skipped does not count at all.
 
 import { timeOf } from '../../../foundation/faults/description.ts';
-import { shortened } from '../../../timeline/program-events.ts';
+import { shortened } from '../../../foundation/phrases.ts';
 import { formatProgramEvent } from '../../../verification/trace/format-step.ts';
 import type { Step } from '../../../verification/trace/steps.ts';
 import type { Scheduler } from '../../guest/scheduler.ts';

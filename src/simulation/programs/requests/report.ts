@@ -2,10 +2,11 @@
 
 import { DsysError, dsys } from '../../../foundation/errors.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
+import { count } from '../../../foundation/phrases.ts';
 import { type Cause, requestOf } from '../../../verification/requests/causes.ts';
 import type { RequestsSettings } from '../../../verification/requests/options.ts';
 import { RequestSearch } from '../../../verification/requests/requests.ts';
-import { count, formatSummary } from '../../../verification/requests/summary.ts';
+import { formatSummary } from '../../../verification/requests/summary.ts';
 import { provesNothing } from '../../../verification/requests/survey.ts';
 import type { TrialPlan } from '../../../verification/requests/trial.ts';
 import { indentAdvice } from '../../../verification/trace/finding-story.ts';

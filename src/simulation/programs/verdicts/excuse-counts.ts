@@ -3,7 +3,7 @@
 import { inspect } from 'node:util';
 import { dsys } from '../../../foundation/errors.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
-import { shortened } from '../../../timeline/program-events.ts';
+import { shortened } from '../../../foundation/phrases.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
 import type { Excuse } from '../execution/contract.ts';
 import type { ErrorText } from '../execution/expected-errors.ts';

@@ -2,7 +2,7 @@
 
 import { stripVTControlCharacters } from 'node:util';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
-import { shortened } from '../../../timeline/program-events.ts';
+import { count, shortened } from '../../../foundation/phrases.ts';
 import { faultKindsOf } from '../../search/failures.ts';
 import { hashOf } from '../../search/search.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';
@@ -77,18 +77,14 @@ function formatFailure({ run }: ProgramAttempt, heading: string): readonly strin
 
 function formatList(failures: readonly SavedFailure[], total: string): readonly string[] {
   const kinds = failures.flatMap((failure) => {
-    const seeds = failure.count === 1 ? '1 seed' : `${failure.count} seeds`;
+    const seeds = count(failure.count, 'seed');
     return [
       '',
       ...formatFailure(failure, `${headingOf(failure)} (${seeds})`),
       `saved as ${failure.replay}`,
     ];
   });
-  return [
-    `${total}, in ${failures.length === 1 ? '1 way' : `${failures.length} ways`}`,
-    ...kinds,
-    '',
-  ];
+  return [`${total}, in ${count(failures.length, 'way')}`, ...kinds, ''];
 }
 
 function describeFailure({ plan, run, count, replay }: SavedFailure): SimulateFailure {

@@ -7,9 +7,9 @@ import type {
   NodeOutcome,
 } from '../../../cluster/processes/node-actions.ts';
 import type { SignalName } from '../../../cluster/processes/node-process.ts';
+import { count } from '../../../foundation/phrases.ts';
 import { vocabularyOf } from '../../../timeline/cluster-state.ts';
 import { removedLine, selectionLine } from '../../terminal/status-view.ts';
-import { count } from '../../terminal/text.ts';
 import { DsysCommand, type Input } from '../command.ts';
 import { targetArgument, targetFlags, timeFlag } from '../flags.ts';
 import type { CommandResult, Output } from '../output.ts';

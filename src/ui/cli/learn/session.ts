@@ -5,6 +5,7 @@ import { runDsys } from '../../../cluster/processes/child-process.ts';
 import { assertNotInterrupted, waitUntil } from '../../../cluster/wait-until.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { formatAdvice, formatAdviceForProgram } from '../../../foundation/invocation.ts';
+import { count } from '../../../foundation/phrases.ts';
 import {
   followTimeline,
   recordPassage,
@@ -25,7 +26,7 @@ import type { PassageListener, QuestionPassage } from '../../../timeline/passage
 import { ReplicaSampler } from '../../../timeline/replica-sampler.ts';
 import { passagePrinter } from '../../terminal/passage-view.ts';
 import { askText, canAsk } from '../../terminal/prompts.ts';
-import { count, paletteFor } from '../../terminal/text.ts';
+import { paletteFor } from '../../terminal/text.ts';
 import type { Viewer, ViewerSource } from '../../viewer/server.ts';
 import { interruptible, untilAborted } from '../interrupt.ts';
 import { type CommandResult, noOutput, type Output } from '../output.ts';

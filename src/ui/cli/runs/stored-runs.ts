@@ -2,6 +2,7 @@
 
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
+import { count } from '../../../foundation/phrases.ts';
 import {
   deleteRun,
   type ListedRun,
@@ -10,7 +11,7 @@ import {
 } from '../../../harness/runs/stored/run-list.ts';
 import { columns } from '../../terminal/columns.ts';
 import { confirmOrRefuse } from '../../terminal/prompts.ts';
-import { count, printable, sizeText, uptimeText } from '../../terminal/text.ts';
+import { printable, sizeText, uptimeText } from '../../terminal/text.ts';
 import type { CommandResult, Output } from '../output.ts';
 
 export function presentRuns(): CommandResult {

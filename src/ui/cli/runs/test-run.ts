@@ -4,6 +4,7 @@ import { type FileLine, Tail } from '../../../cluster/processes/tail.ts';
 import { pause } from '../../../cluster/wait-until.ts';
 import { advice, dsys } from '../../../foundation/errors.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
+import { count } from '../../../foundation/phrases.ts';
 import { explainedTimeline } from '../../../harness/explain/checked-timeline.ts';
 import { reportOfHistory } from '../../../harness/explain/failure-reports.ts';
 import { turnKindsOf } from '../../../harness/maelstrom/fault-turns.ts';
@@ -23,7 +24,7 @@ import { type FailureReport, reportOfError } from '../../../verification/artifac
 import { countsText, type Detail } from '../../../verification/checkers/evidence.ts';
 import { resultJson, resultLines } from '../../../verification/checkers/report.ts';
 import { wrapResult } from '../../terminal/columns.ts';
-import { count, oneLine, verdictText } from '../../terminal/text.ts';
+import { oneLine, verdictText } from '../../terminal/text.ts';
 import type { Viewer } from '../../viewer/server.ts';
 import type { ReportingOutput } from '../artifacts.ts';
 import { interruptible, untilAborted } from '../interrupt.ts';

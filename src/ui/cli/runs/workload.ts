@@ -4,6 +4,7 @@ import { freshSeed } from '../../../cluster/faults/target.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { containingCharsMax } from '../../../foundation/faults/fault.ts';
 import { faultName } from '../../../foundation/faults/kinds.ts';
+import { count } from '../../../foundation/phrases.ts';
 import type { ServerFacts } from '../../../foundation/wire/server-facts.ts';
 import { resolveFaultTargets } from '../../../harness/runs/fault-targets.ts';
 import type { FoundHistory } from '../../../harness/runs/stored/history-file.ts';
@@ -17,7 +18,7 @@ import { type HistoryResult, withFindings } from '../../../verification/checkers
 import { parseFaultKinds, randomFaultKinds } from '../../../verification/faults/random-faults.ts';
 import { settleMsDefault, workloadNames } from '../../../verification/workloads/workloads.ts';
 import { terminalWidth } from '../../terminal/columns.ts';
-import { count, oneLine } from '../../terminal/text.ts';
+import { oneLine } from '../../terminal/text.ts';
 import { Flags } from '../command.ts';
 import { numberFlag, timeFlag } from '../flags.ts';
 import { checkLimits } from './checking.ts';

@@ -3,6 +3,7 @@
 
 import { planPath, writePlanFile } from '../../../cluster/lifecycle/up-plan.ts';
 import { dsys } from '../../../foundation/errors.ts';
+import { count } from '../../../foundation/phrases.ts';
 import { EventLog } from '../../../simulation/cluster/observers/event-log.ts';
 import type { Failure } from '../../../simulation/cluster/outcome.ts';
 import {
@@ -20,7 +21,6 @@ import {
 import { type RunReport, reportOf, totalsOf } from '../../../simulation/cluster/run-totals.ts';
 import type { Shrunk } from '../../../simulation/search/shrink.ts';
 import type { FailureFacts } from '../../terminal/simulation-view.ts';
-import { count } from '../../terminal/text.ts';
 import type { Output } from '../output.ts';
 import { generatorFlags, type SimRequest } from './request.ts';
 import { runPlan } from './run.ts';

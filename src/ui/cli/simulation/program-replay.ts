@@ -1,6 +1,7 @@
 // `dsys replay` for the failures of `dsys test --simulate` and of `dsys/sim`.
 
 import { existsSync } from 'node:fs';
+import { count } from '../../../foundation/phrases.ts';
 import type { SimulatedTestPlan } from '../../../harness/maelstrom/simulated/fault-strategies.ts';
 import { scriptIn } from '../../../harness/maelstrom/simulated/script.ts';
 import { recordPlan } from '../../../harness/maelstrom/simulated/search.ts';
@@ -15,7 +16,7 @@ import { hashOf, withoutNumbers } from '../../../simulation/search/search.ts';
 import { encodePlan } from '../../../simulation/search/stored-plan.ts';
 import { evidenceLines } from '../../../verification/checkers/evidence.ts';
 import { wrapWords } from '../../terminal/columns.ts';
-import { count, oneLine, verdictText } from '../../terminal/text.ts';
+import { oneLine, verdictText } from '../../terminal/text.ts';
 import { interruptible } from '../interrupt.ts';
 import { type CommandResult, verdictCodes } from '../output.ts';
 import { eventsOf, storyLines } from './program.ts';

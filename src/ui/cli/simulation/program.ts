@@ -2,6 +2,7 @@
 
 import { advice, dsys } from '../../../foundation/errors.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
+import { count } from '../../../foundation/phrases.ts';
 import { explainedTimeline } from '../../../harness/explain/checked-timeline.ts';
 import {
   recordPlan,
@@ -22,7 +23,7 @@ import type { FailureReport } from '../../../verification/artifacts/artifacts.ts
 import { type Detail, evidenceLines } from '../../../verification/checkers/evidence.ts';
 import { wrapResult, wrapWords } from '../../terminal/columns.ts';
 import { RunProgress } from '../../terminal/phases.ts';
-import { count, verdictText } from '../../terminal/text.ts';
+import { verdictText } from '../../terminal/text.ts';
 import type { ReportingOutput } from '../artifacts.ts';
 import { interruptible } from '../interrupt.ts';
 import type { CommandResult } from '../output.ts';

@@ -1,5 +1,6 @@
 // A run of `dsys sim` as a timeline with its verdict, for the page.
 
+import { count } from '../../../foundation/phrases.ts';
 import { EventLog } from '../../../simulation/cluster/observers/event-log.ts';
 import { TimelineObserver } from '../../../simulation/cluster/observers/timeline.ts';
 import type { Outcome } from '../../../simulation/cluster/outcome.ts';
@@ -11,7 +12,6 @@ import {
 } from '../../../simulation/cluster/simulated-system.ts';
 import type { TimelineEvent } from '../../../timeline/event.ts';
 import { withVerdict } from '../../../timeline/verdict.ts';
-import { count } from '../../terminal/text.ts';
 import { runPlan } from './run.ts';
 
 export interface SimulatedTimeline {

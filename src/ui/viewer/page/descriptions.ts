@@ -1,10 +1,11 @@
 // The state of the cluster and of its nodes in words.
 
+import { shortened } from '../../../foundation/phrases.ts';
 import type { ClusterState, ObservedNode } from '../../../timeline/cluster-state.ts';
 import type { NodeCondition, TimelineHeader } from '../../../timeline/event.ts';
 import { clientLane } from '../../../timeline/explain/steps.ts';
 import { gatewayText, leadersText, listOf } from '../../../timeline/format-event.ts';
-import { clusterLane, fieldOf, shortened } from '../../../timeline/program-events.ts';
+import { clusterLane, fieldOf } from '../../../timeline/program-events.ts';
 import { shortText } from '../../../timeline/replica-event.ts';
 import { linkStates } from './layout/layout.ts';
 import { controlGroup, hasPartialCopies, type ShownGroup } from './state/shown-group.ts';

@@ -1,6 +1,7 @@
 // Buttons that run dsys commands. Each shows its command, which can be copied to a terminal.
 
 import { adviceText, dsys } from '../../../../foundation/errors.ts';
+import { shortened } from '../../../../foundation/phrases.ts';
 import { useState } from '../preact.ts';
 
 export type RunCommand = (words: readonly string[]) => Promise<void>;
@@ -113,11 +114,7 @@ function textOf(json: unknown): string {
   const { error, found, value } = (json ?? {}) as CommandResponse;
   if (error !== undefined) return [error.message, error.hint].filter(Boolean).join('\n');
   if (found === false) return 'the key does not exist';
-  return value === undefined || value === null ? 'done' : beginningOf(value);
+  return value === undefined || value === null ? 'done' : shortened(value, valueLengthMax);
 }
 
 const valueLengthMax = 2000;
-
-function beginningOf(value: string): string {
-  return value.length > valueLengthMax ? `${value.slice(0, valueLengthMax)}…` : value;
-}
