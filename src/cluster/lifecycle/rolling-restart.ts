@@ -4,6 +4,7 @@
 
 import type { Db } from '../../database/client/api.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { count } from '../../foundation/phrases.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import type { Cluster } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
@@ -142,9 +143,11 @@ function unhealthy({ nodes, data, consensus }: ClusterReport): string[] {
   return [
     ...others.map((node) => `${node.name} is ${node.state}`),
     ...(consensus.control.leader === null ? ['the control group has no leader'] : []),
-    ...(data.unavailable > 0 ? [`${data.unavailable} partitions are unavailable`] : []),
+    ...(data.unavailable > 0
+      ? [`${count(data.unavailable, 'partition is', 'partitions are')} unavailable`]
+      : []),
     ...(data.underReplicated > 0
-      ? [`${data.underReplicated} partitions are under-replicated`]
+      ? [`${count(data.underReplicated, 'partition is', 'partitions are')} under-replicated`]
       : []),
   ];
 }

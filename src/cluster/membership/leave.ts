@@ -10,6 +10,7 @@ import { expectCapability } from '../../database/client/capabilities.ts';
 import { healAdvice } from '../../database/faults/diagnosis.ts';
 import { readDiskLoss } from '../../database/faults/lost-disks.ts';
 import { advice, type Command, DsysError, dsys } from '../../foundation/errors.ts';
+import { count } from '../../foundation/phrases.ts';
 import { monotonicMs, wallMs } from '../../foundation/real-time.ts';
 import { withMember, withoutMember } from '../../foundation/wire/cluster-file.ts';
 import { type Cluster, changeCluster, kindOf, readCluster } from '../cluster.ts';
@@ -229,8 +230,10 @@ function missingCopies({ row, report }: ClusterState, node: string): PendingWork
   });
   if (needs.length === 0) return null;
   const details = { node, reason: 'under-replicated', underReplicated: needs.length };
+  const subject = count(needs.length, 'partition is', 'partitions are');
+  const whose = needs.length === 1 ? 'its' : 'their';
   return {
-    text: `${needs.length} partitions are under-replicated, and ${node} may have one of their last copies`,
+    text: `${subject} under-replicated, and ${node} may have one of ${whose} last copies`,
     needs,
     error: { code: 'member-needed', details },
   };

@@ -5,6 +5,7 @@ import type { NodeStatus } from '../../core/model/status.ts';
 import type { Db } from '../../database/client/api.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
+import { count } from '../../foundation/phrases.ts';
 import type { Cluster } from '../cluster.ts';
 import { connectTo, withConnection } from '../connection.ts';
 import {
@@ -299,7 +300,9 @@ export function missingIn({ nodes, data }: ClusterReport): string[] {
   const starting = nodes.filter((node) => node.state === 'starting');
   return [
     ...starting.map((node) => `${node.name} is starting`),
-    ...(data.unavailable > 0 ? [`${data.unavailable} partitions have no leader`] : []),
+    ...(data.unavailable > 0
+      ? [`${count(data.unavailable, 'partition has', 'partitions have')} no leader`]
+      : []),
   ];
 }
 

@@ -18,6 +18,7 @@ import { disagreement } from '../../database/client/pbft/reply-quorum.ts';
 import { faultsBehind } from '../../database/faults/blame.ts';
 import { inOrder, nodeSteps } from '../../database/faults/diagnosis.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { count } from '../../foundation/phrases.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { managerOf } from '../node-managers.ts';
 import { readStatus } from './status.ts';
@@ -116,7 +117,10 @@ function nodesNotUp(nodes: readonly NodeReport[]): Lack {
 function missingLeaders({ report: { consensus, data } }: Observation): Lack {
   if (consensus.control.leader === null) return { missing: 'the control group has no leader' };
   return {
-    missing: data.unavailable === 0 ? '' : `${data.unavailable} partitions are unavailable`,
+    missing:
+      data.unavailable === 0
+        ? ''
+        : `${count(data.unavailable, 'partition is', 'partitions are')} unavailable`,
   };
 }
 
