@@ -3,6 +3,7 @@
 //   read keys and heads ─► replay logs ─► run ─► encode, undo ─► put segments ─► commit keys and heads
 
 import { limits } from '../core/model/limits.ts';
+import { sum } from '../foundation/arrays.ts';
 import { bulkKeysMin, evaluate } from './evaluation.ts';
 import type { Deadline } from './key-order.ts';
 import {
@@ -132,8 +133,4 @@ export class Commit<Result> {
   #expectBulk(isBulk: boolean): void {
     if (isBulk && !this.#isBulk) throw new NeedsMoreTime();
   }
-}
-
-function sum(numbers: readonly number[]): number {
-  return numbers.reduce((total, each) => total + each, 0);
 }

@@ -1,6 +1,5 @@
 // Numbers as Redis reads and writes them: integers of 64 bits, doubles, and the long doubles of INCRBYFLOAT.
 
-import type { Indexed } from './collections/collection.ts';
 import { RedisError, type Reply } from './resp.ts';
 
 export const longMax = 2n ** 63n - 1n;
@@ -55,18 +54,6 @@ export function sumOf(a: bigint, b: bigint): bigint {
 export function sliceOf(first: number, last: number, length: number): [number, number] {
   const start = Math.max(0, first < 0 ? length + first : first);
   return [start, Math.max(start, (last < 0 ? length + last : last) + 1)];
-}
-
-/** Binary search for the first item for which `holds` is true. It must also be true for all later items. */
-export function firstWhere<Item>(items: Indexed<Item>, holds: (item: Item) => boolean): number {
-  let low = 0;
-  let high = items.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (holds(items.at(middle) as Item)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
 }
 
 const decimal = /^([+-]?)(?=\.?\d)(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i;

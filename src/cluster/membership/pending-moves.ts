@@ -5,6 +5,7 @@ import { liarsMax } from '../../core/model/configuration.ts';
 import type { ControlRow } from '../../core/model/control-row.ts';
 import { limits } from '../../core/model/limits.ts';
 import type { GroupStatus, NodeStatus } from '../../core/model/status.ts';
+import { sum } from '../../foundation/arrays.ts';
 import type { ClusterFile } from '../../foundation/wire/cluster-file.ts';
 
 export interface NodeMoves {
@@ -188,10 +189,6 @@ function isJoining(
   const wanted = groups.filter((group) => group.wanted.includes(node));
   const takesOver = missing.some(({ surplus }) => surplus.some((other) => !leaving.has(other)));
   return takesOver || missing.length === wanted.length;
-}
-
-function sum(numbers: readonly number[]): number {
-  return numbers.reduce((total, number) => total + number, 0);
 }
 
 // Combines the nodes' reports about one Raft group: the highest term counts, and only a node that reports

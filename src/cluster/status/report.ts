@@ -13,6 +13,7 @@ import type {
 } from '../../core/model/status.ts';
 import type { LockInfo } from '../../database/client/api.ts';
 import type { DiskLoss } from '../../database/faults/lost-disks.ts';
+import { sum } from '../../foundation/arrays.ts';
 import type { NodeCondition } from '../../timeline/event.ts';
 import type { FaultReport } from '../faults/faults.ts';
 import type { FaultWarning } from '../faults/warning.ts';
@@ -406,10 +407,6 @@ function isUpToDate(view: GroupView, node: string): boolean {
 
 function replicasOf(view: GroupView): string[] {
   return [...view.voters, ...view.learners].sort();
-}
-
-function sum(numbers: readonly number[]): number {
-  return numbers.reduce((total, number) => total + number, 0);
 }
 
 // Derives the state of a node. Separates "stopped by a command", "crashed" and "suspected by the

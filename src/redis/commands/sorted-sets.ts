@@ -1,5 +1,6 @@
 // Commands of sorted sets.
 
+import { firstWhere } from '../../foundation/arrays.ts';
 import { compare } from '../collections/collection.ts';
 import { type Scored, SortedSet } from '../collections/dictionary.ts';
 import {
@@ -17,7 +18,6 @@ import {
   countOf,
   doubleOf,
   doubleReply,
-  firstWhere,
   formatDouble,
   integerOf,
   parseDouble,

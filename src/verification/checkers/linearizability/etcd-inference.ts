@@ -2,6 +2,7 @@
 // revision each key was changed last, so most of these requests can have taken effect at one revision only.
 // Without this, a search would notice a wrong guess only thousands of operations later.
 
+import { firstWhere } from '../../../foundation/arrays.ts';
 import { isLargeInteger } from '../../../foundation/input/exact-json.ts';
 import type { Operation } from '../history/history.ts';
 import { isList, isMap, type Json, type JsonMap, show } from '../history/json.ts';
@@ -100,14 +101,7 @@ const nameOf = (key: string, content: string): string => `${key} ${content}`;
 
 /** The position of the first version that is not older than the revision. */
 function firstFrom(versions: readonly Version[], revision: number): number {
-  let low = 0;
-  let high = versions.length;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if ((versions[middle]?.modified ?? 0) < revision) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return firstWhere(versions, ({ modified }) => modified >= revision);
 }
 
 function addVersions(versions: Map<string, Map<number, Version>>, operation: Operation): void {

@@ -2,6 +2,7 @@
 // conditions, leases, and reads of old revisions. Every change increases the revision by one.
 // Compaction and defragmentation change no response that is checked here.
 
+import { firstWhere } from '../../../foundation/arrays.ts';
 import { canonical, Interner, isMap, type Json, type JsonMap } from '../history/json.ts';
 import {
   contentOf,
@@ -344,25 +345,11 @@ export class SortedMap<Value> {
 
   /** The last chunk that does not begin after the key, or the first one. */
   #chunkOf(key: string): number {
-    let low = 0;
-    let high = this.#chunks.length - 1;
-    while (low < high) {
-      const middle = (low + high + 1) >> 1;
-      if ((this.#chunks[middle]?.[0]?.[0] ?? '') <= key) low = middle;
-      else high = middle - 1;
-    }
-    return low;
+    return Math.max(0, firstWhere(this.#chunks, (chunk) => (chunk[0]?.[0] ?? '') > key) - 1);
   }
 }
 
 /** Where the key is, or where it belongs. */
 function positionOf(chunk: Chunk<unknown>, key: string): number {
-  let low = 0;
-  let high = chunk.length;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if ((chunk[middle]?.[0] ?? '') < key) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return firstWhere(chunk, (entry) => entry[0] >= key);
 }

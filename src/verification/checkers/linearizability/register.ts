@@ -2,6 +2,7 @@
 // never read are treated as one state, `unobserved`. No result depends on the difference, and the
 // search has far fewer states to visit.
 
+import { firstWhere } from '../../../foundation/arrays.ts';
 import type { Conventions, Operation } from '../history/history.ts';
 import {
   canonical,
@@ -360,14 +361,7 @@ function writesByValue(operations: readonly Operation[]): ReadonlyMap<string, Wr
 
 /** Among the writes called before `time`, returns the one that can take effect last. */
 function lastBefore({ calls, last }: Writes, time: number): KnownValue | undefined {
-  let low = 0;
-  let high = calls.length;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if ((calls[middle] ?? 0) < time) low = middle + 1;
-    else high = middle;
-  }
-  return last[low - 1];
+  return last[firstWhere(calls, (call) => call >= time) - 1];
 }
 
 function knownValueOf(operation: Operation, value: string): KnownValue {

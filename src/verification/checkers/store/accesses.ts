@@ -1,6 +1,7 @@
 // Splits the operations of a key-value store by key. An access is what one operation did to one key, in
 // the terms of a register: a transaction that reads and writes a key becomes a cas of that key.
 
+import { firstWhere } from '../../../foundation/arrays.ts';
 import type { Expiry, Operation } from '../history/history.ts';
 import { canonical, isList, type Json } from '../history/json.ts';
 import { observedBy, writtenBy } from '../linearizability/register.ts';
@@ -97,18 +98,6 @@ export function mayWrite(write: Operation, values: readonly Json[]): boolean {
 /** When the access has certainly ended, in the time of the file. */
 export function endOf({ times }: Operation): number {
   return times[1] ?? Number.POSITIVE_INFINITY;
-}
-
-/** Binary search for the first item for which `isPast` holds. It must hold for all later items too. */
-export function firstWhere<Item>(items: readonly Item[], isPast: (item: Item) => boolean): number {
-  let low = 0;
-  let high = items.length;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (isPast(items[middle] as Item)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
 }
 
 /**

@@ -3,6 +3,7 @@
 // write that it must have seen, judging by values and times, and repeated values get the line of their
 // write as a label. A read that may have seen several writes is left to the check of its key.
 
+import { firstWhere } from '../../../foundation/arrays.ts';
 import { shortened } from '../../../foundation/phrases.ts';
 import type { Operation } from '../history/history.ts';
 import { canonical, type Json, show } from '../history/json.ts';
@@ -12,7 +13,6 @@ import { checkTransactions } from '../transactions/isolation.ts';
 import {
   type Access,
   endOf,
-  firstWhere,
   isWrite,
   mayWrite,
   overwriteTimes,

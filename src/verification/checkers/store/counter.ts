@@ -1,6 +1,7 @@
 // A register that is also incremented. An increment returns the new number, so the increments that
 // succeeded form a chain, which a lost or a repeated one breaks.
 
+import { firstWhere } from '../../../foundation/arrays.ts';
 import type { Operation } from '../history/history.ts';
 import { Interner, isList, type Json, show } from '../history/json.ts';
 import {
@@ -11,7 +12,7 @@ import {
   type ObjectKind,
 } from '../linearizability/model.ts';
 import { register, showRegisterOperation } from '../linearizability/register.ts';
-import { endOf, firstWhere, integerOf, isWrite, valuesFound } from './accesses.ts';
+import { endOf, integerOf, isWrite, valuesFound } from './accesses.ts';
 
 export const counter: ObjectKind = {
   name: 'counter',

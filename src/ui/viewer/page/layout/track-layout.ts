@@ -3,6 +3,7 @@
 // these were.
 
 import { byNumber } from '../../../../core/model/ids.ts';
+import { firstWhere } from '../../../../foundation/arrays.ts';
 import type { Row } from '../../../../timeline/diagram.ts';
 import type { Transaction, Transactions } from '../state/transactions.ts';
 
@@ -63,14 +64,7 @@ export function layOutTracks(rows: readonly Row[], { all }: Transactions): Track
 }
 
 function rowsBefore(rows: readonly Row[], t: number): number {
-  let low = 0;
-  let high = rows.length;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if ((rows[middle]?.t ?? 0) < t) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return firstWhere(rows, (row) => row.t >= t);
 }
 
 /** Spreads the times between two rows evenly over the distance between the middles of these rows. */

@@ -4,6 +4,7 @@
 //
 //   │ state, events   │ state, events   │ state, events   … │ ◄── add
 
+import { firstWhere } from '../../../../foundation/arrays.ts';
 import { ClusterState } from '../../../../timeline/cluster-state.ts';
 import type { TimelineEvent } from '../../../../timeline/event.ts';
 
@@ -105,14 +106,7 @@ export class EventStore {
 
   /** The last segment that begins at this time or earlier; -1: none. */
   #find(t: number): number {
-    let low = 0;
-    let high = this.#segments.length;
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if ((this.#segments[middle]?.events[0]?.t ?? 0) <= t) low = middle + 1;
-      else high = middle;
-    }
-    return low - 1;
+    return firstWhere(this.#segments, ({ events }) => (events[0]?.t ?? 0) > t) - 1;
   }
 
   #shrink(): void {

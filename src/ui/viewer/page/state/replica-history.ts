@@ -3,6 +3,7 @@
 
 import { byNumber } from '../../../../core/model/ids.ts';
 import type { ReplicaState } from '../../../../core/model/replica-view.ts';
+import { firstWhere } from '../../../../foundation/arrays.ts';
 import type { TimelineEvent } from '../../../../timeline/event.ts';
 import type { ReplicaEvent } from '../../../../timeline/replica-event.ts';
 
@@ -104,14 +105,7 @@ function writesIn(sample: ReplicaEvent | undefined): string {
 
 /** The position of the last event at or before `t`; -1: there is none. */
 function lastUpTo(events: readonly ReplicaEvent[], t: number): number {
-  let low = 0;
-  let high = events.length;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if ((events[middle]?.t ?? 0) <= t) low = middle + 1;
-    else high = middle;
-  }
-  return low - 1;
+  return firstWhere(events, (event) => event.t > t) - 1;
 }
 
 /** The voters according to the most advanced replica. They include nodes that were never sampled. */

@@ -1,6 +1,7 @@
 // The rows of the sequence diagram that pass the user's filter, and the current one among them. It knows
 // nothing of the browser, so tests can use it.
 
+import { firstWhere } from '../../../../foundation/arrays.ts';
 import { lossText, type Row, type RowKind } from '../../../../timeline/diagram.ts';
 import { allLanes } from '../../../../timeline/explain/steps.ts';
 
@@ -46,16 +47,10 @@ export class RowList {
    */
   indexAt(t: number): number {
     const rows = this.#rows;
-    let low = 0;
-    let high = rows.length;
-    while (low < high) {
-      const middle = (low + high) >> 1;
-      if ((rows[middle]?.t ?? 0) <= t) low = middle + 1;
-      else high = middle;
-    }
-    for (let at = low - 1; this.chosen?.t === t && rows[at]?.t === t; at--)
+    const last = firstWhere(rows, (row) => row.t > t) - 1;
+    for (let at = last; this.chosen?.t === t && rows[at]?.t === t; at--)
       if (rows[at] === this.chosen) return at;
-    return low - 1;
+    return last;
   }
 }
 
