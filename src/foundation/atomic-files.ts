@@ -5,7 +5,7 @@
 import { fsync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
 import { type FileHandle, open, readdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { DsysError } from './errors.ts';
+import { DsysError, errorMessage } from './errors.ts';
 import { decodeText } from './input/text-file.ts';
 
 /**
@@ -41,7 +41,7 @@ export function writeFileWhole(path: string, text: string): void {
 
 /** Syncs files and directories in parallel, which lets the disk combine the writes. */
 export async function syncAll(paths: readonly string[]): Promise<void> {
-  await Promise.all(paths.map(syncOne));
+  await Promise.all(paths.map(syncPath));
 }
 
 /** Syncs a directory and everything in it. */
@@ -57,7 +57,8 @@ export function syncHandle({ fd }: FileHandle): Promise<void> {
   );
 }
 
-async function syncOne(path: string): Promise<void> {
+/** For a directory, this makes its created, renamed and removed files durable. */
+export async function syncPath(path: string): Promise<void> {
   const handle = await open(path, 'r');
   try {
     await syncHandle(handle);
@@ -80,6 +81,15 @@ function writeDraft(path: string, text: string): string {
   }
 }
 
+/** The content of the file, or null if it cannot be read for any reason. */
+export function readTextIfPossible(path: string): string | null {
+  try {
+    return readFileSync(path, 'utf8');
+  } catch {
+    return null;
+  }
+}
+
 /** The content of the file, or null if it does not exist. */
 export function readTextIfAny(path: string): string | null {
   try {
@@ -99,7 +109,7 @@ export function readGivenBytes(path: string, expected: string): Buffer {
   try {
     return readFileSync(path);
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause);
+    const why = errorMessage(cause);
     throw new DsysError({
       code: 'invalid-argument',
       message: isMissing(cause) ? `${path} does not exist` : `cannot read ${path}: ${why}`,
@@ -114,10 +124,9 @@ export function writeGivenFile(path: string, text: string): void {
   try {
     writeFileSync(path, text);
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause);
     throw new DsysError({
       code: 'invalid-argument',
-      message: `cannot write ${path}: ${why}`,
+      message: `cannot write ${path}: ${errorMessage(cause)}`,
       hint: 'use a file in a directory that exists and can be written',
       cause,
     });

@@ -237,6 +237,17 @@ function errorOf(options: DsysErrorOptions): DsysError {
   return new DsysError(options);
 }
 
+/** Returns the message of anything that was thrown. */
+export function errorMessage(cause: unknown): string {
+  return cause instanceof Error ? cause.message : String(cause);
+}
+
+/** Returns null for an expected failure, and throws a bug again. Pass it to `catch`. */
+export function ignoreFailure(cause: unknown): null {
+  if (cause instanceof DsysError) return null;
+  throw cause;
+}
+
 /** Masks the password in an address, even if the address is malformed or has no scheme. */
 export function withoutPassword(url: string): string {
   return url.replace(/^((?:[^:@]*:\/+)?[^:]*):(?!\/\/).*@/s, '$1:***@');

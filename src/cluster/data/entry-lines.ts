@@ -7,6 +7,7 @@ import { invalid } from '../../database/client/dispatch/requests.ts';
 import { jsonObjectIn } from '../../foundation/atomic-files.ts';
 import { didYouMean } from '../../foundation/did-you-mean.ts';
 import { DsysError } from '../../foundation/errors.ts';
+import { isObject } from '../../foundation/input/arguments.ts';
 import { findStrayInSyntax } from '../../foundation/input/characters.ts';
 import { plainPieces } from '../../foundation/input/text-file.ts';
 import { yieldToEventLoop } from '../wait-until.ts';
@@ -181,8 +182,4 @@ export function expectFields(fields: Fields, known: readonly string[]): void {
   const similar = didYouMean(unknown, known);
   const instead = similar === null ? `use ${known.join(', ')}` : `did you mean ${similar}?`;
   throw invalid(`unknown field ${JSON.stringify(unknown)}; ${instead}`);
-}
-
-export function isObject(value: unknown): value is Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
 }

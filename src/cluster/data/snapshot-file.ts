@@ -12,13 +12,13 @@ import {
   ranges,
   settingNames,
 } from '../../foundation/home/settings.ts';
+import { isObject } from '../../foundation/input/arguments.ts';
 import { isInternal } from '../../redis/storage/effect-log.ts';
 import { checkEntry, findSiblingLoss, type MovedEntry, rulesOfSettings } from './entry.ts';
 import {
   badLine,
   expectFields,
   type Fields,
-  isObject,
   parseLine,
   parseSavedEntry,
   parseText,

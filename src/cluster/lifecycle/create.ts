@@ -11,7 +11,7 @@ import { clusterId, nodeId, storageId } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
 import type { EtcdCluster } from '../../database/etcd/members.ts';
 import { syncAll, syncTree, writeFileDurably } from '../../foundation/atomic-files.ts';
-import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { advice, DsysError, dsys, errorMessage } from '../../foundation/errors.ts';
 import { type ClusterPaths, clusterNames, clusterPaths } from '../../foundation/home/home.ts';
 import type { EngineName } from '../../foundation/home/settings.ts';
 import { wallMs } from '../../foundation/real-time.ts';
@@ -202,10 +202,9 @@ async function attachCluster(
 }
 
 function unusableHome(home: string, cause: unknown): DsysError {
-  const reason = cause instanceof Error ? cause.message : String(cause);
   return new DsysError({
     code: 'home-unusable',
-    message: `cannot create a cluster in ${home}: ${reason}`,
+    message: `cannot create a cluster in ${home}: ${errorMessage(cause)}`,
     hint: advice`set DSYS_HOME to a writable directory; ${dsys`doctor`} checks it`,
     details: { home },
     cause,

@@ -7,7 +7,7 @@ import { isPbftSize, liarsMax } from '../../core/model/configuration.ts';
 import type { ConflictRules } from '../../core/model/control-row.ts';
 import { can, expectCapability, unsupported } from '../../database/client/capabilities.ts';
 import { writeFileWhole } from '../../foundation/atomic-files.ts';
-import { type Advice, advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { type Advice, advice, DsysError, dsys, errorMessage } from '../../foundation/errors.ts';
 import {
   clusterNames,
   clusterPaths,
@@ -470,10 +470,9 @@ export function expectDirectory(path: string, flag: string): void {
 }
 
 function notUsable(path: string, flag: string, cause: unknown): DsysError {
-  const why = cause instanceof Error ? cause.message : String(cause);
   return new DsysError({
     code: 'invalid-argument',
-    message: `${flag}: cannot write to ${path}: ${why}`,
+    message: `${flag}: cannot write to ${path}: ${errorMessage(cause)}`,
     hint: 'use a writable directory',
     cause,
   });

@@ -9,7 +9,14 @@ import { limits } from '../../core/model/limits.ts';
 import { expectCapability } from '../../database/client/capabilities.ts';
 import { healAdvice } from '../../database/faults/diagnosis.ts';
 import { readDiskLoss } from '../../database/faults/lost-disks.ts';
-import { advice, type Command, DsysError, dsys } from '../../foundation/errors.ts';
+import {
+  advice,
+  type Command,
+  DsysError,
+  dsys,
+  errorMessage,
+  ignoreFailure,
+} from '../../foundation/errors.ts';
 import { count } from '../../foundation/phrases.ts';
 import { monotonicMs, wallMs } from '../../foundation/real-time.ts';
 import { withMember, withoutMember } from '../../foundation/wire/cluster-file.ts';
@@ -22,7 +29,12 @@ import { portsOf } from '../lifecycle/start.ts';
 import { lockMember } from '../lock-files.ts';
 import { storeManagerOf } from '../nodes/store-nodes.ts';
 import { assertPortsFree } from '../ports/port-blocks.ts';
-import { liveProcess, signalProcess, waitForCondition } from '../processes/node-process.ts';
+import {
+  isRunning,
+  liveProcess,
+  signalProcess,
+  waitForCondition,
+} from '../processes/node-process.ts';
 import { recordedProcess } from '../processes/processes.ts';
 import { assertRepairable } from '../status/probe.ts';
 import { canReplicate, diskProblem } from '../status/reachability.ts';
@@ -79,7 +91,7 @@ export async function leaveCluster(
   const startedAt = monotonicMs();
   expectCapability(kindOf(cluster), 'members');
   const { node: word, seed, force } = options;
-  const candidates = cluster.nodes.filter((each) => force || isRunning(cluster, each));
+  const candidates = cluster.nodes.filter((each) => force || isRunning(cluster.paths, each));
   const selected = await selectMember(storeManagerOf(cluster), {
     command: 'leave',
     word,
@@ -148,7 +160,7 @@ async function depart(
     progress.count(`groups moved away from ${node}`, moved, total);
     const needs = departure === undefined ? [] : departureNeeds(row.placement, views, departure);
     const pending = { text: `${moved} of ${total} groups have moved away from ${node}`, needs };
-    if (departure?.how !== 'leaving' || isRunning(cluster, node)) return pending;
+    if (departure?.how !== 'leaving' || isRunning(cluster.paths, node)) return pending;
     return {
       ...pending,
       error: { code: 'not-running', details: { node } },
@@ -177,7 +189,7 @@ function storageOf({ file }: Cluster, node: string): string | null {
 function howToLeave({ cluster, node, force }: DepartRequest, row: ControlRow): LeaveResult['how'] {
   const begun = departureOf(row, node);
   if (begun !== undefined && !force) return begun.how;
-  return isRunning(cluster, node) ? 'leaving' : 'lost';
+  return isRunning(cluster.paths, node) ? 'leaving' : 'lost';
 }
 
 /**
@@ -193,10 +205,10 @@ function obstacleToLeave(request: DepartRequest, state: ClusterState): PendingWo
     return unavailableGroups(state, node, () => false);
   const staying = otherMembers(row, node).length;
   if (staying === 0) throw lastMember(cluster, node);
-  if (!force && !isRunning(cluster, node)) throw notRunning(cluster, node);
+  if (!force && !isRunning(cluster.paths, node)) throw notRunning(cluster, node);
   const unavailable = unavailableGroups(state, node);
   if (unavailable !== null) return unavailable;
-  const blocked = isRunning(cluster, node) ? blockedHandover(state, node) : null;
+  const blocked = isRunning(cluster.paths, node) ? blockedHandover(state, node) : null;
   if (force) return blocked;
   const lacking = missingCopies(state, node);
   const { replicationFactor } = row.settings;
@@ -237,11 +249,6 @@ function missingCopies({ row, report }: ClusterState, node: string): PendingWork
     needs,
     error: { code: 'member-needed', details },
   };
-}
-
-function isRunning({ paths }: Cluster, node: string): boolean {
-  const record = liveProcess(paths, node);
-  return record !== null && recordedProcess(record).condition === 'running';
 }
 
 async function ensureStopped({ paths }: Cluster, node: string): Promise<void> {
@@ -426,10 +433,7 @@ export type Warn = (text: string) => void;
 export async function removedNodes(cluster: Cluster, latestSkipped = 0): Promise<string[]> {
   if (cluster.nodes.every((node) => liveProcess(cluster.paths, node) === null)) return [];
   const ask = () => withRunningNodes(cluster, (db) => db.control({ timeoutMs: askMs }));
-  const state = await ask().catch((cause: unknown) => {
-    if (cause instanceof DsysError) return null;
-    throw cause;
-  });
+  const state = await ask().catch(ignoreFailure);
   const removals = [...(state?.row.removed ?? [])].reverse().slice(latestSkipped);
   const removed = new Set(removals.map(({ storageId }) => storageId));
   const { members } = cluster.file;
@@ -506,7 +510,7 @@ async function rescueWrites(cluster: Cluster, node: string, warn: Warn): Promise
 }
 
 function notRecovered(node: string, cause: unknown): string {
-  const reason = cause instanceof Error ? cause.message : String(cause);
+  const reason = errorMessage(cause);
   const advice = cause instanceof DsysError && cause.hint !== '' ? `; ${cause.hint}` : '';
   return `writes with consistency one that only ${node} has could not be recovered: ${reason}${advice}`;
 }

@@ -3,8 +3,8 @@
 // users, it tries `lsof`.
 
 import { spawnSync } from 'node:child_process';
-import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
-import { hasCode } from '../../foundation/atomic-files.ts';
+import { readdirSync, readlinkSync } from 'node:fs';
+import { hasCode, readTextIfPossible } from '../../foundation/atomic-files.ts';
 import { isRoot, nobody, searchVariables } from '../../foundation/nobody.ts';
 import { runProgram } from '../processes/child-process.ts';
 import { processCommand } from '../processes/processes.ts';
@@ -184,11 +184,7 @@ async function pidFromLsof(port: number): Promise<number | null> {
 }
 
 export function readText(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return '';
-  }
+  return readTextIfPossible(path) ?? '';
 }
 
 function listDirectory(path: string): string[] {

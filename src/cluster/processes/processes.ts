@@ -6,7 +6,12 @@ import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { uptime } from 'node:os';
 import { basename, dirname, join } from 'node:path';
-import { hasCode, readJsonObjectIfAny, writeFileWhole } from '../../foundation/atomic-files.ts';
+import {
+  hasCode,
+  readJsonObjectIfAny,
+  readTextIfPossible,
+  writeFileWhole,
+} from '../../foundation/atomic-files.ts';
 import type { Advice } from '../../foundation/errors.ts';
 import type { NodePaths } from '../../foundation/home/home.ts';
 import { wallMs } from '../../foundation/real-time.ts';
@@ -207,7 +212,7 @@ export function processFacts(pid: number): ProcessFacts {
  */
 export function processCommand(pid: number): string | null {
   if (process.platform !== 'linux') return ps(pid, 'command=');
-  const text = readProc(`/proc/${pid}/cmdline`);
+  const text = readTextIfPossible(`/proc/${pid}/cmdline`);
   return text === null ? null : text.replace(/\0+$/, '').replaceAll('\0', ' ') || readComm(pid);
 }
 
@@ -265,7 +270,7 @@ function factsOfFields(fields: readonly string[]): ProcessFacts {
 }
 
 function factsFromProc(pid: number): ProcessFacts {
-  const stat = readProc(`/proc/${pid}/stat`);
+  const stat = readTextIfPossible(`/proc/${pid}/stat`);
   return stat === null ? gone : parseProcStat(stat);
 }
 
@@ -356,7 +361,7 @@ export class ProcessTable {
   }
 
   #environmentOf(pid: number): string {
-    if (process.platform === 'linux') return readProc(`/proc/${pid}/environ`) ?? '';
+    if (process.platform === 'linux') return readTextIfPossible(`/proc/${pid}/environ`) ?? '';
     this.#environments ??= programsFromPs(['-Eww']);
     return this.#environments.find((program) => program.pid === pid)?.command ?? '';
   }
@@ -377,7 +382,7 @@ export function descriptorMark(pid: number): readonly string[] {
 function entriesFromProc(): readonly ProcessEntry[] {
   const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name));
   return pids.flatMap((pid) => {
-    const fields = statFields(readProc(`/proc/${pid}/stat`) ?? '');
+    const fields = statFields(readTextIfPossible(`/proc/${pid}/stat`) ?? '');
     const [state, parent, , leader] = fields;
     return entryOf([pid, parent, leader], factsOfFields(fields), state === 'D');
   });
@@ -402,16 +407,8 @@ function entryOf(
   return [{ pid, parent, leader, startTime, isPaused: condition === 'paused', isBlocked }];
 }
 
-function readProc(path: string): string | null {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return null;
-  }
-}
-
 function readComm(pid: number): string | null {
-  return readProc(`/proc/${pid}/comm`)?.trim() ?? null;
+  return readTextIfPossible(`/proc/${pid}/comm`)?.trim() ?? null;
 }
 
 function ps(pid: number, columns: string): string | null {

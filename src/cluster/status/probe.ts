@@ -13,6 +13,7 @@ import {
   adviceText,
   DsysError,
   dsys,
+  ignoreFailure,
   piecesOf,
 } from '../../foundation/errors.ts';
 import { describeEffect } from '../../foundation/faults/description.ts';
@@ -192,10 +193,7 @@ async function askControl(
   timeoutMs: number,
 ): Promise<ControlState | null> {
   if (!hasRunningNodes(cluster)) return null;
-  return db.control({ timeoutMs }).catch((cause: unknown) => {
-    if (cause instanceof DsysError) return null;
-    throw cause;
-  });
+  return db.control({ timeoutMs }).catch(ignoreFailure);
 }
 
 function hasRunningNodes(cluster: Cluster): boolean {

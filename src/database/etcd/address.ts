@@ -4,7 +4,7 @@
 import { readFileSync } from 'node:fs';
 import { isIPv6 } from 'node:net';
 import { resolve } from 'node:path';
-import { DsysError, withoutPassword } from '../../foundation/errors.ts';
+import { DsysError, errorMessage, withoutPassword } from '../../foundation/errors.ts';
 
 export interface EtcdAddress {
   /** `host:port` */
@@ -117,7 +117,7 @@ function readCertificate(path: string): Buffer {
   try {
     return readFileSync(path);
   } catch (cause) {
-    throw invalid(`cannot read ${path}: ${cause instanceof Error ? cause.message : cause}`, {
+    throw invalid(`cannot read ${path}: ${errorMessage(cause)}`, {
       cause,
     });
   }

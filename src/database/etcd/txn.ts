@@ -4,7 +4,7 @@
 import { randomInt } from 'node:crypto';
 import type { LogIndex, NodeId, Version } from '../../core/model/ids.ts';
 import { type AbortCause, because, type Fence } from '../../core/model/transaction.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { ignoreFailure } from '../../foundation/errors.ts';
 import {
   Compare_CompareTarget,
   type KeyValue,
@@ -119,6 +119,7 @@ export class EtcdTransaction {
       .catch((error: unknown) => this.#explain(error));
     const found = valuesIn(response);
     if (!response.succeeded) {
+      // A failure to revoke the lease does no harm, because it expires by itself.
       for (const lease of this.#leases)
         await endLease(this.#servers, this.#call, lease).catch(ignoreFailure);
       return this.#abortedBy(found);
@@ -195,9 +196,4 @@ export async function endLease(servers: Servers, call: EtcdCall, lease: bigint):
     const isRepeated = call.tries > tries;
     if (!isRepeated || !hasReason(error, /lease not found/)) throw error;
   });
-}
-
-/** Ignores a failure to revoke a lease, because the lease expires by itself. */
-function ignoreFailure(error: unknown): void {
-  if (!(error instanceof DsysError)) throw error;
 }

@@ -1,9 +1,11 @@
 // Applies the cluster's active faults to this node. It reads faults.json at the start, when a command sends
 // SIGUSR2, and about once a second. After each change it confirms in faults-seen.json what it has read.
 
-import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, renameSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { NodeId } from '../../core/model/ids.ts';
+import { readTextIfPossible } from '../../foundation/atomic-files.ts';
+import { errorMessage } from '../../foundation/errors.ts';
 import {
   type ActiveFault,
   digestOf,
@@ -80,7 +82,7 @@ export class FaultPlayer {
     try {
       this.#faults = parseFaultFile(text, path).map((fault) => this.#known(fault));
     } catch (cause) {
-      this.#options.log(`the faults stay as they were: ${messageOf(cause)}`);
+      this.#options.log(`the faults stay as they were: ${errorMessage(cause)}`);
     }
     this.#play();
     const { whenInEffect = (confirm) => confirm() } = this.#options;
@@ -133,7 +135,7 @@ export class FaultPlayer {
       writeFileSync(`${path}.tmp`, `${JSON.stringify(seen)}\n`, { mode: 0o600 });
       renameSync(`${path}.tmp`, path);
     } catch (cause) {
-      this.#options.log(`cannot confirm the faults: ${messageOf(cause)}`);
+      this.#options.log(`cannot confirm the faults: ${errorMessage(cause)}`);
     }
   }
 }
@@ -144,14 +146,5 @@ function isDiskEffect(effect: LiveEffect): effect is DiskEffect {
 
 function readTextIfAny(path: string): string | null {
   // Check first, because the file usually does not exist and throwing an error is slow.
-  if (!existsSync(path)) return null;
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return null;
-  }
-}
-
-function messageOf(cause: unknown): string {
-  return cause instanceof Error ? cause.message : String(cause);
+  return existsSync(path) ? readTextIfPossible(path) : null;
 }

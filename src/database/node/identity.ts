@@ -10,15 +10,15 @@ import {
   type NodeId,
   type StorageId,
 } from '../../core/model/ids.ts';
-import { syncHandle } from '../../foundation/atomic-files.ts';
-import { advice, DsysError, dsys, type ErrorCode } from '../../foundation/errors.ts';
+import { syncHandle, syncPath } from '../../foundation/atomic-files.ts';
+import { advice, DsysError, dsys, type ErrorCode, errorMessage } from '../../foundation/errors.ts';
 import {
   formatIdentityFile,
   type IdentityFile,
   isOldCopy,
   parseIdentityFile,
 } from '../../foundation/wire/json-file.ts';
-import { diskError, realFiles, syncDirectory } from '../storage/files.ts';
+import { diskError, realFiles } from '../storage/files.ts';
 import { createLog, hasLog } from '../storage/wal.ts';
 
 /** The identity that cluster.json gives this node. */
@@ -136,7 +136,7 @@ function parseStartRecord(text: string, path: string): IdentityFile {
 }
 
 function damageOf(cause: unknown): string {
-  return `damaged file: ${cause instanceof Error ? cause.message : String(cause)}`;
+  return `damaged file: ${errorMessage(cause)}`;
 }
 
 /**
@@ -161,7 +161,7 @@ async function writeDurably(path: string, text: string): Promise<void> {
     await handle.close();
   }
   await rename(draft, path);
-  await syncDirectory(dirname(path));
+  await syncPath(dirname(path));
 }
 
 function identityError(options: {

@@ -4,6 +4,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { ListedMembers } from '../../core/contract.ts';
+import { errorMessage } from '../../foundation/errors.ts';
 import { type ClusterFile, parseClusterFile } from '../../foundation/wire/cluster-file.ts';
 
 interface MemberReaderOptions {
@@ -24,7 +25,7 @@ export function createMemberReader(options: MemberReaderOptions): () => ListedMe
       cluster = readSameCluster(path, cluster);
       problem = null;
     } catch (cause) {
-      const message = cause instanceof Error ? cause.message : String(cause);
+      const message = errorMessage(cause);
       if (message !== problem) options.log(`cannot read the members again: ${message}`);
       problem = message;
     }

@@ -15,7 +15,7 @@ import {
 } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
 import { basename, dirname, join } from 'node:path';
-import { syncHandle } from '../../foundation/atomic-files.ts';
+import { syncHandle, syncPath } from '../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { monotonicMs } from '../node/clock.ts';
 
@@ -51,7 +51,7 @@ const zeros = Buffer.alloc(1 << 20);
 export const realFiles: Files = {
   async makeDirectory(path) {
     const made = await mkdir(path, { recursive: true });
-    if (made !== undefined) await syncDirectory(dirname(made));
+    if (made !== undefined) await syncPath(dirname(made));
   },
   list: (directory) => readdir(directory).catch(noneIfMissing),
   read: (path) => readFile(path),
@@ -62,30 +62,20 @@ export const realFiles: Files = {
   },
   async rename(from, to) {
     await rename(from, to);
-    await syncDirectory(dirname(to));
+    await syncPath(dirname(to));
   },
   async remove(path) {
     // On macOS, LevelDB's fsync does not flush the drive's cache, so the state that replaces this file may
     // not be durable yet. Sync first: Node.js uses F_FULLFSYNC, which flushes the whole cache.
-    if (process.platform === 'darwin') await syncDirectory(dirname(path));
+    if (process.platform === 'darwin') await syncPath(dirname(path));
     await rm(path, { force: true });
-    await syncDirectory(dirname(path));
+    await syncPath(dirname(path));
   },
 };
 
 function noneIfMissing(error: NodeJS.ErrnoException): string[] {
   if (error.code === 'ENOENT') return [];
   throw error;
-}
-
-/** Makes created, renamed and removed files of the directory durable. */
-export async function syncDirectory(path: string): Promise<void> {
-  const handle = await open(path, 'r');
-  try {
-    await syncHandle(handle);
-  } finally {
-    await handle.close();
-  }
 }
 
 /** Writes the head last, so that a file with a head is known to be complete. */
@@ -101,7 +91,7 @@ async function createFile(path: string, head: Uint8Array, size: number): Promise
   } finally {
     await handle.close();
   }
-  await syncDirectory(dirname(path));
+  await syncPath(dirname(path));
 }
 
 class SyncedFile implements DurableFile {

@@ -7,7 +7,7 @@ import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { hasCode, isMissing, readTextIfAny, writeFileWhole } from '../atomic-files.ts';
 import { didYouMean } from '../did-you-mean.ts';
-import { type Advice, advice, DsysError, dsys } from '../errors.ts';
+import { type Advice, advice, DsysError, dsys, errorMessage } from '../errors.ts';
 import { type ClusterFile, parseClusterFile } from '../wire/cluster-file.ts';
 import { readConfigFile } from './settings.ts';
 
@@ -266,7 +266,7 @@ function entriesOf(directory: string): string[] {
     if (isMissing(cause)) return [];
     throw new DsysError({
       code: 'home-unusable',
-      message: `cannot read ${directory}: ${cause instanceof Error ? cause.message : cause}`,
+      message: `cannot read ${directory}: ${errorMessage(cause)}`,
       hint: 'set DSYS_HOME to a readable directory',
       cause,
     });
@@ -301,7 +301,7 @@ function readText(path: string): string | null {
   } catch (cause) {
     throw new DsysError({
       code: 'home-unusable',
-      message: `cannot read ${path}: ${cause instanceof Error ? cause.message : cause}`,
+      message: `cannot read ${path}: ${errorMessage(cause)}`,
       hint: advice`check the permissions of the file; ${dsys`doctor`} checks this machine`,
       cause,
     });

@@ -6,7 +6,7 @@ import { consensusNames } from '../../core/model/configuration.ts';
 import { type ConflictRules, conflictPolicies } from '../../core/model/control-row.ts';
 import { hasCode, isMissing } from '../atomic-files.ts';
 import { didYouMean } from '../did-you-mean.ts';
-import { type Advice, advice, DsysError, dsys } from '../errors.ts';
+import { type Advice, advice, DsysError, dsys, errorMessage } from '../errors.ts';
 import { decodeText } from '../input/text-file.ts';
 import { packageRoot } from '../package.ts';
 import { isExtension, parseYaml } from './yaml.ts';
@@ -171,10 +171,9 @@ function readText(file: string): string | null {
   } catch (cause) {
     if (isMissing(cause)) return null;
     if (cause instanceof DsysError) throw cause.with({ code: 'config-invalid' });
-    const reason = cause instanceof Error ? cause.message : String(cause);
     throw invalidFile(
       file,
-      `cannot read the file: ${reason}`,
+      `cannot read the file: ${errorMessage(cause)}`,
       'check its permissions, or delete it',
     );
   }

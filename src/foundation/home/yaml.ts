@@ -4,7 +4,8 @@
 
 import type { Document } from 'yaml';
 import { didYouMean } from '../did-you-mean.ts';
-import { DsysError } from '../errors.ts';
+import { DsysError, errorMessage } from '../errors.ts';
+import { isObject } from '../input/arguments.ts';
 import {
   findStrayInSyntax,
   findStrayInWord,
@@ -215,8 +216,7 @@ export class YamlValue {
 
   keys(expected: string): readonly string[] {
     const { value } = this;
-    const isMap = typeof value === 'object' && value !== null && !Array.isArray(value);
-    return isMap ? Object.keys(value) : this.#unexpected(expected);
+    return isObject(value) ? Object.keys(value) : this.#unexpected(expected);
   }
 
   expectKeys(known: readonly string[], expected: string): void {
@@ -258,7 +258,7 @@ export class YamlValue {
     try {
       return parse(text);
     } catch (cause) {
-      return this.fail(cause instanceof Error ? cause.message : String(cause));
+      return this.fail(errorMessage(cause));
     }
   }
 

@@ -11,7 +11,7 @@ import {
   type StorageId,
   storageId,
 } from '../../core/model/ids.ts';
-import { type Advice, advice, DsysError, dsys, maskPasswords } from '../errors.ts';
+import { type Advice, advice, DsysError, dsys, errorMessage, maskPasswords } from '../errors.ts';
 import { checksum } from './frame.ts';
 import { isNodeName, isUuid, isZ85Key } from './schema.ts';
 
@@ -151,10 +151,9 @@ function parse(text: string, { path, hint }: JsonSource): unknown {
   try {
     return JSON.parse(text);
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
     throw new DsysError({
       code: 'config-invalid',
-      message: `${path}: not valid JSON: ${reason}`,
+      message: `${path}: not valid JSON: ${errorMessage(cause)}`,
       hint,
       details: { path },
       cause,

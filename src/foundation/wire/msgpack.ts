@@ -2,6 +2,7 @@
 // booleans and null are used, so the format does not depend on extensions of the library.
 
 import { Packr, RESERVE_START_SPACE, Unpackr } from 'msgpackr/pack';
+import { errorMessage } from '../errors.ts';
 
 const packr = new Packr({ useRecords: false });
 
@@ -21,7 +22,7 @@ export function unpack(bytes: Buffer, start = 0, end = bytes.length): unknown {
   try {
     return unpackr.unpack(bytes, { start, end });
   } catch (cause) {
-    const reason = cause instanceof Error ? cause.message : String(cause);
+    const reason = errorMessage(cause);
     throw new MalformedError(`invalid MessagePack: ${reason.slice(0, 200)}`);
   }
 }

@@ -34,7 +34,14 @@ import type { OpenTransaction } from '../../core/model/status.ts';
 import type { LockInfo } from '../../database/client/api.ts';
 import { onCluster } from '../../database/faults/diagnosis.ts';
 import { readDiskLoss } from '../../database/faults/lost-disks.ts';
-import { type Advice, advice, DsysError, dsys, piecesOf } from '../../foundation/errors.ts';
+import {
+  type Advice,
+  advice,
+  DsysError,
+  dsys,
+  errorMessage,
+  piecesOf,
+} from '../../foundation/errors.ts';
 import { clusterPaths, homeDirectory } from '../../foundation/home/home.ts';
 import { compilerCommand, compilerHint } from '../../foundation/native-code.ts';
 import { packageRoot } from '../../foundation/package.ts';
@@ -85,7 +92,7 @@ async function guarded(name: string, check: Check): Promise<CheckResult> {
   try {
     return await check();
   } catch (cause) {
-    const found = cause instanceof Error ? cause.message : String(cause);
+    const found = errorMessage(cause);
     return { name, verdict: 'fail', found, fix: advice`fix this, then run ${dsys`doctor`} again` };
   }
 }

@@ -5,7 +5,7 @@ import { withConnection } from '../../cluster/connection.ts';
 import { readFailures } from '../../cluster/status/failed-operations.ts';
 import type { Db, ReadResult } from '../../database/client/api.ts';
 import { expectCapability } from '../../database/client/capabilities.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { ignoreFailure } from '../../foundation/errors.ts';
 import { shortened } from '../../foundation/phrases.ts';
 import { groupOfKey } from '../../foundation/wire/key-hash.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
@@ -63,10 +63,7 @@ async function factsOf(db: Db, cluster: Cluster, key: string): Promise<KeyFacts>
 /** Reads the key at `quorum`, or else at `one`. Returns null if no replica responds. */
 async function readKey(db: Db, key: string): Promise<ReadResult | null> {
   for (const consistency of ['quorum', 'one'] as const) {
-    const read = await db.get(key, { consistency, timeoutMs: readMs }).catch((cause: unknown) => {
-      if (cause instanceof DsysError) return null;
-      throw cause;
-    });
+    const read = await db.get(key, { consistency, timeoutMs: readMs }).catch(ignoreFailure);
     if (read !== null) return read;
   }
   return null;

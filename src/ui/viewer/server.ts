@@ -11,7 +11,7 @@ import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { consistencies } from '../../core/model/operation.ts';
 import { checkKey } from '../../database/client/dispatch/requests.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { DsysError, errorMessage } from '../../foundation/errors.ts';
 import { isNodeName } from '../../foundation/wire/schema.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
 import { pageWith } from '../../timeline/offline-page.ts';
@@ -96,7 +96,7 @@ async function readSource({ source, history, signal }: Context): Promise<void> {
     }
   } catch (cause) {
     if (signal.aborted) return;
-    const why = cause instanceof Error ? cause.message : String(cause);
+    const why = errorMessage(cause);
     history.add([{ t, kind: 'note', node: null, text: `The timeline has ended: ${why}` }]);
   }
   history.complete();

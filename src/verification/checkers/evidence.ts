@@ -3,6 +3,7 @@
 // because they are part of `dsys/testing` and `dsys/sim`.
 
 import { faultName } from '../../foundation/faults/kinds.ts';
+import { listSome } from '../../foundation/phrases.ts';
 
 export interface Evidence {
   /** The name of the recorded run, for `dsys check` and `dsys ui`. null if none was saved. */
@@ -185,9 +186,8 @@ export function countsText(counts: Readonly<Record<string, number>>): string {
 const keysShownMax = 5;
 
 export function omissionText({ reason, operations, keys = [] }: Omission): string {
-  const names = keys.slice(0, keysShownMax).map((key) => JSON.stringify(key));
-  const more = keys.length > names.length ? ` and ${keys.length - names.length} more` : '';
-  return `${operations} (${reason}${keys.length === 0 ? '' : `: ${names.join(', ')}${more}`})`;
+  const names = keys.map((key) => JSON.stringify(key));
+  return `${operations} (${reason}${keys.length === 0 ? '' : `: ${listSome(names, keysShownMax)}`})`;
 }
 
 /** How much a report says. */

@@ -1,11 +1,11 @@
 // Work that seems lost may only wait for a lease to expire, or for a backoff. So before the report blames it,
 // the same trial runs once more with a longer `settleMs`.
 
-import { DsysError } from '../../foundation/errors.ts';
+import { ignoreFailure } from '../../foundation/errors.ts';
 import type { Write } from '../effects/changes.ts';
 import { listDifferentPlaces } from '../effects/side-by-side.ts';
 import { type Finding, type Kind, trialOf } from './findings.ts';
-import { effectOf, type References, type TrialResult } from './references.ts';
+import { effectOf, type References } from './references.ts';
 import { trialTuning } from './tuning.ts';
 
 const unfinished: readonly Kind[] = [
@@ -29,6 +29,7 @@ export async function tryLongerWait(references: References, finding: Finding): P
   // A retry that has succeeded stays where it is, because its token may not last.
   const gapMs = isRetryRefused ? settleMs : trial.gapMs;
   const experiment = { ...trial, settleMs, gapMs, expected: undefined };
+  // In so much time, background work can exceed the limit for rows, or the user can press Ctrl-C.
   const result = await references.runTrial({ ...plan, experiment }).catch(ignoreFailure);
   if (!result?.writes) return finding;
   const isRetryAccepted = isRetryRefused && result.attempts.at(-1)?.isSuccess;
@@ -53,10 +54,4 @@ export async function tryLongerWait(references: References, finding: Finding): P
 
 function isWithin(place: string, other: string): boolean {
   return `${place}.`.startsWith(`${other}.`);
-}
-
-/** In so much time, background work can exceed the limit for rows, or the user can press Ctrl-C. */
-function ignoreFailure(error: unknown): TrialResult | null {
-  if (error instanceof DsysError) return null;
-  throw error;
 }

@@ -4,7 +4,7 @@
 import type { Version, VersionVector } from '../../../core/model/ids.ts';
 import { type GroupId, groupId } from '../../../core/model/ids.ts';
 import type { ScanEntry } from '../../../core/model/operation.ts';
-import { DsysError } from '../../../foundation/errors.ts';
+import { DsysError, ignoreFailure } from '../../../foundation/errors.ts';
 import type { ReadOptions } from '../api.ts';
 import { expectKind, type Requests, type ResultOf } from '../dispatch/requests.ts';
 
@@ -54,11 +54,6 @@ export class MonotonicReads {
       hint: 'read again when the nodes are connected, or read with consistency quorum',
     });
   }
-}
-
-function ignoreFailure(cause: unknown): null {
-  if (cause instanceof DsysError) return null;
-  throw cause;
 }
 
 export interface Page {

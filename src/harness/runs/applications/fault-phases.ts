@@ -1,6 +1,7 @@
 // Divides the faults of a run with an application into phases. A fault that restarts the application also
 // repairs it, so it must recover from the faults at its servers before it is hit itself.
 
+import { sumCounts } from '../../../verification/checkers/evidence.ts';
 import type { FaultCounts } from '../../../verification/faults/inject-fault.ts';
 
 /** The nodes that faults may hit. Undefined: all. */
@@ -14,11 +15,6 @@ export function phasesOf(targets: Targets, backends: readonly string[]): readonl
 }
 
 export function sumOf(phases: readonly FaultCounts[]): FaultCounts {
-  const sum = (key: keyof FaultCounts) => {
-    const totals: Record<string, number> = {};
-    for (const [kind, count] of phases.flatMap((phase) => Object.entries(phase[key])))
-      totals[kind] = (totals[kind] ?? 0) + count;
-    return totals;
-  };
+  const sum = (key: keyof FaultCounts) => sumCounts(phases.map((phase) => phase[key]));
   return { injected: sum('injected'), effective: sum('effective') };
 }

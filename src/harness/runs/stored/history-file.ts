@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { type Cluster, openCluster } from '../../../cluster/cluster.ts';
 import { readGivenBytes } from '../../../foundation/atomic-files.ts';
-import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { advice, DsysError, dsys, errorMessage } from '../../../foundation/errors.ts';
 import { clusterNames, hasCluster } from '../../../foundation/home/home.ts';
 import { decodeText, jsonLinePieces } from '../../../foundation/input/text-file.ts';
 import type { HistoryText } from '../../../verification/checkers/history/history.ts';
@@ -193,7 +193,7 @@ function decompressed(bytes: Buffer, name: string): Buffer {
   } catch (cause) {
     throw new DsysError({
       code: 'invalid-argument',
-      message: `cannot decompress ${name}: ${cause instanceof Error ? cause.message : cause}`,
+      message: `cannot decompress ${name}: ${errorMessage(cause)}`,
       hint: 'the file is incomplete or damaged: copy it again',
       cause,
     });

@@ -2,7 +2,7 @@
 // the plan to a file, and prints the commands to reproduce it.
 
 import { planPath, writePlanFile } from '../../../cluster/lifecycle/up-plan.ts';
-import { dsys } from '../../../foundation/errors.ts';
+import { dsys, errorMessage } from '../../../foundation/errors.ts';
 import { count } from '../../../foundation/phrases.ts';
 import { EventLog } from '../../../simulation/cluster/observers/event-log.ts';
 import type { Failure } from '../../../simulation/cluster/outcome.ts';
@@ -150,7 +150,7 @@ function keep(plan: Plan, failure: Failure, { request, output }: Context): strin
     writePlanFile(path, text);
     return path;
   } catch (cause) {
-    output.note(`! cannot write ${path}: ${cause instanceof Error ? cause.message : cause}`);
+    output.note(`! cannot write ${path}: ${errorMessage(cause)}`);
     return null;
   }
 }

@@ -1,7 +1,7 @@
 // `dsys replay` for the failures of `dsys test --simulate` and of `dsys/sim`.
 
 import { existsSync } from 'node:fs';
-import { count } from '../../../foundation/phrases.ts';
+import { count, listSome } from '../../../foundation/phrases.ts';
 import type { SimulatedTestPlan } from '../../../harness/maelstrom/simulated/fault-strategies.ts';
 import { scriptIn } from '../../../harness/maelstrom/simulated/script.ts';
 import { recordPlan } from '../../../harness/maelstrom/simulated/search.ts';
@@ -141,11 +141,7 @@ function describe(comparison: Comparison, run: RecordedResult): readonly string[
         'from a test that the replay skips, the environment, a file with data, or the version of Node.js, ' +
         'PostgreSQL or dsys; try all seeds again',
     ];
-  const more = changed.length > namesShown ? ` and ${changed.length - namesShown} more` : '';
-  return [
-    ...lines,
-    `changed: ${changed.slice(0, namesShown).join(', ')}${more}; try all seeds again`,
-  ];
+  return [...lines, `changed: ${listSome(changed, namesShown)}; try all seeds again`];
 }
 
 function describeSearch({ search, verdict }: RecordedResult): readonly string[] {

@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { LineFile } from '../../../cluster/processes/line-file.ts';
 import { yieldToEventLoop } from '../../../cluster/wait-until.ts';
-import { DsysError } from '../../../foundation/errors.ts';
+import { DsysError, errorMessage } from '../../../foundation/errors.ts';
 import { packageRoot } from '../../../foundation/package.ts';
 import type { Observer } from '../../../simulation/cluster/observers/observers.ts';
 import type { Outcome } from '../../../simulation/cluster/outcome.ts';
@@ -145,10 +145,9 @@ function openTrace(path: string): LineFile {
   try {
     return new LineFile(path);
   } catch (cause) {
-    const why = cause instanceof Error ? cause.message : String(cause);
     throw new DsysError({
       code: 'invalid-argument',
-      message: `--trace: cannot write the file: ${why}`,
+      message: `--trace: cannot write the file: ${errorMessage(cause)}`,
       hint: 'use a file in a writable directory',
       cause,
     });
