@@ -7,6 +7,7 @@ import { Socket } from 'node:net';
 import { constants } from 'node:os';
 import { join } from 'node:path';
 import { exitCodes } from '../../foundation/errors.ts';
+import { keepOutputTail } from '../../foundation/output-tail.ts';
 import { ownEnvironment, packageRoot } from '../../foundation/package.ts';
 import { clearTimeout, setTimeout } from '../../foundation/real-time.ts';
 import { markDescriptor } from './processes.ts';
@@ -77,7 +78,7 @@ export function runBriefly(
   const child = detach({ ...launch, command, env }, ['ignore', 'pipe', 'ignore', 'pipe']);
   if (child?.pid === undefined)
     return Promise.resolve({ exitCode: 126, output: 'cannot start it' });
-  let output = '';
+  const output = keepOutputTail(child, outputBytesMax);
   let isLate = false;
   const end = (): void => void child.stdio[3]?.destroy();
   const timer = setTimeout(() => {
@@ -85,15 +86,12 @@ export function runBriefly(
     end();
     child.stdout?.destroy();
   }, timeoutMs);
-  child.stdout?.on('data', (bytes) => {
-    output = `${output}${bytes}`.slice(-outputBytesMax);
-  });
   child.ref();
   child.on('exit', end);
   return new Promise((resolve) =>
     child.on('close', (code, signal) => {
       clearTimeout(timer);
-      resolve({ exitCode: isLate ? code : exitCodeOf(code, signal), output });
+      resolve({ exitCode: isLate ? code : exitCodeOf(code, signal), output: output() });
     }),
   );
 }

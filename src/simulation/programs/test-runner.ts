@@ -10,6 +10,7 @@ import { dirname, join } from 'node:path';
 import { assertNotInterrupted } from '../../cluster/wait-until.ts';
 import { readJsonObjectIfAny } from '../../foundation/atomic-files.ts';
 import { DsysError, type DsysErrorOptions, quoted } from '../../foundation/errors.ts';
+import { keepOutputTail } from '../../foundation/output-tail.ts';
 import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
 import type { RecordedResult, TestCall } from '../search/replay-file.ts';
 import type { StoredPlan } from '../search/stored-plan.ts';
@@ -163,17 +164,13 @@ export async function replayInTest(
     stdio: ['ignore', 'pipe', request.port === null ? 'pipe' : 'inherit'],
     signal,
   });
-  let output = '';
-  const hear = (text: unknown): void => {
-    output = `${output}${text}`.slice(-outputLengthMax);
-  };
-  for (const stream of [child.stdout, child.stderr]) stream?.setEncoding('utf8').on('data', hear);
-  await once(child, 'close').catch(hear);
+  const output = keepOutputTail(child, outputLengthMax);
+  await once(child, 'close').catch(() => undefined);
   const response = readJsonObjectIfAny(file) as ReplayResponse | null;
   await folder.remove();
   assertNotInterrupted({ signal });
   if (response !== null && 'run' in response) return response.run;
-  throw new DsysError(response?.error ?? notReached(request.caller, words, output));
+  throw new DsysError(response?.error ?? notReached(request.caller, words, output()));
 }
 
 function notReached(

@@ -6,6 +6,7 @@ import { type ChildProcessWithoutNullStreams, spawn } from 'node:child_process';
 import { createInterface } from 'node:readline';
 import { setFlagsFromString } from 'node:v8';
 import { DsysError } from '../../foundation/errors.ts';
+import { keepOutputTail } from '../../foundation/output-tail.ts';
 import { ownEnvironment } from '../../foundation/package.ts';
 import type { PoolWorker } from './worker-pool.ts';
 
@@ -15,15 +16,12 @@ export class ProcessWorker<Result> implements PoolWorker<string, Result> {
   readonly #child: ChildProcessWithoutNullStreams;
   readonly #results: AsyncIterator<string>;
   readonly #ended: Promise<void>;
-  #stderrTail = '';
+  readonly #stderrTail: () => string;
 
   /** Starts Node.js with these arguments. */
   constructor(args: readonly string[]) {
     const child = spawn(process.execPath, args, { env: ownEnvironment() });
-    const keep = (text: unknown): void => {
-      this.#stderrTail = `${this.#stderrTail}${text}`.slice(-stderrTailMax);
-    };
-    child.on('error', keep).stderr.on('data', keep);
+    this.#stderrTail = keepOutputTail(child, stderrTailMax, [child.stderr]);
     // Ignore EPIPE, because the exit status explains the failure better.
     child.stdin.on('error', () => child.stdin.destroy());
     this.#child = child;
@@ -38,7 +36,7 @@ export class ProcessWorker<Result> implements PoolWorker<string, Result> {
     await this.#ended;
     const { exitCode, signalCode: signal } = this.#child;
     const how = signal ?? `exit code ${exitCode ?? 'unknown'}`;
-    const output = this.#stderrTail.trim() || 'no output';
+    const output = this.#stderrTail().trim() || 'no output';
     throw new DsysError({
       code: 'internal',
       message: `a worker process exited (${how}) while running ${job}: ${output}`,

@@ -5,6 +5,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { createServer, type Server, type Socket } from 'node:net';
 import { stripVTControlCharacters } from 'node:util';
 import { DsysError, quoted } from '../../../foundation/errors.ts';
+import { keepOutputTail } from '../../../foundation/output-tail.ts';
 import {
   clearInterval,
   clearTimeout,
@@ -46,13 +47,13 @@ export class WorkerProcess {
   readonly #launch: WorkerLaunch;
   readonly #server: Server;
   readonly #child: ChildProcess;
-  readonly #ended: Promise<void>;
+  readonly #ended: Promise<unknown>;
+  readonly #output: () => string;
   readonly #clock: NodeJS.Timeout;
   #socket: Socket | null = null;
   #job: { plan: ProgramPlan; resolve(run: SentResult): void; reject(error: Error): void } | null =
     null;
   #failure: DsysError | null = null;
-  #output = '';
   /** Counting ticks instead of reading the clock ignores the time for which this process was suspended. */
   #missedHeartbeats = 0;
 
@@ -65,15 +66,9 @@ export class WorkerProcess {
       env: { ...startEnvironment, [socketVariable]: launch.socketPath },
       detached: true,
     });
-    const hear = (text: unknown): void => {
-      this.#output = `${this.#output}${text}`.slice(-outputLengthMax);
-    };
-    for (const stream of [this.#child.stdout, this.#child.stderr])
-      stream?.setEncoding('utf8').on('data', hear);
-    this.#child.stdin?.on('error', hear);
-    this.#ended = new Promise((resolve) =>
-      this.#child.on('exit', () => resolve()).on('error', (error) => resolve(hear(error))),
-    );
+    this.#output = keepOutputTail(this.#child, outputLengthMax);
+    this.#child.stdin?.on('error', () => undefined);
+    this.#ended = new Promise((resolve) => this.#child.on('exit', resolve).on('error', resolve));
     this.#child.on('close', () => this.#fail('has ended'));
     this.#clock = setInterval(() => this.#onTick(), heartbeatMs);
   }
@@ -155,6 +150,6 @@ export class WorkerProcess {
   }
 
   #lastLines(): readonly string[] {
-    return stripVTControlCharacters(this.#output).split('\n').filter(Boolean).slice(-outputLines);
+    return stripVTControlCharacters(this.#output()).split('\n').filter(Boolean).slice(-outputLines);
   }
 }
