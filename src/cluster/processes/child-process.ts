@@ -1,5 +1,5 @@
-// Runs other programs. The only file that imports `execa`, which is loaded on first use. Nodes are
-// spawned without it, because loading it takes longer than spawning them.
+// Runs other programs. `execa` is loaded on first use. Nodes are spawned without it, because loading it
+// takes longer than spawning them.
 
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import { closeSync, openSync } from 'node:fs';

@@ -1,9 +1,7 @@
 // Finds the installed PostgreSQL, and checks that the simulator can use it.
 
-import { execFile } from 'node:child_process';
 import { realpathSync } from 'node:fs';
 import { delimiter, dirname } from 'node:path';
-import { promisify } from 'node:util';
 import { DsysError } from '../../foundation/errors.ts';
 import { extendedPath, findProgram } from '../../foundation/search-path.ts';
 
@@ -32,7 +30,8 @@ export async function findInstallation(): Promise<Installation> {
   const beside = [dirname(realpathSync(postgres)), path].join(delimiter);
   const initdb = expectProgram('initdb', beside);
   const psql = expectProgram('psql', beside);
-  const { stdout = '' } = await promisify(execFile)(postgres, ['--version']).catch(Object);
+  const { execa } = await import('execa');
+  const { stdout } = await execa(postgres, ['--version'], { reject: false, cleanup: false });
   const [, version = '', major] = /\(PostgreSQL\) ((\d+)\S*)/.exec(stdout) ?? [];
   if (major === undefined) throw unusable(`${postgres} --version prints no version`, installHint);
   if (Number(major) < versions.min || Number(major) > versions.max)

@@ -1,7 +1,6 @@
 // Runs the user's `setup` of the option `postgres`: an SQL file, or a function that gets the URL of the
 // server. It runs once, outside the simulation.
 
-import { execFile } from 'node:child_process';
 import { once } from 'node:events';
 import { join, relative } from 'node:path';
 import { runInThisContext } from 'node:vm';
@@ -178,21 +177,23 @@ async function query(target: Target, sql: string): Promise<string> {
   throw setupFailed(log, `keep the user and the database ${account}, which dsys needs`);
 }
 
-function psql(
+async function psql(
   target: Target,
-  { args, input, cwd }: Script,
+  { args, input = '', cwd = '.' }: Script,
 ): Promise<{ output: string; log: string; hasFailed: boolean }> {
   const all = ['--no-psqlrc', '--quiet', '--tuples-only', ...args];
-  const variables = setupVariables(target.directory);
-  const env = { ...process.env, ...variables, PGCLIENTENCODING: 'UTF8', LANGUAGE: 'C' };
-  return new Promise((resolve) => {
-    const options = { cwd, env, maxBuffer: logBytesMax };
-    const child = execFile(target.psql, all, options, (error, output, log) =>
-      resolve({ output, log: log || (error?.message ?? ''), hasFailed: error !== null }),
-    );
-    // psql may stop reading at an error, which its exit code reports.
-    child.stdin?.on('error', () => undefined).end(input);
+  const { execa } = await import('execa');
+  const { stdout, stderr, shortMessage, failed } = await execa(target.psql, all, {
+    cwd,
+    input,
+    env: { ...setupVariables(target.directory), PGCLIENTENCODING: 'UTF8', LANGUAGE: 'C' },
+    maxBuffer: logBytesMax,
+    stripFinalNewline: false,
+    reject: false,
+    // Otherwise execa would add signal handlers to the process of the user's test.
+    cleanup: false,
   });
+  return { output: stdout, log: stderr || (shortMessage ?? ''), hasFailed: failed };
 }
 
 function setupFailed(why: string, hint: string, cause?: unknown): DsysError {

@@ -1,6 +1,5 @@
 // Shared by the commands that show the page: serves it until Ctrl-C, or writes it to a file.
 
-import { spawn } from 'node:child_process';
 import { existsSync, mkdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { writeGivenFile } from '../../foundation/atomic-files.ts';
@@ -70,7 +69,7 @@ export async function showViewer(
   const viewer = await openViewer({ source, port: port ?? null });
   const { address: url } = viewer;
   output.item({ url }, output.quiet ? url : `${url}\n  Ctrl-C ends it`);
-  if (open) openBrowser(url, output);
+  if (open) await openBrowser(url, output);
   return viewer;
 }
 
@@ -118,13 +117,14 @@ export function pageLines(path: string | undefined): readonly string[] {
 }
 
 /** Opens the browser detached, so that it does not exit with dsys. */
-function openBrowser(url: string, output: Output): void {
+async function openBrowser(url: string, output: Output): Promise<void> {
   const openers: Partial<Record<NodeJS.Platform, readonly string[]>> = {
     darwin: ['open', url],
     win32: ['cmd', '/c', 'start', '', url],
   };
   const [program = '', ...args] = openers[process.platform] ?? ['xdg-open', url];
-  const browser = spawn(program, args, { detached: true, stdio: 'ignore' });
+  const { execa } = await import('execa');
+  const browser = execa(program, args, { detached: true, stdio: 'ignore', reject: false });
   browser.once('error', () => output.note(`! cannot open a browser: ${program} is missing`));
   browser.unref();
 }
