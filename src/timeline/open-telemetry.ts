@@ -2,6 +2,7 @@
 // and one for each replica that stored its log entry.
 
 import type { EntryEvent, OperationEvent } from '../database/events/node-events.ts';
+import { groupBy } from '../foundation/arrays.ts';
 import type { TimelineEvent } from './event.ts';
 
 interface Attribute {
@@ -132,13 +133,8 @@ class SpanWriter {
 function entriesByPosition(
   events: readonly TimelineEvent[],
 ): ReadonlyMap<string, readonly EntryEvent[]> {
-  const found = new Map<string, EntryEvent[]>();
-  for (const event of events) {
-    if (event.kind !== 'entry') continue;
-    const position = positionOf(event);
-    found.set(position, [...(found.get(position) ?? []), event]);
-  }
-  return found;
+  const entries = events.filter((event) => event.kind === 'entry');
+  return groupBy(entries, positionOf);
 }
 
 function positionOf({

@@ -6,8 +6,9 @@
 //   confirm    the same                                                       after their whole time
 
 import { assertNotInterrupted } from '../../cluster/wait-until.ts';
+import { groupBy } from '../../foundation/arrays.ts';
 import { wallMs } from '../../foundation/real-time.ts';
-import { groupBy, netChanges, subjectOf } from '../../verification/effects/changes.ts';
+import { netChanges, subjectOf } from '../../verification/effects/changes.ts';
 import type {
   IdleObservations,
   PathRequest,

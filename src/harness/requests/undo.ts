@@ -1,12 +1,8 @@
 // Turns writes of the log into SQL that takes them back, or makes them again. It touches only their rows, so
 // its cost does not depend on the size of the database. Triggers and foreign keys are off in dsys's sessions.
 
-import {
-  countVersions,
-  groupBy,
-  type Row,
-  type Write,
-} from '../../verification/effects/changes.ts';
+import { groupBy } from '../../foundation/arrays.ts';
+import { countVersions, type Row, type Write } from '../../verification/effects/changes.ts';
 import { messageTable, unknownRow } from '../../verification/postgres/decoding.ts';
 import type { StoredTable } from '../../verification/postgres/write-log.ts';
 

@@ -1,6 +1,8 @@
 // The effect of a request on stored data: the rows that it has inserted and deleted, and the cells that it
 // has changed. An effect depends only on the data before and after, not on the writes in between.
 
+import { groupBy } from '../../foundation/arrays.ts';
+
 /** The text of each column that is not null. Numbers stay text, so they are exact. */
 export type Row = Readonly<Record<string, string>>;
 
@@ -117,18 +119,4 @@ export function placeOf({ table, column }: Pick<Change, 'table' | 'column'>): st
 /** Changes with the same subject differ only in their rows and values. */
 export function subjectOf(change: Change): string {
   return `${change.kind} ${placeOf(change)}`;
-}
-
-export function groupBy<Item>(
-  items: Iterable<Item>,
-  keyOf: (item: Item) => string,
-): Map<string, Item[]> {
-  const groups = new Map<string, Item[]>();
-  for (const item of items) {
-    const key = keyOf(item);
-    const group = groups.get(key) ?? [];
-    groups.set(key, group);
-    group.push(item);
-  }
-  return groups;
 }

@@ -2,8 +2,9 @@
 // row, and a mail has the token that was stored. This counts such links within one effect.
 
 import querystring from 'node:querystring';
+import { groupBy } from '../../foundation/arrays.ts';
 import { textTuning } from '../requests/tuning.ts';
-import { groupBy, placeOf } from './changes.ts';
+import { placeOf } from './changes.ts';
 
 export interface GeneratedValue {
   readonly table: string;

@@ -11,7 +11,8 @@
 //
 // Whatever is left out, of the reference or of an effect that is compared with it, is named in `masks`.
 
-import { type Change, groupBy, placeOf, subjectOf } from './changes.ts';
+import { groupBy } from '../../foundation/arrays.ts';
+import { type Change, placeOf, subjectOf } from './changes.ts';
 import { splitIntoLeaves } from './leaves.ts';
 import { countLinks, followsClock, type Link } from './links.ts';
 import { type GeneratedCell, listRelations, type Relation } from './relations.ts';

@@ -1,7 +1,8 @@
 // Formats a comparison as a table: the changes without faults on the left, and those of the run on the right.
 
+import { groupBy } from '../../foundation/arrays.ts';
 import { shortened } from '../../foundation/phrases.ts';
-import { groupBy, placeOf, subjectOf } from './changes.ts';
+import { placeOf, subjectOf } from './changes.ts';
 import { type Cell, type Comparison, differencesIn, type MaskedChange } from './reference.ts';
 
 type Pair = readonly [expected: MaskedChange | undefined, actual: MaskedChange | undefined];

@@ -1,8 +1,8 @@
 // Finds the generated words of a text or a name, so that they do not keep the rest from being compared. In
 // `Invoice 7: open /pay?token=5f3a`, the token differs between runs, and the invoice number must not.
 
+import { groupBy } from '../../foundation/arrays.ts';
 import { textTuning } from '../requests/tuning.ts';
-import { groupBy } from './changes.ts';
 
 /**
  * The finer way also splits URLs, and scripts without spaces. It splits Base64 at random places, so the

@@ -5,8 +5,8 @@
 //
 // An id accepts a run only if it lists that run's request, kind and places.
 
+import { groupBy } from '../../foundation/arrays.ts';
 import { expectAmong, wrongArgument } from '../../foundation/input/arguments.ts';
-import { groupBy } from '../effects/changes.ts';
 import { differencesIn } from '../effects/reference.ts';
 import { listDifferentPlaces } from '../effects/side-by-side.ts';
 import { type Finding, type Kind, kindNames, trialOf } from './findings.ts';

@@ -1,6 +1,6 @@
 // Lists the races and faults for one target, from the calls that its requests cause without faults.
 
-import { groupBy } from '../effects/changes.ts';
+import { groupBy } from '../../foundation/arrays.ts';
 import type { CallFault } from '../faults/planned-fault.ts';
 import type { Call, Place } from './observations.ts';
 import type { References, TrialResult } from './references.ts';

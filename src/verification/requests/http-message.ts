@@ -4,7 +4,7 @@ import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { MIMEType } from 'node:util';
 import zlib from 'node:zlib';
-import { groupBy } from '../effects/changes.ts';
+import { groupBy } from '../../foundation/arrays.ts';
 import { limits } from './tuning.ts';
 
 export interface HttpMessage {

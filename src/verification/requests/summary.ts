@@ -1,7 +1,7 @@
 // The summary of a search of `requests`: a line for each request, and what was not compared.
 
+import { groupBy } from '../../foundation/arrays.ts';
 import { count } from '../../foundation/phrases.ts';
-import { groupBy } from '../effects/changes.ts';
 import { requestOf } from './causes.ts';
 import { formatFinding, trialOf } from './findings.ts';
 import type { RequestSearch } from './requests.ts';

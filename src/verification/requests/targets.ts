@@ -5,7 +5,8 @@
 //   a refused one, and the success before it         one of them is moved to the time of the other
 //   the webhooks that follow a request               the first is held until the others have arrived
 
-import { groupBy, netChanges, subjectOf } from '../effects/changes.ts';
+import { groupBy } from '../../foundation/arrays.ts';
+import { netChanges, subjectOf } from '../effects/changes.ts';
 import { matchesAny } from './http-exchange.ts';
 import type { Attempt, PathRequest } from './observations.ts';
 import { formatOutcome, formatStatus, isServerFailure, type Survey, wordingOf } from './survey.ts';

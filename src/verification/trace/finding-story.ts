@@ -1,8 +1,8 @@
 // Tells a finding of `requests`: the few steps that matter, the rows that differ, and the remedies. The steps
 // come from the simulator or from real processes.
 
+import { groupBy } from '../../foundation/arrays.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
-import { groupBy } from '../effects/changes.ts';
 import { differencesIn } from '../effects/reference.ts';
 import { formatSideBySide, tabulate } from '../effects/side-by-side.ts';
 import { findsNothing } from '../protocols/message.ts';

@@ -2,6 +2,7 @@
 // request that is always rejected, or that rejection.
 
 import type { MessageEvent } from '../../../database/events/node-events.ts';
+import { groupBy } from '../../../foundation/arrays.ts';
 import { shortened } from '../../../foundation/phrases.ts';
 import { listOf, messageText } from '../../../timeline/format-event.ts';
 
@@ -20,14 +21,10 @@ const textLengthMax = 120;
  * as the same.
  */
 export function findRepeats(messages: readonly MessageEvent[]): readonly Repeat[] {
-  const groups = new Map<string, MessageEvent[]>();
-  for (const message of messages) {
+  const groups = groupBy(messages, (message) => {
     const shape = shortened(messageText(message).replaceAll(/\d+/g, '0'), textLengthMax / 2);
-    const key = JSON.stringify([message.from, shape, message.program?.isLost]);
-    const group = groups.get(key) ?? [];
-    groups.set(key, group);
-    group.push(message);
-  }
+    return JSON.stringify([message.from, shape, message.program?.isLost]);
+  });
   return [...groups.values()]
     .filter((group) => group.length >= repeatsMin * new Set(group.map(({ node }) => node)).size)
     .sort((a, b) => b.length - a.length)

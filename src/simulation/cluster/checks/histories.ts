@@ -2,6 +2,7 @@
 // sum, and no read returned a value that was never written. The search is limited in steps, so the
 // result does not depend on the speed of the machine.
 
+import { groupBy } from '../../../foundation/arrays.ts';
 import type { Conventions, Operation } from '../../../verification/checkers/history/history.ts';
 import type { Json } from '../../../verification/checkers/history/json.ts';
 import { checkLinearizability } from '../../../verification/checkers/linearizability/linearizability.ts';
@@ -64,15 +65,8 @@ function isCounted(key: string): boolean {
 }
 
 function byKey(history: readonly Operation[]): ReadonlyMap<string, readonly Operation[]> {
-  const keys = new Map<string, Operation[]>();
-  for (const operation of history) {
-    const key = operation.key ?? '';
-    if (!isLinearizable(key)) continue;
-    const list = keys.get(key);
-    if (list === undefined) keys.set(key, [operation]);
-    else list.push(operation);
-  }
-  return keys;
+  const checked = history.filter(({ key }) => isLinearizable(key ?? ''));
+  return groupBy(checked, ({ key }) => key ?? '');
 }
 
 /**

@@ -2,6 +2,7 @@
 // history is linearizable if the operations on each object are, so the objects are checked one by
 // one, the smallest first. A violation is reduced to few operations before it is explained.
 
+import { groupBy } from '../../../foundation/arrays.ts';
 import type { Conventions, Operation } from '../history/history.ts';
 import { canonical, type Json, show } from '../history/json.ts';
 import {
@@ -51,12 +52,7 @@ export function checkLinearizability(options: LinearizabilityOptions): CheckerRe
 export function byKey(
   operations: readonly Operation[],
 ): readonly (readonly [string | null, readonly Operation[]])[] {
-  const keys = new Map<string | null, Operation[]>();
-  for (const operation of operations) {
-    const list = keys.get(operation.key);
-    if (list === undefined) keys.set(operation.key, [operation]);
-    else list.push(operation);
-  }
+  const keys = groupBy(operations, ({ key }) => key);
   return [...keys].sort(([, a], [, b]) => a.length - b.length);
 }
 

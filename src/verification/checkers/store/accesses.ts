@@ -1,7 +1,7 @@
 // Splits the operations of a key-value store by key. An access is what one operation did to one key, in
 // the terms of a register: a transaction that reads and writes a key becomes a cas of that key.
 
-import { firstWhere } from '../../../foundation/arrays.ts';
+import { firstWhere, groupBy } from '../../../foundation/arrays.ts';
 import type { Expiry, Operation } from '../history/history.ts';
 import { canonical, isList, type Json } from '../history/json.ts';
 import { observedBy, writtenBy } from '../linearizability/register.ts';
@@ -19,13 +19,7 @@ export interface Access extends Operation {
 export function accessesByKey(
   operations: readonly Operation[],
 ): ReadonlyMap<string, readonly Access[]> {
-  const keys = new Map<string, Access[]>();
-  for (const access of operations.flatMap(accessesOf)) {
-    const list = keys.get(access.key);
-    if (list === undefined) keys.set(access.key, [access]);
-    else list.push(access);
-  }
-  return keys;
+  return groupBy(operations.flatMap(accessesOf), ({ key }) => key);
 }
 
 function accessesOf(origin: Operation): readonly Access[] {

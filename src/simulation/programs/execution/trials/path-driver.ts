@@ -1,8 +1,9 @@
 // Stands between a happy path and its servers in one run. It passes each request on after a pause, in which
 // the work of the previous one can end. At the request of the plan's trial, it runs that trial instead.
 
+import { groupBy } from '../../../../foundation/arrays.ts';
 import { timeOf } from '../../../../foundation/faults/description.ts';
-import { groupBy, netChanges, subjectOf } from '../../../../verification/effects/changes.ts';
+import { netChanges, subjectOf } from '../../../../verification/effects/changes.ts';
 import type { RequestHead } from '../../../../verification/protocols/http.ts';
 import {
   describeReply,

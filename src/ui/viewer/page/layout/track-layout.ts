@@ -3,7 +3,7 @@
 // these were.
 
 import { byNumber } from '../../../../core/model/ids.ts';
-import { firstWhere } from '../../../../foundation/arrays.ts';
+import { firstWhere, groupBy } from '../../../../foundation/arrays.ts';
 import type { Row } from '../../../../timeline/diagram.ts';
 import type { Transaction, Transactions } from '../state/transactions.ts';
 
@@ -69,13 +69,8 @@ function rowsBefore(rows: readonly Row[], t: number): number {
 
 /** Spreads the times between two rows evenly over the distance between the middles of these rows. */
 function positionsOf(rows: readonly Row[], times: readonly number[]): ReadonlyMap<number, number> {
-  const gaps = new Map<number, number[]>();
-  for (const t of [...new Set(times)].sort((a, b) => a - b)) {
-    const gap = rowsBefore(rows, t);
-    const inGap = gaps.get(gap) ?? [];
-    inGap.push(t);
-    gaps.set(gap, inGap);
-  }
+  const sorted = [...new Set(times)].sort((a, b) => a - b);
+  const gaps = groupBy(sorted, (t) => rowsBefore(rows, t));
   const positions = new Map<number, number>();
   for (const [gap, inGap] of gaps) {
     const top = Math.max(0, gap - 0.5);
