@@ -4,7 +4,7 @@ import { kindOf, openStore } from '../src/cluster/cluster.ts';
 import { withConnection } from '../src/cluster/connection.ts';
 import { expectCapability } from '../src/database/client/capabilities.ts';
 import { writeFileWhole } from '../src/foundation/atomic-files.ts';
-import { DsysError, exitCodes } from '../src/foundation/errors.ts';
+import { exitCodes, usageError } from '../src/foundation/errors.ts';
 import { parseDuration } from '../src/foundation/home/settings.ts';
 import { confirmLoad, openForWriting, warnOfKeysLeft } from '../src/ui/cli/cluster/attached.ts';
 import { DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
@@ -98,7 +98,7 @@ function durationOf(text: string): number {
   const ms = parseDuration(text);
   if (ms >= 1000 && ms <= 3_600_000) return ms;
   const message = `a benchmark cannot last ${text}`;
-  throw new DsysError({ code: 'usage', message, hint: 'use a time from 1s to 1h' });
+  throw usageError(message, 'use a time from 1s to 1h');
 }
 
 /**

@@ -2,7 +2,7 @@
 // code 0 for valid, 1 for invalid, 2 for unknown.
 
 import { unknownChoice } from '../src/foundation/did-you-mean.ts';
-import { DsysError } from '../src/foundation/errors.ts';
+import { DsysError, usageError } from '../src/foundation/errors.ts';
 import { parseExactJson } from '../src/foundation/input/exact-json.ts';
 import { timelineWithResult } from '../src/harness/explain/checked-timeline.ts';
 import { reportOfHistory } from '../src/harness/explain/failure-reports.ts';
@@ -181,11 +181,10 @@ function parseMemory(text: string | undefined): number {
   const match = /^(\d+(?:\.\d+)?)(KB|MB|GB)$/i.exec(text.trim());
   const bytes = Number(match?.[1]) * (unitBytes[match?.[2]?.toUpperCase() ?? ''] ?? 0);
   if (bytes > 0) return bytes;
-  throw new DsysError({
-    code: 'usage',
-    message: `${JSON.stringify(text)} is not a valid size`,
-    hint: 'use a number with a unit, such as 500MB or 2GB',
-  });
+  throw usageError(
+    `${JSON.stringify(text)} is not a valid size`,
+    'use a number with a unit, such as 500MB or 2GB',
+  );
 }
 
 function headline(

@@ -1,7 +1,7 @@
 // `dsys clients refuse|reset|ignore|slow|lose|half-open|readonly NODE…`: faults between clients and a node or
 // the Redis gateway, as an application sees them.
 
-import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { advice, type DsysError, dsys, usageError } from '../src/foundation/errors.ts';
 import { clientWays, streamDirections } from '../src/foundation/faults/fault.ts';
 import {
   faultFlags,
@@ -27,7 +27,7 @@ const ruleNames = Object.keys(ruleFlags) as (keyof typeof ruleFlags)[];
 
 function usage(message: string): DsysError {
   const hint = advice`for example: ${dsys`clients refuse node1`}, or ${dsys`clients lose --times 1`}`;
-  return new DsysError({ code: 'usage', message, hint });
+  return usageError(message, hint);
 }
 
 export default class Clients extends DsysCommand<typeof Clients> {

@@ -2,7 +2,7 @@
 
 import { kindOf } from '../src/cluster/cluster.ts';
 import { deleteKeys } from '../src/cluster/data/delete-keys.ts';
-import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { advice, dsys, usageError } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import { count } from '../src/foundation/phrases.ts';
 import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
@@ -44,14 +44,12 @@ export default class Del extends DsysCommand<typeof Del> {
     const { prefix } = input.flags;
     if (key !== undefined && prefix === undefined) return deleteOne(key, input);
     if (key === undefined && prefix) return deleteMany(prefix, input);
-    throw new DsysError({
-      code: 'usage',
-      message:
-        prefix === ''
-          ? 'the prefix is empty, so it matches all keys'
-          : 'del needs either KEY or --prefix',
-      hint: advice`use ${dsys`del KEY`} or ${dsys`del --prefix PREFIX`}`,
-    });
+    throw usageError(
+      prefix === ''
+        ? 'the prefix is empty, so it matches all keys'
+        : 'del needs either KEY or --prefix',
+      advice`use ${dsys`del KEY`} or ${dsys`del --prefix PREFIX`}`,
+    );
   }
 }
 

@@ -2,7 +2,7 @@
 
 import { allClusters, kindOf } from '../src/cluster/cluster.ts';
 import { unmatchedRules } from '../src/cluster/faults/faults.ts';
-import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { advice, dsys, usageError } from '../src/foundation/errors.ts';
 import { clusterNames } from '../src/foundation/home/home.ts';
 import { adviceForCluster } from '../src/foundation/invocation.ts';
 import { faultNotice } from '../src/ui/cli/cluster/active-faults.ts';
@@ -37,11 +37,10 @@ export default class Down extends DsysCommand<typeof Down> {
     const timeoutMs = flags.timeout ?? defaultTimeoutMs;
     if (!flags.all) return stop(flags.name, words, timeoutMs, output);
     if (words.length === 0) return stopAll(timeoutMs, output);
-    throw new DsysError({
-      code: 'usage',
-      message: '--all stops whole clusters, so it takes no nodes',
-      hint: advice`use ${dsys`down ${words}`}`,
-    });
+    throw usageError(
+      '--all stops whole clusters, so it takes no nodes',
+      advice`use ${dsys`down ${words}`}`,
+    );
   }
 }
 

@@ -3,7 +3,7 @@
 
 import { openCluster } from '../src/cluster/cluster.ts';
 import { assert } from '../src/core/model/assert.ts';
-import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { advice, type DsysError, dsys, usageError } from '../src/foundation/errors.ts';
 import { ranges } from '../src/foundation/home/settings.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import {
@@ -98,19 +98,17 @@ export default class Export extends DsysCommand<typeof Export> {
 }
 
 function noTls(format: string): DsysError {
-  return new DsysError({
-    code: 'usage',
-    message: `--tls is for compose, systemd and kubernetes, not for ${format}`,
-    hint: 'leave it out',
-  });
+  return usageError(
+    `--tls is for compose, systemd and kubernetes, not for ${format}`,
+    'leave it out',
+  );
 }
 
 function machinesIn(hosts: string): readonly string[] {
   const machines = hosts.split(/[\s,]+/).filter((host) => host !== '');
   if (machines.length > 0) return machines;
-  throw new DsysError({
-    code: 'usage',
-    message: 'systemd needs the machines of the servers',
-    hint: advice`name them: ${dsys`export systemd --hosts 10.0.0.1`},10.0.0.2,10.0.0.3`,
-  });
+  throw usageError(
+    'systemd needs the machines of the servers',
+    advice`name them: ${dsys`export systemd --hosts 10.0.0.1`},10.0.0.2,10.0.0.3`,
+  );
 }

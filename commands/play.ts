@@ -4,7 +4,7 @@
 import type { Cluster } from '../src/cluster/cluster.ts';
 import { withTemporaryCluster } from '../src/cluster/lifecycle/temporary-cluster.ts';
 import { assertNotInterrupted } from '../src/cluster/wait-until.ts';
-import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { advice, DsysError, dsys, usageError } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import { templateNames } from '../src/foundation/package.ts';
 import { partsOfCluster } from '../src/harness/explain/failure-reports.ts';
@@ -181,11 +181,7 @@ function nextTo(word: string): string {
 }
 
 function noTerminal(): DsysError {
-  return new DsysError({
-    code: 'usage',
-    message: '--step waits for Enter, but this is not a terminal',
-    hint: 'leave out --step',
-  });
+  return usageError('--step waits for Enter, but this is not a terminal', 'leave out --step');
 }
 
 function presentNames(names: readonly string[]): CommandResult {

@@ -2,7 +2,7 @@
 
 import { allClusters, kindOf } from '../src/cluster/cluster.ts';
 import { assertStopped, deleteCluster } from '../src/cluster/lifecycle/down.ts';
-import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { advice, dsys, usageError } from '../src/foundation/errors.ts';
 import { resolveCluster } from '../src/foundation/home/home.ts';
 import { millisecondsIn } from '../src/foundation/home/settings.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
@@ -40,11 +40,7 @@ export default class Rm extends DsysCommand<typeof Rm> {
       return removeRuns({ name: args.name, olderThan, yes }, output);
     }
     if (args.name === undefined)
-      throw new DsysError({
-        code: 'usage',
-        message: 'missing argument: NAME',
-        hint: advice`${dsys`ls`} shows the clusters`,
-      });
+      throw usageError('missing argument: NAME', advice`${dsys`ls`} shows the clusters`);
     return removeCluster(args.name, flags.yes);
   }
 }
@@ -78,9 +74,8 @@ async function removeCluster(word: string, isConfirmed: boolean): Promise<Comman
 function ageOf(text: string): { readonly text: string; readonly ms: number } {
   const ms = millisecondsIn(text);
   if (ms > 0 && /[a-z]/.test(text)) return { text, ms };
-  throw new DsysError({
-    code: 'usage',
-    message: `${JSON.stringify(text)} is not a valid age`,
-    hint: 'use a number with a unit, such as 30m, 12h or 7d',
-  });
+  throw usageError(
+    `${JSON.stringify(text)} is not a valid age`,
+    'use a number with a unit, such as 30m, 12h or 7d',
+  );
 }

@@ -1,7 +1,7 @@
 // `dsys rolling-restart`: restarts all nodes, one at a time, while the cluster stays available.
 
 import { openCluster } from '../src/cluster/cluster.ts';
-import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { advice, DsysError, dsys, usageError } from '../src/foundation/errors.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
@@ -54,11 +54,10 @@ export default class RollingRestart extends DsysCommand<typeof RollingRestart> {
 function canaryQuestion(canary: number, yes: boolean): (done: readonly string[]) => Promise<void> {
   if (canary === 0 || yes) return async () => {};
   if (!canAsk()) {
-    throw new DsysError({
-      code: 'usage',
-      message: 'cannot ask whether to continue after the first nodes: this is not a terminal',
-      hint: advice`confirm in the command: ${dsys`rolling-restart --canary ${canary} --yes`}`,
-    });
+    throw usageError(
+      'cannot ask whether to continue after the first nodes: this is not a terminal',
+      advice`confirm in the command: ${dsys`rolling-restart --canary ${canary} --yes`}`,
+    );
   }
   return async (done) => {
     if (

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { temporaryName } from '../src/cluster/lifecycle/temporary-cluster.ts';
 import { serverNodes } from '../src/cluster/services/layout.ts';
 import type { NodeReport } from '../src/cluster/status/report.ts';
-import { advice, DsysError, dsys, exitCodes } from '../src/foundation/errors.ts';
+import { advice, DsysError, dsys, exitCodes, usageError } from '../src/foundation/errors.ts';
 import { ranges, serversName } from '../src/foundation/home/settings.ts';
 import { partsOfCluster } from '../src/harness/explain/failure-reports.ts';
 import { applicationRateDefault } from '../src/harness/runs/applications/application-checks.ts';
@@ -349,5 +349,5 @@ async function missingSource(): Promise<DsysError> {
 }
 
 function usage(message: string, example = workloadExample): DsysError {
-  return new DsysError({ code: 'usage', message, hint: advice`for example: ${example}` });
+  return usageError(message, advice`for example: ${example}`);
 }

@@ -1,6 +1,6 @@
 // `dsys serve`: offers the commands for one cluster over HTTP, until Ctrl-C.
 
-import { DsysError } from '../src/foundation/errors.ts';
+import { usageError } from '../src/foundation/errors.ts';
 import { assertClusterName, defaultName, nameToStart } from '../src/foundation/home/home.ts';
 import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag } from '../src/ui/cli/flags.ts';
@@ -44,5 +44,5 @@ export default class Serve extends DsysCommand<typeof Serve> {
 function tokenOf(given = ''): string {
   if (/^[\w.~+/=-]*$/.test(given)) return given || newToken();
   const message = 'DSYS_TOKEN has a character that a header cannot carry';
-  throw new DsysError({ code: 'usage', message, hint: 'use letters and digits' });
+  throw usageError(message, 'use letters and digits');
 }

@@ -4,7 +4,7 @@ import { kindOf, openStore } from '../src/cluster/cluster.ts';
 import type { Snapshot } from '../src/cluster/data/snapshot.ts';
 import { can } from '../src/database/client/capabilities.ts';
 import { readDiskLoss } from '../src/database/faults/lost-disks.ts';
-import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { advice, type DsysError, dsys, usageError } from '../src/foundation/errors.ts';
 import { clusterNames } from '../src/foundation/home/home.ts';
 import { ranges } from '../src/foundation/home/settings.ts';
 import { formatAdvice, formatAdviceForProgram } from '../src/foundation/invocation.ts';
@@ -77,27 +77,24 @@ export default class SnapshotCommand extends DsysCommand<typeof SnapshotCommand>
 
 function expectName(action: string, name: string | undefined): string {
   if (name !== undefined) return name;
-  throw new DsysError({
-    code: 'usage',
-    message: 'missing argument: SNAPSHOT',
-    hint: advice`for example: ${dsys`snapshot ${action} prepared`}`,
-  });
+  throw usageError(
+    'missing argument: SNAPSHOT',
+    advice`for example: ${dsys`snapshot ${action} prepared`}`,
+  );
 }
 
 function misplacedFrom(from: string): DsysError {
-  return new DsysError({
-    code: 'usage',
-    message: '--from works only with save',
-    hint: advice`for example: ${dsys`snapshot save rescued --from ${from}`}`,
-  });
+  return usageError(
+    '--from works only with save',
+    advice`for example: ${dsys`snapshot save rescued --from ${from}`}`,
+  );
 }
 
 function misplacedBump(): DsysError {
-  return new DsysError({
-    code: 'usage',
-    message: '--bump-versions works only with restore',
-    hint: advice`for example: ${dsys`snapshot restore prepared --bump-versions`}`,
-  });
+  return usageError(
+    '--bump-versions works only with restore',
+    advice`for example: ${dsys`snapshot restore prepared --bump-versions`}`,
+  );
 }
 
 async function list(): Promise<CommandResult> {

@@ -3,7 +3,7 @@
 
 import { freshSeed } from '../src/cluster/faults/target.ts';
 import { didYouMean } from '../src/foundation/did-you-mean.ts';
-import { type Advice, advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { type Advice, advice, DsysError, dsys, usageError } from '../src/foundation/errors.ts';
 import { faultName, kindsIn } from '../src/foundation/faults/kinds.ts';
 import { parseDuration } from '../src/foundation/home/settings.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
@@ -226,7 +226,7 @@ function presentStarter(language: (typeof languages)[number] | 'samples'): Comma
   };
 }
 
-const usage = (message: string, hint: Advice) => new DsysError({ code: 'usage', message, hint });
+const usage = (message: string, hint: Advice) => usageError(message, hint);
 
 /**
  * Parses --latency. A bare number would mean seconds in dsys but milliseconds in Maelstrom, so it is

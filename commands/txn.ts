@@ -5,7 +5,7 @@ import { withConnection } from '../src/cluster/connection.ts';
 import type { ScriptRead, StepWarning, TxnStep } from '../src/cluster/data/txn.ts';
 import type { Fence, TransactionOptions } from '../src/database/client/api.ts';
 import { readGivenFile } from '../src/foundation/atomic-files.ts';
-import { type Advice, advice, DsysError, dsys, exitCodes } from '../src/foundation/errors.ts';
+import { advice, DsysError, dsys, exitCodes, usageError } from '../src/foundation/errors.ts';
 import { decodeText } from '../src/foundation/input/text-file.ts';
 import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
 import { hasPipedInput, jsonValue, readStandardInput } from '../src/ui/cli/cluster/data.ts';
@@ -74,7 +74,7 @@ async function readSteps(
     ...(flags.del ?? []).map((key): TxnStep => ({ kind: 'del', key, value: '' })),
   ];
   if (steps.length > 0 && file === undefined) return steps;
-  if (steps.length > 0) throw usage('a file and flags cannot be combined', 'use one of them');
+  if (steps.length > 0) throw usageError('a file and flags cannot be combined', 'use one of them');
   const { parseScript } = await import('../src/cluster/data/txn.ts');
   if (file !== undefined && file !== '-')
     return parseScript(readGivenFile(file, 'a transaction, or - for stdin'));
@@ -83,7 +83,7 @@ async function readSteps(
   }
   const { canAsk } = await import('../src/ui/terminal/prompts.ts');
   if (canAsk()) return null;
-  throw usage(
+  throw usageError(
     'the transaction has no steps',
     advice`use ${dsys`txn --put KEY=VALUE`}, or see ${dsys`txn --help`}`,
   );
@@ -171,11 +171,7 @@ function readJson({ key, value, text, version }: ScriptRead): object {
 function stepOf(kind: 'check' | 'put', pair: string): TxnStep {
   const at = pair.indexOf('=');
   if (at > 0) return { kind, key: pair.slice(0, at), value: pair.slice(at + 1) };
-  throw usage(`--${kind} ${JSON.stringify(pair)} has no value`, `use --${kind} KEY=VALUE`);
-}
-
-function usage(message: string, hint: Advice): DsysError {
-  return new DsysError({ code: 'usage', message, hint });
+  throw usageError(`--${kind} ${JSON.stringify(pair)} has no value`, `use --${kind} KEY=VALUE`);
 }
 
 function aborted(): DsysError {

@@ -237,6 +237,11 @@ function errorOf(options: DsysErrorOptions): DsysError {
   return new DsysError(options);
 }
 
+/** The error for an invalid command line. */
+export function usageError(message: string, hint: Advice): DsysError {
+  return new DsysError({ code: 'usage', message, hint });
+}
+
 /** Returns the message of anything that was thrown. */
 export function errorMessage(cause: unknown): string {
   return cause instanceof Error ? cause.message : String(cause);

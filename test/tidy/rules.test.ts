@@ -219,6 +219,7 @@ const proofs: Readonly<Record<RuleName, Proof>> = {
   },
   'commands in hints are data': {
     breaks: [
+      { 'src/ui/a.ts': "usageError('no', 'try dsys up --nodes 3');" },
       { 'src/a.ts': "const a = { hint: 'start it: dsys up' };" },
       { 'src/a.ts': "const a = { hint: b ? 'see dsys status' : '' };" },
     ],

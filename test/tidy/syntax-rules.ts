@@ -152,9 +152,10 @@ export const noReadSentences = everyNode(
 
 /** A command in plain text would lack `npx` and `--name` when it is printed. */
 export const commandsAreData = everyNode('command-in-text', isSourceCode, (node) => {
-  if (node.type !== 'Property' || nameOf(node.key) !== 'hint') return null;
+  const hint = hintIn(node);
+  if (hint === undefined) return null;
   const texts: string[] = [];
-  walk(node.value as Node, (each) => {
+  walk(hint, (each) => {
     if (each.type === 'Literal') texts.push(String(each.value));
     if (each.type === 'TemplateElement') texts.push(each.value.raw);
   });
@@ -162,6 +163,12 @@ export const commandsAreData = everyNode('command-in-text', isSourceCode, (node)
     ? 'write the command as data, with the functions `advice` and `dsys` of src/foundation/errors.ts'
     : null;
 });
+
+function hintIn(node: Node): Node | undefined {
+  if (node.type === 'CallExpression' && nameOf(node.callee) === 'usageError')
+    return node.arguments[1];
+  return node.type === 'Property' && nameOf(node.key) === 'hint' ? (node.value as Node) : undefined;
+}
 
 const isQuickTest = (path: string): boolean =>
   /\.test\.ts$/.test(path) && !/\.process\.test\.ts$/.test(path);

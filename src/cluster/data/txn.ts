@@ -15,7 +15,7 @@ import type {
   TransactionOptions,
   TransactionValue,
 } from '../../database/client/api.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { DsysError, usageError } from '../../foundation/errors.ts';
 import { parseDelta } from '../../foundation/home/settings.ts';
 import {
   findInvisible,
@@ -141,11 +141,10 @@ function unquote(text: string): string | null {
 }
 
 function refuseEscape(where: string): never {
-  throw new DsysError({
-    code: 'usage',
-    message: `${where} has an invalid escape in double quotes`,
-    hint: 'write a backslash as \\\\, or use single quotes',
-  });
+  throw usageError(
+    `${where} has an invalid escape in double quotes`,
+    'write a backslash as \\\\, or use single quotes',
+  );
 }
 
 interface OtherReading {
@@ -194,29 +193,26 @@ function quote(text: string): string {
 }
 
 function notAStep(line: string, where: string): DsysError {
-  return new DsysError({
-    code: 'usage',
-    message: `${where} is not a step of a transaction: ${JSON.stringify(line)}`,
-    hint: 'use get KEY, put KEY VALUE, del KEY, incr KEY [N] or check KEY VALUE; quote a key with spaces',
-  });
+  return usageError(
+    `${where} is not a step of a transaction: ${JSON.stringify(line)}`,
+    'use get KEY, put KEY VALUE, del KEY, incr KEY [N] or check KEY VALUE; quote a key with spaces',
+  );
 }
 
 function badQuotes(where: string): DsysError {
-  return new DsysError({
-    code: 'usage',
-    message: `${where} has a double quote that does not enclose a whole key or value`,
-    hint: `close it at the end of the key or value; see ${syntaxPage}`,
-  });
+  return usageError(
+    `${where} has a double quote that does not enclose a whole key or value`,
+    `close it at the end of the key or value; see ${syntaxPage}`,
+  );
 }
 
 /** Unicode spaces never get here: they separate words, and are data inside a value. */
 function refuseStray(stray: StrayCharacter | null, where: string): void {
   if (stray === null) return;
-  throw new DsysError({
-    code: 'usage',
-    message: `${where} contains ${stray.name}`,
-    hint: `${strayHint}; to keep it, write the key and the value in quotes`,
-  });
+  throw usageError(
+    `${where} contains ${stray.name}`,
+    `${strayHint}; to keep it, write the key and the value in quotes`,
+  );
 }
 
 /** Runs all steps as one transaction. Rejects with `condition-failed` if a check fails. */

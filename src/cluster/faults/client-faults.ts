@@ -3,7 +3,7 @@
 import { randomUUID } from 'node:crypto';
 import { type NodeId, nodeId } from '../../core/model/ids.ts';
 import { can, unsupported } from '../../database/client/capabilities.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { usageError } from '../../foundation/errors.ts';
 import { type ClientFault, clientWays, type LossRule } from '../../foundation/faults/fault.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import { lossOperations } from '../../foundation/faults/losses.ts';
@@ -38,14 +38,14 @@ const uncounted: Partial<Record<WantedClientFault['how'], string>> = {
 export function checkClientFault(wanted: WantedClientFault): void {
   const { how, times, after } = wanted;
   if (!clientWays.includes(how))
-    throw usage(`${how} is no fault of clients`, `use ${clientWays.join(', ')}`);
+    throw usageError(`${how} is no fault of clients`, `use ${clientWays.join(', ')}`);
   if (times !== undefined && uncounted[how])
-    throw usage(
+    throw usageError(
       `--times cannot be used with ${how}: ${uncounted[how]}`,
       'use reset, ignore, slow or lose',
     );
   if (after && how !== 'reset')
-    throw usage(`--after cannot be used with ${how}`, 'use it with reset');
+    throw usageError(`--after cannot be used with ${how}`, 'use it with reset');
   clientStream(how, wanted);
 }
 
@@ -53,7 +53,10 @@ export function clientFaults(nodes: readonly NodeId[], wanted: WantedClientFault
   checkClientFault(wanted);
   const { how, times: first = null, after } = wanted;
   if ((after || how === 'readonly') && nodes.some((node) => node !== gatewayName))
-    throw usage(`${after ? '--after' : how} works only for Redis clients`, 'use redis as the node');
+    throw usageError(
+      `${after ? '--after' : how} works only for Redis clients`,
+      'use redis as the node',
+    );
   const delayMs = how === 'slow' ? (wanted.delayMs ?? defaultDelayMs(wanted)) : 0;
   return nodes.map((node) => ({
     kind: 'clients',
@@ -75,7 +78,10 @@ interface Loss extends SearchSettings, StreamSettings {
 export function lossRule(cluster: Cluster, named: readonly NodeId[], wanted: Loss): LossRule {
   if (wanted.containing !== undefined) {
     if ((wanted.key ?? wanted.operation) === undefined) return searchRule(named, wanted);
-    throw usage('--containing cannot be used with --key or --operation', 'use only one of them');
+    throw usageError(
+      '--containing cannot be used with --key or --operation',
+      'use only one of them',
+    );
   }
   if (!can(kindOf(cluster), 'store'))
     throw unsupported(
@@ -88,21 +94,17 @@ export function lossRule(cluster: Cluster, named: readonly NodeId[], wanted: Los
   const operation = wanted.operation?.toLowerCase() ?? null;
   const gateways = gatewayOf(cluster.paths).map(nodeId);
   if (typeof key !== 'string' || key === '')
-    throw usage('the key must be a pattern', "use one such as 'order:*'");
+    throw usageError('the key must be a pattern', "use one such as 'order:*'");
   expectLosses(times);
   // etcd has no increment operation. The client library implements `incr` there as a read and a put.
   const known = lossOperations.filter((name) => name !== 'incr' || !hasProxy(cluster));
   const mayBeOfRedis = gateways.length > 0 && /^\w+$/.test(operation ?? '');
   if (operation !== null && !known.includes(operation) && !mayBeOfRedis)
-    throw usage(`this cluster has no operation "${operation}"`, `use ${known.join(', ')}`);
+    throw usageError(`this cluster has no operation "${operation}"`, `use ${known.join(', ')}`);
   // If no nodes are named and the cluster has a Redis gateway, apply some rules only at the gateway. Reads,
   // and all requests to etcd, do not say who sent them. A node could not tell that such a request has already
   // passed the gateway, so the rule would hit it twice.
   const isAnonymous = operation === 'get' || hasProxy(cluster);
   const nodes = named.length === 0 && isAnonymous ? gateways : named;
   return { kind: 'lose', nodes, key, operation, times, before, tally: randomUUID() };
-}
-
-function usage(message: string, hint: string): DsysError {
-  return new DsysError({ code: 'usage', message, hint });
 }

@@ -7,7 +7,7 @@ import { quorumOf } from '../../core/model/configuration.ts';
 import { type NodeId, nodeId } from '../../core/model/ids.ts';
 import { type Random, seededRandom, shuffled } from '../../core/model/random.ts';
 import { didYouMean } from '../../foundation/did-you-mean.ts';
-import { type Advice, advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { type Advice, advice, DsysError, dsys, usageError } from '../../foundation/errors.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import { type Cluster, consensusOf } from '../cluster.ts';
 import type { NodeManager } from '../nodes/node-manager.ts';
@@ -190,11 +190,10 @@ function isQuantity(word: string): word is Quantity {
 }
 
 function noTarget(nodes: readonly string[]): DsysError {
-  return new DsysError({
-    code: 'usage',
-    message: 'TARGET is empty',
-    hint: `use node names (${nodes.join(', ')}), a role (leader) or a quantity (minority)`,
-  });
+  return usageError(
+    'TARGET is empty',
+    `use node names (${nodes.join(', ')}), a role (leader) or a quantity (minority)`,
+  );
 }
 
 function nodeNotFound(

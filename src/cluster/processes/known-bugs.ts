@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { writeFileWhole } from '../../foundation/atomic-files.ts';
 import { readBuiltFile } from '../../foundation/build.ts';
 import { didYouMean } from '../../foundation/did-you-mean.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { usageError } from '../../foundation/errors.ts';
 import type { ClusterPaths } from '../../foundation/home/home.ts';
 import { nodeProgram, packageRoot } from '../../foundation/package.ts';
 
@@ -65,11 +65,10 @@ export function expectBug(name: string): void {
   // The build may take a while or fail, so it must precede the creation of a cluster.
   if (names.includes(name) && readBug(name)) return;
   const similar = didYouMean(name, names);
-  throw new DsysError({
-    code: 'usage',
-    message: `there is no bug called ${JSON.stringify(name)}`,
-    hint: similar === null ? `bugs: ${names.join(', ')}` : `did you mean ${similar}?`,
-  });
+  throw usageError(
+    `there is no bug called ${JSON.stringify(name)}`,
+    similar === null ? `bugs: ${names.join(', ')}` : `did you mean ${similar}?`,
+  );
 }
 
 export function writeBrokenProgram(paths: ClusterPaths, name: string): void {

@@ -1,6 +1,6 @@
 // Which nodes belong to which service, in which order they start, and which of them run elsewhere.
 
-import { DsysError, withoutPassword } from '../../foundation/errors.ts';
+import { usageError, withoutPassword } from '../../foundation/errors.ts';
 import type { ClusterFile } from '../../foundation/wire/cluster-file.ts';
 import type { ServerFacts, Service } from '../../foundation/wire/server-facts.ts';
 
@@ -85,9 +85,8 @@ export function parseUpstream(text: string): Upstream {
   const host = name ?? bracketed;
   if (host !== undefined && Number(port) >= 1 && Number(port) <= 65_535)
     return { host, port: Number(port), text };
-  throw new DsysError({
-    code: 'usage',
-    message: `expected HOST:PORT, found ${JSON.stringify(withoutPassword(text))}`,
-    hint: 'for example 127.0.0.1:5432',
-  });
+  throw usageError(
+    `expected HOST:PORT, found ${JSON.stringify(withoutPassword(text))}`,
+    'for example 127.0.0.1:5432',
+  );
 }

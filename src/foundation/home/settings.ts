@@ -6,7 +6,7 @@ import { consensusNames } from '../../core/model/configuration.ts';
 import { type ConflictRules, conflictPolicies } from '../../core/model/control-row.ts';
 import { hasCode, isMissing } from '../atomic-files.ts';
 import { didYouMean } from '../did-you-mean.ts';
-import { type Advice, advice, DsysError, dsys, errorMessage } from '../errors.ts';
+import { type Advice, advice, DsysError, dsys, errorMessage, usageError } from '../errors.ts';
 import { decodeText } from '../input/text-file.ts';
 import { packageRoot } from '../package.ts';
 import { isExtension, parseYaml } from './yaml.ts';
@@ -122,7 +122,7 @@ export function parseZones(text: string): readonly string[] {
 }
 
 function invalid(message: string, { hint }: { readonly hint: string }): DsysError {
-  return new DsysError({ code: 'usage', message, hint });
+  return usageError(message, hint);
 }
 
 /** Every setting is parsed like the flag of the same name. */

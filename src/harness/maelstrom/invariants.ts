@@ -1,7 +1,7 @@
 // `dsys test --invariant`: rules about the states that nodes publish. No rule depends on the order of the
 // states of different nodes, because the logs of real processes are not read at the same instant.
 
-import { DsysError } from '../../foundation/errors.ts';
+import { usageError } from '../../foundation/errors.ts';
 import { canonical, type Json, type JsonMap } from '../../verification/checkers/history/json.ts';
 import type { FailedCheck, Publication } from './failed-check.ts';
 
@@ -47,11 +47,10 @@ function createRule(invariant: string): Rule {
     const [, first, second = ''] = pattern.exec(invariant) ?? [];
     if (first !== undefined) return create(first, second);
   }
-  throw new DsysError({
-    code: 'usage',
-    message: `${JSON.stringify(invariant)} is not an invariant`,
-    hint: `use ${invariantForms}, with the quotes; for example, 'one leader per term'`,
-  });
+  throw usageError(
+    `${JSON.stringify(invariant)} is not an invariant`,
+    `use ${invariantForms}, with the quotes; for example, 'one leader per term'`,
+  );
 }
 
 export class Invariants {

@@ -6,7 +6,7 @@ import { networkInterfaces } from 'node:os';
 import { join } from 'node:path';
 import { listens, parseUpstream } from '../../cluster/services/layout.ts';
 import { fill } from '../../cluster/services/placeholders.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { DsysError, usageError } from '../../foundation/errors.ts';
 import type { ServerFacts, Service } from '../../foundation/wire/server-facts.ts';
 import { readRecipe } from '../servers/config-file.ts';
 import { buildLauncher } from '../servers/launcher/installation.ts';
@@ -119,5 +119,5 @@ export async function probeLauncher(directory: string): Promise<string | null> {
 }
 
 function refusal(message: string, hint: string): DsysError {
-  return new DsysError({ code: 'usage', message, hint });
+  return usageError(message, hint);
 }

@@ -4,7 +4,7 @@
 
 import { nodesOfService, serverNodes, startOrder } from '../../cluster/services/layout.ts';
 import { fill, placeholdersIn } from '../../cluster/services/placeholders.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { usageError } from '../../foundation/errors.ts';
 import { ranges } from '../../foundation/home/settings.ts';
 import type {
   CommandLine,
@@ -44,17 +44,15 @@ export function withApplication(
   const names = [...serverNodes(servers), ...servers.services.map((each) => each.name)];
   const taken = [name, `${name}1`].find((each) => names.includes(each));
   if (taken !== undefined)
-    throw new DsysError({
-      code: 'usage',
-      message: `the command would become the service ${name}, but the file already has ${taken}`,
-      hint: 'leave out the command, or rename that service',
-    });
+    throw usageError(
+      `the command would become the service ${name}, but the file already has ${taken}`,
+      'leave out the command, or rename that service',
+    );
   if (serverNodes(servers).length >= ranges.nodes.max)
-    throw new DsysError({
-      code: 'usage',
-      message: `with the application, there would be more than ${ranges.nodes.max} nodes`,
-      hint: 'use fewer servers',
-    });
+    throw usageError(
+      `with the application, there would be more than ${ranges.nodes.max} nodes`,
+      'use fewer servers',
+    );
   const application: Service = {
     ...given,
     name,
@@ -77,11 +75,10 @@ export function withSetup(servers: ServerFacts, setup: CommandLine): ServerFacts
     .flat()
     .find(({ isApplication }) => isApplication);
   if (first?.count !== 1)
-    throw new DsysError({
-      code: 'usage',
-      message: '--setup needs a recipe or a file, and beside it an application with one node',
-      hint: "for example: --recipe postgres --setup 'npm run migrate' -- npm start",
-    });
+    throw usageError(
+      '--setup needs a recipe or a file, and beside it an application with one node',
+      "for example: --recipe postgres --setup 'npm run migrate' -- npm start",
+    );
   return {
     ...servers,
     services: servers.services.map((each) => (each === first ? { ...each, setup } : each)),

@@ -4,7 +4,7 @@
 import { basename } from 'node:path';
 import { shells } from '../../cluster/processes/line-ends.ts';
 import { placeholdersIn } from '../../cluster/services/placeholders.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { usageError } from '../../foundation/errors.ts';
 import type { YamlValue } from '../../foundation/home/yaml.ts';
 import type { CommandLine } from '../../foundation/wire/server-facts.ts';
 
@@ -33,8 +33,7 @@ export function readCommand(found: YamlValue): CommandLine {
 
 /** Reads the command of a flag. The user types it in a shell, and so expects one to run it. */
 export function parseCommandFlag(flag: string, text: string): CommandLine {
-  if (text.trim() === '')
-    throw new DsysError({ code: 'usage', message: `${flag} is empty`, hint: 'give it a command' });
+  if (text.trim() === '') throw usageError(`${flag} is empty`, 'give it a command');
   // The name of a directory may contain shell syntax.
   return ['sh', '-c', text.replaceAll(/(?<!\$)\{dir\}/g, () => '"$DSYS_DIR"')];
 }

@@ -6,7 +6,7 @@ import { serverNodes } from '../../cluster/services/layout.ts';
 import { fill, namesLeader } from '../../cluster/services/placeholders.ts';
 import { assert } from '../../core/model/assert.ts';
 import { unknownChoice } from '../../foundation/did-you-mean.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { usageError } from '../../foundation/errors.ts';
 import { ranges } from '../../foundation/home/settings.ts';
 import { packageRoot, recipeNames } from '../../foundation/package.ts';
 import type { Recipe, ServerFacts, Texts } from '../../foundation/wire/server-facts.ts';
@@ -111,11 +111,10 @@ function assertCompatible(named: ReadonlyMap<string, ServerFacts>): void {
   const assertOnlyOne = (what: string, test: (recipe: ServerFacts) => boolean): void => {
     const [one, other] = [...named].filter(([, recipe]) => test(recipe)).map(([name]) => name);
     if (other === undefined) return;
-    throw new DsysError({
-      code: 'usage',
-      message: `the recipes ${one} and ${other} cannot be combined, because both ${what}`,
-      hint: `describe one of them in dsys.yaml, and add the other there: recipes: [${one}]`,
-    });
+    throw usageError(
+      `the recipes ${one} and ${other} cannot be combined, because both ${what}`,
+      `describe one of them in dsys.yaml, and add the other there: recipes: [${one}]`,
+    );
   };
   const services = [...named.values()].flatMap((recipe) => recipe.services);
   for (const { name } of services)
@@ -125,5 +124,5 @@ function assertCompatible(named: ReadonlyMap<string, ServerFacts>): void {
   assertOnlyOne('need the address that follows the leader', followsLeader);
   if (serverNodes({ services }).length <= ranges.nodes.max) return;
   const message = `the recipes have more than ${ranges.nodes.max} nodes`;
-  throw new DsysError({ code: 'usage', message, hint: 'use fewer servers' });
+  throw usageError(message, 'use fewer servers');
 }

@@ -13,7 +13,7 @@ import { join, resolve } from 'node:path';
 import { parseUpstream } from '../../cluster/services/layout.ts';
 import { hasLeaderAddress } from '../../cluster/services/leader-address.ts';
 import { findTypo, placeholderNames } from '../../cluster/services/placeholders.ts';
-import { type Advice, DsysError } from '../../foundation/errors.ts';
+import { DsysError, usageError } from '../../foundation/errors.ts';
 import { ranges } from '../../foundation/home/settings.ts';
 import {
   type CommandLine,
@@ -59,19 +59,19 @@ export async function describeServers(source: ServerSource): Promise<ServerConfi
 async function readSource(source: ServerSource): Promise<ServerConfig> {
   const { command, upstreams, ready, config, recipe, settings = {}, nodes } = source;
   if ([upstreams, config, recipe].filter((each) => each !== undefined).length > 1)
-    throw usage(
+    throw usageError(
       'an upstream, a configuration file and a recipe exclude each other',
       'use one of them; a file can add recipes, as in `recipes: [redis]`',
     );
   if (command !== undefined && upstreams !== undefined)
-    throw usage(
+    throw usageError(
       'a command and an upstream exclude each other',
       'describe both as services in a configuration file',
     );
   const readyPath = ready === undefined ? undefined : parseReady(ready);
   if (config === undefined && recipe === undefined) {
     if (Object.keys(settings).length > 0)
-      throw usage('only a recipe or a configuration file has settings', 'leave them out');
+      throw usageError('only a recipe or a configuration file has settings', 'leave them out');
     const place = { directory: process.cwd(), env: { ...process.env } as Texts };
     const service = upstreams
       ? upstreamService(upstreams, nodes)
@@ -82,7 +82,7 @@ async function readSource(source: ServerSource): Promise<ServerConfig> {
     return { name: undefined, servers };
   }
   if (ready !== undefined && command === undefined)
-    throw usage(
+    throw usageError(
       '`ready` is a request to your application, but its command is missing',
       `add the command after --${config === undefined ? '' : ', or set `ready` in the file'}`,
     );
@@ -122,7 +122,7 @@ async function unqualifiedSetting(key: string, recipes: readonly string[]): Prom
   const similar = known.filter((each) =>
     key.split('.').some((part) => each.split('.').includes(part)),
   );
-  return usage(
+  return usageError(
     `with several recipes, a setting is named RECIPE.SETTING, not "${key}"`,
     `use ${(similar.length > 0 ? similar : known).join(', ')}`,
   );
@@ -140,14 +140,14 @@ function assertLeaderAddress(adapter: LoadedAdapter | null, servers: ServerFacts
 
 function checkedCommand(command: readonly string[]): readonly string[] {
   if (!Array.isArray(command) || command.some((word) => typeof word !== 'string'))
-    throw usage('command must be an array of strings', "for example ['node', 'server.js']");
-  if (!command[0]) throw usage('the command of the server is empty', 'name a program');
+    throw usageError('command must be an array of strings', "for example ['node', 'server.js']");
+  if (!command[0]) throw usageError('the command of the server is empty', 'name a program');
   return command;
 }
 
 function upstreamService(upstreams: readonly string[], count = upstreams.length) {
   if (count !== upstreams.length || count === 0 || count > ranges.nodes.max)
-    throw usage(
+    throw usageError(
       'each upstream is one node',
       `give 1 to ${ranges.nodes.max}, and no number of nodes`,
     );
@@ -158,7 +158,7 @@ function upstreamService(upstreams: readonly string[], count = upstreams.length)
 function parseReady(ready: string): string {
   const path = readyPathOf(ready);
   if (path !== undefined) return path;
-  throw usage(`ready: expected GET and a path, found "${ready}"`, "for example 'GET /health'");
+  throw usageError(`ready: expected GET and a path, found "${ready}"`, "for example 'GET /health'");
 }
 
 /** Checks the command of the last service, which is the one from the command line. */
@@ -167,7 +167,7 @@ function assertNoTypo(servers: ServerFacts): void {
   const known = placeholderNames(servers, service);
   for (const word of service?.command ?? []) {
     const { name, similar } = findTypo(word, known) ?? {};
-    if (similar) throw usage(`unknown placeholder {${name}}`, `did you mean {${similar}}?`);
+    if (similar) throw usageError(`unknown placeholder {${name}}`, `did you mean {${similar}}?`);
   }
 }
 
@@ -187,8 +187,4 @@ export function copyRecipe(name: string): readonly string[] {
   for (const file of others) copyFileSync(join(directory, file), file, constants.COPYFILE_EXCL);
   if (!existsSync(schemaName)) copyFileSync(join(directory, '../..', schemaName), schemaName);
   return [configName, ...others, schemaName].map((file) => resolve(file));
-}
-
-function usage(message: string, hint: Advice): DsysError {
-  return new DsysError({ code: 'usage', message, hint });
 }

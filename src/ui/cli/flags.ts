@@ -2,7 +2,7 @@
 // from stdin, which belongs to VALUE.
 
 import type { Fence } from '../../database/client/api.ts';
-import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { advice, dsys, usageError } from '../../foundation/errors.ts';
 import { parseDuration, parseWhole, parseZone } from '../../foundation/home/settings.ts';
 import { recipeNames } from '../../foundation/package.ts';
 import { Args, Flags } from './command.ts';
@@ -80,11 +80,10 @@ function parseFence(text: string): Fence {
   const [, name = '', token = ''] = /^(.+):(\d+)$/s.exec(text) ?? [];
   if (name !== '' && Number(token) >= 1 && Number.isSafeInteger(Number(token)))
     return { name, token: Number(token) };
-  throw new DsysError({
-    code: 'usage',
-    message: `${JSON.stringify(text)} is not a fence`,
-    hint: advice`use NAME:TOKEN, as printed by ${dsys`lock`}, such as jobs:118`,
-  });
+  throw usageError(
+    `${JSON.stringify(text)} is not a fence`,
+    advice`use NAME:TOKEN, as printed by ${dsys`lock`}, such as jobs:118`,
+  );
 }
 
 /** Flags of all commands that read or write data. */
@@ -119,11 +118,7 @@ export const targetFlags = {
 /** Parses `zone=a`; zone is the only supported label. */
 export function zoneOfLabel(text: string): string {
   if (text.startsWith('zone=')) return parseZone(text.slice('zone='.length));
-  throw new DsysError({
-    code: 'usage',
-    message: `${JSON.stringify(text)} is not a valid label`,
-    hint: 'use zone=NAME, such as zone=a',
-  });
+  throw usageError(`${JSON.stringify(text)} is not a valid label`, 'use zone=NAME, such as zone=a');
 }
 
 /** The --verbose flag of commands that give a verdict. */

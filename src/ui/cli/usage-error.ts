@@ -60,7 +60,7 @@ function isParseError(cause: unknown): cause is ParseError {
 }
 
 function expectedError(cause: unknown, command: CommandFacts, argv: readonly string[]): DsysError {
-  if (isParseError(cause)) return usageError(cause, command);
+  if (isParseError(cause)) return explainParseError(cause, command);
   const error = asDsysError(cause);
   if (error.code === 'usage') return withPlainMessage(error);
   const hint = suggestForName(error, command.id ?? '', argv);
@@ -96,7 +96,7 @@ function withPlainMessage(error: DsysError): DsysError {
   return new DsysError({ code, message: rephrased(error.message), hint, details });
 }
 
-function usageError(cause: ParseError, command: CommandFacts): DsysError {
+function explainParseError(cause: ParseError, command: CommandFacts): DsysError {
   const id = command.id ?? '';
   const flag = Array.isArray(cause.flags) ? cause.flags[0] : undefined;
   if (flag !== undefined) return unknownFlag(flag, command);

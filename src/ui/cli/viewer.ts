@@ -3,7 +3,7 @@
 import { existsSync, mkdirSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { writeGivenFile } from '../../foundation/atomic-files.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { usageError } from '../../foundation/errors.ts';
 import { whyUnwritable } from '../../foundation/writable.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
 import type { Viewer, ViewerSource } from '../viewer/server.ts';
@@ -94,11 +94,10 @@ export const pageFlag = Flags.custom<string>({
     const isFile = exists ? !statSync(path).isDirectory() : path !== '' && !path.endsWith('/');
     const why = isFile ? (exists ? null : whyUnwritable(dirname(path))) : 'it is not a file';
     if (why === null) return path;
-    throw new DsysError({
-      code: 'usage',
-      message: `cannot write ${JSON.stringify(path)}: ${why}`,
-      hint: 'use a file in a directory that can be written or created, such as page.html',
-    });
+    throw usageError(
+      `cannot write ${JSON.stringify(path)}: ${why}`,
+      'use a file in a directory that can be written or created, such as page.html',
+    );
   },
 });
 

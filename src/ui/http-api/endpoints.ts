@@ -2,7 +2,7 @@
 // follow from the description that also makes the help, so the two cannot differ.
 
 import { didYouMean } from '../../foundation/did-you-mean.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { type DsysError, usageError } from '../../foundation/errors.ts';
 import { type Field, readManifest } from '../terminal/manifest.ts';
 
 export interface Endpoint {
@@ -156,5 +156,5 @@ export function unknown(
 }
 
 export function usage(message: string, hint = seeDescription): DsysError {
-  return new DsysError({ code: 'usage', message, hint });
+  return usageError(message, hint);
 }

@@ -1,6 +1,6 @@
 // Interactive questions. The only file that imports `inquirer`, which is loaded on first use.
 
-import { advice, type Command, DsysError } from '../../foundation/errors.ts';
+import { advice, type Command, DsysError, usageError } from '../../foundation/errors.ts';
 
 /** True if stdin and stderr are terminals. */
 export function canAsk(): boolean {
@@ -62,11 +62,10 @@ function interrupted(): DsysError {
 /** Asks for confirmation before irreversible operations. Rejects unless the user answers yes. */
 export async function confirmOrRefuse(question: string, command: Command): Promise<void> {
   if (!canAsk()) {
-    throw new DsysError({
-      code: 'usage',
-      message: `this is not a terminal, so dsys cannot ask: ${question}`,
-      hint: advice`confirm in the command: ${command}`,
-    });
+    throw usageError(
+      `this is not a terminal, so dsys cannot ask: ${question}`,
+      advice`confirm in the command: ${command}`,
+    );
   }
   if (await askYes(question)) return;
   throw new DsysError({ code: 'declined', message: 'nothing was deleted' });

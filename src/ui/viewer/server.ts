@@ -11,7 +11,7 @@ import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { consistencies } from '../../core/model/operation.ts';
 import { checkKey } from '../../database/client/dispatch/requests.ts';
-import { DsysError, errorMessage } from '../../foundation/errors.ts';
+import { DsysError, errorMessage, usageError } from '../../foundation/errors.ts';
 import { isNodeName } from '../../foundation/wire/schema.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
 import { pageWith } from '../../timeline/offline-page.ts';
@@ -292,5 +292,5 @@ function isTexts(words: unknown): words is readonly string[] {
 }
 
 function refused(message: string): DsysError {
-  return new DsysError({ code: 'usage', message, hint: 'use the command line for this' });
+  return usageError(message, 'use the command line for this');
 }

@@ -6,7 +6,7 @@ import { quorumOf } from '../../core/model/configuration.ts';
 import { type NodeId, nodeId, tick } from '../../core/model/ids.ts';
 import { pick, type Random, shuffled } from '../../core/model/random.ts';
 import { didYouMean } from '../../foundation/did-you-mean.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { usageError } from '../../foundation/errors.ts';
 import { effectOf } from '../../foundation/faults/fault.ts';
 import { faultName, findKind, type KindIn, kindsIn } from '../../foundation/faults/kinds.ts';
 import { leaderOf, type SystemUnderTest } from '../system-under-test.ts';
@@ -49,18 +49,13 @@ export function parseFaultKinds(text: string | undefined): readonly RandomFaultK
     const names = randomFaultKinds.map(faultName);
     if (word.trim() === 'all') {
       const message = 'all cannot be combined with other faults here';
-      throw new DsysError({
-        code: 'usage',
-        message,
-        hint: 'name each fault, such as kill,power-cut',
-      });
+      throw usageError(message, 'name each fault, such as kill,power-cut');
     }
     const similar = didYouMean(word, names);
-    throw new DsysError({
-      code: 'usage',
-      message: `unknown fault ${JSON.stringify(word)}`,
-      hint: similar === null ? `use all, or ${names.join(', ')}` : `did you mean ${similar}?`,
-    });
+    throw usageError(
+      `unknown fault ${JSON.stringify(word)}`,
+      similar === null ? `use all, or ${names.join(', ')}` : `did you mean ${similar}?`,
+    );
   });
 }
 

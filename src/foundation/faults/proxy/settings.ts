@@ -3,7 +3,7 @@
 
 import { randomUUID } from 'node:crypto';
 import type { NodeId } from '../../../core/model/ids.ts';
-import { DsysError } from '../../errors.ts';
+import { usageError } from '../../errors.ts';
 import {
   type ClientFault,
   type ConnectionChoice,
@@ -68,7 +68,10 @@ export function clientStream(
 ): { readonly stream?: StreamOptions } {
   const options = optionsOf(how, settings, settingsOfClients[how]);
   if (how === 'half-open' && options.direction === 'both')
-    throw usage('only one side of a connection can stay half-open', 'use requests or responses');
+    throw usageError(
+      'only one side of a connection can stay half-open',
+      'use requests or responses',
+    );
   const countsBytes =
     (options.bytesPerSecond ?? options.sliceBytes ?? options.afterBytes) !== undefined;
   const isBoth = countsBytes && settingsOfClients[how].includes('direction');
@@ -105,7 +108,7 @@ export function flakyLinks(
     '--containing': containing,
   }).flatMap(([name, value]) => (isGiven(value) ? [name] : []));
   if (ways.length > 1)
-    throw usage(`${ways[1]} cannot be used with ${ways[0]}`, 'start one fault for each');
+    throw usageError(`${ways[1]} cannot be used with ${ways[0]}`, 'start one fault for each');
   if (containing !== undefined) return onLinks(searchRule([], settings), links);
   expectNoSearch(settings);
   const stream = optionsOf('flaky', settings, ['afterBytes', 'halfOpen', 'connections']);
@@ -124,7 +127,7 @@ export function searchRule(
   const { containing = '', times = 1, before = false } = settings;
   expectNoStream('--containing', settings);
   if (containing === '' || containing.length > containingCharsMax)
-    throw usage(
+    throw usageError(
       `--containing needs a text of 1 to ${containingCharsMax} characters`,
       'for example: --containing COMMIT',
     );
@@ -140,7 +143,7 @@ export function onLinks(rule: LossRule, links: OnLinks): LossRule {
 
 export function expectLosses(times: number): void {
   if (!Number.isInteger(times) || times < 1 || times > lossesMax)
-    throw usage(
+    throw usageError(
       `a response cannot be lost ${times} times`,
       `use a whole number from 1 to ${lossesMax}`,
     );
@@ -148,9 +151,12 @@ export function expectLosses(times: number): void {
 
 export function expectNoSearch({ containing, times, before }: SearchSettings): void {
   if (containing !== undefined)
-    throw usage('--containing can only be used with lose', 'leave it out');
+    throw usageError('--containing can only be used with lose', 'leave it out');
   if (times !== undefined || before)
-    throw usage(`${before ? '--before' : '--times'} needs --containing`, 'add --containing TEXT');
+    throw usageError(
+      `${before ? '--before' : '--times'} needs --containing`,
+      'add --containing TEXT',
+    );
 }
 
 /** Throws if any stream setting is given. `owner` is the flag that cannot be combined with them. */
@@ -173,7 +179,7 @@ function optionsOf(
 ): StreamOptions {
   for (const name of Object.keys(flags) as Setting[])
     if (isGiven(settings[name]) && !allowed.includes(name))
-      throw usage(
+      throw usageError(
         `${flags[name]} cannot be used with ${owner}`,
         allowed.length === 0
           ? 'leave it out'
@@ -208,7 +214,7 @@ function bytesOf(given: string | number, setting: 'bandwidth' | 'slice' | 'after
   const [, amount, unit = ''] = /^(\d+(?:\.\d+)?) ?((?:[kKMG]i?)?B|)$/.exec(size) ?? [];
   const bytes = Math.floor(Number(amount) * (unitBytes[unit.toLowerCase()] ?? Number.NaN) + 1e-6);
   if (Number.isSafeInteger(bytes) && bytes >= (setting === 'afterBytes' ? 0 : 1)) return bytes;
-  throw usage(
+  throw usageError(
     `${JSON.stringify(given)} is not a valid value for ${flags[setting]}`,
     `use a number of bytes, such as 16B${per}, 10KB${per} or 1MiB${per}`,
   );
@@ -217,7 +223,10 @@ function bytesOf(given: string | number, setting: 'bandwidth' | 'slice' | 'after
 function directionOf(given: string): NonNullable<StreamOptions['direction']> {
   const direction = streamDirections.find((each) => each === given);
   if (direction !== undefined) return direction;
-  throw usage(`${JSON.stringify(given)} is not a direction`, `use ${streamDirections.join(', ')}`);
+  throw usageError(
+    `${JSON.stringify(given)} is not a direction`,
+    `use ${streamDirections.join(', ')}`,
+  );
 }
 
 function choiceOf(given: string | number): ConnectionChoice {
@@ -226,12 +235,8 @@ function choiceOf(given: string | number): ConnectionChoice {
   if (/^[1-9]\d{0,8}$/.test(text)) return { kind: 'first', count: Number(text) };
   const share = /^\d+(\.\d+)?%$/.test(text) ? Number(text.slice(0, -1)) / 100 : 0;
   if (share > 0 && share <= 1) return { kind: 'share', share };
-  throw usage(
+  throw usageError(
     `${JSON.stringify(given)} is not a valid value for ${flags.connections}`,
     'use a number such as 3, a share such as 30%, or open',
   );
-}
-
-function usage(message: string, hint: string): DsysError {
-  return new DsysError({ code: 'usage', message, hint });
 }

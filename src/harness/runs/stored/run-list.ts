@@ -3,7 +3,7 @@
 
 import { closeSync, existsSync, lstatSync, openSync, readdirSync, readSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { advice, DsysError, dsys, usageError } from '../../../foundation/errors.ts';
 import { clusterNames, clusterPaths } from '../../../foundation/home/home.ts';
 import { parseEvents } from '../../../timeline/event.ts';
 import { isRunning, timelineFile } from './run-timeline.ts';
@@ -57,11 +57,10 @@ export function runsNamed(word: string, all: readonly ListedRun[]): readonly Lis
       message: `there is no run or cluster ${JSON.stringify(word)}`,
       hint: advice`list the runs: ${dsys`ls --runs`}`,
     });
-  throw new DsysError({
-    code: 'usage',
-    message: `several clusters have a run ${word}: ${named.map(({ cluster }) => cluster).join(', ')}`,
-    hint: advice`name the cluster too: ${dsys`rm --runs ${`${first.cluster}/${word}`}`}`,
-  });
+  throw usageError(
+    `several clusters have a run ${word}: ${named.map(({ cluster }) => cluster).join(', ')}`,
+    advice`name the cluster too: ${dsys`rm --runs ${`${first.cluster}/${word}`}`}`,
+  );
 }
 
 export function deleteRun({ directory }: ListedRun): void {

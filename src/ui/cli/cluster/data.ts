@@ -8,7 +8,7 @@ import { expectNode } from '../../../cluster/faults/target.ts';
 import { withExplainHint } from '../../../cluster/status/failed-operations.ts';
 import type { Db, Fence, ReadResult } from '../../../database/client/api.ts';
 import { can } from '../../../database/client/capabilities.ts';
-import { advice, DsysError, dsys, exitCodes } from '../../../foundation/errors.ts';
+import { advice, DsysError, dsys, exitCodes, usageError } from '../../../foundation/errors.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
 import { asDsysError } from '../../terminal/error-text.ts';
 import { printable } from '../../terminal/text.ts';
@@ -198,9 +198,8 @@ function tooMuchInput(): DsysError {
 }
 
 function missingValue(key: string): DsysError {
-  return new DsysError({
-    code: 'usage',
-    message: `missing value for ${key}: stdin is empty`,
-    hint: advice`use ${dsys`put ${key} VALUE`}, or ${dsys`put ${key}`} < FILE`,
-  });
+  return usageError(
+    `missing value for ${key}: stdin is empty`,
+    advice`use ${dsys`put ${key} VALUE`}, or ${dsys`put ${key}`} < FILE`,
+  );
 }

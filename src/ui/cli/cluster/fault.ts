@@ -2,7 +2,7 @@
 
 import { type Cluster, openCluster } from '../../../cluster/cluster.ts';
 import type { SelectedNodes } from '../../../cluster/faults/target.ts';
-import { DsysError } from '../../../foundation/errors.ts';
+import { DsysError, usageError } from '../../../foundation/errors.ts';
 import type { LiveEffect } from '../../../foundation/faults/kinds.ts';
 import { parseDuration } from '../../../foundation/home/settings.ts';
 import { Args, Flags } from '../command.ts';
@@ -179,19 +179,14 @@ export function withShare(words: readonly string[]): {
   const { words: nodes, amount } = splitAmount(words, /^\d+(\.\d+)?%$/);
   const share = amount === null ? shareDefault : Number(amount.slice(0, -1)) / 100;
   if (share > 0 && share <= 1) return { words: nodes, share, isDefault: amount === null };
-  throw new DsysError({
-    code: 'usage',
-    message: `${amount} is not a valid share`,
-    hint: 'use more than 0% and at most 100%',
-  });
+  throw usageError(`${amount} is not a valid share`, 'use more than 0% and at most 100%');
 }
 
 /** Checks that the words name one or two sets of nodes. */
 export function expectLink(words: readonly string[]): readonly string[] {
   if (words.length === 1 || words.length === 2) return words;
-  throw new DsysError({
-    code: 'usage',
-    message: `expected one or two nodes, found ${words.length === 0 ? 'none' : words.join(' ')}`,
-    hint: 'use node1 for all its links, or node1 node3 for the links between them',
-  });
+  throw usageError(
+    `expected one or two nodes, found ${words.length === 0 ? 'none' : words.join(' ')}`,
+    'use node1 for all its links, or node1 node3 for the links between them',
+  );
 }

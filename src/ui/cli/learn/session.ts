@@ -3,7 +3,7 @@
 import type { Cluster } from '../../../cluster/cluster.ts';
 import { runDsys } from '../../../cluster/processes/child-process.ts';
 import { assertNotInterrupted, waitUntil } from '../../../cluster/wait-until.ts';
-import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { advice, dsys, usageError } from '../../../foundation/errors.ts';
 import { formatAdvice, formatAdviceForProgram } from '../../../foundation/invocation.ts';
 import { count } from '../../../foundation/phrases.ts';
 import {
@@ -125,11 +125,10 @@ function choiceOf(word: string, at: number, { questions }: Lesson): number {
     ? problemOf(word, question)
     : `the lesson has ${count(questions.length, 'question')}`;
   if (problem === null) return Number(word);
-  throw new DsysError({
-    code: 'usage',
-    message: `answer ${at + 1}: ${problem}`,
-    hint: `give one number for each question: --answers ${questions.map(() => 1)}`,
-  });
+  throw usageError(
+    `answer ${at + 1}: ${problem}`,
+    `give one number for each question: --answers ${questions.map(() => 1)}`,
+  );
 }
 
 /** Creates a learner that reads each answer from stdin. After stdin ends, questions go unanswered. */

@@ -4,7 +4,7 @@
 
 import { existsSync } from 'node:fs';
 import { didYouMean } from '../../../foundation/did-you-mean.ts';
-import { DsysError } from '../../../foundation/errors.ts';
+import { DsysError, usageError } from '../../../foundation/errors.ts';
 import { parseWhole } from '../../../foundation/home/settings.ts';
 import type { TestPlan } from '../../../harness/maelstrom/test-run.ts';
 import {
@@ -107,11 +107,10 @@ export function isolationOf(models: string): string {
   const levels = models.split(',').map((each) => levelNamed(each.trim()));
   const strongest = levels.find((level) => levels.every((other) => implies(level, other)));
   if (strongest !== undefined) return strongest.name;
-  throw new DsysError({
-    code: 'usage',
-    message: `none of the consistency models ${models} implies the others`,
-    hint: 'test one after the other',
-  });
+  throw usageError(
+    `none of the consistency models ${models} implies the others`,
+    'test one after the other',
+  );
 }
 
 function levelNamed(name: string): Isolation {
@@ -119,11 +118,10 @@ function levelNamed(name: string): Isolation {
   if (level !== null) return level;
   const names = isolations.map((each) => each.name);
   const similar = didYouMean(name, names);
-  throw new DsysError({
-    code: 'usage',
-    message: `dsys cannot check the consistency model ${JSON.stringify(name)}`,
-    hint: similar === null ? `use one of ${names.join(', ')}` : `did you mean ${similar}?`,
-  });
+  throw usageError(
+    `dsys cannot check the consistency model ${JSON.stringify(name)}`,
+    similar === null ? `use one of ${names.join(', ')}` : `did you mean ${similar}?`,
+  );
 }
 
 /** Does `level` imply `other`? This relies on `isolations` listing the families from strongest to weakest. */

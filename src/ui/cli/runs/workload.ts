@@ -1,7 +1,7 @@
 // What `dsys workload` and `dsys run --workload` have in common: their flags, and part of their output.
 
 import { freshSeed } from '../../../cluster/faults/target.ts';
-import { DsysError } from '../../../foundation/errors.ts';
+import { usageError } from '../../../foundation/errors.ts';
 import { containingCharsMax } from '../../../foundation/faults/fault.ts';
 import { faultName } from '../../../foundation/faults/kinds.ts';
 import { count } from '../../../foundation/phrases.ts';
@@ -69,7 +69,7 @@ export const workloadFlags = {
 function parseLostText(text: string): string {
   if (text !== '' && text.length <= containingCharsMax) return text;
   const message = `--lose needs a text of 1 to ${containingCharsMax} characters`;
-  throw new DsysError({ code: 'usage', message, hint: 'for example: --lose COMMIT' });
+  throw usageError(message, 'for example: --lose COMMIT');
 }
 
 interface WorkloadFlags {
@@ -85,11 +85,10 @@ interface WorkloadFlags {
 
 export function planOf(workload: string, flags: WorkloadFlags): NamedPlan {
   if (flags.target !== undefined && flags.faults === undefined)
-    throw new DsysError({
-      code: 'usage',
-      message: '--target needs --faults',
-      hint: `for example: --faults kill --target ${flags.target}`,
-    });
+    throw usageError(
+      '--target needs --faults',
+      `for example: --faults kill --target ${flags.target}`,
+    );
   return {
     workload: workloadNames.find((name) => name === workload) ?? 'register',
     rate: flags.rate ?? defaults.rate,

@@ -1,7 +1,7 @@
 // `dsys replay`: repeats the run of a replay file of any kind, and says whether it still fails.
 
 import { jsonObjectIn, readGivenFile, writeGivenFile } from '../../../foundation/atomic-files.ts';
-import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { advice, dsys, usageError } from '../../../foundation/errors.ts';
 import { refuseStrayInJson } from '../../../foundation/input/text-file.ts';
 import type { Plan } from '../../../simulation/cluster/plans/plan.ts';
 import {
@@ -69,7 +69,7 @@ export async function replay(
     );
   }
   const message = `${file} takes no command`;
-  if (command.length > 0) throw new DsysError({ code: 'usage', message, hint: 'leave it out' });
+  if (command.length > 0) throw usageError(message, 'leave it out');
   if (saved.kind === 'scenario') refuseViews(file, saved.scenario, flags);
   if (port !== null) awaitDebugger(port);
   if (saved.kind === 'scenario') return replayScenario(file, saved.scenario, output);
@@ -97,11 +97,10 @@ async function readReplayFile(path: string): Promise<ReplayFile> {
 function refuseViews(file: string, { replay }: Scenario, flags: ReplayOptions['flags']): void {
   if (!flags.ui && flags.html === undefined && flags.trace === undefined) return;
   const watch = dsys`sim --ui --seed ${replay?.seed ?? 1} --scenario ${file}`;
-  throw new DsysError({
-    code: 'usage',
-    message: '--ui, --html and --trace do not work with the replay of a scenario',
-    hint: advice`watch it on nodes without a deliberate bug: ${watch}`,
-  });
+  throw usageError(
+    '--ui, --html and --trace do not work with the replay of a scenario',
+    advice`watch it on nodes without a deliberate bug: ${watch}`,
+  );
 }
 
 interface ReplayResult {

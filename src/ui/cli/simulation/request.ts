@@ -4,7 +4,7 @@ import { availableParallelism } from 'node:os';
 import { freshSeed } from '../../../cluster/faults/target.ts';
 import { isPbftSize } from '../../../core/model/configuration.ts';
 import { limits } from '../../../core/model/limits.ts';
-import { DsysError } from '../../../foundation/errors.ts';
+import { type DsysError, usageError } from '../../../foundation/errors.ts';
 import { millisecondsIn, parseDuration } from '../../../foundation/home/settings.ts';
 import type {
   GeneratorOptions,
@@ -105,25 +105,19 @@ export function seedsFrom(first: string, count: number): readonly string[] {
 }
 
 function wrongSize(nodes: number): DsysError {
-  return new DsysError({
-    code: 'usage',
-    message: `a PBFT cluster has 4 or 7 nodes, not ${nodes}`,
-    hint: 'use --nodes 4',
-  });
+  return usageError(`a PBFT cluster has 4 or 7 nodes, not ${nodes}`, 'use --nodes 4');
 }
 
 function wrongSeed(expected: string, found: string): DsysError {
-  return new DsysError({
-    code: 'usage',
-    message: `--seed must be ${expected}, not ${JSON.stringify(found.slice(0, 80))}`,
-    hint: 'use --seed 1, or omit it for a random seed',
-  });
+  return usageError(
+    `--seed must be ${expected}, not ${JSON.stringify(found.slice(0, 80))}`,
+    'use --seed 1, or omit it for a random seed',
+  );
 }
 
 function oneTraceOnly(seeds: number): DsysError {
-  return new DsysError({
-    code: 'usage',
-    message: `--trace works with one seed, not with --seeds ${seeds}`,
-    hint: 'trace a single seed: --seed S --trace FILE',
-  });
+  return usageError(
+    `--trace works with one seed, not with --seeds ${seeds}`,
+    'trace a single seed: --seed S --trace FILE',
+  );
 }
