@@ -163,7 +163,8 @@ function oneFile(entryPoints: Record<string, string>, ...plugins: Plugin[]): Bui
     // Code from the cache (bin/code-cache.js) cannot use `import()`.
     supported: { 'dynamic-import': false },
     external: installed.map((name) => `${name}/package.json`),
-    define: { 'import.meta.url': 'moduleUrl' },
+    // The package lacks the addon that pg would load with this variable.
+    define: { 'import.meta.url': 'moduleUrl', 'process.env.NODE_PG_FORCE_NATIVE': 'false' },
     banner: { js: 'const moduleUrl = require("node:url").pathToFileURL(__filename).href;' },
   };
 }

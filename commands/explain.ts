@@ -1,11 +1,11 @@
 // `dsys explain KEY|OPERATION`: what happened to a key, or why an operation failed.
 
 import { openCluster } from '../src/cluster/cluster.ts';
+import { wrapWords } from '../src/foundation/wrapping.ts';
 import type { Explanation } from '../src/timeline/explain/explain.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, quietFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
-import { wrapWords } from '../src/ui/terminal/columns.ts';
 import { oneLine } from '../src/ui/terminal/text.ts';
 
 export default class Explain extends DsysCommand<typeof Explain> {
@@ -65,5 +65,5 @@ async function explanationOf(subject: string, name: string | undefined): Promise
 function wrapped(sentence: string): string {
   const { isTTY, columns } = process.stdout;
   if (!isTTY) return sentence;
-  return wrapWords(sentence.split(' '), { width: Math.min(columns || 80, 80), indent: '  ' });
+  return wrapWords(sentence, { width: Math.min(columns || 80, 80), indent: '  ' });
 }

@@ -15,13 +15,13 @@ import {
   ranges,
 } from '../src/foundation/home/settings.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
+import { wrapWords } from '../src/foundation/wrapping.ts';
 import { type FaultNotice, faultNotice } from '../src/ui/cli/cluster/active-faults.ts';
 import { presentStatus } from '../src/ui/cli/cluster/status.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
-import { wrapWords } from '../src/ui/terminal/columns.ts';
 import { removedLine } from '../src/ui/terminal/status-view.ts';
 import { durationText } from '../src/ui/terminal/text.ts';
 
@@ -265,7 +265,7 @@ function bugLines(name: string | null): string[] {
   const bug = name === null ? undefined : readBug(name);
   if (bug === undefined) return [];
   return [
-    wrapWords(`  BUG       ${bug.story}`.split(' '), { width: 80, indent: ' '.repeat(12) }),
+    wrapWords(`  BUG       ${bug.story}`, { width: 80, indent: ' '.repeat(12) }),
     formatAdvice(advice`  find it   ${dsys`workload ${bug.workload.split(' ')}`}`),
     formatAdvice(advice`            ${dsys`check`}`),
   ];

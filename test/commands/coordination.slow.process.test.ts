@@ -1,7 +1,8 @@
 // Tests the commands for transactions, locks, elections and watches on a real cluster.
 
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
-import { childrenOf, processFacts } from '../../src/cluster/processes/processes.ts';
+import { processFacts } from '../../src/cluster/processes/processes.ts';
+import { childrenOf } from '../cluster/processes/children.ts';
 import { Lab } from './lab.ts';
 
 const patiently = { timeout: 120_000, interval: 100 };

@@ -231,14 +231,6 @@ export function runningPrograms(): RunningProgram[] {
   });
 }
 
-/** The children of every process that has any. */
-export function childrenOf(): ReadonlyMap<number, readonly number[]> {
-  const children = new Map<number, number[]>();
-  for (const { pid, parent } of new ProcessTable().entries.values())
-    children.set(parent, [...(children.get(parent) ?? []), pid]);
-  return children;
-}
-
 /** Converts a `startTime` to milliseconds since the epoch. */
 function startedAt(startTime: string): number {
   if (process.platform !== 'linux') return Date.parse(startTime);

@@ -9,7 +9,7 @@
 //     123 456 789     the sets of nine nodes     123 451 234 512 345     of five
 
 import { type ControlRow, hasFeature } from '../model/control-row.ts';
-import { compareIds, controlGroup, type GroupId, groupId, type NodeId } from '../model/ids.ts';
+import { compareIds, controlGroup, type GroupId, type NodeId } from '../model/ids.ts';
 import { controlVotersMax, electorate } from './planner.ts';
 import { type Hash, type PlacementTable, Ring, type RingMember } from './ring.ts';
 
@@ -86,27 +86,6 @@ function setsOf(nodes: readonly NodeId[], size: number): readonly NodeId[][] {
 function votersAtBirth({ members, featureLevel }: PlacementOptions, nodes: NodeId[]): NodeId[] {
   if (!hasFeature(featureLevel, 'elasticity')) return nodes.slice(0, controlVotersMax);
   return [...electorate({ current: [], members })];
-}
-
-export interface GroupPlace {
-  readonly group: GroupId;
-  readonly node: NodeId;
-}
-
-/** The differences between two tables, by group. */
-export function movesBetween(
-  before: PlacementTable,
-  after: PlacementTable,
-): { readonly additions: readonly GroupPlace[]; readonly removals: readonly GroupPlace[] } {
-  return { additions: without(after, before), removals: without(before, after) };
-}
-
-function without(table: PlacementTable, other: PlacementTable): readonly GroupPlace[] {
-  return table.flatMap((nodes, group) =>
-    nodes
-      .filter((node) => !other[group]?.includes(node))
-      .map((node) => ({ group: groupId(group), node })),
-  );
 }
 
 /**

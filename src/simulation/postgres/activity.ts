@@ -1,6 +1,7 @@
 // What the sessions of the programs have done in one run, as their backends report it. The decoded log lacks
 // this: commits without rows, changes of the schema, and the time of a message outside a transaction.
 
+import { firstWhere } from '../../foundation/arrays.ts';
 import type { Activity } from '../../verification/postgres/write-log.ts';
 import type { TurnResult, Wait } from './backend.ts';
 
@@ -29,13 +30,8 @@ export class BackendActivity implements Activity {
   }
 
   findTime(position: number): number {
-    let low = 0;
-    for (let high = this.#logEnds.length - 1; low < high; ) {
-      const middle = (low + high) >> 1;
-      if (Number(this.#logEnds[middle]?.position) < position) low = middle + 1;
-      else high = middle;
-    }
-    return this.#logEnds[low]?.atMs ?? 0;
+    const at = firstWhere(this.#logEnds, (end) => end.position >= position);
+    return (this.#logEnds[at] ?? this.#logEnds.at(-1))?.atMs ?? 0;
   }
 }
 

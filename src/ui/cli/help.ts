@@ -2,7 +2,7 @@
 // and have at most 80 columns.
 
 import { assert } from '../../core/model/assert.ts';
-import { terminalWidth, wrapWords } from '../terminal/columns.ts';
+import { terminalWidth, wrapWords } from '../../foundation/wrapping.ts';
 import {
   type CommandDescription,
   type Field,

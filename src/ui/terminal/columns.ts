@@ -1,8 +1,7 @@
 // Tables without borders that fit the width of the terminal. The only file that imports
 // `cli-table3`, which is loaded on first use.
 
-import process from 'node:process';
-import { stripVTControlCharacters } from 'node:util';
+import { terminalWidth, visibleLength, wrapWords } from '../../foundation/wrapping.ts';
 import { oneLine } from './text.ts';
 
 export interface Column<Row> {
@@ -17,11 +16,6 @@ export interface Column<Row> {
 
 const gap = 2;
 const wrappedMin = 16;
-
-/** Unlimited if the output does not go to a terminal. */
-export function terminalWidth(): number {
-  return process.stdout.isTTY ? process.stdout.columns || 80 : Number.POSITIVE_INFINITY;
-}
 
 /** A heading and one line per row, without trailing spaces. */
 export async function columns<Row>(
@@ -71,37 +65,9 @@ function fitted<Row>(
   );
 }
 
-interface Folding {
-  /** Default: the width of the terminal. */
-  readonly width?: number;
-  /** Indentation of continuation lines. */
-  readonly indent?: string;
-  readonly between?: string;
-}
-
-/** Wraps a text at its spaces, or a list between its items, into lines of at most `width` characters. */
-export function wrapWords(
-  words: string | readonly string[],
-  { width = terminalWidth(), indent = '', between = ' ' }: Folding,
-): string {
-  const lines: string[] = [];
-  for (const word of typeof words === 'string' ? words.split(' ') : words) {
-    const last = lines.at(-1);
-    const longer = `${last}${between}${word}`;
-    if (last !== undefined && visibleLength(longer) <= width) lines[lines.length - 1] = longer;
-    else lines.push(lines.length === 0 ? word : `${indent}${word}`);
-  }
-  return lines.join('\n');
-}
-
 /** Escapes and wraps one line of the result of a run. */
 export function wrapResult(line: string): string {
   return wrapWords(oneLine(line), { indent: '    ' });
-}
-
-/** Length without color codes. */
-function visibleLength(text: string): number {
-  return stripVTControlCharacters(text).length;
 }
 
 const withoutBorders = {

@@ -5,7 +5,7 @@ import type { FaultWarning } from '../../cluster/faults/warning.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { commandWords, formatAdviceForProgram } from '../../foundation/invocation.ts';
 import { sourceStack } from '../../foundation/stack-traces.ts';
-import { wrapWords } from './columns.ts';
+import { wrapWords } from '../../foundation/wrapping.ts';
 import { paletteFor } from './text.ts';
 
 interface FailureJson {

@@ -1,7 +1,7 @@
 // The passages of scenarios and lessons as lines for a terminal. Prose is wrapped; commands never are.
 
+import { terminalWidth, wrapWords } from '../../foundation/wrapping.ts';
 import { openingOf, type Passage } from '../../timeline/passage.ts';
-import { terminalWidth, wrapWords } from './columns.ts';
 import { oneLine, type Palette } from './text.ts';
 
 /** The maximum line width, because longer lines are hard to read. */

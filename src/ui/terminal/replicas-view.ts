@@ -3,10 +3,11 @@
 
 import type { ReplicaReport, ReplicasReport } from '../../cluster/status/replicas.ts';
 import type { ConsensusName } from '../../core/model/configuration.ts';
+import { wrapWords } from '../../foundation/wrapping.ts';
 import { vocabularyOf } from '../../timeline/cluster-state.ts';
 import { listOf } from '../../timeline/format-event.ts';
 import { entryText, shortText, valueText, versionText } from '../../timeline/replica-event.ts';
-import { type Column, columns, wrapWords } from './columns.ts';
+import { type Column, columns } from './columns.ts';
 import { oneLine } from './text.ts';
 
 type Responded = Extract<ReplicaReport, { readonly responded: true }>;

@@ -3,7 +3,7 @@
 import type { RescueReport, SurvivorHistory } from '../../cluster/data/rescue.ts';
 import type { DoubtfulTransaction } from '../../core/rescue/transactions.ts';
 import { count, listSome } from '../../foundation/phrases.ts';
-import { terminalWidth, wrapWords } from './columns.ts';
+import { terminalWidth, wrapWords } from '../../foundation/wrapping.ts';
 import { printable } from './text.ts';
 
 const listedMax = 5;

@@ -5,8 +5,8 @@ import type { Command } from '../../foundation/errors.ts';
 import { faultName } from '../../foundation/faults/kinds.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import { count } from '../../foundation/phrases.ts';
+import { wrapWords } from '../../foundation/wrapping.ts';
 import type { PlanSummary } from '../../simulation/cluster/run-totals.ts';
-import { wrapWords } from './columns.ts';
 import { durationText, type Palette } from './text.ts';
 
 export interface TimeFacts {

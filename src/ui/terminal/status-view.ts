@@ -13,8 +13,9 @@ import type { LockInfo } from '../../database/client/api.ts';
 import { exactDuration } from '../../foundation/home/settings.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import { count } from '../../foundation/phrases.ts';
+import { wrapWords } from '../../foundation/wrapping.ts';
 import { vocabularyOf } from '../../timeline/cluster-state.ts';
-import { type Column, columns, wrapWords } from './columns.ts';
+import { type Column, columns } from './columns.ts';
 import { warningText } from './error-text.ts';
 import {
   bar,

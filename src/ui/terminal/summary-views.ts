@@ -9,8 +9,9 @@ import { advice, dsys } from '../../foundation/errors.ts';
 import type { Corrupt } from '../../foundation/faults/fault.ts';
 import { commandWords, formatAdvice } from '../../foundation/invocation.ts';
 import { count } from '../../foundation/phrases.ts';
+import { wrapWords } from '../../foundation/wrapping.ts';
 import { vocabularyOf } from '../../timeline/cluster-state.ts';
-import { type Column, columns, wrapWords } from './columns.ts';
+import { type Column, columns } from './columns.ts';
 import {
   cell,
   cutOffLines,

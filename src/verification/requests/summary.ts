@@ -2,6 +2,7 @@
 
 import { groupBy } from '../../foundation/arrays.ts';
 import { count } from '../../foundation/phrases.ts';
+import { wrapWords } from '../../foundation/wrapping.ts';
 import { requestOf } from './causes.ts';
 import { formatFinding, trialOf } from './findings.ts';
 import type { RequestSearch } from './requests.ts';
@@ -48,10 +49,7 @@ function formatAccepted(
 }
 
 export function wrap(text: string, indent: string): readonly string[] {
-  const at = text.length <= lineLengthMax ? -1 : text.lastIndexOf(' ', lineLengthMax);
-  return at <= indent.length
-    ? [text]
-    : [text.slice(0, at), ...wrap(indent + text.slice(at + 1), indent)];
+  return wrapWords(text, { width: lineLengthMax, indent }).split('\n');
 }
 
 function formatTried(

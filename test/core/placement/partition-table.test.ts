@@ -3,8 +3,7 @@
 
 import { describe, expect, it } from 'vitest';
 import { features } from '../../../src/core/model/control-row.ts';
-import { nodeId } from '../../../src/core/model/ids.ts';
-import { movesBetween, placeAll } from '../../../src/core/placement/partition-table.ts';
+import { placeAll } from '../../../src/core/placement/partition-table.ts';
 import { controlVotersMax, electorate } from '../../../src/core/placement/planner.ts';
 import { hashText } from '../../../src/foundation/wire/key-hash.ts';
 import { membersOf } from './tables.ts';
@@ -93,27 +92,5 @@ describe('the initial placement', () => {
 
   it('is the same for the same members', () => {
     expect(place(5)).toEqual(place(5));
-  });
-});
-
-describe('the moves between two placements', () => {
-  const [a, b, c] = ['a', 'b', 'c'].map(nodeId) as [never, never, never];
-
-  it('are the replicas that only one of them has; a change of the leader is not a move', () => {
-    const before = [[a], [a, b], [b, c]];
-    expect(movesBetween(before, [[a, c], [b, a], [b]])).toEqual({
-      additions: [{ group: 0, node: 'c' }],
-      removals: [{ group: 2, node: 'c' }],
-    });
-  });
-
-  it('of different lengths treat missing rows as empty', () => {
-    expect(movesBetween([], [[a], [b]])).toEqual({
-      additions: [
-        { group: 0, node: 'a' },
-        { group: 1, node: 'b' },
-      ],
-      removals: [],
-    });
   });
 });

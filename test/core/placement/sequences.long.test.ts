@@ -5,7 +5,6 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { type NodeId, nodeId } from '../../../src/core/model/ids.ts';
-import type { GroupPlace } from '../../../src/core/placement/partition-table.ts';
 import type { PlacementTable, RingMember } from '../../../src/core/placement/ring.ts';
 import {
   additionsOf,
@@ -20,6 +19,8 @@ import {
   type Setting,
   zonesOf,
 } from './tables.ts';
+
+type GroupPlace = ReturnType<typeof additionsOf>[number];
 
 type Change =
   | { readonly kind: 'join'; readonly zones: readonly string[] }

@@ -1,7 +1,6 @@
 // Calculations on placements that the tests of the planner use. They are as simple as possible.
 
 import { type NodeId, nodeId } from '../../../src/core/model/ids.ts';
-import { movesBetween } from '../../../src/core/placement/partition-table.ts';
 import { planPlacement } from '../../../src/core/placement/planner.ts';
 import type { PlacementTable, RingMember } from '../../../src/core/placement/ring.ts';
 import { hashText } from '../../../src/foundation/wire/key-hash.ts';
@@ -40,7 +39,9 @@ export const meanLoad = (setting: Setting): number =>
 
 /** Replicas on members that did not have them before. */
 export const additionsOf = (before: PlacementTable, after: PlacementTable) =>
-  movesBetween(before, after).additions.filter(({ group }) => group > 0);
+  after
+    .flatMap((nodes, group) => nodes.map((node) => ({ group, node })))
+    .filter(({ group, node }) => group > 0 && !before[group]?.includes(node));
 
 export const holdersIn = (table: PlacementTable): ReadonlySet<NodeId> =>
   new Set(table.slice(1).flat());

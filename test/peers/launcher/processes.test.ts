@@ -7,7 +7,8 @@ import { constants } from 'node:os';
 import { createInterface } from 'node:readline';
 import { execa } from 'execa';
 import { expect, onTestFinished, test } from 'vitest';
-import { childrenOf, ProcessTree } from '../../../src/cluster/processes/processes.ts';
+import { ProcessTree } from '../../../src/cluster/processes/processes.ts';
+import { childrenOf } from '../../cluster/processes/children.ts';
 import { eventually, Lab } from '../../commands/lab.ts';
 import { compilePrograms } from './calls.ts';
 

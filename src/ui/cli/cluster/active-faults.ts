@@ -6,7 +6,7 @@ import { type FaultReport, faultReport, faultsIfReadable } from '../../../cluste
 import { healAdvice } from '../../../database/faults/diagnosis.ts';
 import { describeImpact } from '../../../foundation/faults/impact.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
-import { terminalWidth, wrapWords } from '../../terminal/columns.ts';
+import { terminalWidth, wrapWords } from '../../../foundation/wrapping.ts';
 import { faultLine, hintLine } from '../../terminal/status-view.ts';
 
 export interface FaultNotice {

@@ -4,8 +4,8 @@ import { type Cluster, kindOf, readCluster } from '../../../cluster/cluster.ts';
 import type { ClusterReport } from '../../../cluster/status/report.ts';
 import { expectCapability } from '../../../database/client/capabilities.ts';
 import { commandWords, formatAdviceForProgram } from '../../../foundation/invocation.ts';
+import { terminalWidth, wrapWords } from '../../../foundation/wrapping.ts';
 import { brief } from '../../../verification/checkers/evidence.ts';
-import { terminalWidth, wrapWords } from '../../terminal/columns.ts';
 import type { Palette } from '../../terminal/text.ts';
 import { type CommandResult, noOutput, type Output } from '../output.ts';
 

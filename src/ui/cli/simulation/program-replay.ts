@@ -2,6 +2,7 @@
 
 import { existsSync } from 'node:fs';
 import { count, listSome } from '../../../foundation/phrases.ts';
+import { wrapWords } from '../../../foundation/wrapping.ts';
 import type { SimulatedTestPlan } from '../../../harness/maelstrom/simulated/fault-strategies.ts';
 import { scriptIn } from '../../../harness/maelstrom/simulated/script.ts';
 import { recordPlan } from '../../../harness/maelstrom/simulated/search.ts';
@@ -15,7 +16,6 @@ import {
 import { hashOf, withoutNumbers } from '../../../simulation/search/search.ts';
 import { encodePlan } from '../../../simulation/search/stored-plan.ts';
 import { evidenceLines } from '../../../verification/checkers/evidence.ts';
-import { wrapWords } from '../../terminal/columns.ts';
 import { oneLine, verdictText } from '../../terminal/text.ts';
 import { interruptible } from '../interrupt.ts';
 import { type CommandResult, verdictCodes } from '../output.ts';

@@ -3,6 +3,7 @@
 import { advice, dsys } from '../../../foundation/errors.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
 import { count } from '../../../foundation/phrases.ts';
+import { wrapWords } from '../../../foundation/wrapping.ts';
 import { explainedTimeline } from '../../../harness/explain/checked-timeline.ts';
 import {
   recordPlan,
@@ -21,7 +22,7 @@ import {
 import { baselineSeed } from '../../../simulation/search/target.ts';
 import type { FailureReport } from '../../../verification/artifacts/artifacts.ts';
 import { type Detail, evidenceLines } from '../../../verification/checkers/evidence.ts';
-import { wrapResult, wrapWords } from '../../terminal/columns.ts';
+import { wrapResult } from '../../terminal/columns.ts';
 import { RunProgress } from '../../terminal/phases.ts';
 import { verdictText } from '../../terminal/text.ts';
 import type { ReportingOutput } from '../artifacts.ts';

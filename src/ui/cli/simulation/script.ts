@@ -2,6 +2,7 @@
 
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { readTemplate } from '../../../foundation/package.ts';
+import { wrapWords } from '../../../foundation/wrapping.ts';
 import { readLesson } from '../../../harness/lessons/lesson.ts';
 import { scriptedLearner, teach } from '../../../harness/lessons/teach.ts';
 import { simulatorWith } from '../../../simulation/cluster/known-bugs.ts';
@@ -19,7 +20,6 @@ import {
   readScenario,
   type Scenario,
 } from '../../../verification/scenarios/scenario.ts';
-import { wrapWords } from '../../terminal/columns.ts';
 import { passagePrinter } from '../../terminal/passage-view.ts';
 import { paletteFor } from '../../terminal/text.ts';
 import type { ReportingOutput } from '../artifacts.ts';

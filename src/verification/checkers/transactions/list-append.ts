@@ -12,6 +12,7 @@ import {
 } from './anomalies.ts';
 import { DependencyGraph } from './dependency-graph.ts';
 import {
+  duplicateWrite,
   externalReads,
   finalWrites,
   type MalformedHistory,
@@ -81,7 +82,7 @@ function record(transaction: Transaction, keys: Map<string, KeyHistory>): Malfor
       continue;
     }
     const known = history.appends.get(step.text);
-    if (known !== undefined) return duplicateAppend(transaction, known, step);
+    if (known !== undefined) return duplicateWrite('append', step, known.transaction, transaction);
     const previous = latest.get(step.key);
     latest.set(step.key, step.text);
     history.appends.set(step.text, {
@@ -92,21 +93,6 @@ function record(transaction: Transaction, keys: Map<string, KeyHistory>): Malfor
     });
   }
   return null;
-}
-
-function duplicateAppend(
-  transaction: Transaction,
-  known: Append,
-  { key, value }: TransactionStep,
-): MalformedHistory {
-  const { line } = transaction.operation;
-  const first = known.transaction.operation.line;
-  const twiceAt = `was appended to key ${key} twice (lines ${first} and ${line})`;
-  return {
-    kind: 'fault',
-    line,
-    why: `cannot be checked: ${show(value)} ${twiceAt}: elements must be unique`,
-  };
 }
 
 const elementsOf = ({ step }: Read): readonly Json[] => (isList(step.value) ? step.value : []);

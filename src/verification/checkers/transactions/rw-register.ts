@@ -14,6 +14,7 @@ import {
 import { componentsOf, DependencyGraph, edges } from './dependency-graph.ts';
 import { addOverwrites } from './overwrites.ts';
 import {
+  duplicateWrite,
   externalReads,
   finalWrites,
   type MalformedHistory,
@@ -65,26 +66,11 @@ function writesOf(transactions: readonly Transaction[]): Writes | MalformedHisto
       const row = writes.get(step.key) ?? new Map<string, Write>();
       writes.set(step.key, row);
       const known = row.get(step.text);
-      if (known !== undefined) return duplicateWrite(transaction, known, step);
+      if (known !== undefined) return duplicateWrite('w', step, known.transaction, transaction);
       row.set(step.text, { transaction, value: step.value, isFinal: last.has(step) });
     }
   }
   return writes;
-}
-
-function duplicateWrite(
-  transaction: Transaction,
-  known: Write,
-  { key, value }: TransactionStep,
-): MalformedHistory {
-  const { line } = transaction.operation;
-  const first = known.transaction.operation.line;
-  const twiceAt = `was written to key ${key} twice (lines ${first} and ${line})`;
-  return {
-    kind: 'fault',
-    line,
-    why: `cannot be checked: ${show(value)} ${twiceAt}: values must be unique`,
-  };
 }
 
 /** Transactions that returned ok, and those with unknown outcome of which a write was read. */

@@ -209,3 +209,16 @@ export function realtimePairs(
   }
   return pairs;
 }
+
+export function duplicateWrite(
+  word: WriteWord,
+  { key, value }: TransactionStep,
+  first: Transaction,
+  second: Transaction,
+): MalformedHistory {
+  const { line } = second.operation;
+  const [verb, items] = word === 'append' ? ['appended', 'elements'] : ['written', 'values'];
+  const twice = `was ${verb} to key ${key} twice (lines ${first.operation.line} and ${line})`;
+  const why = `cannot be checked: ${show(value)} ${twice}: ${items} must be unique`;
+  return { kind: 'fault', line, why };
+}
