@@ -10,7 +10,7 @@ import { type Built, bundles, inMemory } from './bundles.ts';
 type Bug = ReturnType<typeof readMutant>;
 
 export async function buildBugs(): Promise<Built> {
-  const bugs = Object.entries(knownBugs).map(([name, bug]) => ({
+  const bugs = Object.entries(knownBugs()).map(([name, bug]) => ({
     name,
     ...bug,
     ...readMutant(bug.id),
@@ -23,7 +23,7 @@ export async function buildBugs(): Promise<Built> {
     name,
     { story, workload, node: node.differences[at], simulator: simulator.differences[at] },
   ]);
-  const lists = ['src/cluster/processes/known-bugs.ts', ...bugs.map(({ path }) => path)];
+  const lists = ['templates/bugs.json', ...bugs.map(({ path }) => path)];
   return {
     inputs: [...lists, ...node.inputs, ...simulator.inputs],
     files: {

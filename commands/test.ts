@@ -3,7 +3,7 @@
 
 import { freshSeed } from '../src/cluster/faults/target.ts';
 import { didYouMean } from '../src/foundation/did-you-mean.ts';
-import { type Advice, advice, DsysError, dsys, usageError } from '../src/foundation/errors.ts';
+import { advice, DsysError, dsys, usageError } from '../src/foundation/errors.ts';
 import { faultName, kindsIn } from '../src/foundation/faults/kinds.ts';
 import { parseDuration } from '../src/foundation/home/settings.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
@@ -226,8 +226,6 @@ function presentStarter(language: (typeof languages)[number] | 'samples'): Comma
   };
 }
 
-const usage = (message: string, hint: Advice) => usageError(message, hint);
-
 /**
  * Parses --latency. A bare number would mean seconds in dsys but milliseconds in Maelstrom, so it is
  * allowed only with Maelstrom's flags.
@@ -236,7 +234,7 @@ function latencyOf(text: string, isMaelstrom: boolean): number {
   if (/^0(m?s)?$/.test(text)) return 0;
   if (!/^\d+(\.\d+)?$/.test(text.trim())) return parseDuration(text);
   if (isMaelstrom) return parseDuration(`${text.trim()}ms`);
-  throw usage(`--latency: ${text} has no unit`, `did you mean ${text}ms?`);
+  throw usageError(`--latency: ${text} has no unit`, `did you mean ${text}ms?`);
 }
 
 const decimal = /^(\d+\.?\d*|\.\d+)$/;
@@ -244,13 +242,13 @@ const decimal = /^(\d+\.?\d*|\.\d+)$/;
 function rateOf(text: string): number {
   if (decimal.test(text) && Number(text) > 0 && Number(text) <= rateMax) return Number(text);
   const message = `${JSON.stringify(text)} is not a number above 0 and up to ${rateMax}`;
-  throw usage(message, 'use a number in this range');
+  throw usageError(message, 'use a number in this range');
 }
 
 function availabilityOf(text: string): number {
   if (text === 'total') return 1;
   if (decimal.test(text) && Number(text) <= 1) return Number(text);
-  throw usage(`${JSON.stringify(text)} is not a share`, 'use total, or a number such as 0.95');
+  throw usageError(`${JSON.stringify(text)} is not a share`, 'use total, or a number such as 0.95');
 }
 
 function parseTurnKinds(text: string): readonly TurnKind[] {
@@ -258,7 +256,7 @@ function parseTurnKinds(text: string): readonly TurnKind[] {
     const kind = turnKinds.find((each) => each === word.trim());
     if (kind !== undefined) return kind;
     const message = `${JSON.stringify(word)} is not a fault that nodes can get in turn`;
-    throw usage(message, `use some of ${turnKinds.join(', ')}`);
+    throw usageError(message, `use some of ${turnKinds.join(', ')}`);
   });
 }
 
@@ -272,7 +270,7 @@ function targetOf(words: readonly string[], { workload, bin }: FlagsOf<typeof Te
   const rest = words.slice(isFirst ? 1 : 0);
   if (bin !== undefined) return { workload: name, command: commandOfBin(bin, rest) };
   if (rest.length > 0) return { workload: name, command: rest };
-  throw usage(
+  throw usageError(
     'missing argument: PROGRAM',
     advice`for example: ${dsys`test ${name} -- python3 node.py`}`,
   );
@@ -282,9 +280,9 @@ function workloadOf(word: string | undefined): MaelstromWorkloadName {
   const found = workloads.find((name) => name === word);
   if (found !== undefined) return found;
   const all = advice`use one of ${workloads.join(', ')}; or begin with ${dsys`test --new python`}`;
-  if (word === undefined) throw usage('missing argument: WORKLOAD', all);
+  if (word === undefined) throw usageError('missing argument: WORKLOAD', all);
   const similar = didYouMean(word, workloads);
-  throw usage(
+  throw usageError(
     `unknown workload ${JSON.stringify(word)}`,
     similar === null ? all : `did you mean ${similar}?`,
   );
@@ -299,13 +297,16 @@ function planOf(target: Target, flags: FlagsOf<typeof Test>): TestPlan {
   const nodes = flags['node-count'] ?? flags.nodes;
   const timeMs = flags.duration ?? flags['time-limit'] ?? defaults.timeMs;
   if ((rate * timeMs) / 1000 > operationsMax)
-    throw usage('a test has at most a million operations', 'lower --rate or --duration');
+    throw usageError('a test has at most a million operations', 'lower --rate or --duration');
   if (flags['read-anywhere'] && (target.workload === 'echo' || target.workload === 'unique-ids'))
-    throw usage(`the workload ${target.workload} has no reads`, 'leave out --read-anywhere');
+    throw usageError(`the workload ${target.workload} has no reads`, 'leave out --read-anywhere');
   if (flags.elections && nodes < 3)
-    throw usage('--elections needs at least three nodes', 'use --nodes 5');
+    throw usageError('--elections needs at least three nodes', 'use --nodes 5');
   if (flags.tolerate !== undefined && nodes === 1)
-    throw usage('--tolerate needs other nodes that serve', 'use more nodes, or --recover-from');
+    throw usageError(
+      '--tolerate needs other nodes that serve',
+      'use more nodes, or --recover-from',
+    );
   return {
     ...target,
     nodes,
@@ -370,7 +371,7 @@ function faultsOf(text: string, isSimulated: boolean): readonly TestFaultKind[] 
 
 function possibleIn(word: string): readonly RandomFaultKind[] {
   if (didYouMean(word, [...randomFaultKinds, 'disk-error']) === 'disk-error')
-    throw usage(`unknown fault ${JSON.stringify(word)}`, 'did you mean disk-error?');
+    throw usageError(`unknown fault ${JSON.stringify(word)}`, 'did you mean disk-error?');
   const faults = parseFaultKinds(word);
   if (faults.every((kind) => possible.includes(kind))) return faults;
   throw new DsysError({

@@ -58,7 +58,7 @@ async function detect(
 await runProgram({
   defaults: { seconds: 12, rounds: 11, seed: '1', nodes: 3 },
   async run({ seconds, rounds }, { say, cleanup }): Promise<Outcome> {
-    const bugs = Object.entries(knownBugs).slice(0, rounds);
+    const bugs = Object.entries(knownBugs()).slice(0, rounds);
     const all: Round[] = [];
     const play = async (next: Detection): Promise<void> => {
       const round = await detect(next, cleanup);

@@ -70,7 +70,7 @@ function warnIfOutdated(terminal: NodeJS.WriteStream): void {
     .map(findChangedInput)
     .find(Boolean);
   if (changed === undefined) return;
-  const message = `${changed} has changed since dsys was built`;
+  const message = `${changed} has changed since the last build`;
   terminal.write(`${warningLines({ message, hint: 'run npm run build, or npm run dev' })}\n`);
 }
 

@@ -242,6 +242,11 @@ export function usageError(message: string, hint: Advice): DsysError {
   return new DsysError({ code: 'usage', message, hint });
 }
 
+/** The error for a key, value or option that is outside its limits. */
+export function argumentError(message: string, hint: Advice): DsysError {
+  return new DsysError({ code: 'invalid-argument', message, hint });
+}
+
 /** Returns the message of anything that was thrown. */
 export function errorMessage(cause: unknown): string {
   return cause instanceof Error ? cause.message : String(cause);

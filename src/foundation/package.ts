@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { assert } from '../core/model/assert.ts';
 import { readGivenFile } from './atomic-files.ts';
 import { didYouMean } from './did-you-mean.ts';
-import { DsysError } from './errors.ts';
+import { argumentError } from './errors.ts';
 
 export function packageRoot(): string {
   let directory = dirname(fileURLToPath(import.meta.url));
@@ -63,11 +63,10 @@ export function readTemplate(kind: TemplateKind, word: string): Template {
   if (own !== undefined) return { id: word, file: basename(own), text: readFileSync(own, 'utf8') };
   const names = templateNames(kind);
   const similar = didYouMean(word, names);
-  throw new DsysError({
-    code: 'invalid-argument',
-    message: `there is no ${kind} or file ${word}`,
-    hint: similar === null ? `${kind}s: ${names.join(', ')}` : `did you mean ${similar}?`,
-  });
+  throw argumentError(
+    `there is no ${kind} or file ${word}`,
+    similar === null ? `${kind}s: ${names.join(', ')}` : `did you mean ${similar}?`,
+  );
 }
 
 /**

@@ -165,7 +165,7 @@ export const commandsAreData = everyNode('command-in-text', isSourceCode, (node)
 });
 
 function hintIn(node: Node): Node | undefined {
-  if (node.type === 'CallExpression' && nameOf(node.callee) === 'usageError')
+  if (node.type === 'CallExpression' && /^(usage|argument)Error$/.test(nameOf(node.callee) ?? ''))
     return node.arguments[1];
   return node.type === 'Property' && nameOf(node.key) === 'hint' ? (node.value as Node) : undefined;
 }

@@ -3,7 +3,7 @@
 
 import { existsSync } from 'node:fs';
 import type { Db } from '../../database/client/api.ts';
-import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { advice, argumentError, DsysError, dsys } from '../../foundation/errors.ts';
 import { clusterNames } from '../../foundation/home/home.ts';
 import { adviceForCluster } from '../../foundation/invocation.ts';
 import { exportEntries } from '../../redis/storage/export.ts';
@@ -66,11 +66,10 @@ async function copyCluster(from: string, target: string, options: CopyOptions): 
     });
   });
   if (cluster.paths.root === to.paths.root)
-    throw new DsysError({
-      code: 'invalid-argument',
-      message: `${cluster.paths.name} cannot be copied to itself`,
-      hint: advice`name two clusters; ${dsys`ls`} lists them`,
-    });
+    throw argumentError(
+      `${cluster.paths.name} cannot be copied to itself`,
+      advice`name two clusters; ${dsys`ls`} lists them`,
+    );
   return withSide('from', cluster, async (db) => {
     async function* read(): AsyncGenerator<MovedEntry> {
       try {

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import { can, expectCapability } from '../../database/client/capabilities.ts';
 import { isSystemError, noRoomCodes } from '../../foundation/atomic-files.ts';
 import { didYouMean } from '../../foundation/did-you-mean.ts';
-import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { advice, argumentError, DsysError, dsys } from '../../foundation/errors.ts';
 import {
   type ClusterPaths,
   clusterNames,
@@ -317,11 +317,10 @@ export function pathOf(name: string): string {
   if (isPath(name)) return name;
   if (/^[a-z0-9][a-z0-9_-]{0,63}$/i.test(name))
     return join(snapshotDirectory(), `${name}${snapshotExtension}`);
-  throw new DsysError({
-    code: 'invalid-argument',
-    message: `${JSON.stringify(name)} is not a valid name: use 1 to 64 letters, digits, "-" or "_"`,
-    hint: advice`choose another name: ${dsys`snapshot save prepared`}`,
-  });
+  throw argumentError(
+    `${JSON.stringify(name)} is not a valid name: use 1 to 64 letters, digits, "-" or "_"`,
+    advice`choose another name: ${dsys`snapshot save prepared`}`,
+  );
 }
 
 /** True if the word is a path, or the name of a snapshot that exists. */
@@ -381,5 +380,5 @@ function exists(name: string, from: string | undefined): DsysError {
 }
 
 function unusable(message: string, hint: string): DsysError {
-  return new DsysError({ code: 'invalid-argument', message, hint });
+  return argumentError(message, hint);
 }

@@ -1,7 +1,7 @@
 // Opens a file as the source of a copy: a snapshot, JSON lines, or a table. The whole file is validated
 // first, so that a bad line is found before anything is written.
 
-import { advice, DsysError } from '../../foundation/errors.ts';
+import { advice, argumentError, DsysError } from '../../foundation/errors.ts';
 import { isInternal } from '../../redis/storage/effect-log.ts';
 import { exportSaved } from '../../redis/storage/export.ts';
 import { type MovedEntry, nameOf } from './entry.ts';
@@ -74,7 +74,7 @@ function checkOwnKey({ key, line = 0 }: MovedEntry): void {
 }
 
 function badFile(message: string, hint: string): DsysError {
-  return new DsysError({ code: 'invalid-argument', message, hint });
+  return argumentError(message, hint);
 }
 
 function inFile(file: string, cause: unknown): unknown {

@@ -7,7 +7,14 @@ import { quorumOf } from '../../core/model/configuration.ts';
 import { type NodeId, nodeId } from '../../core/model/ids.ts';
 import { type Random, seededRandom, shuffled } from '../../core/model/random.ts';
 import { didYouMean } from '../../foundation/did-you-mean.ts';
-import { type Advice, advice, DsysError, dsys, usageError } from '../../foundation/errors.ts';
+import {
+  type Advice,
+  advice,
+  argumentError,
+  DsysError,
+  dsys,
+  usageError,
+} from '../../foundation/errors.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import { type Cluster, consensusOf } from '../cluster.ts';
 import type { NodeManager } from '../nodes/node-manager.ts';
@@ -170,11 +177,7 @@ function quantityCount(quantity: Exclude<Quantity, 'all'>, facts: TargetFacts): 
   if (quantity === 'majority') return facts.quorum;
   const minority = size - facts.quorum;
   if (minority > 0) return minority;
-  throw new DsysError({
-    code: 'invalid-argument',
-    message: `a cluster of ${size} nodes has no minority`,
-    hint: 'name a node, or use "one"',
-  });
+  throw argumentError(`a cluster of ${size} nodes has no minority`, 'name a node, or use "one"');
 }
 
 function split(words: readonly string[]): string[] {
@@ -323,11 +326,10 @@ function bridgeOf(nodes: readonly NodeId[]): NodeId[][] {
 }
 
 function tooSmall(shape: Shape, needed: number, nodes: number): DsysError {
-  return new DsysError({
-    code: 'invalid-argument',
-    message: `the split "${shape}" needs at least ${needed} nodes; this cluster has ${nodes}`,
-    hint: advice`name the nodes to separate: ${dsys`split node1`}`,
-  });
+  return argumentError(
+    `the split "${shape}" needs at least ${needed} nodes; this cluster has ${nodes}`,
+    advice`name the nodes to separate: ${dsys`split node1`}`,
+  );
 }
 
 /** Creates a split from named groups, which must not overlap. */
@@ -360,11 +362,10 @@ export function linksOf(
 }
 
 function contradiction(message: string): DsysError {
-  return new DsysError({
-    code: 'invalid-argument',
+  return argumentError(
     message,
-    hint: 'separate the nodes of a group with commas, and groups with spaces: node1,node2 node3',
-  });
+    'separate the nodes of a group with commas, and groups with spaces: node1,node2 node3',
+  );
 }
 
 /** Returns a random seed. It is below 2^32, so callers can count up from it without losing precision. */

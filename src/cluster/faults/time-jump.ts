@@ -2,7 +2,7 @@
 
 import type { NodeStatus } from '../../core/model/status.ts';
 import type { NodeAnswer } from '../../database/client/api.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { argumentError } from '../../foundation/errors.ts';
 import { millisecondsIn } from '../../foundation/home/settings.ts';
 
 /** The limit for the sum of all jumps of a cluster: a hundred years. */
@@ -14,11 +14,10 @@ const aheadMsMax = 36_500 * 86_400_000;
 export function jumpOf(time: string | number, aheadMs: number): number {
   const ms = typeof time === 'string' ? millisecondsIn(time) : time;
   if (Number.isInteger(ms) && ms > 0 && aheadMs + ms <= aheadMsMax) return ms;
-  throw new DsysError({
-    code: 'invalid-argument',
-    message: `the time cannot jump by ${String(time)}`,
-    hint: 'it only goes forward, for example by 90s, 1h or 30d, and by at most 36500d in all',
-  });
+  throw argumentError(
+    `the time cannot jump by ${String(time)}`,
+    'it only goes forward, for example by 90s, 1h or 30d, and by at most 36500d in all',
+  );
 }
 
 /** The number of groups in which something that the jump has made due may not have expired yet. */

@@ -7,7 +7,14 @@ import { isPbftSize, liarsMax } from '../../core/model/configuration.ts';
 import type { ConflictRules } from '../../core/model/control-row.ts';
 import { can, expectCapability, unsupported } from '../../database/client/capabilities.ts';
 import { writeFileWhole } from '../../foundation/atomic-files.ts';
-import { type Advice, advice, DsysError, dsys, errorMessage } from '../../foundation/errors.ts';
+import {
+  type Advice,
+  advice,
+  argumentError,
+  DsysError,
+  dsys,
+  errorMessage,
+} from '../../foundation/errors.ts';
 import {
   clusterNames,
   clusterPaths,
@@ -273,11 +280,10 @@ function assertPbftSize(nodes: number): void {
     fewer < 4
       ? `with ${nodes}, none of them may lie`
       : `${nodes} tolerate no more lies than ${fewer}`;
-  throw new DsysError({
-    code: 'invalid-argument',
-    message: `PBFT needs 4, 7, 10, … nodes; ${why}`,
-    hint: advice`${use}: ${dsys`up --consensus pbft --nodes ${isTooMany ? fewer : more}`}`,
-  });
+  throw argumentError(
+    `PBFT needs 4, 7, 10, … nodes; ${why}`,
+    advice`${use}: ${dsys`up --consensus pbft --nodes ${isTooMany ? fewer : more}`}`,
+  );
 }
 
 async function freeBlock(nodes: number, wanted: number | undefined): Promise<number> {
@@ -360,11 +366,10 @@ function unlessInitial(
 }
 
 function tooFewNodes(nodes: number, replication: number): DsysError {
-  return new DsysError({
-    code: 'invalid-argument',
-    message: `a replication factor of ${replication} needs at least ${replication} nodes, not ${nodes}`,
-    hint: `use more nodes (--nodes ${replication}) or fewer replicas (--replication ${nodes})`,
-  });
+  return argumentError(
+    `a replication factor of ${replication} needs at least ${replication} nodes, not ${nodes}`,
+    `use more nodes (--nodes ${replication}) or fewer replicas (--replication ${nodes})`,
+  );
 }
 
 /** What to do if a setting does not match an existing cluster. */

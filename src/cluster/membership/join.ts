@@ -22,7 +22,7 @@ import {
   writeFileDurably,
   writeFileWhole,
 } from '../../foundation/atomic-files.ts';
-import { advice, type Command, DsysError, dsys } from '../../foundation/errors.ts';
+import { advice, argumentError, type Command, DsysError, dsys } from '../../foundation/errors.ts';
 import { type ClusterPaths, nodePaths } from '../../foundation/home/home.ts';
 import { monotonicMs, wallMs } from '../../foundation/real-time.ts';
 import { type ClusterFile, withMember } from '../../foundation/wire/cluster-file.ts';
@@ -533,21 +533,18 @@ async function findPlace({ paths, file }: Cluster): Promise<number> {
 }
 
 function invalidName(word: string): DsysError {
-  return new DsysError({
-    code: 'invalid-argument',
-    message:
-      `${JSON.stringify(word)} is not a valid node name: use 1 to 32 letters, digits, "-" or "_", ` +
+  return argumentError(
+    `${JSON.stringify(word)} is not a valid node name: use 1 to 32 letters, digits, "-" or "_", ` +
       'starting with a letter',
-    hint: anotherName,
-  });
+    anotherName,
+  );
 }
 
 function reservedName(word: string): DsysError {
-  return new DsysError({
-    code: 'invalid-argument',
-    message: `a node cannot be named ${JSON.stringify(word)}: the word is reserved`,
-    hint: anotherName,
-  });
+  return argumentError(
+    `a node cannot be named ${JSON.stringify(word)}: the word is reserved`,
+    anotherName,
+  );
 }
 
 function memberExists(name: string, runs: boolean): DsysError {

@@ -14,32 +14,9 @@ import { nodeProgram, packageRoot } from '../../foundation/package.ts';
  * By the name for users. `id` names the mutant in test/mutants/bugs, and `workload` has the arguments of
  * `dsys workload` that reveal it, which `npm run bugs` checks.
  */
-export const knownBugs: Readonly<Record<string, Readonly<Record<'id' | 'workload', string>>>> = {
-  'stale-read': { id: 'read-without-confirmation', workload: 'register --faults pause' },
-  'no-fsync': { id: 'append-acknowledged-before-durable', workload: 'register --faults power-cut' },
-  'no-fsync-at-one': {
-    id: 'tentative-acknowledged-before-durable',
-    workload: 'set --consistency one --faults power-cut',
-  },
-  'forgotten-write': {
-    id: 'tentative-forgotten-at-offer',
-    workload: 'set --consistency one --faults kill,flaky,slow',
-  },
-  'double-vote': { id: 'double-vote', workload: 'register --faults kill,flaky,slow' },
-  'early-commit': {
-    id: 'heartbeat-commit-unclamped',
-    workload: 'register --faults split,isolate',
-  },
-  'log-cut': { id: 'log-repair-cuts-committed', workload: 'register --faults reorder,dup,slow' },
-  'stuck-follower': {
-    id: 'conflict-hint-off-by-one',
-    workload: 'register --faults split,isolate',
-  },
-  'applied-twice': { id: 'applied-index-behind-state', workload: 'counter --faults kill' },
-  'read-skew': { id: 'read-ignores-transactions', workload: 'append --faults slow,pause' },
-  'write-skew': { id: 'transaction-reads-unchecked', workload: 'append' },
-  'no-read-locks': { id: 'transaction-without-read-locks', workload: 'append' },
-};
+export function knownBugs(): Record<string, { readonly id: string; readonly workload: string }> {
+  return JSON.parse(readFileSync(join(packageRoot(), 'templates/bugs.json'), 'utf8'));
+}
 
 /** Replacing `removed` characters at `at` by `text` puts the bug into a bundle. */
 export interface Difference {
@@ -61,7 +38,7 @@ export function readBug(name: string): Bug | undefined {
 
 /** Throws `usage` for an unknown name. */
 export function expectBug(name: string): void {
-  const names = Object.keys(knownBugs);
+  const names = Object.keys(knownBugs());
   // The build may take a while or fail, so it must precede the creation of a cluster.
   if (names.includes(name) && readBug(name)) return;
   const similar = didYouMean(name, names);

@@ -7,7 +7,7 @@ import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { hasCode, isMissing, readTextIfAny, writeFileWhole } from '../atomic-files.ts';
 import { didYouMean } from '../did-you-mean.ts';
-import { type Advice, advice, DsysError, dsys, errorMessage } from '../errors.ts';
+import { type Advice, advice, argumentError, DsysError, dsys, errorMessage } from '../errors.ts';
 import { type ClusterFile, parseClusterFile } from '../wire/cluster-file.ts';
 import { readConfigFile } from './settings.ts';
 
@@ -251,11 +251,10 @@ function notFoundHint(choice: Choice | null, names: readonly string[]): Advice {
 
 export function assertClusterName(name: string): string {
   if (/^[a-z0-9][a-z0-9_-]{0,31}$/i.test(name) && !reserved.includes(name)) return name;
-  throw new DsysError({
-    code: 'invalid-argument',
-    message: `${JSON.stringify(name)} is not a valid cluster name: use 1 to 32 letters, digits, "-" or "_"`,
-    hint: advice`choose another name: ${dsys`up --name lab`}`,
-  });
+  throw argumentError(
+    `${JSON.stringify(name)} is not a valid cluster name: use 1 to 32 letters, digits, "-" or "_"`,
+    advice`choose another name: ${dsys`up --name lab`}`,
+  );
 }
 
 /** Lists a directory. Returns an empty list if it does not exist, and throws for other errors. */

@@ -6,7 +6,15 @@ import { consensusNames } from '../../core/model/configuration.ts';
 import { type ConflictRules, conflictPolicies } from '../../core/model/control-row.ts';
 import { hasCode, isMissing } from '../atomic-files.ts';
 import { didYouMean } from '../did-you-mean.ts';
-import { type Advice, advice, DsysError, dsys, errorMessage, usageError } from '../errors.ts';
+import {
+  type Advice,
+  advice,
+  argumentError,
+  DsysError,
+  dsys,
+  errorMessage,
+  usageError,
+} from '../errors.ts';
 import { decodeText } from '../input/text-file.ts';
 import { packageRoot } from '../package.ts';
 import { isExtension, parseYaml } from './yaml.ts';
@@ -27,19 +35,19 @@ export const ranges = {
 export function parseWhole(text: string, { min, max }: Range): number {
   const number = Number(text);
   if (/^-?\d+$/.test(text) && number >= min && number <= max) return number;
-  throw invalid(`${JSON.stringify(text)} is not a whole number from ${min} to ${max}`, {
-    hint: 'use a number in this range',
-  });
+  throw usageError(
+    `${JSON.stringify(text)} is not a whole number from ${min} to ${max}`,
+    'use a number in this range',
+  );
 }
 
 /** The amount of an increment in a file, which may also be written as `+5` or `1e3`. */
 export function parseDelta(text: string): number {
   if (Number.isSafeInteger(Number(text))) return Number(text);
-  throw new DsysError({
-    code: 'invalid-argument',
-    message: `the increment must be an integer within ±(2^53 - 1), not ${text}`,
-    hint: 'store larger numbers as text, with put',
-  });
+  throw argumentError(
+    `the increment must be an integer within ±(2^53 - 1), not ${text}`,
+    'store larger numbers as text, with put',
+  );
 }
 
 const unitMs: Readonly<Record<string, number>> = {
@@ -73,16 +81,18 @@ export function exactDuration(ms: number): string {
 export function parseDuration(text: string): number {
   const ms = millisecondsIn(text);
   if (ms > 0 && ms <= durationMsMax) return ms;
-  throw invalid(`${JSON.stringify(text)} is not a valid duration`, {
-    hint: 'use a number with a unit, such as 250ms, 2s or 1m; at most 24h',
-  });
+  throw usageError(
+    `${JSON.stringify(text)} is not a valid duration`,
+    'use a number with a unit, such as 250ms, 2s or 1m; at most 24h',
+  );
 }
 
 export function parseZone(text: string): string {
   if (/^[\p{L}\p{N}._:/-]{1,64}$/u.test(text)) return text;
-  throw invalid(`${JSON.stringify(text)} is not a valid zone name`, {
-    hint: 'use up to 64 letters, digits or . _ : / -',
-  });
+  throw usageError(
+    `${JSON.stringify(text)} is not a valid zone name`,
+    'use up to 64 letters, digits or . _ : / -',
+  );
 }
 
 export const leaderChoices = ['together', 'spread'] as const;
@@ -95,9 +105,10 @@ const parseChoice =
   (text: string): Choice => {
     const choice = choices.find((each) => each === text);
     if (choice !== undefined) return choice;
-    throw invalid(`${JSON.stringify(text)} is not a valid choice`, {
-      hint: `use ${choices.join(' or ')}`,
-    });
+    throw usageError(
+      `${JSON.stringify(text)} is not a valid choice`,
+      `use ${choices.join(' or ')}`,
+    );
   };
 
 const parseLeaders = parseChoice(leaderChoices);
@@ -109,9 +120,10 @@ export function parseConflicts(text: string): ConflictRules {
   const rules = text.startsWith('{') ? (JSON.parse(text) as Record<string, unknown>) : { '': text };
   for (const [prefix, policy] of Object.entries(rules)) {
     if (conflictPolicies.some((each) => each === policy)) continue;
-    throw invalid(`${JSON.stringify(policy)} is not a conflict policy (keys "${prefix}…")`, {
-      hint: `use ${conflictPolicies.join(', ')}`,
-    });
+    throw usageError(
+      `${JSON.stringify(policy)} is not a conflict policy (keys "${prefix}…")`,
+      `use ${conflictPolicies.join(', ')}`,
+    );
   }
   return rules as ConflictRules;
 }
@@ -119,10 +131,6 @@ export function parseConflicts(text: string): ConflictRules {
 /** Parses a comma-separated list such as `a,b,c`. */
 export function parseZones(text: string): readonly string[] {
   return text.split(',').map((zone) => parseZone(zone.trim()));
-}
-
-function invalid(message: string, { hint }: { readonly hint: string }): DsysError {
-  return usageError(message, hint);
 }
 
 /** Every setting is parsed like the flag of the same name. */

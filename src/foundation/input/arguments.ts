@@ -3,7 +3,7 @@
 
 import { inspect } from 'node:util';
 import { didYouMean } from '../did-you-mean.ts';
-import { DsysError } from '../errors.ts';
+import { argumentError, DsysError } from '../errors.ts';
 
 /** Throws `invalid-argument`. `owner` is the function that got the value. */
 export type Check = (value: unknown, name: string, owner: string) => void;
@@ -77,11 +77,7 @@ function warnOfUnknown(owner: string, option: string, known: readonly string[]):
 
 export function expectAmong(what: string, word: string, words: readonly string[]): void {
   if (words.includes(word)) return;
-  throw new DsysError({
-    code: 'invalid-argument',
-    message: `unknown ${what} ${inspect(word)}`,
-    hint: suggestionFor(String(word), words),
-  });
+  throw argumentError(`unknown ${what} ${inspect(word)}`, suggestionFor(String(word), words));
 }
 
 function suggestionFor(word: string, words: readonly string[]): string {

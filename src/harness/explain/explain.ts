@@ -1,7 +1,7 @@
 // `dsys explain RUN` and `dsys explain RUN:LINE`: what has led to the violation of a recorded run, and what
 // became of one request.
 
-import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { advice, argumentError, dsys } from '../../foundation/errors.ts';
 import { groupOfKey } from '../../foundation/wire/key-hash.ts';
 import { clusterStateAt } from '../../timeline/cluster-state.ts';
 import { diagramOf, type Row } from '../../timeline/diagram.ts';
@@ -39,11 +39,10 @@ export async function explainRun(
   const operation = operations.findLast((each) => each.line <= Number(line));
   const reason = line === undefined ? `${name} has no violation; ` : '';
   if (operation === undefined || operation.line !== Number(line))
-    throw new DsysError({
-      code: 'invalid-argument',
-      message: `${reason}name a line of ${run.history} on which a request begins`,
-      hint: advice`for example: ${dsys`explain ${name}:${operation?.line ?? operations[0]?.line ?? 1}`}`,
-    });
+    throw argumentError(
+      `${reason}name a line of ${run.history} on which a request begins`,
+      advice`for example: ${dsys`explain ${name}:${operation?.line ?? operations[0]?.line ?? 1}`}`,
+    );
   const request = explainLine(operation, events);
   const isWitness = verdict?.witness.some((each) => each.line === operation.line);
   return merged(

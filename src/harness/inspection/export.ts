@@ -8,7 +8,7 @@ import { type Cluster, kindOf } from '../../cluster/cluster.ts';
 import { metricsAddress } from '../../cluster/status/probe.ts';
 import { expectCapability } from '../../database/client/capabilities.ts';
 import { writeFileWhole } from '../../foundation/atomic-files.ts';
-import { advice, DsysError, dsys, quoted } from '../../foundation/errors.ts';
+import { advice, argumentError, DsysError, dsys, quoted } from '../../foundation/errors.ts';
 import { packageRoot } from '../../foundation/package.ts';
 import { tracesOf } from '../../timeline/open-telemetry.ts';
 import { pastEventsOf } from './timelines.ts';
@@ -208,11 +208,10 @@ function inUrl(host: string): string {
 }
 
 function invalidHosts(message: string): DsysError {
-  return new DsysError({
-    code: 'invalid-argument',
+  return argumentError(
     message,
-    hint: 'name the machines without ports: --hosts 10.0.0.1,10.0.0.2,10.0.0.3',
-  });
+    'name the machines without ports: --hosts 10.0.0.1,10.0.0.2,10.0.0.3',
+  );
 }
 
 export function forKubernetes(nodes: number, deployment: Deployment): Exported {

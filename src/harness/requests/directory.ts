@@ -4,7 +4,7 @@
 import fs from 'node:fs';
 import { join } from 'node:path';
 import { isMissing } from '../../foundation/atomic-files.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { argumentError, type DsysError } from '../../foundation/errors.ts';
 import { nobody } from '../../foundation/nobody.ts';
 import { liveTuning } from './tuning.ts';
 
@@ -104,9 +104,8 @@ function create(path: string, { stats: { mode, atime, mtime }, content }: Entry)
 }
 
 function tooLarge(): DsysError {
-  return new DsysError({
-    code: 'invalid-argument',
-    message: `the files in {dir} have more than ${liveTuning.filesMiBMax} MiB, which is the limit`,
-    hint: 'keep only the files there that requests change',
-  });
+  return argumentError(
+    `the files in {dir} have more than ${liveTuning.filesMiBMax} MiB, which is the limit`,
+    'keep only the files there that requests change',
+  );
 }

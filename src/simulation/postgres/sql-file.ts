@@ -8,7 +8,7 @@ import { createInterface } from 'node:readline';
 import { Readable } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
 import { readGivenBytes, readGivenFile } from '../../foundation/atomic-files.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { argumentError } from '../../foundation/errors.ts';
 
 export interface Script {
   readonly args: readonly string[];
@@ -126,9 +126,8 @@ function readsFileBeside(path: string, line: string): boolean {
 function refuseArchive(path: string, head: string): void {
   const isGzip = head.startsWith('\x1f\x8b');
   if (!isGzip && !/^(PGDMP|toc\.dat)/.test(head)) return;
-  throw new DsysError({
-    code: 'invalid-argument',
-    message: `${path} is ${isGzip ? 'compressed' : 'an archive of pg_dump'}, not an SQL file`,
-    hint: `convert it: ${isGzip ? 'gunzip' : 'pg_restore --file=-'} < '${path}' > dump.sql`,
-  });
+  throw argumentError(
+    `${path} is ${isGzip ? 'compressed' : 'an archive of pg_dump'}, not an SQL file`,
+    `convert it: ${isGzip ? 'gunzip' : 'pg_restore --file=-'} < '${path}' > dump.sql`,
+  );
 }

@@ -2,7 +2,7 @@
 
 import { availableParallelism } from 'node:os';
 import { types } from 'node:util';
-import { DsysError } from '../../foundation/errors.ts';
+import { argumentError } from '../../foundation/errors.ts';
 import { namesIn } from '../../foundation/faults/kinds.ts';
 import { expectAmong, wrongArgument } from '../../foundation/input/arguments.ts';
 import { parseRequests, type RequestsSettings } from '../../verification/requests/options.ts';
@@ -149,17 +149,15 @@ function parseRequestsOption({ requests = false, postgres, seeds }: SimulateOpti
   if (requests === false) return null;
   const settings = parseRequests(requests);
   if (!postgres)
-    throw new DsysError({
-      code: 'invalid-argument',
-      message: 'requests compares the data in PostgreSQL, so it needs the option postgres',
-      hint: "add postgres: true, or postgres: { setup: './schema.sql' }",
-    });
+    throw argumentError(
+      'requests compares the data in PostgreSQL, so it needs the option postgres',
+      "add postgres: true, or postgres: { setup: './schema.sql' }",
+    );
   if (seeds !== undefined && seeds !== 1)
-    throw new DsysError({
-      code: 'invalid-argument',
-      message: 'requests tries a fixed list of faults with one seed, so it takes no option seeds',
-      hint: 'leave out seeds; to limit the time, pass budgetMs',
-    });
+    throw argumentError(
+      'requests tries a fixed list of faults with one seed, so it takes no option seeds',
+      'leave out seeds; to limit the time, pass budgetMs',
+    );
   return settings;
 }
 
@@ -192,11 +190,10 @@ function parseFaults({
   }
   const left = faults.filter((name) => !exceptFaults.includes(name));
   if (left.length > 0 || faults.length === 0) return left;
-  throw new DsysError({
-    code: 'invalid-argument',
-    message: 'exceptFaults leaves no fault to inject',
-    hint: 'to test without faults, pass faults: []',
-  });
+  throw argumentError(
+    'exceptFaults leaves no fault to inject',
+    'to test without faults, pass faults: []',
+  );
 }
 
 function parseSeeds({ seed, seeds, budgetMs }: SimulateOptions) {

@@ -145,7 +145,7 @@ async function valuesOf(field: Field, typed: Typed, current: string): Promise<Co
 type Lookup = (cluster: string | undefined) => readonly string[] | Promise<readonly string[]>;
 
 const lookups: Readonly<Record<ValueSource, Lookup>> = {
-  bugs: () => Object.keys(knownBugs),
+  bugs: () => Object.keys(knownBugs()),
   clusters: () => clusterNames(),
   faults: async (cluster) => activeFaults(await openCluster(cluster)).map(({ id }) => id),
   files: () => [],

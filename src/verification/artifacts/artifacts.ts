@@ -10,7 +10,7 @@ import { closeSync, fstatSync, mkdirSync, openSync, readSync, writeFileSync } fr
 import { dirname, join, resolve } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { hasCode, readJsonObjectIfAny } from '../../foundation/atomic-files.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { argumentError, type DsysError } from '../../foundation/errors.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import { whyUnwritable } from '../../foundation/writable.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
@@ -72,11 +72,10 @@ export function artifactsDirectory(given: string | undefined): string | null {
   const why = whyUnwritable(wanted);
   if (why === null) return resolve(wanted);
   const source = given === undefined ? ' (DSYS_ARTIFACTS)' : '';
-  throw new DsysError({
-    code: 'invalid-argument',
-    message: `cannot write artifacts to ${JSON.stringify(wanted)}${source}: ${why}`,
-    hint: 'use a directory that can be written or created',
-  });
+  throw argumentError(
+    `cannot write artifacts to ${JSON.stringify(wanted)}${source}: ${why}`,
+    'use a directory that can be written or created',
+  );
 }
 
 /**

@@ -2,7 +2,7 @@
 // decoding, and changes of the schema from the catalog. So the cost does not depend on the size of the
 // tables, and needs no trigger or lock on them. What the database keeps in other ways is named.
 
-import { DsysError } from '../../foundation/errors.ts';
+import { argumentError, type DsysError } from '../../foundation/errors.ts';
 import type { Write } from '../effects/changes.ts';
 import type { Exclusion } from '../requests/exclusions.ts';
 import type { CatalogTable, DatabaseEffects } from '../requests/observations.ts';
@@ -308,9 +308,8 @@ export class WriteLog {
 }
 
 function tooManyWrites(cause: string): DsysError {
-  return new DsysError({
-    code: 'invalid-argument',
-    message: `${cause} changes more than ${limits.writesMax.toLocaleString('en')} rows, which is the limit`,
-    hint: 'test with less data, list the request in requests.except, or lower requests.settleMs',
-  });
+  return argumentError(
+    `${cause} changes more than ${limits.writesMax.toLocaleString('en')} rows, which is the limit`,
+    'test with less data, list the request in requests.except, or lower requests.settleMs',
+  );
 }

@@ -20,7 +20,7 @@ import {
   type Topology,
 } from '../../../core/model/operation.ts';
 import { type Fence, type Part, partBytes } from '../../../core/model/transaction.ts';
-import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
+import { advice, argumentError, DsysError, dsys } from '../../../foundation/errors.ts';
 import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
 import { MalformedError } from '../../../foundation/wire/msgpack.ts';
 import { clientContext } from '../../../foundation/wire/schema.ts';
@@ -369,5 +369,5 @@ export function checkName(name: string | undefined): void {
 }
 
 export function invalid(message: string): DsysError {
-  return new DsysError({ code: 'invalid-argument', message, hint: 'nothing was sent' });
+  return argumentError(message, 'nothing was sent');
 }

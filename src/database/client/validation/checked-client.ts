@@ -3,7 +3,7 @@
 // so a simulated program takes the same steps with and without these checks.
 
 import { didYouMean } from '../../../foundation/did-you-mean.ts';
-import { DsysError } from '../../../foundation/errors.ts';
+import { argumentError, type DsysError } from '../../../foundation/errors.ts';
 import {
   aBoolean,
   aFunction,
@@ -188,11 +188,10 @@ export function unusedTxOption(method: TxMethod, options: unknown): DsysError | 
 function unusedOption(owner: string, options: unknown, known: readonly string[]): DsysError | null {
   for (const [name, given] of givenOptions(options)) {
     if (known.includes(name) || (name === 'consistency' && given === 'quorum')) continue;
-    return new DsysError({
-      code: 'invalid-argument',
-      message: `${owner} cannot apply the option ${JSON.stringify(name)}`,
-      hint: `nothing was changed: ${remedyFor(name, known)}`,
-    });
+    return argumentError(
+      `${owner} cannot apply the option ${JSON.stringify(name)}`,
+      `nothing was changed: ${remedyFor(name, known)}`,
+    );
   }
   return null;
 }

@@ -4,7 +4,7 @@
 import { realpathSync, statSync } from 'node:fs';
 import { basename } from 'node:path';
 import { readGivenBytes } from '../../../foundation/atomic-files.ts';
-import { DsysError } from '../../../foundation/errors.ts';
+import { argumentError, DsysError } from '../../../foundation/errors.ts';
 
 const launchers = /^(node(js)?|npx|tsx|ts-node)$/;
 /** Flags that can be ignored, because they do not affect the program or only enable TypeScript. */
@@ -32,11 +32,7 @@ export function scriptIn(command: readonly string[]): readonly string[] {
       `only JavaScript and TypeScript files can be simulated, not ${command.join(' ')}`,
     );
   if (file !== undefined) return [realpathSync(file), ...args];
-  throw new DsysError({
-    code: 'invalid-argument',
-    message: `there is no file ${word}`,
-    hint: 'check the command after --',
-  });
+  throw argumentError(`there is no file ${word}`, 'check the command after --');
 }
 
 function namesNode(file: string): boolean {

@@ -6,7 +6,13 @@ import { dirname, join } from 'node:path';
 import { gunzipSync } from 'node:zlib';
 import { type Cluster, openCluster } from '../../../cluster/cluster.ts';
 import { readGivenBytes } from '../../../foundation/atomic-files.ts';
-import { advice, DsysError, dsys, errorMessage } from '../../../foundation/errors.ts';
+import {
+  advice,
+  argumentError,
+  DsysError,
+  dsys,
+  errorMessage,
+} from '../../../foundation/errors.ts';
 import { clusterNames, hasCluster } from '../../../foundation/home/home.ts';
 import { decodeText, jsonLinePieces } from '../../../foundation/input/text-file.ts';
 import type { HistoryText } from '../../../verification/checkers/history/history.ts';
@@ -172,11 +178,10 @@ function readHistoryFile(path: string): HistoryFile {
   if (found !== undefined) return { text: textOrPieces(found), name: found };
   const next = newest.map((name) => join(path, name)).find(isDirectory);
   if (next !== undefined) return readHistoryFile(next);
-  throw new DsysError({
-    code: 'invalid-argument',
-    message: `the directory ${path} contains no history`,
-    hint: `name a file, or a directory with ${jepsenFiles.join(', ')} or client-*/operations.json`,
-  });
+  throw argumentError(
+    `the directory ${path} contains no history`,
+    `name a file, or a directory with ${jepsenFiles.join(', ')} or client-*/operations.json`,
+  );
 }
 
 function decodedHistory(bytes: Buffer, name: string): string {
@@ -231,9 +236,8 @@ function isOneOfClients(path: string): boolean {
 
 function oneClient(path: string): DsysError {
   const directory = dirname(dirname(path));
-  return new DsysError({
-    code: 'invalid-argument',
-    message: `${path} has the operations of only one of ${clientsIn(directory).length} clients`,
-    hint: advice`check them together: ${dsys`check ${directory}`}`,
-  });
+  return argumentError(
+    `${path} has the operations of only one of ${clientsIn(directory).length} clients`,
+    advice`check them together: ${dsys`check ${directory}`}`,
+  );
 }

@@ -8,7 +8,14 @@ import { expectNode } from '../../../cluster/faults/target.ts';
 import { withExplainHint } from '../../../cluster/status/failed-operations.ts';
 import type { Db, Fence, ReadResult } from '../../../database/client/api.ts';
 import { can } from '../../../database/client/capabilities.ts';
-import { advice, DsysError, dsys, exitCodes, usageError } from '../../../foundation/errors.ts';
+import {
+  advice,
+  argumentError,
+  DsysError,
+  dsys,
+  exitCodes,
+  usageError,
+} from '../../../foundation/errors.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
 import { asDsysError } from '../../terminal/error-text.ts';
 import { printable } from '../../terminal/text.ts';
@@ -190,11 +197,10 @@ export async function readStandardInput(): Promise<Uint8Array> {
 const inputBytesMax = 16 << 20;
 
 function tooMuchInput(): DsysError {
-  return new DsysError({
-    code: 'invalid-argument',
-    message: 'the value on stdin is larger than 1 MiB',
-    hint: 'store large objects elsewhere, and a reference to them here',
-  });
+  return argumentError(
+    'the value on stdin is larger than 1 MiB',
+    'store large objects elsewhere, and a reference to them here',
+  );
 }
 
 function missingValue(key: string): DsysError {

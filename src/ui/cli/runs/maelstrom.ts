@@ -4,7 +4,7 @@
 
 import { existsSync } from 'node:fs';
 import { didYouMean } from '../../../foundation/did-you-mean.ts';
-import { DsysError, usageError } from '../../../foundation/errors.ts';
+import { argumentError, usageError } from '../../../foundation/errors.ts';
 import { parseWhole } from '../../../foundation/home/settings.ts';
 import type { TestPlan } from '../../../harness/maelstrom/test-run.ts';
 import {
@@ -96,11 +96,10 @@ export function clientsOf(concurrency: string, nodes: number): number {
  */
 export function commandOfBin(bin: string, args: readonly string[]): readonly string[] {
   if (existsSync(bin)) return [bin.includes('/') ? bin : `./${bin}`, ...args];
-  throw new DsysError({
-    code: 'invalid-argument',
-    message: `--bin: there is no file ${bin}`,
-    hint: 'build the program first; for one with an interpreter, use -- python3 node.py instead',
-  });
+  throw argumentError(
+    `--bin: there is no file ${bin}`,
+    'build the program first; for one with an interpreter, use -- python3 node.py instead',
+  );
 }
 
 export function isolationOf(models: string): string {
