@@ -71,7 +71,7 @@ export async function saveSnapshot(cluster: Cluster, name: string, from?: string
   if (existsSync(path)) throw exists(name, from);
   if (!isPath(name)) mkdirSync(snapshotDirectory(), { recursive: true, mode: 0o700 });
   else if (name.endsWith('/') || !existsSync(`${dirname(path)}/`))
-    throw unusable(`cannot write ${path}`, 'name a file in a directory that exists');
+    throw argumentError(`cannot write ${path}`, 'name a file in a directory that exists');
   const written = await writeSnapshot(cluster, path, survivors).catch((cause: unknown) => {
     throw notSaved(cluster, path, cause);
   });
@@ -296,7 +296,7 @@ export async function listSnapshots(): Promise<Snapshot[]> {
 
 export function removeSnapshot(name: string): void {
   if (isPath(name))
-    throw unusable(
+    throw argumentError(
       `${name} is a path, not the name of a snapshot`,
       'delete it like any other file',
     );
@@ -363,7 +363,10 @@ function expectReadable(path: string): string {
     accessSync(path, constants.R_OK);
     return path;
   } catch {
-    throw unusable(`cannot read ${path}: permission denied`, 'check the permissions of the file');
+    throw argumentError(
+      `cannot read ${path}: permission denied`,
+      'check the permissions of the file',
+    );
   }
 }
 
@@ -377,8 +380,4 @@ function exists(name: string, from: string | undefined): DsysError {
       ? 'delete the file first, or use another name'
       : advice`use another name: ${again}; or delete it first: ${dsys`snapshot rm ${name}`}`,
   });
-}
-
-function unusable(message: string, hint: string): DsysError {
-  return argumentError(message, hint);
 }

@@ -47,13 +47,13 @@ export async function openSourceFile(
 /** A snapshot can have any name. For other files the extension decides, or else the first character. */
 async function findFormat(path: string, { encoding }: TableOptions) {
   if (/\.(xls[xm]?|ods|numbers)$/i.test(path))
-    throw badFile('this is a spreadsheet', 'save it as CSV');
+    throw argumentError('this is a spreadsheet', 'save it as CSV');
   for await (const { text } of readLines(path, encoding)) {
     if (isHeaderLine(text)) return 'snapshot';
     if (/\.(csv|tsv|tab)$/i.test(path)) return 'table';
     return /\.(nd)?jsonl?$/i.test(path) || /^(\{|\[\s*(\{|$))/.test(text) ? 'json-lines' : 'table';
   }
-  throw badFile('the file is empty', 'write a key and a value on each line');
+  throw argumentError('the file is empty', 'write a key and a value on each line');
 }
 
 async function* readJsonLines(path: string, { encoding }: TableOptions, remarks: Remarks) {
@@ -71,10 +71,6 @@ function checkOwnKey({ key, line = 0 }: MovedEntry): void {
   // Such a key would be stored, but no command would ever show it.
   const why = `has the key ${nameOf({ key })}, which is reserved for the Redis gateway`;
   throw badLine(line, why, 'change or remove this key');
-}
-
-function badFile(message: string, hint: string): DsysError {
-  return argumentError(message, hint);
 }
 
 function inFile(file: string, cause: unknown): unknown {

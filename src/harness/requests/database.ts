@@ -6,7 +6,7 @@ import { wallMs } from '../../foundation/real-time.ts';
 import type { Rows } from '../../verification/postgres/sessions.ts';
 import { account } from '../../verification/postgres/sessions.ts';
 import {
-  type Activity,
+  Activity,
   createSlot,
   type Server,
   WriteLog,
@@ -45,7 +45,7 @@ export class Database {
   readonly #server: Server = { mainDatabase: account, setupCatalogs: new Map() };
   readonly #sessions: LiveSessions;
   #names: readonly string[] = [];
-  #activity = createActivity();
+  #activity = new Activity();
   #log: WriteLog;
   #writes: TimedWrite[] = [];
 
@@ -102,7 +102,7 @@ export class Database {
       // `begin` does not wait for a slot, and autovacuum can have a transaction open at any time.
       await this.#sessions.run(name, createSlot);
     }
-    this.#activity = createActivity();
+    this.#activity = new Activity();
     this.#log = new WriteLog(this.#server, this.#sessions, this.#activity);
     this.#writes = [];
     await this.#log.begin();
@@ -193,15 +193,4 @@ function advanceSequences(positions: Rows): string {
   return `SELECT setval(seqrelid, (e->>1)::bigint)
     FROM json_array_elements('${JSON.stringify(positions)}') e JOIN pg_sequence ON seqrelid = (e->>0)::oid
     WHERE coalesce(((e->>1)::numeric - pg_sequence_last_value(seqrelid)) * seqincrement > 0, true)`;
-}
-
-/** A real server reports only changes of the schema. */
-function createActivity(): Activity {
-  return {
-    schemaVersion: 0,
-    schemaChangedMs: 0,
-    commits: new Map(),
-    onCommit: null,
-    findTime: () => 0,
-  };
 }

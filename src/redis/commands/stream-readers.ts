@@ -1,5 +1,6 @@
 // Commands that follow streams: XREAD, and consumer groups, which remember what was delivered to whom.
 
+import { countEach } from '../../foundation/arrays.ts';
 import { Blocked } from '../blocking.ts';
 import { compare } from '../collections/collection.ts';
 import {
@@ -66,10 +67,7 @@ function byName<Item>(items: Iterable<[string, Item]>): [string, Item][] {
 }
 
 function pendingCounts({ pending }: ConsumerGroup): Map<string, number> {
-  const counts = new Map<string, number>();
-  for (const { consumer } of pending.values())
-    counts.set(consumer, (counts.get(consumer) ?? 0) + 1);
-  return counts;
+  return countEach(Array.from(pending.values(), ({ consumer }) => consumer));
 }
 
 /**

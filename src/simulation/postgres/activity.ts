@@ -1,18 +1,12 @@
 // What the sessions of the programs have done in one run, as their backends report it. The decoded log lacks
 // this: commits without rows, changes of the schema, and the time of a message outside a transaction.
 
-import { firstWhere } from '../../foundation/arrays.ts';
-import type { Activity } from '../../verification/postgres/write-log.ts';
+import { Activity } from '../../verification/postgres/write-log.ts';
 import type { TurnResult, Wait } from './backend.ts';
 
-export class BackendActivity implements Activity {
-  schemaVersion = 0;
-  schemaChangedMs = 0;
-  readonly commits = new Map<number, number>();
-  onCommit: ((rows: number) => void) | null = null;
+export class BackendActivity extends Activity {
   /** The sessions whose current transaction has run DDL, which takes effect only when it commits. */
   readonly #definers = new Set<number>();
-  readonly #logEnds: { readonly position: number; readonly atMs: number }[] = [];
 
   onTurn(pid: number, { wait, commits, hasDefinition }: TurnResult, atMs: number): void {
     if (hasDefinition) this.#definers.add(pid);
@@ -25,13 +19,8 @@ export class BackendActivity implements Activity {
       this.schemaChangedMs = atMs;
     }
     if (!wait?.isInTransaction) this.#definers.delete(pid);
-    if (wait !== null && wait.logPosition !== this.#logEnds.at(-1)?.position)
-      this.#logEnds.push({ position: wait.logPosition, atMs });
-  }
-
-  findTime(position: number): number {
-    const at = firstWhere(this.#logEnds, (end) => end.position >= position);
-    return (this.#logEnds[at] ?? this.#logEnds.at(-1))?.atMs ?? 0;
+    if (wait !== null && wait.logPosition !== this.logEnds.at(-1)?.position)
+      this.logEnds.push({ position: wait.logPosition, atMs });
   }
 }
 

@@ -2,6 +2,7 @@
 // decoding, and changes of the schema from the catalog. So the cost does not depend on the size of the
 // tables, and needs no trigger or lock on them. What the database keeps in other ways is named.
 
+import { firstWhere } from '../../foundation/arrays.ts';
 import { argumentError, type DsysError } from '../../foundation/errors.ts';
 import type { Write } from '../effects/changes.ts';
 import type { Exclusion } from '../requests/exclusions.ts';
@@ -121,16 +122,21 @@ interface Beginning {
 }
 
 /** What the sessions of the programs have done, as far as the decoded log lacks it. */
-export interface Activity {
+export class Activity {
   /** Grows whenever the schema may have changed. It is 0 while the schema is that of the setup. */
-  schemaVersion: number;
-  schemaChangedMs: number;
+  schemaVersion = 0;
+  schemaChangedMs = 0;
   /** The times of the commits, by the ids of their transactions. */
-  readonly commits: Map<number, number>;
+  readonly commits = new Map<number, number>();
   /** Gets the number of rows that each commit has changed. */
-  onCommit: ((rows: number) => void) | null;
-  /** Returns when the log has reached this position. */
-  findTime(position: number): number;
+  onCommit: ((rows: number) => void) | null = null;
+  /** When the log has reached which position. A real server does not report this. */
+  readonly logEnds: { readonly position: number; readonly atMs: number }[] = [];
+
+  findTime(position: number): number {
+    const at = firstWhere(this.logEnds, (end) => end.position >= position);
+    return (this.logEnds[at] ?? this.logEnds.at(-1))?.atMs ?? 0;
+  }
 }
 
 export class WriteLog {

@@ -2,6 +2,7 @@
 // and keep-alives, are left out first. Of the others, those nearest to a fault or to the end stay. Requests
 // and writes get lines of their own, because an ORM can put hundreds of reads between them and the failure.
 
+import { countEach } from '../../foundation/arrays.ts';
 import { findsNothing, type Message } from '../protocols/message.ts';
 import { formatProgramEvent } from './format-step.ts';
 import { connectionOf, messageOf, roleOf, type Step } from './steps.ts';
@@ -139,12 +140,6 @@ function findRepeats(steps: readonly Step[]): ReadonlyMap<Step, Likeness> {
     seen.add(text).add(pattern);
   }
   return repeats;
-}
-
-function countEach(texts: readonly string[]): ReadonlyMap<string, number> {
-  const counts = new Map<string, number>();
-  for (const text of texts) counts.set(text, (counts.get(text) ?? 0) + 1);
-  return counts;
 }
 
 function isAnchor({ event }: Step): boolean {

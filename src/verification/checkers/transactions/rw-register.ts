@@ -2,6 +2,7 @@
 // shows which write it saw. The order of versions is known only in part, so some
 // anomalies are not found, but those that are found are certain.
 
+import { countEach } from '../../../foundation/arrays.ts';
 import { type Json, show } from '../history/json.ts';
 import {
   type Analysis,
@@ -316,7 +317,6 @@ function cyclicIn(later: ReadonlyMap<string, ReadonlyMap<string, string>>): read
   const components = componentsOf(versions.length, (node) =>
     [...(later.get(versions[node] ?? '')?.keys() ?? [])].map((each) => numbers.get(each) ?? 0),
   );
-  const sizes = new Map<number, number>();
-  for (const component of components) sizes.set(component, (sizes.get(component) ?? 0) + 1);
+  const sizes = countEach(components);
   return versions.filter((_, at) => (sizes.get(components[at] ?? -1) ?? 0) > 1);
 }
