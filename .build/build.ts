@@ -5,7 +5,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { findChangedInput } from '../src/foundation/build.ts';
-import { keepParsedFiles, listSources } from './bundles.ts';
+import { bundle, bundles, keepParsedFiles, listSources } from './bundles.ts';
 import { build, configuration } from './parts.ts';
 
 if (process.argv.includes('--watch')) await watch();
@@ -14,6 +14,8 @@ else await build(process.argv.slice(2)).catch(report);
 /** Polls, because `fs.watch` misses changes in the shared folders of containers and virtual machines. */
 async function watch(): Promise<void> {
   keepParsedFiles();
+  // The first build takes longest, so it should not follow the first edit.
+  await bundle(bundles.dsys).catch(report);
   for (;;) {
     const startedAt = Date.now();
     const inputs = [...configuration, ...['src', 'commands', 'templates'].flatMap(listSources)];

@@ -12,7 +12,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
-import { basename, dirname, relative, resolve } from 'node:path';
+import { basename, relative, resolve } from 'node:path';
 import { type BuildContext, type BuildOptions, build, context, type Plugin } from 'esbuild';
 
 /** The result of building a part: what it has read, and the files to write. */
@@ -117,13 +117,11 @@ const lazyOclif: Plugin = {
 /** Leaves out the other commands. Their names stay in the list, for the help. */
 const onlyFrequent: Plugin = {
   name: 'only-frequent',
-  setup({ onLoad }) {
-    onLoad({ filter: /\/commands\/[\w-]+\.ts$/ }, ({ path }) =>
-      dirname(path) !== resolve('commands') || frequent.includes(basename(path, '.ts'))
-        ? undefined
-        : { contents: '' },
-    );
-  },
+  setup: ({ onResolve }) =>
+    onResolve({ filter: /^\.\.\/[\w-]+\.ts$/ }, ({ path, importer }) => ({
+      external:
+        importer.endsWith('/entry/commands.ts') && !frequent.includes(basename(path, '.ts')),
+    })),
 };
 
 const separateModules: Plugin = {
