@@ -6,7 +6,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { findChangedInput } from '../src/foundation/build.ts';
 import { bundle, bundles, keepParsedFiles, listSources } from './bundles.ts';
-import { build, configuration } from './parts.ts';
+import { build, readTimes } from './parts.ts';
 
 if (process.argv.includes('--watch')) await watch();
 else await build(process.argv.slice(2)).catch(report);
@@ -16,15 +16,15 @@ async function watch(): Promise<void> {
   keepParsedFiles();
   // The first build takes longest, so it should not follow the first edit.
   await bundle(bundles.dsys).catch(report);
-  for (;;) {
+  const configuration = readTimes([]);
+  while (!findChangedInput(configuration)) {
     const startedAt = Date.now();
-    const inputs = [...configuration, ...['src', 'commands', 'templates'].flatMap(listSources)];
+    const inputs = readTimes(['src', 'commands', 'templates'].flatMap(listSources));
     const log = (text: string) => console.log(`${Date.now() - startedAt} ms`.padStart(8), text);
     await build([], (part) => log(`built ${part}`)).then(() => log('ready'), report);
-    while (!findChangedInput({ startedAt, inputs })) await sleep(100);
-    if (findChangedInput({ startedAt, inputs: configuration }))
-      throw new Error('the build itself has changed; start npm run dev again');
+    while (!findChangedInput(inputs)) await sleep(100);
   }
+  throw new Error('the build itself has changed; start npm run dev again');
 }
 
 function report(error: Error): void {

@@ -1,7 +1,15 @@
 // The parts of the build. Each records its inputs in dist/parts, and is built again when one has changed.
 
 import { execFileSync } from 'node:child_process';
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { dirname, join } from 'node:path';
 import { findChangedInput, readBuildRecord } from '../src/foundation/build.ts';
 import { buildBugs } from './bugs.ts';
@@ -36,17 +44,14 @@ const parts: Parts = {
   ...bundled,
   modules: buildModules,
   licenses: () =>
-    buildLicenses(Object.keys(bundled).flatMap((name) => readBuildRecord(name)?.inputs ?? [])),
+    buildLicenses(
+      Object.keys(bundled).flatMap((name) => Object.keys(readBuildRecord(name)?.inputs ?? {})),
+    ),
   types: buildTypes,
 };
 
 /** Inputs of every part. */
-export const configuration = [
-  'package.json',
-  'tsconfig.json',
-  'bin/frequent.json',
-  ...listSources('.build'),
-];
+const configuration = ['package.json', 'tsconfig.json', 'bin/frequent.json'];
 
 /** Updates the parts that are always needed, and the wanted ones, which may be `all`. */
 export async function build(wanted: readonly string[], onBuilt?: (name: string) => void) {
@@ -54,7 +59,7 @@ export async function build(wanted: readonly string[], onBuilt?: (name: string) 
   if (!existsSync('dist/parts')) rmSync('dist/lib', { recursive: true, force: true });
   for (const [name, make] of Object.entries(parts)) {
     const last = readBuildRecord(name);
-    if (last?.outputs.every(existsSync) && !findChangedInput(last)) continue;
+    if (last?.outputs.every(existsSync) && !findChangedInput(last.inputs)) continue;
     // dsys builds such a file only if it is missing.
     if (name in atFirstUse) rmSync(`dist/${name}`, { force: true });
     if (!(name in always || wanted.includes(name) || wanted.includes('all'))) continue;
@@ -62,14 +67,17 @@ export async function build(wanted: readonly string[], onBuilt?: (name: string) 
     const { inputs, files } = await make();
     for (const [path, contents] of Object.entries(files)) replaceFile(path, contents);
     for (const path of last?.outputs ?? []) if (!(path in files)) rmSync(path, { force: true });
-    // The modules that plugins generate are not files.
-    const paths = [...configuration, ...inputs].filter(existsSync);
-    replaceFile(
-      `dist/parts/${name}.json`,
-      JSON.stringify({ startedAt, inputs: paths, outputs: Object.keys(files) }),
-    );
+    const record = { inputs: readTimes(inputs, startedAt), outputs: Object.keys(files) };
+    replaceFile(`dist/parts/${name}.json`, JSON.stringify(record));
     onBuilt?.(name);
   }
+}
+
+/** A file that has changed during the build gets the time 0, because the build may have missed that. */
+export function readTimes(inputs: readonly string[], startedAt = Date.now()) {
+  const paths = [...configuration, ...listSources('.build'), ...inputs].filter(existsSync);
+  const known = (ms: number) => (ms > startedAt + 1 && ms < Date.now() ? 0 : ms);
+  return Object.fromEntries(paths.map((path) => [path, known(statSync(path).mtimeMs)]));
 }
 
 /** A command that starts during a build must not read half a file. */

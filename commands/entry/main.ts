@@ -66,8 +66,7 @@ export async function main(host: ProcessContext): Promise<void> {
 function warnIfOutdated(terminal: NodeJS.WriteStream): void {
   const parts = import.meta.url.endsWith('/frequent.cjs') ? ['frequent'] : ['dsys', 'node'];
   const changed = parts
-    .flatMap((part) => readBuildRecord(part) ?? [])
-    .map(findChangedInput)
+    .map((part) => findChangedInput(readBuildRecord(part)?.inputs))
     .find(Boolean);
   if (changed === undefined) return;
   const message = `${changed} has changed since the last build`;

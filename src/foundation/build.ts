@@ -7,24 +7,20 @@ import { readTextIfAny } from './atomic-files.ts';
 import { DsysError } from './errors.ts';
 import { ownEnvironment, packageRoot } from './package.ts';
 
-/** The last build of a part, with paths relative to the root. */
-export interface BuildRecord {
-  readonly startedAt: number;
-  readonly inputs: readonly string[];
-  readonly outputs: readonly string[];
-}
+/** The times of files, by their path from the root. */
+type Times = Readonly<Record<string, number>>;
 
-export function readBuildRecord(part: string): BuildRecord | null {
+export function readBuildRecord(part: string): { inputs: Times; outputs: string[] } | null {
   return JSON.parse(readTextIfAny(join(packageRoot(), `dist/parts/${part}.json`)) ?? 'null');
 }
 
-/** Returns an input that was changed or deleted since the build began. */
-export function findChangedInput({ startedAt, inputs }: Omit<BuildRecord, 'outputs'>) {
+export function findChangedInput(inputs: Times = {}): string | undefined {
   const root = packageRoot();
-  return inputs.find((path) => {
-    const stats = statSync(`${root}/${path}`, { throwIfNoEntry: false });
-    return stats === undefined || Math.floor(stats.mtimeMs) > startedAt;
-  });
+  return Object.entries(inputs).find(([path, ms]) => {
+    const now = statSync(`${root}/${path}`, { throwIfNoEntry: false })?.mtimeMs;
+    // Archives and container images keep only whole seconds.
+    return now !== ms && now !== ms - (ms % 1000);
+  })?.[0];
 }
 
 /** Reads a file of dist/ that `npm start` leaves out, and builds it first if it is missing. */

@@ -10,6 +10,7 @@ import {
   rmSync,
   statSync,
   symlinkSync,
+  utimesSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -86,6 +87,18 @@ it('builds only what is outdated or missing, and drops the bugs of the earlier n
     true,
     false,
   ]);
+});
+
+it.each([-1, 1])('builds once if a changed file has a time %d day from now', async (days) => {
+  const file = path('src/database/node/loop.ts');
+  const time = new Date(Date.now() + days * 86_400_000);
+  appendFileSync(file, `globalThis.version = 'copy ${days}';`);
+  utimesSync(file, time, time);
+  await build();
+  expect(readFileSync(path('dist/node.cjs'), 'utf8').includes(`copy ${days}`)).toBe(true);
+  const before = builtAt('node.cjs');
+  await build();
+  expect(builtAt('node.cjs')).toBe(before);
 });
 
 it('fails if a source file was deleted, also at first use', async () => {
