@@ -1,5 +1,5 @@
-// Bundles the source with the packages that they use. Users then install only the
-// packages with native addons, and Node loads a few files instead of hundreds.
+// Bundles the source with the packages that it uses. Users then install only the packages with native
+// addons, and Node loads a few files instead of hundreds.
 //
 //   dist/dsys.cjs         the command line, in one file, whose compiled code bin/code-cache.js keeps
 //   dist/frequent.cjs     the same with only the commands of bin/frequent.json, which start sooner
@@ -161,7 +161,7 @@ function oneFile(entryPoints: Record<string, string>, ...plugins: Plugin[]): Bui
     // Code from the cache (bin/code-cache.js) cannot use `import()`.
     supported: { 'dynamic-import': false },
     external: installed.map((name) => `${name}/package.json`),
-    // The package lacks the addon that pg would load with this variable.
+    // The package lacks the addon that pg would load with NODE_PG_FORCE_NATIVE.
     define: { 'import.meta.url': 'moduleUrl', 'process.env.NODE_PG_FORCE_NATIVE': 'false' },
     banner: { js: 'const moduleUrl = require("node:url").pathToFileURL(__filename).href;' },
   };

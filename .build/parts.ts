@@ -1,15 +1,7 @@
 // The parts of the build. Each records its inputs in dist/parts, and is built again when one has changed.
 
 import { execFileSync } from 'node:child_process';
-import {
-  existsSync,
-  mkdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-  statSync,
-  writeFileSync,
-} from 'node:fs';
+import fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { findChangedInput, readBuildRecord } from '../src/foundation/build.ts';
 import { buildBugs } from './bugs.ts';
@@ -56,17 +48,19 @@ const configuration = ['package.json', 'tsconfig.json', 'bin/frequent.json'];
 /** Updates the parts that are always needed, and the wanted ones, which may be `all`. */
 export async function build(wanted: readonly string[], onBuilt?: (name: string) => void) {
   // Without records, files of an earlier build would stay and be packed.
-  if (!existsSync('dist/parts')) rmSync('dist/lib', { recursive: true, force: true });
+  if (!fs.existsSync('dist/parts')) fs.rmSync('dist', { recursive: true });
+  // dsys builds these only if they are missing. Delete them first, in case the build fails halfway.
+  for (const name of Object.keys(atFirstUse))
+    if (findChangedInput(readBuildRecord(name)?.inputs))
+      for (const file of [name, `parts/${name}.json`]) fs.rmSync(`dist/${file}`, { force: true });
   for (const [name, make] of Object.entries(parts)) {
     const last = readBuildRecord(name);
-    if (last?.outputs.every(existsSync) && !findChangedInput(last.inputs)) continue;
-    // dsys builds such a file only if it is missing.
-    if (name in atFirstUse) rmSync(`dist/${name}`, { force: true });
+    if (last?.outputs.every(fs.existsSync) && !findChangedInput(last.inputs)) continue;
     if (!(name in always || wanted.includes(name) || wanted.includes('all'))) continue;
     const startedAt = Date.now();
     const { inputs, files } = await make();
     for (const [path, contents] of Object.entries(files)) replaceFile(path, contents);
-    for (const path of last?.outputs ?? []) if (!(path in files)) rmSync(path, { force: true });
+    for (const path of last?.outputs ?? []) if (!(path in files)) fs.rmSync(path, { force: true });
     const record = { inputs: readTimes(inputs, startedAt), outputs: Object.keys(files) };
     replaceFile(`dist/parts/${name}.json`, JSON.stringify(record));
     onBuilt?.(name);
@@ -75,16 +69,16 @@ export async function build(wanted: readonly string[], onBuilt?: (name: string) 
 
 /** A file that has changed during the build gets the time 0, because the build may have missed that. */
 export function readTimes(inputs: readonly string[], startedAt = Date.now()) {
-  const paths = [...configuration, ...listSources('.build'), ...inputs].filter(existsSync);
+  const paths = [...configuration, ...listSources('.build'), ...inputs].filter(fs.existsSync);
   const known = (ms: number) => (ms > startedAt + 1 && ms < Date.now() ? 0 : ms);
-  return Object.fromEntries(paths.map((path) => [path, known(statSync(path).mtimeMs)]));
+  return Object.fromEntries(paths.map((path) => [path, known(fs.statSync(path).mtimeMs)]));
 }
 
 /** A command that starts during a build must not read half a file. */
 function replaceFile(path: string, contents: string | Uint8Array): void {
-  mkdirSync(dirname(path), { recursive: true });
-  writeFileSync(`${path}.${process.pid}`, contents);
-  renameSync(`${path}.${process.pid}`, path);
+  fs.mkdirSync(dirname(path), { recursive: true });
+  fs.writeFileSync(`${path}.${process.pid}`, contents);
+  fs.renameSync(`${path}.${process.pid}`, path);
 }
 
 /** Checks all types, and returns only the declarations that the libraries refer to. */
@@ -93,7 +87,7 @@ function buildTypes(): Built {
   const files: Record<string, string> = {};
   const modules = new Set(libraries);
   for (const name of modules) {
-    const text = readFileSync(`dist/types/src/${name}.d.ts`, 'utf8');
+    const text = fs.readFileSync(`dist/types/src/${name}.d.ts`, 'utf8');
     files[`dist/lib/${name}.d.ts`] = text;
     for (const [, path = ''] of text.matchAll(/(?:from |import[ (])['"](\.[^'"]+)\.[jt]s['"]/g))
       modules.add(join(dirname(name), path));

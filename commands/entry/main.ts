@@ -14,7 +14,7 @@ import {
 } from '../../src/ui/cli/help.ts';
 import { interrupt } from '../../src/ui/cli/interrupt.ts';
 import { reportFailure, unknownCommand, wantsJson } from '../../src/ui/cli/usage-error.ts';
-import { asDsysError, failureText, warningLines } from '../../src/ui/terminal/error-text.ts';
+import { asDsysError, failureText } from '../../src/ui/terminal/error-text.ts';
 import { readManifest } from '../../src/ui/terminal/manifest.ts';
 import { type CommandLoader, commands } from './commands.ts';
 
@@ -64,13 +64,14 @@ export async function main(host: ProcessContext): Promise<void> {
 
 /** Only for a terminal, because scripts may compare the output, and should not pay for the check. */
 function warnIfOutdated(terminal: NodeJS.WriteStream): void {
-  const parts = import.meta.url.endsWith('/frequent.cjs') ? ['frequent'] : ['dsys', 'node'];
+  const parts = import.meta.url.endsWith('/frequent.cjs')
+    ? ['frequent']
+    : ['dsys', 'node', 'lib', 'viewer.html'];
   const changed = parts
     .map((part) => findChangedInput(readBuildRecord(part)?.inputs))
     .find(Boolean);
   if (changed === undefined) return;
-  const message = `${changed} has changed since the last build`;
-  terminal.write(`${warningLines({ message, hint: 'run npm run build, or npm run dev' })}\n`);
+  terminal.write(`warning: ${changed} has changed\n  → run npm run build, or npm run dev\n`);
 }
 
 /** For .build/manifest.js. */

@@ -30,10 +30,11 @@ export function readBuiltFile(name: 'bugs.json' | 'viewer.html'): string {
   if (!existsSync(path)) {
     if (process.stderr.isTTY) process.stderr.write(`building dist/${name} for its first use\n`);
     const words = ['.build/run.js', '.build/build.ts', name];
-    if (spawnSync(process.execPath, words, { cwd, env: ownEnvironment() }).status !== 0)
+    const { status, stderr } = spawnSync(process.execPath, words, { cwd, env: ownEnvironment() });
+    if (status !== 0)
       throw new DsysError({
         code: 'internal',
-        message: `dist/${name} is missing, and could not be built`,
+        message: `cannot build dist/${name}: ${stderr}`.trim(),
         hint: `run npm run build in ${cwd}`,
       });
   }

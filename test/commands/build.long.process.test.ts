@@ -71,6 +71,8 @@ it('builds the bugs and the page at their first use, and nothing twice', async (
 it('warns on a terminal while the source is newer than the build', async () => {
   const output = async (command: string) => (await lab.startOnTerminal([command])).stdout;
   expect(await output('ls')).not.toContain('warning');
+  appendFileSync(path('src/ui/viewer/page/styles/keys.css'), '\n');
+  expect(await output('ls')).toContain('keys.css has changed');
   appendFileSync(path('src/database/node/loop.ts'), '\n');
   expect(await output('ls')).toContain('warning: src/database/node/loop.ts has changed');
   appendFileSync(path('commands/put.ts'), '\n');
@@ -83,6 +85,7 @@ it('builds only what is outdated or missing, and drops the bugs of the earlier n
   rmSync(path('dist/monitoring.cjs'));
   await build();
   expect(builtAt('packages/yaml.cjs')).toBe(before);
+  expect((await lab.startOnTerminal(['ls'])).stdout).not.toContain('warning');
   expect(['dist/monitoring.cjs', 'dist/bugs.json'].map(path).map(existsSync)).toEqual([
     true,
     false,
@@ -102,11 +105,14 @@ it.each([-1, 1])('builds once if a changed file has a time %d day from now', asy
 });
 
 it('fails if a source file was deleted, also at first use', async () => {
+  // These bugs do not fit the next node, which is written before the build fails.
+  await build('bugs.json');
+  appendFileSync(path('src/database/node/loop.ts'), 'globalThis.version = 2;');
   renameSync(path('commands/put.ts'), path('put.ts'));
   onTestFinished(() => renameSync(path('put.ts'), path('commands/put.ts')));
   expect(await build()).toMatchObject({ exitCode: 1, all: expect.stringContaining('put.ts') });
   const up = await lab.up('--name', 'unbuilt', '--bug', 'stale-read');
-  expect(up.stderr).toContain('dist/bugs.json is missing, and could not be built');
+  expect(up.stderr).toMatch(/cannot build dist\/bugs.json: .*put\.ts/);
   expect(existsSync(join(lab.home, 'unbuilt'))).toBe(false);
 });
 

@@ -25,10 +25,11 @@ export interface Difference {
   readonly text: string;
 }
 
-/** `story` says what is wrong, and what follows from it. */
-type Bug = Readonly<
-  Record<'story' | 'workload', string> & Record<'node' | 'simulator', Difference>
->;
+interface Bug extends Record<'node' | 'simulator', Difference> {
+  /** What is wrong, and what follows from it. */
+  readonly story: string;
+  readonly workload: string;
+}
 
 const marker = '// dsys up --bug ';
 

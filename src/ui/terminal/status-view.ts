@@ -288,7 +288,9 @@ export function crashLines(
 ): string[] {
   if (crash === null) return [];
   return [
-    red(wrapWords(`${name} crashed: ${crash.message}`, { indent: '  ' })),
+    ...`${name} crashed: ${crash.message}`
+      .split('\n')
+      .map((line) => red(wrapWords(line, { indent: '  ' }))),
     ...(crash.hint === '' ? [] : [`  ${dim('→')} ${crash.hint}`]),
     ...crash.lastLines.map((line) => `  ${dim('│')} ${line}`),
     `  log: ${crash.log}`,
