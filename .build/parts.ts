@@ -48,7 +48,9 @@ const configuration = ['package.json', 'tsconfig.json', 'bin/frequent.json'];
 /** Updates the parts that are always needed, and the wanted ones, which may be `all`. */
 export async function build(wanted: readonly string[], onBuilt?: (name: string) => void) {
   // Without records, files of an earlier build would stay and be packed.
-  if (!fs.existsSync('dist/parts')) fs.rmSync('dist', { recursive: true });
+  if (!fs.existsSync('dist/parts'))
+    for (const name of ['lib', ...Object.keys(atFirstUse)])
+      fs.rmSync(`dist/${name}`, { recursive: true, force: true });
   // dsys builds these only if they are missing. Delete them first, in case the build fails halfway.
   for (const name of Object.keys(atFirstUse))
     if (findChangedInput(readBuildRecord(name)?.inputs))

@@ -116,6 +116,23 @@ it('fails if a source file was deleted, also at first use', async () => {
   expect(existsSync(join(lab.home, 'unbuilt'))).toBe(false);
 });
 
+it('counts bundled packages and the mutants for --bug as inputs', async () => {
+  await build('bugs.json');
+  expect(readFileSync(path('dist/parts/packages.json'), 'utf8')).toContain('node_modules/yaml/');
+  expect(existsSync(path('dist/bugs.json'))).toBe(true);
+  appendFileSync(path('test/mutants/bugs/double-vote.json'), '\n');
+  await build();
+  expect(existsSync(path('dist/bugs.json'))).toBe(false);
+});
+
+it('keeps the commands of a build without records if the next build fails', async () => {
+  rmSync(path('dist/parts'), { recursive: true });
+  renameSync(path('commands/put.ts'), path('put.ts'));
+  onTestFinished(() => renameSync(path('put.ts'), path('commands/put.ts')));
+  expect(await build()).toMatchObject({ exitCode: 1 });
+  expect(await lab.run(['ls'])).toMatchObject({ code: 0 });
+});
+
 it('rebuilds after each change, also after an error, until the build itself changes', async () => {
   const dev = build('--watch');
   onTestFinished(() => void dev.kill());

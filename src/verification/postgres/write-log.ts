@@ -121,7 +121,7 @@ interface Beginning {
   readonly lastSequence: number;
 }
 
-/** What the sessions of the programs have done, as far as the decoded log lacks it. */
+/** Facts about the programs' sessions that the decoded log does not contain. */
 export class Activity {
   /** Grows whenever the schema may have changed. It is 0 while the schema is that of the setup. */
   schemaVersion = 0;
@@ -130,7 +130,7 @@ export class Activity {
   readonly commits = new Map<number, number>();
   /** Gets the number of rows that each commit has changed. */
   onCommit: ((rows: number) => void) | null = null;
-  /** When the log has reached which position. A real server does not report this. */
+  /** The time at which the log reached each position. A real server does not report this. */
   readonly logEnds: { readonly position: number; readonly atMs: number }[] = [];
 
   findTime(position: number): number {
