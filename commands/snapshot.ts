@@ -156,7 +156,7 @@ async function restore(
     readonly output: Output;
   },
 ): Promise<CommandResult> {
-  const { planRestore, restoreSnapshot } = await import('../src/cluster/data/snapshot.ts');
+  const { planRestore, restoreSnapshot } = await import('../src/cluster/data/restore.ts');
   const { selectCluster } = await import('../src/ui/cli/cluster/selection.ts');
   const bumpsVersions = flags['bump-versions'];
   const plan = await planRestore(snapshot, { name: flags.name, bumpsVersions });

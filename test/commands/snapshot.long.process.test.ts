@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { planRestore, restoreSnapshot } from '../../src/cluster/data/snapshot.ts';
+import { planRestore, restoreSnapshot } from '../../src/cluster/data/restore.ts';
 import { assertNotInterrupted, noProgress } from '../../src/cluster/wait-until.ts';
 import { connect } from '../../src/database/client/connect.ts';
 import { groupOfKey } from '../../src/foundation/wire/key-hash.ts';
