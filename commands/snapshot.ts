@@ -124,7 +124,7 @@ async function save(
   const { pathOf, saveSnapshot, unusedName } = await import('../src/cluster/data/snapshot.ts');
   const { rescueLines } = await import('../src/ui/terminal/rescue-view.ts');
   const cluster = await openStore(flags.name);
-  const { snapshot, rescue, warnings } = await saveSnapshot(cluster, name, flags.from);
+  const { snapshot, consistent, rescue, warnings } = await saveSnapshot(cluster, name, flags.from);
   const isRescue = rescue !== undefined || readDiskLoss(cluster.paths, cluster.file) !== null;
   // Under its old name, the new cluster would replace the disks that have survived.
   const renamed = isRescue ? ['--name', unusedName('recovered', clusterNames())] : [];
@@ -133,7 +133,11 @@ async function save(
     ? advice`${dsys`down`} && ${dsys`snapshot restore ${name} ${[...renamed, ...bumped]}`}`
     : dsys`copy ${clusterNames().includes(name) ? pathOf(name) : name} ${cluster.paths.name}`;
   return {
-    json: { snapshot, ...(rescue && { rescue, hints: [formatAdviceForProgram(commands)] }) },
+    json: {
+      snapshot,
+      consistent,
+      ...(rescue && { rescue, hints: [formatAdviceForProgram(commands)] }),
+    },
     text: () => [
       `saved ${count(snapshot.keys, 'key')} of cluster ${snapshot.cluster} as ${name}`,
       ...(rescue === undefined

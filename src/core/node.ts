@@ -10,6 +10,7 @@ import { Administration, Leases } from './calls/administration.ts';
 import { Applier } from './calls/applier.ts';
 import { type Call, Calls } from './calls/calls.ts';
 import { ForwardArrivals, Forwarding } from './calls/forwarding.ts';
+import { Holds } from './calls/holds.ts';
 import { Reads, Turns, Watches } from './calls/reads.ts';
 import { Router } from './calls/router.ts';
 import { StatusQueries } from './calls/status-queries.ts';
@@ -51,6 +52,7 @@ function createParts(node: NodeOptions) {
   const time = new ClusterTime(clock, () => liveness.peers);
   const calls = new Calls(outbox, liveness, bounds);
   const shared = { self, node, replicas, outbox, durability, clock, time, liveness, calls, bounds };
+  const holds = new Holds(calls);
   const saver = new StateSaver(shared);
   const allReplicas = new AllReplicas(calls, liveness);
   const writes = new Writes(calls, allReplicas, liveness, clock, time, bounds);
@@ -59,16 +61,17 @@ function createParts(node: NodeOptions) {
     ...shared,
     lateMembers: new LateMembers(() => calls.now),
     saver,
+    holds,
     allReplicas,
     writes,
     reads,
     turns: new Turns(calls, reads),
     administration: new Administration(calls, liveness),
-    tentativeWrites: new TentativeWrites(shared),
+    tentativeWrites: new TentativeWrites({ ...shared, holds }),
     transactions: new TransactionCalls({ ...shared, writes }),
     leases: new Leases(calls, reads, replicas, clock),
     watches: new Watches(calls, reads, bounds),
-    expirations: new Expirations(replicas, clock, time),
+    expirations: new Expirations(replicas, clock, time, holds),
   };
 }
 
@@ -362,6 +365,7 @@ export class Node {
     this.#parts.tentativeWrites.tick(ticks);
     this.#parts.transactions.tick(ticks);
     this.#parts.turns.tick();
+    this.#parts.holds.tick();
     this.#parts.expirations.tick(ticks);
     this.#parts.leases.tick(observedTicks);
     this.#leadership.tick(ticks);

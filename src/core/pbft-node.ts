@@ -260,6 +260,7 @@ export class PbftNode {
 
   #onTick(ticks: number): void {
     this.#status.tick(ticks);
+    this.#partition.pins.tick(ticks);
     for (let i = 0; i < Math.min(ticks, limits.lateTicksMax); i++) this.#pbft.tick();
   }
 

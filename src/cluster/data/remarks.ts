@@ -38,7 +38,7 @@ const kinds = {
 const examplesMax = 5;
 
 export interface DataWarning {
-  readonly kind: keyof typeof kinds | 'rescued';
+  readonly kind: keyof typeof kinds | 'rescued' | 'inconsistent';
   readonly message: string;
   readonly hint: string;
 }
@@ -79,4 +79,9 @@ export async function findUnmergedWrites(cluster: Cluster, db: Db): Promise<Data
     if (pending > 0) remarks.add('unmerged', `${pending} on ${status.node}`);
   }
   return remarks.warnings;
+}
+
+export function inconsistentWarning(hint: string): DataWarning {
+  const message = 'the keys were not read at one point in time, so transactions may be incomplete';
+  return { kind: 'inconsistent', message, hint };
 }

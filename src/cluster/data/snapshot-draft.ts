@@ -17,7 +17,7 @@ import { Remarks } from './remarks.ts';
 export class SnapshotDraft {
   /** For temporary files. It is next to the snapshot, because a rename cannot cross file systems. */
   readonly directory: TemporaryDirectory;
-  readonly remarks = new Remarks();
+  remarks = new Remarks();
   keys = 0;
   readonly #path: string;
   readonly #entries: string;
@@ -28,8 +28,10 @@ export class SnapshotDraft {
     this.#entries = join(this.directory.path, 'entries');
   }
 
-  /** `rules` are those of the cluster that a restore would create. */
+  /** Replaces any earlier entries. `rules` are those of the cluster that a restore would create. */
   async writeEntries(entries: AsyncIterable<ExportedEntry>, rules: StoreRules): Promise<void> {
+    this.keys = 0;
+    this.remarks = new Remarks();
     const file = new LineFile(this.#entries);
     try {
       for await (const entry of entries) {

@@ -26,6 +26,7 @@ import {
   readLines,
 } from './entry-lines.ts';
 import type { DataWarning } from './remarks.ts';
+import { inconsistentWarning } from './remarks.ts';
 import { visitUnique } from './repeated-keys.ts';
 
 /** The version of the file format. Increase it when the meaning of the lines changes. */
@@ -40,6 +41,8 @@ export interface Header {
   readonly settings: ClusterConfig;
   /** The ports of the cluster. Absent in snapshots of earlier versions. */
   readonly basePort?: number;
+  /** True if the keys are those of one instant. Absent in snapshots of earlier versions. */
+  readonly consistent?: boolean;
   /** The `RescueReport` of a rescued snapshot. It is not validated, because it is only used for a warning. */
   readonly rescue?: object | undefined;
 }
@@ -100,9 +103,11 @@ export async function* readEntries(path: string): AsyncGenerator<MovedEntry> {
   for await (const line of lines) yield parseSavedEntry(line);
 }
 
-/** Repeats the losses of a rescue, because its snapshot may be used much later, or by somebody else. */
-export function rescueWarnings({ rescue }: Header): DataWarning[] {
-  if (!isObject(rescue)) return [];
+/** Repeats what the snapshot is known to lack, because it may be used much later, or by somebody else. */
+export function rescueWarnings({ rescue, consistent }: Header): DataWarning[] {
+  const hint =
+    'this was reported when the snapshot was saved; check the data before you rely on it';
+  if (!isObject(rescue)) return consistent === false ? [inconsistentWarning(hint)] : [];
   const listed = (name: string): unknown[] => (Array.isArray(rescue[name]) ? rescue[name] : []);
   const counted = (name: string, what: string) =>
     listed(name).length === 0 ? [] : [`${what}: ${listed(name).length}`];
@@ -124,7 +129,8 @@ export function rescueWarnings({ rescue }: Header): DataWarning[] {
   return [{ kind: 'rescued', message, hint: 'the first line of its file has the details' }];
 }
 
-function parseHeader({ cluster, keys, savedAt, settings, basePort, rescue }: Fields): Header {
+function parseHeader(fields: Fields): Header {
+  const { cluster, keys, savedAt, settings, basePort, consistent, rescue } = fields;
   if (typeof keys !== 'number') throw invalid('"keys" must be the number of keys');
   return {
     cluster: assertClusterName(parseText(cluster, 'cluster')),
@@ -134,6 +140,7 @@ function parseHeader({ cluster, keys, savedAt, settings, basePort, rescue }: Fie
     ...(basePort !== undefined && {
       basePort: parseWhole(JSON.stringify(basePort), ranges.basePort),
     }),
+    ...(consistent !== undefined && { consistent: consistent === true }),
     ...(isObject(rescue) && { rescue }),
   };
 }

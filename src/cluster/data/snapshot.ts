@@ -9,15 +9,14 @@ import { advice, argumentError, DsysError, dsys } from '../../foundation/errors.
 import { snapshotDirectory, snapshotExtension, snapshotNames } from '../../foundation/home/home.ts';
 import type { ClusterConfig } from '../../foundation/home/settings.ts';
 import { wallMs } from '../../foundation/real-time.ts';
-import { type ExportedEntry, exportEntries } from '../../redis/storage/export.ts';
+import type { ExportedEntry } from '../../redis/storage/export.ts';
 import type { Cluster } from '../cluster.ts';
-import { withConnection } from '../connection.ts';
-import { adviceWithoutFlags } from '../faults/cluster-facts.ts';
+import { adviceWithoutFlags, withDiagnosis } from '../faults/cluster-facts.ts';
 import { onMachineTime, rulesOfSettings } from './entry.ts';
-import { type DataWarning, findUnmergedWrites } from './remarks.ts';
 import { type RescueReport, rescueEntries, selectSurvivors } from './rescue.ts';
 import { SnapshotDraft } from './snapshot-draft.ts';
 import { formatHeader, type Header, readHeader } from './snapshot-file.ts';
+import { type ClusterReading, readSourceCluster } from './source-cluster.ts';
 
 export interface Snapshot {
   readonly name: string;
@@ -28,16 +27,12 @@ export interface Snapshot {
   readonly bytes: number;
 }
 
-interface Saved {
+interface Saved extends ClusterReading {
   readonly snapshot: Snapshot;
   readonly rescue: RescueReport | undefined;
-  readonly warnings: readonly DataWarning[];
 }
 
-/**
- * Saves a snapshot. It is not atomic: keys are read one by one, so programs should not write meanwhile.
- * With `from`, the keys are read from the disks of these nodes (rescue.ts).
- */
+/** Saves a snapshot. With `from`, the keys are read from the disks of these nodes (rescue.ts). */
 export async function saveSnapshot(cluster: Cluster, name: string, from?: string): Promise<Saved> {
   const path = pathOf(name);
   const survivors = from === undefined ? null : selectSurvivors(cluster, from, name);
@@ -59,18 +54,19 @@ async function writeSnapshot(
   const draft = new SnapshotDraft(path);
   try {
     const write = (entries: AsyncIterable<ExportedEntry>) =>
-      draft.writeEntries(onMachineTime(cluster, entries), rulesOfSettings(settingsOf(cluster)));
-    let rescue: RescueReport | undefined;
-    let warnings: DataWarning[] = [];
-    if (from !== null)
-      rescue = await rescueEntries(cluster, { from, scratch: draft.directory.path }, write);
-    else
-      await withConnection(cluster, async (db) => {
-        warnings = await findUnmergedWrites(cluster, db);
-        await write(exportEntries(db));
-      });
-    await draft.finish(formatHeader({ ...headerOf(cluster, draft.keys), rescue }));
-    return { rescue, warnings: [...warnings, ...draft.remarks.warnings] };
+      draft.writeEntries(entries, rulesOfSettings(settingsOf(cluster)));
+    const scratch = draft.directory.path;
+    const rescue =
+      from === null
+        ? undefined
+        : await rescueEntries(cluster, { from, scratch }, (all) =>
+            write(onMachineTime(cluster, all)),
+          );
+    const { consistent, warnings } = rescue
+      ? { consistent: false, warnings: [] }
+      : await withDiagnosis(cluster, () => readSourceCluster(cluster, '', write));
+    await draft.finish(formatHeader({ ...headerOf(cluster, draft.keys), consistent, rescue }));
+    return { consistent, rescue, warnings: [...warnings, ...draft.remarks.warnings] };
   } finally {
     await draft.directory.remove();
   }

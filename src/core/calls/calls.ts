@@ -33,6 +33,8 @@ type Outcome = ApplyResult | ControlResult | null;
 interface News {
   /** The write queue has room for another write. */
   readonly room: undefined;
+  /** No snapshot holds back the write any more (holds.ts). */
+  readonly hold: undefined;
   /** The entry with the index `id` is applied here. */
   readonly entry: { readonly entry: Entry; readonly outcome: Outcome };
   /** A write with consistency `one` is durable on this node. */
@@ -101,6 +103,13 @@ const unconfirmed: Ending = {
 
 const endings: { readonly [Each in Event]: Ending } = {
   room: { deadline: { reason: 'overloaded', message: 'too many writes are waiting on this node' } },
+  hold: {
+    notLeading: {
+      reason: 'not-leader',
+      message: 'this node lost the leadership during a snapshot',
+    },
+    deadline: { reason: 'overloaded', message: 'a snapshot was holding back writes' },
+  },
   // Keep waiting after losing leadership: the next leader may commit the entry, and it is then applied here
   // too.
   entry: {

@@ -20,7 +20,7 @@ import { nowhere, type RefusalFacts, refuse } from '../model/refusal.ts';
 import type { Excerpt, ReplicaView } from '../model/replica-view.ts';
 import type { GroupStatus, NodeStatus } from '../model/status.ts';
 import type { PbftView } from '../pbft/contract.ts';
-import { readResult } from './reads.ts';
+import { readResult, scanResult } from './reads.ts';
 import { viewOfRow } from './replica-query.ts';
 import { validateRequest } from './router.ts';
 import { refusalOf } from './writes.ts';
@@ -148,6 +148,7 @@ export class PbftStatusQueries {
       leads: group.role === 'leader' ? 1 : 0,
       pendingOneWrites: 0,
       conflicts: 0,
+      pins: partition.pins.count,
       localHealth: 0,
       transactions: [],
       counters: counters(),
@@ -230,7 +231,8 @@ interface ExecutionOptions {
 
 /**
  * Executes a client's request in a PBFT cluster, where reads are ordered like writes. Every honest node gets
- * the same result, apart from its own name in it.
+ * the same result, apart from its own name in it. The exception is a node that has lost a pin, for example
+ * in a restart. It refuses to scan that pin, which does not affect the replicated state.
  */
 export function executeOrdered(request: Request, options: ExecutionOptions): Result {
   const { partition, self: via } = options;
@@ -241,7 +243,12 @@ export function executeOrdered(request: Request, options: ExecutionOptions): Res
     case 'get':
       return readResult(partition.read(operation.key), partition, via);
     case 'scan':
-      return { kind: 'scanned', ...partition.scan(operation) };
+      return scanResult(operation, partition);
+    case 'pin':
+      return { kind: 'pinned', index: partition.pin(operation, options.index), holder: null };
+    case 'unpin':
+      if (!operation.keepsKeys) partition.pins.drop(operation.name);
+      return { kind: 'unpinned' };
     default:
       return write(request, operation as WriteOperation, options);
   }

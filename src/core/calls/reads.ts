@@ -1,4 +1,4 @@
-// Serves the reads of clients: values, scans, turns for transactions that compete for a key, and watches.
+// Serves the reads of clients: values, scans, pins, turns of competing transactions, and watches.
 
 import type { Partition } from '../data/partition.ts';
 import type { KeyRow } from '../model/applied-state.ts';
@@ -15,11 +15,13 @@ import type { Replica } from '../replicas/replica.ts';
 import type { Call, Calls } from './calls.ts';
 import { type AllReplicas, fencedMessage, type Writes } from './writes.ts';
 
+type ConfirmedRead = Exclude<ReadOperation, { readonly kind: 'unpin' }>;
+
 interface ReadRequest {
   readonly call: Call;
   readonly replica: Replica;
   readonly partition: Partition;
-  readonly operation: ReadOperation;
+  readonly operation: ConfirmedRead;
 }
 
 /** A read that can be answered once leadership is confirmed. */
@@ -36,6 +38,17 @@ type ReadResult = Extract<Result, { readonly kind: 'read' }>;
 export function readResult(item: KeyRow | null, partition: Partition, via: NodeId): ReadResult {
   if (item === null) return { kind: 'read', value: null, version: null, via };
   return { kind: 'read', ...partition.stored(item), via };
+}
+
+export function scanResult(
+  operation: Extract<ReadOperation, { readonly kind: 'scan' }>,
+  partition: Partition,
+): Result {
+  const { pin } = operation;
+  const page = pin ? partition.scanPinned(operation, pin) : partition.scan(operation);
+  if (page !== null) return { kind: 'scanned', ...page };
+  const message = 'the replica no longer has the state that was pinned';
+  return refuse({ reason: 'compacted', effect: 'none', message, reach: nowhere });
 }
 
 /**
@@ -132,8 +145,12 @@ export class Reads {
     return refuse({ reason: 'fenced', effect: 'none', message: fencedMessage, reach });
   }
 
-  #read({ partition, operation }: ReadRequest): Result {
-    if (operation.kind === 'scan') return { kind: 'scanned', ...partition.scan(operation) };
+  #read({ replica, partition, operation }: ReadRequest): Result {
+    if (operation.kind === 'scan') return scanResult(operation, partition);
+    if (operation.kind === 'pin') {
+      const index = partition.pin(operation, replica.appliedIndex);
+      return { kind: 'pinned', index, holder: this.#liveness.self };
+    }
     if (operation.kind === 'conflicts')
       return { kind: 'conflicts', ...partition.conflictsAfter(operation.after) };
     const item = partition.read(operation.key);
@@ -162,7 +179,8 @@ function stillOpen(
 }
 
 /** The open transactions that write what is read. */
-function writersOf({ transactions }: Partition, operation: ReadOperation): readonly string[] {
+function writersOf({ transactions }: Partition, operation: ConfirmedRead): readonly string[] {
+  if (operation.kind === 'pin') return transactions.locks.writersWith('');
   if (operation.kind === 'conflicts') return [];
   if (operation.kind === 'scan') return transactions.locks.writersWith(operation.prefix);
   const writer = transactions.locks.writerOf(operation.key);

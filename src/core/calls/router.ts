@@ -2,6 +2,7 @@
 // for, or else the leader of the group.
 //
 //   status, topology and the other queries      this node, always
+//   unpin, and a scan of a pin                  this node, if it has a replica of the partition
 //   get, scan, put, delete and watch at `one`   any replica of the partition
 //   everything else                             the leader of the partition or of the control group
 
@@ -32,7 +33,8 @@ import type { Replica, Replicas } from '../replicas/replica.ts';
 import type { Administration, Leases } from './administration.ts';
 import type { Call, Caller, Calls } from './calls.ts';
 import { type Forwarding, Route } from './forwarding.ts';
-import { type Reads, readResult, type Turns, type Watches } from './reads.ts';
+import type { Holds } from './holds.ts';
+import { type Reads, readResult, scanResult, type Turns, type Watches } from './reads.ts';
 import type { StatusQueries } from './status-queries.ts';
 import type { TentativeWrites } from './tentative-writes.ts';
 import type { TransactionCalls } from './transaction-calls.ts';
@@ -48,6 +50,7 @@ interface RouterOptions {
   readonly writes: Writes;
   readonly reads: Reads;
   readonly turns: Turns;
+  readonly holds: Holds;
   readonly tentativeWrites: TentativeWrites;
   readonly forwarding: Forwarding;
   readonly status: StatusQueries;
@@ -89,6 +92,7 @@ export class Router {
     }
     const group = this.#groupOf(operation);
     const replica = replicas.get(group);
+    if (replica !== undefined && this.#servePin(call, replica, operation)) return;
     const isAtOne = call.request.consistency === 'one' && isOf(operation, 'read', 'write', 'watch');
     // A replica that is still catching up has old state, or none.
     const { self } = liveness;
@@ -103,6 +107,21 @@ export class Router {
       this.#executeAtOne(call, replica, operation as KeyOperation | WatchOperation);
     else if (replica.raft.isLeader) this.#executeAsLeader(call, replica, operation);
     else this.#passOn(call, new Route(group, replicas, replica));
+  }
+
+  /** A pin has only committed data, so its replica needs no role in the group. False for other operations. */
+  #servePin(call: Call, replica: Replica, operation: GroupOperation): boolean {
+    const { calls, holds } = this.#options;
+    if (replica.machine.kind !== 'data') return false;
+    const { partition } = replica.machine;
+    if (operation.kind === 'scan' && operation.pin)
+      calls.answer(call, scanResult(operation, partition));
+    else if (operation.kind === 'unpin') {
+      if (!operation.keepsKeys) partition.pins.drop(operation.name);
+      calls.answer(call, { kind: 'unpinned' });
+      holds.end(replica, operation.name);
+    } else return false;
+    return true;
   }
 
   /**
@@ -135,19 +154,24 @@ export class Router {
   }
 
   #executeAsLeader(call: Call, replica: Replica, operation: GroupOperation): void {
-    const { writes, reads, turns, administration, transactions, leases } = this.#options;
+    const { calls, holds, writes, reads, turns, administration, transactions, leases } =
+      this.#options;
     const { session } = call.request;
     if (isOf(operation, 'administration')) administration.start(call, operation, replica);
     else if (isOf(operation, 'lock')) leases.start(call, operation, replica);
     else if (isOf(operation, 'hand-in')) this.#handIn(call, replica, operation.write);
     else if (isOf(operation, 'read')) {
-      if (replica.machine.kind !== 'data') return;
+      if (replica.machine.kind !== 'data' || operation.kind === 'unpin') return;
+      if (operation.kind === 'pin') holds.begin(replica, operation);
       const read = { call, replica, partition: replica.machine.partition, operation };
       if (operation.kind === 'get' && operation.turn) turns.start(read, operation.key);
       else reads.start(read);
     } else if (isOf(operation, 'watch')) this.#executeAtOne(call, replica, operation);
     else if (session === null) return;
-    else if (isOf(operation, 'write')) writes.start({ call, replica, operation, session });
+    else if (holds.delays(call, replica)) {
+      const isOver = () => !holds.delays(call, replica);
+      calls.wait(call, { for: 'hold', replica, isOver, next: () => this.route(call) });
+    } else if (isOf(operation, 'write')) writes.start({ call, replica, operation, session });
     else transactions.start({ call, replica, parts: operation.parts, session });
   }
 
@@ -276,7 +300,7 @@ function validateKeys(
   }
   if (ttlMs !== undefined && ttlMs > limits.ttlMsMax) return 'the TTL is over a year';
   if ('group' in operation) {
-    if (consistency === 'one' && operation.kind !== 'scan')
+    if (consistency === 'one' && operation.kind !== 'scan' && operation.kind !== 'unpin')
       return `${operation.kind} needs consistency quorum or all`;
     return validateGroup(operation.group, partitioning);
   }

@@ -80,6 +80,7 @@ export class StatusQueries {
       leads: groups.filter((group) => group.group !== 0 && group.role === 'leader').length,
       pendingOneWrites: tentativeWrites.pendingWrites,
       conflicts: replicas.all.reduce((sum, replica) => sum + conflictsOf(replica), 0),
+      pins: replicas.all.reduce((sum, replica) => sum + pinsOf(replica), 0),
       localHealth: detector.localHealth,
       transactions: this.#options.transactions.open,
       counters: this.#options.counters(),
@@ -175,4 +176,8 @@ function statusOf(replica: Replica): GroupStatus {
 
 function conflictsOf({ machine }: Replica): number {
   return machine.kind === 'data' ? machine.partition.conflicts : 0;
+}
+
+function pinsOf({ machine }: Replica): number {
+  return machine.kind === 'data' ? machine.partition.pins.count : 0;
 }

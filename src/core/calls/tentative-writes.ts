@@ -13,6 +13,7 @@ import type { SessionRef, TentativeWrite, WriteOperation } from '../model/operat
 import type { Durability, Outbox } from '../replicas/durability.ts';
 import type { Replica, StateMachine } from '../replicas/replica.ts';
 import type { Call, Calls } from './calls.ts';
+import type { Holds } from './holds.ts';
 
 /** A write is offered to the leader again after this long, until its merge is applied here. */
 const offerTicks = 20;
@@ -34,6 +35,7 @@ export interface TentativeRequest {
 export interface TentativeWritesOptions {
   readonly self: NodeId;
   readonly calls: Calls;
+  readonly holds: Holds;
   readonly clock: HybridClock;
   readonly durability: Durability;
   readonly outbox: Outbox;
@@ -129,7 +131,8 @@ export class TentativeWrites {
 
   /** This node leads the group: proposes the merge of every offered write that is not merged yet. */
   propose(replica: Replica, writes: readonly TentativeWrite[]): void {
-    if (replica.machine.kind !== 'data') return;
+    // Writes that a snapshot holds back are offered again later.
+    if (replica.machine.kind !== 'data' || this.#options.holds.has(replica)) return;
     const { partition } = replica.machine;
     for (const write of writes) {
       if (partition.hasMerged(write.dot) || replica.isProposed(nameOf(write.dot))) continue;

@@ -14,6 +14,7 @@ import type { Fence } from '../model/transaction.ts';
 import type { Liveness } from '../replicas/liveness.ts';
 import type { Replica, Replicas } from '../replicas/replica.ts';
 import type { Call, Calls } from './calls.ts';
+import type { Holds } from './holds.ts';
 
 interface WriteRequest {
   readonly call: Call;
@@ -367,14 +368,16 @@ const checkTicks = 10;
 /** The maximum number of expiries that are proposed for one partition in one check. */
 const proposalsMax = 1024;
 
-/** Proposes to delete the values whose time has passed, in the partitions that this node leads. */
+/** Drops unused pins, and proposes to delete the expired values of the partitions that this node leads. */
 export class Expirations {
   readonly #replicas: Replicas;
   readonly #clock: HybridClock;
   readonly #time: ClusterTime;
+  readonly #holds: Holds;
   #ticks = 0;
 
-  constructor(replicas: Replicas, clock: HybridClock, time: ClusterTime) {
+  constructor(replicas: Replicas, clock: HybridClock, time: ClusterTime, holds: Holds) {
+    this.#holds = holds;
     this.#replicas = replicas;
     this.#clock = clock;
     this.#time = time;
@@ -383,8 +386,11 @@ export class Expirations {
   tick(ticks: number): void {
     this.#ticks += ticks;
     if (this.#ticks < checkTicks) return;
+    for (const replica of this.#replicas.all) {
+      if (replica.machine.kind === 'data') replica.machine.partition.pins.tick(this.#ticks);
+      if (replica.raft.isLeader && !this.#holds.has(replica)) this.#check(replica);
+    }
     this.#ticks = 0;
-    for (const replica of this.#replicas.all) if (replica.raft.isLeader) this.#check(replica);
   }
 
   #check(replica: Replica): void {

@@ -184,7 +184,11 @@ export class Journal {
   /** One page of the replica's keys, each as `read` returns it. */
   scan(range: ScanRange, replica: Partition): ScanPage {
     const keys = [...this.#byKey.keys()];
-    return replica.scan(range, { keys, get: (key) => this.read(key, replica) });
+    const read = (key: string) => {
+      const row = this.read(key, replica);
+      return row && replica.stored(row);
+    };
+    return replica.scan(range, { keys, read });
   }
 
   /** Removes the writes that the replica has merged, and returns their dots. */

@@ -28,6 +28,7 @@ import {
   type Resolver,
 } from './merges.ts';
 import { PackedItems } from './packed-items.ts';
+import { type KeyView, Pins } from './pins.ts';
 import { decideWrite, Expiries } from './quorum-writes.ts';
 import type { ChangedRows, RowsByKind } from './rows.ts';
 import { Tombstones } from './tombstones.ts';
@@ -57,7 +58,7 @@ interface Decision {
   readonly conflict: NewConflict | null;
 }
 
-export class Keys {
+export class Keys implements KeyView {
   readonly items: Items;
   readonly siblings = new RowTable<SiblingsRow>(({ key }) => key);
   readonly conflicts: Conflicts;
@@ -65,6 +66,7 @@ export class Keys {
   readonly tombstones = new Tombstones();
   readonly expiries = new Expiries();
   readonly changes: Changes;
+  readonly pins: Pins = new Pins(this);
   readonly #options: KeysOptions;
   #purgedUpTo = logIndex(0);
 
@@ -87,6 +89,15 @@ export class Keys {
     if (item === null || this.siblings.count === 0) return item;
     const row = this.siblings.get(key);
     return row === undefined ? item : { ...item, siblings: row.versions };
+  }
+
+  sortedKeys(): readonly string[] {
+    return this.items.sortedKeys();
+  }
+
+  read(key: string): Stored | null {
+    const row = this.get(key);
+    return row && this.stored(row);
   }
 
   /** What a reader gets of this row. */
@@ -134,6 +145,7 @@ export class Keys {
 
   /** `stored`: items on disk, which are loaded when they are needed. */
   restore(rows: RowsByKind, machine: MachineRow, stored: StoredItems | undefined): void {
+    this.pins.clear();
     this.items.restore(rows.item, stored);
     this.conflicts.restore({ rows: rows.conflict, next: machine.nextConflict });
     this.merged.restore(machine.merged);
@@ -160,6 +172,7 @@ export class Keys {
   ): KeyRow | null {
     if (conflict !== null) this.conflicts.add(conflict);
     if (item === null) return null;
+    this.pins.beforeChange(item.key);
     const before = this.items.get(item.key);
     const after = this.#withoutSiblings(this.merged.trimmed(item));
     this.items.put(after);
@@ -395,10 +408,17 @@ class KeyOrder {
     else if (isThere && !isLive) this.#sorted.splice(at, 1);
   }
 
+  /** Looks up only the noted keys, because looking up all of them would stall a node with many keys. */
   #mergeNotes(): void {
-    const isLive = (key: string) => this.#live.isLive(key);
-    const noted = this.#notes.filter(isLive).sort(compareIds);
-    this.#sorted = mergeUnique(this.#sorted.filter(isLive), noted);
+    const old = this.#sorted;
+    const merged: string[] = [];
+    let at = 0;
+    for (const key of new Set(this.#notes.sort(compareIds))) {
+      for (const end = lowerBound(old, key); at < end; at++) merged.push(old[at] as string);
+      if (old[at] === key) at += 1;
+      if (this.#live.isLive(key)) merged.push(key);
+    }
+    this.#sorted = merged.concat(old.slice(at));
   }
 }
 
@@ -450,8 +470,8 @@ export type ScanBounds = Pick<Bounds, 'scanEntriesMax' | 'scanBytesMax'>;
 /** The unmerged writes of a node, which a scan at `one` shows in place of the replica's rows. */
 export interface PendingRows {
   readonly keys: readonly string[];
-  /** Returns the row of any key, with its unmerged writes applied. */
-  readonly get: (key: string) => KeyRow | null;
+  /** Reads any key, with its unmerged writes applied. */
+  readonly read: KeyView['read'];
 }
 
 /**
@@ -459,14 +479,14 @@ export interface PendingRows {
  * if there is any, and `next` is null exactly when nothing follows.
  */
 export function scanPage(
-  source: Pick<Keys, 'items' | 'get' | 'stored'>,
+  source: KeyView,
   { prefix, after, limit }: ScanRange,
   bounds: ScanBounds,
   pending?: PendingRows,
 ): ScanPage {
   const entriesMax = Math.max(1, Math.min(limit, bounds.scanEntriesMax));
   const changed = pending?.keys.filter((key) => isInRange(key, { prefix, after })).sort() ?? [];
-  const keys = source.items.sortedKeys();
+  const keys = source.sortedKeys();
   const first = firstPosition(keys, prefix, after);
   // Each unmerged write may delete a key, and one more key shows whether another page follows.
   const candidates = keys.slice(first, first + entriesMax + changed.length + 1);
@@ -474,14 +494,14 @@ export function scanPage(
   let bytes = 0;
   for (const key of mergeUnique(candidates, changed)) {
     if (!key.startsWith(prefix)) break;
-    const row = (pending ?? source).get(key);
+    const row = (pending ?? source).read(key);
     if (row === null || row.value === null) {
       assert(changed[lowerBound(changed, key)] === key, 'a sorted key is live');
       continue;
     }
-    const entry = { ...source.stored(row), key, value: row.value };
+    const entry = { ...row, key, value: row.value };
     bytes += utf8Length(entry.key) + entry.value.length;
-    for (const sibling of row.siblings ?? []) bytes += sibling.value.length;
+    for (const sibling of row.siblings ?? []) bytes += sibling.length;
     const isFull = entries.length === entriesMax || bytes > bounds.scanBytesMax;
     if (isFull && entries.length > 0) return { entries, next: entries.at(-1)?.key ?? null };
     entries.push(entry);

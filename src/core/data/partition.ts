@@ -41,7 +41,7 @@ import {
   type Timestamp,
 } from '../model/ids.ts';
 import { type Bounds, limits } from '../model/limits.ts';
-import type { Stored } from '../model/operation.ts';
+import type { PinOperation, PinRef, Stored } from '../model/operation.ts';
 import { ChangeMemory, type Changes } from './changes.ts';
 import { stateHash } from './hash.ts';
 import {
@@ -63,6 +63,7 @@ import {
   type Position,
   type Resolver,
 } from './merges.ts';
+import type { Pins } from './pins.ts';
 import type { Expiries } from './quorum-writes.ts';
 import {
   type ChangedRows,
@@ -284,6 +285,21 @@ export class Partition {
   scan(range: ScanRange, pending?: PendingRows): ScanPage {
     this.#touch();
     return scanPage(this.#keys, range, this.#bounds, pending);
+  }
+
+  get pins(): Pick<Pins, 'count' | 'drop' | 'tick'> {
+    return this.#keys.pins;
+  }
+
+  pin(operation: PinOperation, appliedIndex: LogIndex): LogIndex {
+    this.#touch();
+    return this.#keys.pins.pin(operation, appliedIndex);
+  }
+
+  /** Returns null if this replica does not have the pin. */
+  scanPinned(range: ScanRange, pin: PinRef): ScanPage | null {
+    const view = this.#keys.pins.view(pin);
+    return view && scanPage(view, range, this.#bounds);
   }
 
   /** The latest conflicts, oldest first. */

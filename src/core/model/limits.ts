@@ -229,6 +229,12 @@ export const limits = {
   /** The maximum number of entries and bytes in one page of a scan. */
   scanEntriesMax: 1000,
   scanBytesMax: 1 << 20,
+  /** The maximum number of snapshots that read a replica at once. Beyond it, the oldest has to start again. */
+  pinsMax: 32,
+  /** A pin that nobody reads for five minutes is dropped, because its client has probably died. */
+  pinIdleTicks: 30_000,
+  /** The longest time for which one request of a snapshot can hold back writes. */
+  holdMsMax: 5000,
 
   /** Applied state is saved this often, unless the node is busy (replicas/durability.ts). */
   stateSaveTicks: 20,

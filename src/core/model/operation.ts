@@ -63,9 +63,38 @@ export type ReadOperation =
       readonly prefix: string;
       readonly after: string | null;
       readonly limit: number;
+      /** Reads the keys as they were when they were pinned. */
+      readonly pin?: PinRef;
+    }
+  | PinOperation
+  /** Ends the hold of a pin, and also the pin itself unless `keepsKeys` is true. */
+  | {
+      readonly kind: 'unpin';
+      readonly group: GroupId;
+      readonly name: string;
+      readonly keepsKeys: boolean;
     }
   /** One page of the conflicts of a partition, oldest first, after the conflict `after`. */
   | { readonly kind: 'conflicts'; readonly group: GroupId; readonly after: number };
+
+/** Keeps the present keys of a partition readable for a snapshot (data/pins.ts). */
+export interface PinOperation {
+  readonly kind: 'pin';
+  readonly group: GroupId;
+  /** Unique for each snapshot. */
+  readonly name: string;
+  /** The keys that will be read. Only etcd needs this, because its users may lack access to other keys. */
+  readonly prefix: string;
+  /** The index that the previous round returned. It is returned again only if no key has changed since. */
+  readonly previous: LogIndex | null;
+  /** How long the leader holds back new writes (calls/holds.ts). */
+  readonly holdMs: number;
+}
+
+export interface PinRef {
+  readonly name: string;
+  readonly index: LogIndex;
+}
 
 /**
  * Reads and writes keys of any partitions atomically. Executed by the leader of the first part's partition.
@@ -163,6 +192,8 @@ const families = {
   increment: 'write',
   get: 'read',
   scan: 'read',
+  pin: 'read',
+  unpin: 'read',
   conflicts: 'read',
   transact: 'transaction',
   watch: 'watch',
@@ -317,6 +348,9 @@ export type Result =
       /** At `one`: the range may lack writes from just before a restart (replicas/undecided-entries.ts). */
       readonly isUndecided?: boolean;
     }
+  /** `holder` is the only node that has the pin, or null if all nodes have it. */
+  | { readonly kind: 'pinned'; readonly index: LogIndex; readonly holder: NodeId | null }
+  | { readonly kind: 'unpinned' }
   | {
       readonly kind: 'conflicts';
       readonly conflicts: readonly Conflict[];
@@ -409,7 +443,7 @@ export interface Refusal {
     | 'lease-gone'
     /** Another client holds the lock. Effect none. */
     | 'lock-held'
-    /** This replica no longer has all changes after the index. */
+    /** This replica no longer has all changes after the index, or the pin. */
     | 'compacted';
   readonly effect: 'none' | 'unknown' | 'committed';
   readonly message: string;

@@ -65,6 +65,8 @@ export interface NodeStatus {
   readonly transactions: readonly OpenTransaction[];
   /** Dropped frames and similar events, by reason. */
   readonly counters: Readonly<Record<string, number>>;
+  /** The partition states that are kept for snapshots. Absent if the node's version cannot keep any. */
+  readonly pins?: number;
   /** Only in a PBFT cluster. */
   readonly pbft?: PbftStatus;
   /** Only after the time of the cluster has jumped. */

@@ -86,6 +86,7 @@ import {
   scanAtOneMs,
 } from './operations/monotonic-reads.ts';
 import { OptimisticTransactions } from './operations/optimistic-transactions.ts';
+import { type FetchPage, readSnapshot, type SnapshotOptions } from './operations/snapshots.ts';
 import { Watch } from './operations/watch.ts';
 import type { ClientPlatform } from './platform/platform.ts';
 import { replicaStateOf } from './replica-text.ts';
@@ -110,6 +111,7 @@ export class Database implements Db {
   readonly #engine: Engine;
   readonly #reads: MonotonicReads;
   readonly #scanEntriesMax: number;
+  #snapshots = 0;
 
   constructor({ engine, platform, routing, id, scanEntriesMax }: DatabaseOptions) {
     this.#engine = engine;
@@ -159,14 +161,29 @@ export class Database implements Db {
     return { version, acks, via, value: number ?? Number.NaN };
   }
 
-  async *scan(options: ScanOptions = {}): AsyncGenerator<Entry, void, undefined> {
+  scan(options: ScanOptions = {}): AsyncGenerator<Entry, void, undefined> {
+    const undecided = new Set<GroupId>();
+    return this.#scan(options, (query) => this.#fetchPage(query, options, undecided));
+  }
+
+  /** Lets `read` scan one point in time (`readSnapshot`). This is for commands, and not part of `Db`. */
+  snapshot(
+    options: SnapshotOptions,
+    read: (view: Pick<Db, 'scan'>) => Promise<void>,
+  ): Promise<string | null> {
+    const name = `${this.#requests.platform.uniqueId()}/${++this.#snapshots}`;
+    return readSnapshot(this.#requests, { ...options, name }, (fetchPage) =>
+      read({ scan: (range = {}) => this.#scan(range, fetchPage) }),
+    );
+  }
+
+  async *#scan(options: ScanOptions, fetch: FetchPage): AsyncGenerator<Entry, void, undefined> {
     const limit = checkLimit(options);
     const { after = null } = options;
     if (after !== null) checkKey(after);
     const partitions = await this.#requests.partitions();
     const pageEntriesMax = this.#scanEntriesMax;
-    const undecided = new Set<GroupId>();
-    const fetchPage = (query: PageQuery) => this.#fetchPage(query, options, undecided);
+    const fetchPage = (query: PageQuery) => fetch(query, options.prefix ?? '');
     const entries = mergePartitions({ partitions, after, limit, pageEntriesMax, fetchPage });
     for await (const entry of entries) {
       const { key, value, version } = entry;

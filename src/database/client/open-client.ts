@@ -26,6 +26,12 @@ async function openCluster(
   return openEtcd(parseEtcdUrl(etcd.url), { members, clusterId: etcd.id ?? null }, options);
 }
 
+/** Opens a cluster in DSYS_HOME for a snapshot, which a recording does not include. */
+export async function openUnrecorded(options: ConnectOptions): Promise<Database> {
+  const platform = await loadPlatform();
+  return openCluster(await clusterAccess(options), { platform, name: options.name });
+}
+
 function clusterIn(url: string): Pick<ConnectOptions, 'cluster'> {
   const [, cluster] = /^dsys:\/\/([^/]+)\/?$/.exec(url) ?? [];
   if (cluster !== undefined) return { cluster };

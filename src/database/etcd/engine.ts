@@ -102,6 +102,10 @@ class EtcdEngine implements Engine {
         return this.#keys.increment(call, operation);
       case 'scan':
         return this.#keys.scan(call, operation);
+      case 'pin':
+        return this.#keys.pin(call, operation);
+      case 'unpin':
+        return { kind: 'unpinned' };
       case 'conflicts':
         return { kind: 'conflicts', conflicts: [], next: null };
       case 'transact':

@@ -85,12 +85,20 @@ export class KeyOperations {
     }
   }
 
-  async scan(call: EtcdCall, { prefix, after, limit }: Of<'scan'>): Promise<Success> {
+  /** etcd keeps every revision until it is compacted, so a pin is only the present revision. */
+  async pin(call: EtcdCall, { prefix }: Of<'pin'>): Promise<Success> {
+    const request = RangeRequest.fromPartial({ key: bytesOf(prefix || '\0'), countOnly: true });
+    const { response } = await this.#servers.ask(call, [KVService.range, request]);
+    return { kind: 'pinned', index: logIndex(Number(response.header?.revision)), holder: null };
+  }
+
+  async scan(call: EtcdCall, { prefix, after, limit, pin }: Of<'scan'>): Promise<Success> {
     const isInside = after !== null && Buffer.compare(bytesOf(after), bytesOf(prefix)) >= 0;
     const first = isInside ? Buffer.concat([bytesOf(after), Buffer.of(0)]) : bytesOf(prefix);
     const range = {
       key: first.length === 0 ? Buffer.of(0) : first,
       rangeEnd: endOfPrefix(prefix),
+      revision: BigInt(pin?.index ?? 0),
     };
     const { kvs, more } = textKeysOf(await this.#page(call, range, limit));
     if (call.fence) {
@@ -116,7 +124,7 @@ export class KeyOperations {
   /** Reads one page of a scan, with fewer keys if their values are too large for one response. */
   async #page(
     call: EtcdCall,
-    range: Pick<RangeRequest, 'key' | 'rangeEnd'>,
+    range: Pick<RangeRequest, 'key' | 'rangeEnd' | 'revision'>,
     limit: number,
   ): Promise<RangeResponse> {
     const isLocal = call.consistency === 'one';

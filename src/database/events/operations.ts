@@ -38,6 +38,8 @@ const queries: readonly string[] = [
   'control',
   'records',
   'replica',
+  'pin',
+  'unpin',
 ];
 /** After these refusals the client tries another node, so they do not count as failures. */
 const redirects: readonly string[] = ['not-leader', 'unavailable', 'overloaded', 'stopping'];

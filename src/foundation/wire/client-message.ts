@@ -9,6 +9,7 @@ import type {
   ConflictingWrite,
   LockStatus,
   Operation,
+  PinRef,
   Records,
   Refusal,
   Reply,
@@ -84,6 +85,7 @@ import {
 
 /** Unlike a key, a prefix may be empty. */
 const keyPrefix = text(limits.keyBytesMax);
+const pinName = text(256);
 
 const writesWith = (
   value: Schema<Uint8Array>,
@@ -111,7 +113,16 @@ export const loggedWrite = union<WriteOperation>(writesWith(value, vector));
 export const operation = union<Operation>({
   ...writesWith(copiedValue, clientContext),
   get: [4, { key, turn: optional(flag) }],
-  scan: [5, { group, prefix: keyPrefix, after: nullable(keyPrefix), limit: count }],
+  scan: [
+    5,
+    {
+      group,
+      prefix: keyPrefix,
+      after: nullable(keyPrefix),
+      limit: count,
+      pin: optional(struct<PinRef>({ name: pinName, index })),
+    },
+  ],
   status: [6, {}],
   topology: [7, {}],
   hashes: [8, {}],
@@ -133,6 +144,17 @@ export const operation = union<Operation>({
   observe: [21, { name: lockName, after: nullable(index) }],
   records: [22, { since: real }],
   replica: [23, { group, ofKey: key, valueBytesMax: count }],
+  pin: [
+    24,
+    {
+      group,
+      name: pinName,
+      prefix: keyPrefix,
+      previous: nullable(index),
+      holdMs: whole(0, limits.holdMsMax),
+    },
+  ],
+  unpin: [25, { group, name: pinName, keepsKeys: flag }],
 });
 
 export const request = struct<Request>({
@@ -247,6 +269,7 @@ const nodeStatus = struct<NodeStatus>({
     }),
   ),
   advance: optional(struct({ aheadMs: real, settled: list(group, groupsMax) })),
+  pins: optional(count),
 });
 
 const topology = struct<Topology>({
@@ -350,6 +373,8 @@ export const result = union<Result>({
   holder: [15, { holder: nullable(lockHolder) }],
   records: [16, { records: struct<Records>({ until: real, text: text(listMax) }) }],
   replica: [17, { view: nullable(replicaView) }],
+  pinned: [18, { index, holder: nullable(node) }],
+  unpinned: [19, null],
 });
 
 export const reply = struct<Reply>({ id: count, result });

@@ -1,6 +1,5 @@
-// Exports large collections for `dsys copy` and `dsys snapshot`. A scan reads partitions at different
-// times, so the segments that it finds may not match the heads. The segments of each head are read
-// separately instead.
+// Exports large collections for `dsys copy` and `dsys snapshot`. The segments of each head are read
+// separately, because they do not have its prefix, and must be written before it.
 
 import type { Db, Entry } from '../../database/client/api.ts';
 import { DsysError } from '../../foundation/errors.ts';
@@ -26,25 +25,27 @@ export type ExportedEntry = Pick<Entry, 'key' | 'value' | 'text' | 'expiresAt' |
  * written in this order.
  */
 export async function* exportEntries(
-  db: Pick<Db, 'get' | 'scan'>,
+  db: Pick<Db, 'scan'>,
   prefix = '',
 ): AsyncGenerator<ExportedEntry> {
   for await (const entry of scanVisible(db, { prefix, timeoutMs }))
     if (!isInternal(entry.key)) yield* await withLog(db, entry);
 }
 
-async function withLog(db: Pick<Db, 'get' | 'scan'>, entry: Entry): Promise<ExportedEntry[]> {
+async function withLog(db: Pick<Db, 'scan'>, entry: Entry): Promise<ExportedEntry[]> {
   const { key } = entry;
   const head = decodeHead(entry.value);
   if (head === null) return [entry];
   const stored = await scanSegments(db, head.log, timeoutMs);
   const entries = await exportCollection(entry, head, (name) => stored.get(name));
   if (entries !== null) return entries;
-  // A checkpoint may have replaced the log meanwhile.
-  const { value, version, expiresAt, text } = await db.get(key, { timeoutMs });
-  if (value === null || version === null) return [];
-  if (version.index === entry.version.index) throw damaged(key);
-  return withLog(db, { key, value, text, version, ...(expiresAt && { expiresAt }) });
+  // Unless `db` shows one point in time, a checkpoint may have replaced the log meanwhile.
+  for await (const again of db.scan({ prefix: key, limit: 1, timeoutMs })) {
+    if (again.key !== key) break;
+    if (again.version.index === entry.version.index) throw damaged(key);
+    return withLog(db, again);
+  }
+  return [];
 }
 
 /** The entries of the collection whose head is in `entry`, or null if `find` lacks one of its segments. */

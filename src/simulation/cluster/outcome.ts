@@ -52,6 +52,7 @@ export const invariantNames = [
   'fencing',
   'leases',
   'watch',
+  'snapshot',
   'expiry',
   'log-time',
   'serializability',

@@ -8,6 +8,7 @@
 import { seededRandom } from '../../core/model/random.ts';
 import { sourceStack } from '../../foundation/stack-traces.ts';
 import { type CheckContext, type Checks, createChecks, createPbftChecks } from './checks/checks.ts';
+import { startSnapshots } from './clients/snapshot-run.ts';
 import { type LastLevel, Workload } from './clients/workload.ts';
 import { Environment } from './environment.ts';
 import { LastingPhase } from './lasting/lasting.ts';
@@ -59,6 +60,7 @@ export async function simulate(plan: Plan, options: SimulateOptions = {}): Promi
     yieldToEventLoop: options.yieldToEventLoop,
     script: options.script,
   });
+  if (checks.snapshots) startSnapshots(plan, environment.clients, checks.snapshots);
   const failure = await simulation.run();
 
   return {

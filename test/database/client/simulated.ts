@@ -4,6 +4,7 @@
 import { expect } from 'vitest';
 import { seededRandom } from '../../../src/core/model/random.ts';
 import type { Db } from '../../../src/database/client/api.ts';
+import type { Database } from '../../../src/database/client/database.ts';
 import type { Fault } from '../../../src/foundation/faults/fault.ts';
 import type { Checks } from '../../../src/simulation/cluster/checks/checks.ts';
 import type { Workload } from '../../../src/simulation/cluster/clients/workload.ts';
@@ -15,6 +16,8 @@ import { planWith } from '../../simulation/cluster/plans.ts';
 export interface Simulated {
   /** Opens another client. */
   readonly open: (name?: string) => Db;
+  /** Opens a client with the methods that only commands use. */
+  readonly openDatabase: () => Database;
   readonly sleep: (ms: number) => Promise<void>;
   /** The virtual time. */
   readonly now: () => number;
@@ -43,12 +46,13 @@ export async function inCluster(
       adapt: (platform) => ({ ...platform, afterMicrotasks }),
     });
   };
+  const openDatabase = () => world.clients.openDatabase({ name: `command${++clients}` });
   let unfinished: readonly string[] = ['the test'];
   let failure: { readonly error: unknown } | null = null;
   const start = async (): Promise<void> => {
     const sleep = (ms: number) => loop.sleep(ms);
     try {
-      await test(open(), { open, sleep, now: () => loop.nowMs });
+      await test(open(), { open, openDatabase, sleep, now: () => loop.nowMs });
     } catch (error) {
       failure = { error };
     }

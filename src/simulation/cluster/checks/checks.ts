@@ -29,6 +29,7 @@ import { JustifiedStatements, StoredBeforeSent } from '../invariants/pbft-messag
 import { NewViewIsComplete, OneBatchPerPlace, PreparedIsKept } from '../invariants/pbft-rules.ts';
 import type { References } from '../invariants/reference.ts';
 import type { ExactlyOnce } from '../invariants/responses.ts';
+import { SnapshotInstants } from '../invariants/snapshots.ts';
 import type { LockHolders } from '../invariants/transaction-rules.ts';
 import {
   type Counts,
@@ -56,6 +57,8 @@ export interface CheckContext {
 
 export interface Checks {
   readonly observers: readonly Observer[];
+  /** Present if the plan has snapshots. */
+  readonly snapshots?: SnapshotInstants | undefined;
   /** Describes the work that the cluster has left, apart from client operations. Null if there is none. */
   openWork(context: CheckContext): string | null;
   /** A group whose replicas still have something to apply or merge. */
@@ -73,8 +76,10 @@ export function createChecks(plan: Plan): Checks {
     new MemberCoverage(coverage.counts),
     new ElectionCoverage(coverage.counts, configurations),
   ]);
+  const snapshots = plan.snapshotMs ? new SnapshotInstants(invariants.references) : undefined;
   return {
     observers: [invariants.watch],
+    snapshots,
     openWork: ({ machines: all }) => {
       const machines = reachableMachines({ machines: all, partitions });
       const { books, references } = invariants;
@@ -104,6 +109,7 @@ export function createChecks(plan: Plan): Checks {
     },
     coverage() {
       countRetries(coverage.counts, invariants);
+      if (snapshots) coverage.counts.set('check snapshots', snapshots.checked);
       return coverage.counts.toCoverage();
     },
   };

@@ -23,6 +23,7 @@ import type {
   TransactionOptions,
   WatchOptions,
 } from '../../../database/client/api.ts';
+import type { Database } from '../../../database/client/database.ts';
 import { openDatabase } from '../../../database/client/open-database.ts';
 import type { ClientPlatform, SocketOptions } from '../../../database/client/platform/platform.ts';
 import { setImmediate } from '../../../foundation/real-time.ts';
@@ -84,18 +85,23 @@ export class SimulatedClients {
     });
   }
 
-  open({
+  open(options: ClientOptions): Db {
+    return this.usage.watch(this.openDatabase(options));
+  }
+
+  /** Opens a client with the methods that only commands use. */
+  openDatabase({
     name,
     clockOffMs = 0,
     knowsPartitions = true,
     adapt = (same) => same,
-  }: ClientOptions): Db {
+  }: ClientOptions): Database {
     const { file, limits, partitions, pbft, wallMs } = this.#options;
     const readNodes = (): readonly NodeAddress[] =>
       file.members.map(({ node, addresses, publicKey }) => {
         return { node, address: addresses.client, publicKey };
       });
-    const db = openDatabase({
+    return openDatabase({
       access: {
         clusterId: simulatedCluster,
         nodes: readNodes(),
@@ -107,7 +113,6 @@ export class SimulatedClients {
       platform: adapt(this.#platform(name, () => wallMs() + clockOffMs)),
       bounds: limits,
     });
-    return this.usage.watch(db);
   }
 
   /** The time of day of the simulated environment. */

@@ -231,7 +231,7 @@ export function replicasOf({ node }: MachineView, partitions: number): readonly 
 }
 
 function groupOf({ operation }: Request, partitions: number): GroupId | null {
-  if (operation.kind === 'scan') return operation.group;
+  if (operation.kind === 'scan' || operation.kind === 'pin') return operation.group;
   if (operation.kind === 'lease-renew' || operation.kind === 'observe') return controlGroup;
   return 'key' in operation ? groupOfKey(operation.key, partitions) : null;
 }

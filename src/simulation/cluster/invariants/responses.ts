@@ -148,7 +148,7 @@ export class FreshReads implements Invariant {
   onResponse(machine: MachineView, asked: ObservedRequest, result: Result): void {
     const { request, group, asLeader, committed } = asked;
     const isRenewal = request.operation.kind === 'lease-renew' && result.kind === 'lease';
-    if (result.kind !== 'read' && result.kind !== 'scanned' && !isRenewal) return;
+    if (!['read', 'scanned', 'pinned'].includes(result.kind) && !isRenewal) return;
     // Skip forwarded reads, which are served from the state of another node.
     if (!asLeader || request.consistency === 'one') return;
     const applied = this.#appliedAt(machine, asked);
@@ -411,7 +411,7 @@ export class ConfirmedReads implements Invariant {
     { request, group, asLeader }: ObservedRequest,
     result: Result,
   ): void {
-    const isRead = result.kind === 'read' || result.kind === 'scanned';
+    const isRead = ['read', 'scanned', 'pinned'].includes(result.kind);
     if (!isRead || !asLeader || group === null || request.consistency === 'one') return;
     const askedAt = this.#askedAt.get(request) ?? 0;
     const { answeredAt, configurations } = this.#heard.get(machine).get(group);

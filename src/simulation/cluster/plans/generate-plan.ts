@@ -114,8 +114,14 @@ export function generatePlan(seed: string, options: GeneratorOptions = {}): Plan
     operations: [...withLargeSiblings(operations, limits), ...divergence.operations].sort(
       (a, b) => a.at - b.at,
     ),
+    ...generateSnapshots(random.stream('snapshots')),
     lasting,
   };
+}
+
+/** Most runs have no snapshots, because their holds make concurrent writes less frequent. */
+function generateSnapshots(random: Random): Pick<Plan, 'snapshotMs'> {
+  return random.chance(0.2) ? { snapshotMs: random.between(10, 1000) } : {};
 }
 
 /** Generates the dead-node timeout and the initial feature level. */
@@ -192,7 +198,7 @@ export function generateAnyPlan(seed: string, options: GeneratorOptions = {}): P
 function generatePbftPlan(seed: string, options: GeneratorOptions = {}): Plan {
   const random = seededRandom(`${seed}/pbft`);
   const nodes = options.nodes ?? (random.chance(0.7) ? 4 : 7);
-  const plan = generatePlan(seed, { ...options, nodes, members: 'fixed' });
+  const { snapshotMs: _, ...plan } = generatePlan(seed, { ...options, nodes, members: 'fixed' });
   const faultyMax = liarsMax(nodes);
   // A lost disk counts as one of the f faulty nodes, so liars and lost disks share that budget.
   const liars = random.chance(0.7) ? faultyMax : random.between(0, faultyMax);

@@ -110,6 +110,7 @@ const planFields: readonly (keyof Plan)[] = [
   'mix',
   'faults',
   'operations',
+  'snapshotMs',
   'lasting',
 ];
 
@@ -119,6 +120,7 @@ function readPlan(field: JsonField): Plan {
   const nodes = field.at('nodes').whole(nodesRange.min, nodesRange.max);
   const ticks = field.at('ticks').whole(ticksRange.min, ticksRange.max);
   const members = readNames(field.at('faults'), nodes);
+  const snapshotMs = field.at('snapshotMs').ifPresent((ms) => ms.whole(1, lastingDelayMsMax));
   return {
     schema: 1,
     seed: field.at('seed').text(`1 to ${seedCharsMax} characters`, isSeed),
@@ -138,6 +140,7 @@ function readPlan(field: JsonField): Plan {
     mix: readMix(field.at('mix')),
     faults: readFaults(field.at('faults'), { members, ticks }),
     operations: readOperations(field.at('operations'), { members, ticks }),
+    ...(snapshotMs && { snapshotMs }),
     ...readLasting(field.at('lasting')),
   };
 }

@@ -39,6 +39,8 @@ export interface Plan {
   readonly mix: Readonly<Partial<Record<FaultKind, number>>>;
   readonly faults: readonly ScheduledFault[];
   readonly operations: readonly PlannedOperation[];
+  /** If present, a client takes snapshots. Each takes this long to read, and so does the pause after it. */
+  readonly snapshotMs?: number;
   /** Without it, all faults end after `ticks`. */
   readonly lasting?: LastingPlan;
 }

@@ -1,0 +1,147 @@
+// Reads the keys of all partitions as they were at one instant, while writers go on.
+//
+//   pin all partitions ─► again, until a round returns the same indexes ─► end the hold ─► scan the pins
+//   └────────────────── the leaders hold back new writes ─────────────┘
+//
+// Safety rests only on the two equal rounds. The proof is in docs/internals/transactions.md, "Snapshots".
+
+import { assert } from '../../../core/model/assert.ts';
+import type { GroupId } from '../../../core/model/ids.ts';
+import { limits } from '../../../core/model/limits.ts';
+import type { ReadOperation } from '../../../core/model/operation.ts';
+import { DsysError, ignoreFailure } from '../../../foundation/errors.ts';
+import type { Success } from '../dispatch/call.ts';
+import { expectKind, type Requests, type ResultOf } from '../dispatch/requests.ts';
+import type { Page, PageQuery } from './monotonic-reads.ts';
+
+/** Writes that were on their way when the hold began usually end within three rounds. */
+const roundsMax = 10;
+/** Each attempt asks for a hold that is this much longer, because a round is long on a slow network. */
+const holdStepMs = 1000;
+const attemptsMax = limits.holdMsMax / holdStepMs;
+/** Lets the writers catch up between two attempts. */
+const pauseMs = 500;
+/** Holds and pins end by themselves, so a node that does not respond is not worth a long wait. */
+const unpinMs = 1000;
+const holderMs = 10_000;
+
+export interface SnapshotOptions {
+  readonly prefix: string;
+  /** For each request. */
+  readonly timeoutMs: number;
+}
+
+export type FetchPage = (query: PageQuery, prefix: string) => Promise<Page>;
+
+/** The attempt cannot be completed, but another one may be. */
+class FailedAttempt extends Error {}
+
+/**
+ * Calls `read` with the pinned state, and again with a newer one if a pin is lost meanwhile. Returns null
+ * when `read` has finished, or else why the last attempt failed. Rejects if the cluster cannot be read.
+ */
+export async function readSnapshot(
+  requests: Requests,
+  options: SnapshotOptions & { readonly name: string },
+  read: (fetchPage: FetchPage) => Promise<void>,
+): Promise<string | null> {
+  for (let number = 1; ; number++) {
+    const attempt = new Attempt(requests, { ...options, name: `${options.name}/${number}` });
+    try {
+      await attempt.pin(number * holdStepMs);
+      await read((query, prefix) => attempt.fetchPage(query, prefix));
+      return null;
+    } catch (error) {
+      if (!(error instanceof FailedAttempt)) throw error;
+      if (number === attemptsMax) return error.message;
+    } finally {
+      await attempt.unpin({ keepsKeys: false });
+    }
+    await requests.sleep(pauseMs);
+  }
+}
+
+class Attempt {
+  readonly #requests: Requests;
+  readonly #options: SnapshotOptions & { readonly name: string };
+  readonly #pins = new Map<GroupId, ResultOf<'pinned'>>();
+
+  constructor(requests: Requests, options: SnapshotOptions & { readonly name: string }) {
+    this.#requests = requests;
+    this.#options = options;
+  }
+
+  async pin(holdMs: number): Promise<void> {
+    const { prefix, timeoutMs } = this.#options;
+    const groups = await this.#requests.allPartitions();
+    // A leader loads and sorts its keys at the first scan. That, and any election, should be over before
+    // writers have to wait. Asking for one partition at a time lets the node serve them in between.
+    for (const group of groups)
+      await this.#requests.run(
+        { kind: 'scan', group, prefix, after: null, limit: 1 },
+        {},
+        timeoutMs,
+      );
+    // A single log orders all writes, so each of its states is one instant.
+    if (groups.length === 1) {
+      await this.#round(groups, 0);
+      return;
+    }
+    for (let round = 0; round < roundsMax; round++) {
+      const isUnchanged = await this.#round(groups, holdMs);
+      if (isUnchanged) return this.unpin({ keepsKeys: true });
+    }
+    throw new FailedAttempt('the writes did not pause for long enough');
+  }
+
+  async fetchPage(query: PageQuery, prefix: string): Promise<Page> {
+    const { name, timeoutMs } = this.#options;
+    const pinned = this.#pins.get(query.group);
+    assert(pinned !== undefined, 'every partition is pinned');
+    const scan = { kind: 'scan', ...query, prefix, pin: { name, index: pinned.index } } as const;
+    // If the only holder is silent, starting again is quicker than waiting for it.
+    const waitMs = pinned.holder ? Math.min(timeoutMs, holderMs) : timeoutMs;
+    return expectKind(await this.#askHolder(pinned, scan, waitMs).catch(failAttempt), 'scanned');
+  }
+
+  async unpin({ keepsKeys }: { readonly keepsKeys: boolean }): Promise<void> {
+    const { name } = this.#options;
+    const responses = Array.from(this.#pins, ([group, pinned]) =>
+      this.#askHolder(pinned, { kind: 'unpin', group, name, keepsKeys }, unpinMs).catch(
+        ignoreFailure,
+      ),
+    );
+    await Promise.all(responses);
+  }
+
+  /** Pins every partition. Returns true if all indexes are those of the previous round. */
+  async #round(groups: readonly GroupId[], holdMs: number): Promise<boolean> {
+    const { name, prefix, timeoutMs } = this.#options;
+    const responses = groups.map(async (group) => {
+      const previous = this.#pins.get(group)?.index ?? null;
+      const pin = { kind: 'pin', group, name, prefix, previous, holdMs } as const;
+      const pinned = expectKind(await this.#requests.run(pin, {}, timeoutMs), 'pinned');
+      this.#pins.set(group, pinned);
+      return pinned.index === previous;
+    });
+    return (await Promise.all(responses).catch(failAttempt)).every(Boolean);
+  }
+
+  async #askHolder(
+    { holder }: ResultOf<'pinned'>,
+    operation: ReadOperation,
+    timeoutMs: number,
+  ): Promise<Success> {
+    return this.#requests.run(
+      operation,
+      holder ? { via: holder, consistency: 'one' } : {},
+      timeoutMs,
+    );
+  }
+}
+
+/** If the cause lasts, the first scans of the next attempt report it. */
+function failAttempt(cause: unknown): never {
+  const isFinal = !(cause instanceof DsysError) || cause.code === 'unsupported';
+  throw isFinal ? cause : new FailedAttempt(cause.message, { cause });
+}
