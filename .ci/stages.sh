@@ -368,4 +368,5 @@ stage_load() {
   bench database/elastic
   bench database/resize --keys 1 --rounds 1
   bench database/rolling
+  bench database/snapshots
 }

@@ -22,6 +22,7 @@ const benchmarks = new Map<string, readonly [program: string, ...flags: string[]
   ['elastic', ['database/elastic']],
   ['resize', ['database/resize']],
   ['resize-1', ['database/resize', '--keys', '1']],
+  ['snapshots', ['database/snapshots']],
   ['rates', ['database/rates']],
   ['rolling', ['database/rolling']],
   ['programs', ['harness/maelstrom-network']],

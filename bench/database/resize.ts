@@ -8,16 +8,6 @@ import { median, runProgram } from '../lib/runner.ts';
 const columns = ['join', 'leave', 'replace', 'sum'] as const;
 type Times = Readonly<Record<(typeof columns)[number], number>>;
 
-async function fill(cluster: BenchCluster, keys: number): Promise<void> {
-  await using db = await cluster.connect();
-  let next = 0;
-  const write = async (): Promise<void> => {
-    for (let key = next++; key < keys; key = next++)
-      await db.put(`key:${key}`, `${key}`.padStart(100, '0'), { timeoutMs: 60_000 });
-  };
-  await Promise.all(Array.from({ length: 1000 }, write));
-}
-
 async function measure(cluster: BenchCluster, keys: number): Promise<Times> {
   const time = async (command: string, ...rest: string[]): Promise<number> => {
     const begin = performance.now();
@@ -25,7 +15,7 @@ async function measure(cluster: BenchCluster, keys: number): Promise<Times> {
     return performance.now() - begin;
   };
   await cluster.up();
-  await fill(cluster, keys);
+  await cluster.fill(keys);
   await cluster.dsys('kill', 'leader');
   await cluster.dsys('start', 'all');
   const join = await time('join');

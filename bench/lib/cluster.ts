@@ -97,6 +97,17 @@ export class BenchCluster {
     return this.#build.connect({ cluster: name, home: this.home });
   }
 
+  /** Writes this many keys with values of 100 bytes. */
+  async fill(keys: number): Promise<void> {
+    await using db = await this.connect();
+    let next = 0;
+    const write = async (): Promise<void> => {
+      for (let key = next++; key < keys; key = next++)
+        await db.put(`key:${key}`, `${key}`.padStart(100, '0'), { timeoutMs: 60_000 });
+    };
+    await Promise.all(Array.from({ length: 1000 }, write));
+  }
+
   status(): Promise<ClusterStatus> {
     return this.dsys('status') as Promise<ClusterStatus>;
   }

@@ -4,6 +4,7 @@ import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { openUnrecorded } from '../../src/database/client/open-client.ts';
 import { checkMoves } from '../cluster/data/moves.ts';
 import { Json, Lab } from '../commands/lab.ts';
 
@@ -115,4 +116,19 @@ test('what could not be restored is not saved, and the error names the key', asy
   }
   const { stdout } = await lab.succeed(['snapshot', 'save', path, '--name', 'root']);
   expect(await lab.shell(stdout.split('get them back')[1] ?? 'false')).toMatchObject({ code: 0 });
+});
+
+test('a snapshot reads one revision, and starts again if that is compacted', async () => {
+  const post = await startEtcd();
+  await attach('root');
+  await lab.succeed(['copy', saveRows('zebra,0'), 'root']);
+  await using db = await openUnrecorded({ cluster: 'root', home: lab.home });
+  const patient = { timeoutMs: 120_000 };
+  const found: unknown[] = [];
+  const obstacle = await db.snapshot({ prefix: '', ...patient }, async (view) => {
+    const { value, version } = await db.incr('zebra', 1, patient);
+    if (value === 1) await post('kv/compaction', { revision: version.index });
+    for await (const { key, text } of view.scan()) if (key === 'zebra') found.push(text);
+  });
+  expect([obstacle, found, (await db.get('zebra', patient)).text]).toEqual([null, ['1'], '2']);
 });

@@ -109,7 +109,10 @@ export const operations: Readonly<Record<string, Verb>> = {
 /** These also run at the same time, after all writes. */
 export const queries: Readonly<Record<string, Verb>> = {
   'dsys get': ({ cluster, keyFor }) => cluster.dsys('get', keyFor('read'), ...patient),
-  'snapshot save': ({ cluster }) => cluster.dsys('snapshot', 'save', 'saved'),
+  'snapshot save': async ({ cluster }) => {
+    const saved = (await cluster.dsys('snapshot', 'save', 'saved')) as { consistent: boolean };
+    assert(saved.consistent, 'the snapshot is not one point in time');
+  },
   'wait leader, status': async (row) => {
     await row.cluster.dsys('wait', '--for', 'leader', ...patient);
     const { data } = await readStatus(row);

@@ -33,10 +33,14 @@ export async function readSourceCluster(
     // The logs do not have the writes that are still in the journal of a single node.
     for (const { node, pendingOneWrites } of statuses)
       if (pendingOneWrites > 0) remarks.add('unmerged', `${pendingOneWrites} on ${node}`);
+    const partitionKeys = Math.max(
+      1,
+      ...statuses.flatMap(({ groups }) => groups.map(({ keys }) => keys)),
+    );
     const old = statuses.find(({ pins }) => pins === undefined);
     const obstacle = old
       ? `${old.node} runs an earlier version of dsys`
-      : await db.snapshot({ prefix, timeoutMs }, read);
+      : await db.snapshot({ prefix, timeoutMs, partitionKeys }, read);
     if (obstacle === null) return { consistent: true, warnings: remarks.warnings };
     await read(db);
     const hint = `${obstacle}; ${old ? 'restart the nodes' : 'end the faults or stop the writers'}, then try again`;

@@ -47,6 +47,28 @@ async function transaction(): Promise<{ code: number; error: unknown }> {
 }
 
 describe('a rolling upgrade', () => {
+  it('a snapshot of old nodes is saved with a warning, which a restore and a copy repeat', async () => {
+    const warning = 'not read at one point in time';
+    await older.succeed(['put', 'k', 'saved']);
+    expect((await lab.succeed(['snapshot', 'save', 'old'])).stderr).toContain(warning);
+    for (const [at, from] of ['lab', 'old'].entries()) {
+      const { json } = await lab.json(['copy', from, join(lab.home, `${at}.csv`)]);
+      expect([json.at('keys'), json.at('consistent')]).toEqual([1, false]);
+    }
+    const restored = await lab.succeed([
+      'snapshot',
+      'restore',
+      'old',
+      '--name',
+      'restored',
+      '--timeout',
+      '3m',
+    ]);
+    expect(restored.stderr).toContain(warning);
+    await lab.succeed(['down', '--name', 'restored']);
+    await lab.succeed(['use', 'lab']);
+  });
+
   it('replaces node by node, and enables new features with the last one', async () => {
     expect((await older.run(['put', 'k', 'from the old build'])).code).toBe(0);
     for (const node of ['node1', 'node2', 'node3']) {
@@ -64,5 +86,6 @@ describe('a rolling upgrade', () => {
     for (let i = 0; done.error === 'feature-missing' && i < 20; i++) done = await transaction();
     expect(done).toEqual({ code: 0, error: undefined });
     expect((await lab.run(['get', 'k'])).stdout).toBe('from the old build');
+    expect((await lab.json(['snapshot', 'save', 'new'])).json.at('consistent')).toBe(true);
   });
 });

@@ -24,11 +24,15 @@ const pauseMs = 500;
 /** Holds and pins end by themselves, so a node that does not respond is not worth a long wait. */
 const unpinMs = 1000;
 const holderMs = 10_000;
+/** A node sorts this many keys in a few milliseconds. */
+const warmUpKeys = 10_000;
 
 export interface SnapshotOptions {
   readonly prefix: string;
   /** For each request. */
   readonly timeoutMs: number;
+  /** The number of keys in the largest partition, if it is known. */
+  readonly partitionKeys?: number;
 }
 
 export type FetchPage = (query: PageQuery, prefix: string) => Promise<Page>;
@@ -72,16 +76,8 @@ class Attempt {
   }
 
   async pin(holdMs: number): Promise<void> {
-    const { prefix, timeoutMs } = this.#options;
     const groups = await this.#requests.allPartitions();
-    // A leader loads and sorts its keys at the first scan. That, and any election, should be over before
-    // writers have to wait. Asking for one partition at a time lets the node serve them in between.
-    for (const group of groups)
-      await this.#requests.run(
-        { kind: 'scan', group, prefix, after: null, limit: 1 },
-        {},
-        timeoutMs,
-      );
+    await this.#warmUp(groups);
     // A single log orders all writes, so each of its states is one instant.
     if (groups.length === 1) {
       await this.#round(groups, 0);
@@ -112,6 +108,19 @@ class Attempt {
       ),
     );
     await Promise.all(responses);
+  }
+
+  /**
+   * A leader loads and sorts its keys at the first scan. That, and any election, should be over before writers
+   * have to wait. Large partitions are asked one at a time, so that the node serves writers in between.
+   */
+  async #warmUp(groups: readonly GroupId[]): Promise<void> {
+    const { prefix, timeoutMs, partitionKeys = 1 } = this.#options;
+    const scan = (group: GroupId) =>
+      this.#requests.run({ kind: 'scan', group, prefix, after: null, limit: 1 }, {}, timeoutMs);
+    const step = Math.ceil(warmUpKeys / partitionKeys);
+    for (let at = 0; at < groups.length; at += step)
+      await Promise.all(groups.slice(at, at + step).map(scan));
   }
 
   /** Pins every partition. Returns true if all indexes are those of the previous round. */
