@@ -16,9 +16,8 @@ import type { Page, PageQuery } from './monotonic-reads.ts';
 
 /** Writes that were on their way when the hold began usually end within three rounds. */
 const roundsMax = 10;
-/** Each attempt asks for a hold that is this much longer, because a round is long on a slow network. */
-const holdStepMs = 1000;
-const attemptsMax = limits.holdMsMax / holdStepMs;
+const attemptsMax = 5;
+const holdMsMin = 1000;
 /** Lets the writers catch up between two attempts. */
 const pauseMs = 500;
 /** Holds and pins end by themselves, so a node that does not respond is not worth a long wait. */
@@ -52,7 +51,7 @@ export async function readSnapshot(
   for (let number = 1; ; number++) {
     const attempt = new Attempt(requests, { ...options, name: `${options.name}/${number}` });
     try {
-      await attempt.pin(number * holdStepMs);
+      await attempt.pin();
       await read((query, prefix) => attempt.fetchPage(query, prefix));
       return null;
     } catch (error) {
@@ -75,7 +74,7 @@ class Attempt {
     this.#options = options;
   }
 
-  async pin(holdMs: number): Promise<void> {
+  async pin(): Promise<void> {
     const groups = await this.#requests.allPartitions();
     await this.#warmUp(groups);
     // A single log orders all writes, so each of its states is one instant.
@@ -83,9 +82,14 @@ class Attempt {
       await this.#round(groups, 0);
       return;
     }
+    const { nowMs } = this.#requests.platform;
+    let holdMs = holdMsMin;
     for (let round = 0; round < roundsMax; round++) {
-      const isUnchanged = await this.#round(groups, holdMs);
+      const startedAt = nowMs();
+      const isUnchanged = await this.#round(groups, Math.min(holdMs, limits.holdMsMax));
       if (isUnchanged) return this.unpin({ keepsKeys: true });
+      // The hold must last until the next round renews it, which takes long on a slow network.
+      holdMs = Math.max(holdMs, Math.ceil(2 * (nowMs() - startedAt)));
     }
     throw new FailedAttempt('the writes did not pause for long enough');
   }

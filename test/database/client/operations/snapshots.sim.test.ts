@@ -197,5 +197,5 @@ it('the hold and the pins of a killed command end by themselves', () =>
       await sleep(301_000);
       expect(await countPins(db)).toBe(0);
     },
-    { ...shape, ticks: 30_000, faults: [slow(40)] },
+    { ...shape, partitions: 2, ticks: 30_000, faults: [slow(40)] },
   ));
