@@ -1,32 +1,20 @@
 // Writes the file of a snapshot without keeping its keys in memory. The first line has their number, so they
-// go to a temporary file first. The snapshot appears only when it is complete and durable, because the user
-// may delete the cluster right afterwards.
+// go to a temporary file first.
 
 import { createReadStream } from 'node:fs';
-import { rename, writeFile } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
-import { syncAll } from '../../foundation/atomic-files.ts';
-import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
+import { join } from 'node:path';
 import { isInternal } from '../../redis/storage/effect-log.ts';
 import type { ExportedEntry } from '../../redis/storage/export.ts';
 import { LineFile } from '../processes/line-file.ts';
 import { checkEntry, type StoreRules } from './entry.ts';
 import { formatEntry } from './entry-lines.ts';
+import { FileDraft } from './file-draft.ts';
 import { Remarks } from './remarks.ts';
 
-export class SnapshotDraft {
-  /** For temporary files. It is next to the snapshot, because a rename cannot cross file systems. */
-  readonly directory: TemporaryDirectory;
+export class SnapshotDraft extends FileDraft {
   remarks = new Remarks();
   keys = 0;
-  readonly #path: string;
-  readonly #entries: string;
-
-  constructor(path: string) {
-    this.directory = new TemporaryDirectory(`${path}.tmp-`);
-    this.#path = path;
-    this.#entries = join(this.directory.path, 'entries');
-  }
+  readonly #entries = join(this.directory.path, 'entries');
 
   /** Replaces any earlier entries. `rules` are those of the cluster that a restore would create. */
   async writeEntries(entries: AsyncIterable<ExportedEntry>, rules: StoreRules): Promise<void> {
@@ -46,11 +34,6 @@ export class SnapshotDraft {
   }
 
   async finish(header: string): Promise<void> {
-    const whole = join(this.directory.path, 'whole');
-    await writeFile(whole, `${header}\n`, { mode: 0o644 });
-    await writeFile(whole, createReadStream(this.#entries), { flag: 'a' });
-    await syncAll([whole]);
-    await rename(whole, this.#path);
-    await syncAll([dirname(this.#path)]);
+    await this.publish(`${header}\n`, createReadStream(this.#entries));
   }
 }

@@ -1,0 +1,44 @@
+// Writes a file that appears only when it is complete and durable, because the user may delete the cluster
+// right afterwards. Until then, a file with the same name stays as it is, however this process ends.
+
+import { existsSync, realpathSync, statSync } from 'node:fs';
+import { rename, writeFile } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { isSystemError, noRoomCodes, syncAll } from '../../foundation/atomic-files.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
+
+export class FileDraft {
+  /** For temporary files. It is next to the file, because a rename cannot cross file systems. */
+  readonly directory: TemporaryDirectory;
+  readonly #path: string;
+
+  constructor(path: string) {
+    this.#path = existsSync(path) ? realpathSync(path) : path;
+    this.directory = new TemporaryDirectory(`${this.#path}.tmp-`);
+  }
+
+  async publish(...parts: readonly (string | AsyncIterable<string | Buffer>)[]): Promise<void> {
+    const whole = join(this.directory.path, 'whole');
+    // A private file must stay private when it is replaced.
+    const mode = statSync(this.#path, { throwIfNoEntry: false })?.mode ?? 0o644;
+    for (const part of parts) await writeFile(whole, part, { mode, flag: 'a' });
+    await syncAll([whole]);
+    await rename(whole, this.#path);
+    await syncAll([dirname(this.#path)]);
+  }
+}
+
+/** Explains the error of a system call. Returns any other error unchanged. */
+export function asWriteError(path: string, cause: unknown): unknown {
+  if (!isSystemError(cause)) return cause;
+  const isFull = noRoomCodes.includes(cause.code);
+  return new DsysError({
+    code: isFull ? 'disk-full' : 'home-unusable',
+    message: `cannot save ${path}: ${cause.message}`,
+    hint: isFull
+      ? 'free some space, raise the limit on file sizes (ulimit -f), or name a file on another disk'
+      : 'check the permissions, or name a file in another directory',
+    cause,
+  });
+}
