@@ -1,7 +1,8 @@
 // `dsys conflicts [KEY]`: shows writes at `one` that collided with another write, and which one won.
 
+import { jsonValue } from '../src/cluster/data/json-fields.ts';
 import type { Conflict, ConflictingWrite } from '../src/database/client/api.ts';
-import { jsonValue, runOperation } from '../src/ui/cli/cluster/data.ts';
+import { runOperation } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

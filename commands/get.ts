@@ -3,20 +3,17 @@
 // With `--replicas` it prints what each replica holds instead, and exits with 0.
 
 import { consensusOf, openCluster } from '../src/cluster/cluster.ts';
+import { withMachineTime } from '../src/cluster/data/entry.ts';
+import { jsonFields, jsonValue } from '../src/cluster/data/json-fields.ts';
 import type { ReadResult } from '../src/database/client/api.ts';
 import { dsys } from '../src/foundation/errors.ts';
+import { readJump } from '../src/foundation/home/clock-file.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import {
-  type DataFlags,
-  evidence,
-  jsonValue,
-  keyNotFound,
-  runOperation,
-} from '../src/ui/cli/cluster/data.ts';
+import { type DataFlags, evidence, keyNotFound, runOperation } from '../src/ui/cli/cluster/data.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { dataFlags, fenceFlag, keyArgument } from '../src/ui/cli/flags.ts';
 import type { CommandResult, Output } from '../src/ui/cli/output.ts';
-import { printable } from '../src/ui/terminal/text.ts';
+import { expiryText, printable } from '../src/ui/terminal/text.ts';
 
 export default class Get extends DsysCommand<typeof Get> {
   static override summary = 'read a value';
@@ -38,12 +35,16 @@ export default class Get extends DsysCommand<typeof Get> {
 
   async execute({ args: { key }, flags, output }: Input<typeof Get>): Promise<CommandResult> {
     if (flags.replicas) return presentReplicas(key, flags);
-    const { result, durationMs } = await runOperation(flags, (db, options) => db.get(key, options));
+    const cluster = await openCluster(flags.name);
+    const read = await runOperation(flags, (db, options) => db.get(key, options), cluster);
+    const { durationMs } = read;
+    const result = withMachineTime(read.result, readJump(cluster.paths.root).aheadMs);
     const json = jsonOf(result, { key, consistency: flags.consistency, durationMs });
     const { value, text, version, via, siblings } = result;
     if (value === null) return { json, text: () => [], names: [], failure: keyNotFound(key) };
     const evident = `${flags.consistency} ${evidence(durationMs, via)}`;
     output.note(`OK ${printable(key)} version ${version?.index ?? 0} ${evident}`);
+    if (result.expiresAt) output.note(expiryText(result.expiresAt));
     if (siblings !== undefined) return presentSiblings(key, { json, result, output });
     const isLine = text !== null && process.stdout.isTTY;
     const data = isLine ? [text.replace(/\n$/, '')] : value;
@@ -64,16 +65,14 @@ async function presentReplicas(key: string, { name, timeout }: DataFlags): Promi
 }
 
 function jsonOf(
-  { found, value, text, version, via, siblings }: ReadResult,
+  { found, version, via, ...held }: ReadResult,
   facts: { readonly key: string; readonly consistency: string; readonly durationMs: number },
 ): CommandResult['json'] {
   const { key, consistency, durationMs } = facts;
-  const others = siblings?.map((each) => jsonValue(each.value, each.text).value);
   return {
     found,
     key,
-    ...jsonValue(value, text),
-    ...(others === undefined ? {} : { siblings: others }),
+    ...jsonFields(held),
     context: version?.vector ?? {},
     version,
     consistency,

@@ -1,13 +1,19 @@
 // `dsys scan`: lists keys and values in key order. Pages are read one after another, not from one
 // snapshot. Text is printed entry by entry, so memory use does not grow; JSON is collected into one value.
 
-import type { Entry } from '../src/database/client/api.ts';
+import { type Cluster, openCluster } from '../src/cluster/cluster.ts';
+import { nameOf, withMachineTime } from '../src/cluster/data/entry.ts';
+import { jsonFields } from '../src/cluster/data/json-fields.ts';
+import type { Db, Entry, ReadResult, ScanOptions } from '../src/database/client/api.ts';
+import { advice, dsys } from '../src/foundation/errors.ts';
+import { readJump } from '../src/foundation/home/clock-file.ts';
+import { formatAdvice } from '../src/foundation/invocation.ts';
 import { scanVisible } from '../src/redis/storage/effect-log.ts';
-import { type DataFlags, jsonValue, runOperation } from '../src/ui/cli/cluster/data.ts';
+import { type DataFlags, runOperation } from '../src/ui/cli/cluster/data.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { dataFlags, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
-import { oneLine, printable } from '../src/ui/terminal/text.ts';
+import { expiryText, oneLine, printable } from '../src/ui/terminal/text.ts';
 
 export default class Scan extends DsysCommand<typeof Scan> {
   static override summary = 'list keys and values';
@@ -30,14 +36,26 @@ interface ScanFlags extends DataFlags {
   readonly limit: number | undefined;
 }
 
+/** What the table does not show exactly, with the first key that it concerns and the number of others. */
+type Losses = Map<string, { readonly key: string; more: number }>;
+
 async function runScan(flags: ScanFlags, output: Output): Promise<CommandResult> {
+  const cluster = await openCluster(flags.name);
   const entries: object[] = [];
-  const collect = ({ key, value, text, version }: Entry): void => {
-    entries.push({ key, ...jsonValue(value, text), version });
-  };
-  const print = (entry: Entry): void => output.line(output.quiet ? entry.key : entryLine(entry));
-  const { durationMs, undecided } = await scanAll(flags, output.json ? collect : print);
+  const losses: Losses = new Map();
+  const { durationMs, undecided } = await scanAll(cluster, flags, (entry) => {
+    const { key, version } = entry;
+    if (output.json) entries.push({ key, ...jsonFields(entry), version });
+    else if (output.quiet) output.line(key);
+    else if (process.stdout.isTTY) output.line(terminalLines(entry));
+    else {
+      // Scripts rely on one line with two columns for each key.
+      output.line(entryLine(entry));
+      countLosses(entry, losses);
+    }
+  });
   if (undecided.length > 0) output.note(describeUndecided(undecided.length));
+  if (losses.size > 0) output.note(describeLosses(losses, cluster, flags));
   if (!output.json) return noOutput;
   const { consistency } = flags;
   const warning = undecided.length === 0 ? {} : { undecidedPartitions: undecided };
@@ -45,7 +63,7 @@ async function runScan(flags: ScanFlags, output: Output): Promise<CommandResult>
   return { json, text: () => [], names: [] };
 }
 
-async function scanAll(flags: ScanFlags, onEntry: (entry: Entry) => void) {
+async function scanAll(cluster: Cluster, flags: ScanFlags, onEntry: (entry: Entry) => void) {
   const prefix = flags.prefix === undefined ? {} : { prefix: flags.prefix };
   const limit = flags.limit === undefined ? {} : { limit: flags.limit };
   const undecided = new Set<number>();
@@ -54,9 +72,12 @@ async function scanAll(flags: ScanFlags, onEntry: (entry: Entry) => void) {
     ...limit,
     onUndecided: (partition: number) => undecided.add(partition),
   };
-  const { durationMs } = await runOperation(flags, async (db, options) => {
-    for await (const entry of scanVisible(db, { ...options, ...range })) onEntry(entry);
-  });
+  const { aheadMs } = readJump(cluster.paths.root);
+  const scan = async (db: Db, options: ScanOptions) => {
+    for await (const entry of scanVisible(db, { ...options, ...range }))
+      onEntry(withMachineTime(entry, aheadMs));
+  };
+  const { durationMs } = await runOperation(flags, scan, cluster);
   return { durationMs, undecided: [...undecided].sort((a, b) => a - b) };
 }
 
@@ -68,7 +89,45 @@ function describeUndecided(count: number): string {
   );
 }
 
-function entryLine({ key, text, value }: Entry): string {
-  const shown = text === null ? `(${value.length} bytes)` : oneLine(text);
-  return `${printable(key)}\t${shown}`;
+function entryLine(entry: Entry): string {
+  return `${printable(entry.key)}\t${valueText(entry)}`;
+}
+
+function valueText({ text, value }: Pick<ReadResult, 'text' | 'value'>): string {
+  if (value === null) return '(deleted)';
+  return text === null ? `(${value.length} bytes)` : oneLine(text);
+}
+
+function terminalLines(entry: Entry): string {
+  const { key, expiresAt, siblings = [] } = entry;
+  const first = entryLine(entry) + (expiresAt ? `\t(${expiryText(expiresAt)})` : '');
+  const others = siblings
+    .slice(1)
+    .map((each) => `${printable(key)}\t${valueText(each)}\t(concurrent value)`);
+  return [first, ...others].join('\n');
+}
+
+function countLosses(entry: Entry, losses: Losses): void {
+  const { key, text, expiresAt, siblings } = entry;
+  const add = (what: string): void => {
+    const known = losses.get(what);
+    if (known) known.more += 1;
+    else losses.set(what, { key, more: 0 });
+  };
+  if (text === null) add('leaves out binary values');
+  else if (oneLine(text) !== text || printable(key) !== key)
+    add('escapes line breaks and control characters');
+  if (expiresAt) add('leaves out expiry times');
+  if (siblings) add('leaves out concurrent values');
+}
+
+function describeLosses(losses: Losses, { paths }: Cluster, { prefix }: ScanFlags): string {
+  const lines = [...losses].map(
+    ([what, { key, more }]) =>
+      `warning: this table ${what} (${nameOf({ key })}${more > 0 ? ` and ${more} more` : ''})`,
+  );
+  const copy = dsys`copy ${paths.name} keys.jsonl ${prefix ? [`--prefix=${prefix}`] : []}`;
+  return [...lines, formatAdvice(advice`for exact data, add --json, or export it: ${copy}`)].join(
+    '\n',
+  );
 }

@@ -2,13 +2,14 @@
 
 import { openCluster } from '../src/cluster/cluster.ts';
 import { withConnection } from '../src/cluster/connection.ts';
+import { jsonValue } from '../src/cluster/data/json-fields.ts';
 import type { ScriptRead, StepWarning, TxnStep } from '../src/cluster/data/txn.ts';
 import type { Fence, TransactionOptions } from '../src/database/client/api.ts';
 import { readGivenFile } from '../src/foundation/atomic-files.ts';
 import { advice, DsysError, dsys, exitCodes, usageError } from '../src/foundation/errors.ts';
 import { decodeText } from '../src/foundation/input/text-file.ts';
 import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
-import { hasPipedInput, jsonValue, readStandardInput } from '../src/ui/cli/cluster/data.ts';
+import { hasPipedInput, readStandardInput } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, fenceFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';

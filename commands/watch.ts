@@ -2,9 +2,9 @@
 
 import { openCluster } from '../src/cluster/cluster.ts';
 import { withConnection } from '../src/cluster/connection.ts';
+import { jsonValue } from '../src/cluster/data/json-fields.ts';
 import type { Change, Changes } from '../src/database/client/api.ts';
 import { DsysError } from '../src/foundation/errors.ts';
-import { jsonValue } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';

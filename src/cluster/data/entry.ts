@@ -117,10 +117,13 @@ export async function* onMachineTime(
   entries: AsyncIterable<ExportedEntry>,
 ): AsyncGenerator<ExportedEntry> {
   const { aheadMs } = readJump(paths.root);
-  for await (const entry of entries) {
-    const { expiresAt } = entry;
-    yield expiresAt === undefined
-      ? entry
-      : { ...entry, expiresAt: new Date(expiresAt.getTime() - aheadMs) };
-  }
+  for await (const entry of entries) yield withMachineTime(entry, aheadMs);
+}
+
+export function withMachineTime<Held extends Pick<Entry, 'expiresAt'>>(
+  held: Held,
+  aheadMs: number,
+): Held {
+  const { expiresAt } = held;
+  return expiresAt ? { ...held, expiresAt: new Date(expiresAt.getTime() - aheadMs) } : held;
 }

@@ -27,6 +27,12 @@ export function durationText(ms: number): string {
   return longDuration(ms);
 }
 
+/** For example `expires in 59m58s, at 2030-01-31T12:00:00.000Z`. */
+export function expiryText(expiresAt: Date): string {
+  const leftMs = Math.max(0, expiresAt.getTime() - Date.now());
+  return `expires in ${durationText(leftMs)}, at ${expiresAt.toISOString()}`;
+}
+
 /** Shorter form for table columns: `45s`, `2m10s`. */
 export function uptimeText(ms: number | null): string {
   if (ms === null) return '-';

@@ -144,15 +144,6 @@ function writtenLine(
   return `${line} ${evidence(durationMs, via)}`;
 }
 
-/** UTF-8 values become strings, others base64. */
-export function jsonValue(
-  value: Uint8Array | null,
-  text: string | null,
-): { readonly value: string | null; readonly encoding?: 'base64' } {
-  if (value === null || text !== null) return { value: text };
-  return { value: Buffer.from(value).toString('base64'), encoding: 'base64' };
-}
-
 export function keyNotFound(key: string): DsysError {
   return new DsysError({
     code: 'key-not-found',
