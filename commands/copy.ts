@@ -1,28 +1,35 @@
-// `dsys copy FROM TO`: copies keys from a cluster, a snapshot or a file to a cluster.
+// `dsys copy FROM TO`: copies keys between clusters, snapshots and files.
 
-import { DsysError } from '../src/foundation/errors.ts';
+import type { Copied } from '../src/cluster/data/copy.ts';
+import { formats } from '../src/cluster/data/formats.ts';
+import { DsysError, usageError } from '../src/foundation/errors.ts';
 import { clusterNames } from '../src/foundation/home/home.ts';
 import { count } from '../src/foundation/phrases.ts';
 import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
-import type { CommandResult } from '../src/ui/cli/output.ts';
+import { type CommandResult, noOutput } from '../src/ui/cli/output.ts';
+import type { Phases } from '../src/ui/terminal/phases.ts';
 import { durationText } from '../src/ui/terminal/text.ts';
 
 export default class Copy extends DsysCommand<typeof Copy> {
-  static override summary = 'copy keys from a cluster or a file to a cluster';
+  static override summary = 'copy keys between clusters and files';
   static override description =
     'Keys with the same name are overwritten, others stay. The clusters may have different engines. A file ' +
-    'is a snapshot, JSON lines with "key" and "value", or CSV or TSV with these two columns. Every key is ' +
-    'checked before the first write.';
+    'is CSV, TSV, JSON or JSON lines, and the source can also be a snapshot. Every key is checked before ' +
+    'the first write. A file is replaced only when the new one is complete.';
   static override group = 'data';
   static override args = {
     from: Args.string({
       required: true,
       ignoreStdin: true,
-      description: 'a cluster, or else a snapshot or a file',
+      description: 'a cluster, or else a snapshot, a file, or - for stdin',
     }),
-    to: Args.string({ required: true, ignoreStdin: true, description: 'a running cluster' }),
+    to: Args.string({
+      required: true,
+      ignoreStdin: true,
+      description: 'a running cluster, a file, or - for stdout',
+    }),
   };
   static override flags = {
     prefix: Flags.string({
@@ -31,6 +38,11 @@ export default class Copy extends DsysCommand<typeof Copy> {
       helpValue: 'P',
     }),
     'dry-run': Flags.boolean({ description: 'only check and count the keys' }),
+    format: Flags.option({ options: formats, description: 'of the file (default: by its name)' })(),
+    key: Flags.string({
+      description: 'store each row as JSON, with this column as its key',
+      helpValue: 'COLUMN',
+    }),
     header: Flags.boolean({ description: 'CSV: the first row is a header, whatever its names' }),
     encoding: Flags.custom<string>({
       parse: async (name) => parseEncoding(name),
@@ -38,41 +50,67 @@ export default class Copy extends DsysCommand<typeof Copy> {
       helpValue: 'NAME',
     })(),
   };
-  static override completions = { from: 'sources', to: 'clusters' } as const;
+  static override completions = { from: 'sources', to: 'destinations' } as const;
   static override examples = [
     '<%= config.bin %> copy lab prod --prefix user:',
-    '<%= config.bin %> copy users.csv lab --dry-run',
+    '<%= config.bin %> copy lab users.csv --prefix user:',
+    '<%= config.bin %> copy people.csv lab --key id --dry-run',
   ];
 
   async execute({ args, flags, output }: Input<typeof Copy>): Promise<CommandResult> {
     const { copyKeys } = await import('../src/cluster/data/copy.ts');
     const { from, to } = args;
-    const { prefix = '', 'dry-run': dryRun, header, encoding } = flags;
-    const options = { prefix, dryRun, header, encoding, interruptible };
+    const { prefix = '', 'dry-run': dryRun } = flags;
+    const usesStdout = to === '-' && !dryRun;
+    if (usesStdout && output.json)
+      throw usageError(
+        '--json and - both need stdout',
+        'name a file, or use --format json instead',
+      );
     if (!dryRun && clusterNames().includes(to)) await openForWriting(to, output);
     const progress = await output.phases();
+    const options = { ...flags, prefix, dryRun, interruptible, progress, ...streams(progress) };
     const startedAt = performance.now();
-    const { warnings, ...copied } = await copyKeys(from, to, { ...options, progress }).finally(() =>
+    const { warnings, ...copied } = await copyKeys(from, to, options).finally(() =>
       progress.stop(),
     );
     const elapsedMs = Math.round(performance.now() - startedAt);
-    const source = copied.source === 'snapshot' ? `snapshot ${from}` : from;
-    const what = `${count(copied.keys, 'key')} from ${source} to ${to}`;
-    return {
-      json: { from, to, ...copied, dryRun, elapsedMs },
-      text: () => [summaryLine(what, copied.overwritten, dryRun ? null : elapsedMs)],
-      names: [String(copied.keys)],
-      warnings,
-    };
+    const json = { from, to, ...copied, dryRun, elapsedMs };
+    if (!usesStdout)
+      return { json, text: () => [summaryLine(json)], names: [String(copied.keys)], warnings };
+    output.note(summaryLine(json));
+    return { ...noOutput, warnings };
   }
 }
 
-/** `elapsedMs` is null for a dry run. */
-function summaryLine(what: string, overwritten: number | null, elapsedMs: number | null): string {
-  const number = overwritten ?? 'an unknown number';
-  return elapsedMs === null
-    ? `would copy ${what}, and overwrite ${number}`
-    : `copied ${what} in ${durationText(elapsedMs)}, and overwrote ${number}`;
+function streams(progress: Phases) {
+  return {
+    stdin(): AsyncIterable<Uint8Array> {
+      if (process.stdin.isTTY) process.stderr.write('type the rows, then press Ctrl-D\n');
+      return process.stdin;
+    },
+    print(text: string): Promise<void> {
+      progress.stop();
+      // After a failed write, the listener for errors of stdout ends the process.
+      return new Promise((resolve) => process.stdout.write(text, (error) => error || resolve()));
+    },
+  };
+}
+
+interface Summary extends Omit<Copied, 'warnings'> {
+  readonly from: string;
+  readonly to: string;
+  readonly dryRun: boolean;
+  readonly elapsedMs: number;
+}
+
+function summaryLine({ from, to, dryRun, elapsedMs, ...copied }: Summary): string {
+  const source = copied.source === 'snapshot' ? `snapshot ${from}` : from;
+  const sides = `from ${from === '-' ? 'stdin' : source} to ${to === '-' ? 'stdout' : to}`;
+  const what = `${count(copied.keys, 'key')} ${sides}`;
+  const line = dryRun ? `would copy ${what}` : `copied ${what} in ${durationText(elapsedMs)}`;
+  if (copied.destination === 'file') return line;
+  return `${line}, and ${dryRun ? 'overwrite' : 'overwrote'} ${copied.overwritten ?? 'an unknown number'}`;
 }
 
 /** UTF-8 and UTF-16 are recognized by the first bytes of a file, so naming them changes nothing. */

@@ -1,4 +1,4 @@
-// Tests `dsys copy` with a snapshot as its source, and what it says about the keys that it overwrites.
+// Tests `dsys copy` with snapshots, files and pipes, and what it says about the keys that it overwrites.
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -14,7 +14,7 @@ const scan = (cluster: string) => dsys(`scan --prefix user --name ${cluster} --t
 beforeAll(async () => {
   lab = await Lab.open();
   await dsys(`up --name pbft --consensus pbft --base-port ${await randomBlock()} --timeout 2m`);
-  const flags = `--name lab --nodes 1 --partitions 4 --redis ${lab.basePort + 29}`;
+  const flags = `--name lab --nodes 1 --partitions 4 --conflicts siblings --redis ${lab.basePort + 29}`;
   expect((await lab.up(...flags.split(' '))).code).toBe(0);
 });
 afterAll(() => lab.close());
@@ -70,6 +70,38 @@ test('a CSV file is loaded whole or not at all', async () => {
     warnings: [{ kind: 'no-header' }],
   });
   expect(await dsys('scan --prefix zip --timeout 2m')).toBe('zip:1\t01067\n');
+});
+
+test('binary values, expiry and concurrent values are shown, and go out and in through pipes', async () => {
+  const expiresAt = new Date(Date.now() + 1e7);
+  const siblings = [{ text: 'a\nb' }, { bytes: '/w==' }];
+  const path = saveFile(
+    { key: 'p:cart', text: 'a\nb', siblings },
+    { key: 'p:logo', bytes: 'AP8B', expiresAt },
+  );
+  const piped = await lab.shell(`set -eo pipefail
+    dsys copy ${path} - | dsys copy - lab -q
+    dsys scan -p p: --json --timeout 2m | dsys copy - lab -q`);
+  expect(piped).toMatchObject({
+    code: 0,
+    stdout: '2\n2\n',
+    stderr: expect.not.stringContaining('warning'),
+  });
+  expect(JSON.parse(await dsys('copy lab - -p p: -q --format json'))).toEqual([
+    {
+      key: 'p:cart',
+      value: 'a\nb',
+      siblings: ['a\nb', '/w=='],
+      siblingEncodings: [null, 'base64'],
+    },
+    { key: 'p:logo', value: 'AP8B', encoding: 'base64', expiresAt: expect.any(String) },
+  ]);
+  expect(await lab.shell('dsys scan -p p: --timeout 2m')).toMatchObject({
+    stdout: 'p:cart\ta\\nb\np:logo\t(3 bytes)\n',
+    stderr: expect.stringMatching(/line breaks.*concurrent.*binary.*expiry.*copy lab keys.jsonl/s),
+  });
+  expect((await lab.shell('dsys get p:logo --timeout 2m')).stderr).toContain('expires in');
+  expect((await lab.json(['copy', 'lab', '-'])).json.at('error', 'code')).toBe('usage');
 });
 
 test('a large Redis collection returns to its saved state each time', async () => {

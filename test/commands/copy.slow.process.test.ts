@@ -1,4 +1,4 @@
-// Tests that `dsys copy` loads a long file without keeping its keys in memory.
+// Tests that `dsys copy` loads and writes a long file without keeping its keys in memory.
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,19 +13,26 @@ const heapMiB = 64;
 
 test.each([
   ['csv', (key: string) => `${key},01067`],
+  ['json', (key: string) => `{"key":"${key}","value":"01067"}`],
   ['jsonl', (key: string) => `{"key":"${key}","value":"01067"}`],
 ])(
-  'a million lines of %s load with a small heap',
+  'a million keys in %s are loaded and exported with a small heap',
   async (extension, format) => {
     const lab = await Lab.open();
     onTestFinished(() => lab.close());
     expect((await lab.up('--nodes', '1')).code).toBe(0);
     const keyAt = (at: number) => `customers/${String(at).padStart(60, '0')}`;
     const path = join(lab.home, `long.${extension}`);
-    writeFileSync(path, Array.from({ length: lines }, (_, at) => format(keyAt(at))).join('\n'));
-    const words = [`--max-old-space-size=${heapMiB}`, entry, 'copy', path, 'lab', '--quiet'];
-    const { stdout } = await execa(process.execPath, words, { env: { DSYS_HOME: lab.home } });
-    expect(stdout).toBe(String(lines));
+    const rows = Array.from({ length: lines }, (_, at) => format(keyAt(at)));
+    writeFileSync(path, extension === 'json' ? `[${rows.join()}]` : rows.join('\n'));
+    for (const sides of [
+      [path, 'lab'],
+      ['lab', path],
+    ]) {
+      const words = [`--max-old-space-size=${heapMiB}`, entry, 'copy', ...sides, '--quiet'];
+      const { stdout } = await execa(process.execPath, words, { env: { DSYS_HOME: lab.home } });
+      expect(stdout).toBe(String(lines));
+    }
     expect((await lab.succeed(['get', keyAt(lines - 1), '--timeout', '1m'])).stdout).toBe('01067');
   },
   1_800_000,

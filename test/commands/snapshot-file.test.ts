@@ -57,7 +57,7 @@ test.each([
   ['line 3: a value needs', fileWith({ key: 'b' })],
   ['line 3: "text" must be text', fileWith({ key: 'b', text: 100 })],
   ['line 3: b: the value has', fileWith({ key: 'b', text: 'x'.repeat(2 ** 20 + 1) })],
-  ['line 3: "bytes" must be Base64', fileWith({ key: 'b', bytes: '?' })],
+  ['line 3: the value must be Base64', fileWith({ key: 'b', bytes: '?' })],
   ['line 3: unknown field "txet"; did you mean text?', fileWith({ key: 'b', txet: '' })],
   ['line 3: "expiresAt" must be a time', fileWith({ ...plain, expiresAt: '01/02/2026' })],
   ['line 3: b expires in more than a year', fileWith({ ...plain, expiresAt: '9999-01-01T00:00Z' })],

@@ -1,75 +1,164 @@
-// `dsys copy`: copies keys from a cluster or a file to a cluster, whatever their engines are. It reads the
-// source twice: first to check every entry (check-entries.ts), then to write them (bulk-writer.ts).
+// `dsys copy`: copies keys between clusters, whatever their engines are, and from or to a file. For a
+// cluster, it reads the source twice: first to check every entry (check-entries.ts), then to write them
+// (bulk-writer.ts).
 
-import { existsSync } from 'node:fs';
+import { existsSync, realpathSync } from 'node:fs';
+import { writeFile } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
 import type { Db } from '../../database/client/api.ts';
-import { advice, argumentError, DsysError, dsys } from '../../foundation/errors.ts';
+import { advice, argumentError, DsysError, dsys, usageError } from '../../foundation/errors.ts';
 import { clusterNames } from '../../foundation/home/home.ts';
 import { adviceForCluster } from '../../foundation/invocation.ts';
+import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
 import { exportEntries } from '../../redis/storage/export.ts';
 import { type Cluster, openCluster } from '../cluster.ts';
 import { connectTo } from '../connection.ts';
 import { adviceWithoutFlags, diagnosed } from '../faults/cluster-facts.ts';
-import { type Writing, writeEntries } from './bulk-writer.ts';
+import { writeEntries } from './bulk-writer.ts';
 import { type CheckedDestination, type Counts, checkEntries } from './check-entries.ts';
 import { type MovedEntry, onMachineTime, rulesOfCluster } from './entry.ts';
+import { type Exporting, expectExportFile, exportToFile } from './export-file.ts';
+import { asWriteError } from './file-draft.ts';
+import type { FileOptions } from './formats.ts';
 import { type DataWarning, findUnmergedWrites, Remarks } from './remarks.ts';
 import { expectSnapshot, isPath, isSnapshot } from './snapshot.ts';
-import { openSourceFile } from './source-file.ts';
-import type { TableOptions } from './table-file.ts';
+import { isSnapshotFile, openSourceFile } from './source-file.ts';
 
-interface CopyOptions extends TableOptions, Pick<Writing, 'progress'> {
+interface CopyOptions extends FileOptions, Exporting {
   readonly prefix: string;
-  readonly dryRun: boolean;
+  stdin(): AsyncIterable<Uint8Array>;
   /** Runs the writes, so that Ctrl-C waits for their count. Before them, it ends the process at once. */
   interruptible<Result>(work: (signal: AbortSignal) => Promise<Result>): Promise<Result>;
 }
 
-interface Copied extends Counts {
-  readonly source: 'cluster' | 'snapshot' | 'file';
+export interface Copied extends Counts {
+  readonly source: Source['kind'];
+  readonly destination: 'cluster' | 'file';
   readonly warnings: readonly DataWarning[];
 }
 
+interface Source {
+  readonly kind: 'cluster' | 'snapshot' | 'file';
+  readonly warnings: readonly DataWarning[];
+  /** Each call reads the selected entries again. */
+  read(): AsyncIterable<MovedEntry>;
+}
+
+/** A cluster, or the path of a file. */
+type Origin = Cluster | string;
+type Written = Omit<Copied, 'source' | 'destination'>;
 type Side = 'from' | 'to';
 
-/** `from` names a snapshot or a file only if no cluster has this name. */
+/** `from` names a snapshot or a file only if no cluster has this name. `-` is stdin or stdout. */
 export async function copyKeys(from: string, to: string, options: CopyOptions): Promise<Copied> {
-  const isFile = !clusterNames().includes(from) && isSnapshot(from);
+  const isExport = to === '-' || (isPath(to) && !to.includes('://'));
+  const copy = async (origin: Origin): Promise<Copied> => {
+    expectUsedFlags(origin, isExport, options);
+    const write = await (isExport ? prepareFile : prepareCluster)(origin, to, options);
+    const name = from === '-' ? 'stdin' : from;
+    if (typeof origin === 'string') options.progress.begin(`reading ${name}`);
+    return withSource(origin, { ...options, name }, async ({ kind, warnings, read }) => {
+      const written = await write(read);
+      const destination = isExport ? 'file' : 'cluster';
+      return {
+        source: kind,
+        destination,
+        ...written,
+        warnings: [...warnings, ...written.warnings],
+      };
+    });
+  };
   try {
-    return await (isFile ? copyFile(from, to, options) : copyCluster(from, to, options));
+    return await (from === '-' ? withStdinFile(options, copy) : copy(await findOrigin(from)));
   } catch (cause) {
-    throw cause instanceof DsysError && 'side' in cause.details ? withNextStep(cause, from) : cause;
+    if (cause instanceof DsysError && 'side' in cause.details) throw withNextStep(cause, from);
+    throw isExport && to !== '-' ? asWriteError(to, cause) : cause;
   }
 }
 
-async function copyFile(from: string, target: string, options: CopyOptions): Promise<Copied> {
-  const path = expectSnapshot(from);
-  const to = await openCluster(target);
-  options.progress.begin(`reading ${from}`);
-  const { kind, warnings, read } = await openSourceFile(path, options);
-  const copied = await copyEntries(() => read(options.prefix), to, options);
-  return { source: kind, ...copied, warnings: [...warnings, ...copied.warnings] };
-}
-
-async function copyCluster(from: string, target: string, options: CopyOptions): Promise<Copied> {
-  const cluster = await openCluster(from).catch((cause: unknown) => {
+async function findOrigin(from: string): Promise<Origin> {
+  if (!clusterNames().includes(from) && isSnapshot(from)) return expectSnapshot(from);
+  return openCluster(from).catch((cause: unknown) => {
     if (!(cause instanceof DsysError) || cause.code !== 'cluster-not-found') throw cause;
     if (existsSync(from)) throw cause.with({ hint: `to load the file, write ./${from}` });
     throw cause.with({
       hint: advice`name a cluster, a file, or a snapshot from ${dsys`snapshot ls`}`,
     });
   });
-  const to = await openCluster(target).catch((cause: unknown) => {
-    if (!(cause instanceof DsysError) || !isPath(target) || target.includes('://')) throw cause;
-    throw cause.with({
-      hint: advice`to write a file, save a snapshot: ${dsys`snapshot save ${target} --name ${from}`}`,
-    });
-  });
-  if (cluster.paths.root === to.paths.root)
+}
+
+/** A source is read several times, so stdin is saved to a file first. */
+async function withStdinFile(
+  { stdin }: CopyOptions,
+  work: (path: string) => Promise<Copied>,
+): Promise<Copied> {
+  const directory = new TemporaryDirectory(join(tmpdir(), 'dsys-copy-'));
+  const path = join(directory.path, 'stdin');
+  try {
+    await writeFile(path, stdin());
+    return await work(path);
+  } finally {
+    await directory.remove();
+  }
+}
+
+/** At most one side is a file other than a snapshot, so it is clear which side the flags describe. */
+function expectUsedFlags(origin: Origin, isExport: boolean, options: CopyOptions): void {
+  const { key, format } = options;
+  const isImport = typeof origin === 'string' && !isSnapshotFile(origin, options);
+  if (isImport && isExport)
     throw argumentError(
-      `${cluster.paths.name} cannot be copied to itself`,
+      'only a cluster or a snapshot can be copied to a file',
+      'load the file into a cluster first',
+    );
+  if (key !== undefined && (!isImport || format === 'etcd' || format === 'consul'))
+    throw usageError(
+      '--key names a column, but the source is not a table',
+      'to select keys, use --prefix',
+    );
+  if (format !== undefined && typeof origin !== 'string' && !isExport)
+    throw usageError(
+      '--format describes a file, but neither side is one',
+      'the name of a file needs a dot or a slash',
+    );
+}
+
+function prepareFile(origin: Origin, path: string, options: CopyOptions) {
+  const file = expectExportFile(path, options.format);
+  if (typeof origin === 'string' && existsSync(path) && realpathSync(origin) === realpathSync(path))
+    throw argumentError(`${path} cannot be copied to itself`, 'name another file');
+  return async (read: Source['read']): Promise<Written> => ({
+    ...(await exportToFile(read(), file, options)),
+    overwritten: null,
+  });
+}
+
+async function prepareCluster(origin: Origin, name: string, options: CopyOptions) {
+  const to = await openCluster(name);
+  if (typeof origin !== 'string' && origin.paths.root === to.paths.root)
+    throw argumentError(
+      `${to.paths.name} cannot be copied to itself`,
       advice`name two clusters; ${dsys`ls`} lists them`,
     );
+  return (read: Source['read']) => copyEntries(read, to, options);
+}
+
+async function withSource(
+  origin: Origin,
+  options: CopyOptions,
+  work: (source: Source) => Promise<Copied>,
+): Promise<Copied> {
+  if (typeof origin !== 'string') return withClusterSource(origin, options, work);
+  const file = await openSourceFile(origin, options);
+  return work({ ...file, read: () => file.read(options.prefix) });
+}
+
+function withClusterSource(
+  cluster: Cluster,
+  options: CopyOptions,
+  work: (source: Source) => Promise<Copied>,
+): Promise<Copied> {
   return withSide('from', cluster, async (db) => {
     async function* read(): AsyncGenerator<MovedEntry> {
       try {
@@ -78,9 +167,7 @@ async function copyCluster(from: string, target: string, options: CopyOptions): 
         throw attributed('from', cluster, cause);
       }
     }
-    const warnings = await findUnmergedWrites(cluster, db);
-    const copied = await copyEntries(read, to, options);
-    return { source: 'cluster', ...copied, warnings: [...warnings, ...copied.warnings] };
+    return work({ kind: 'cluster', warnings: await findUnmergedWrites(cluster, db), read });
   });
 }
 
@@ -88,7 +175,7 @@ function copyEntries(
   read: () => AsyncIterable<MovedEntry>,
   cluster: Cluster,
   options: CopyOptions,
-): Promise<Omit<Copied, 'source'>> {
+): Promise<Written> {
   return withDestination(cluster, async (to) => {
     const expected = new Remarks();
     const counts = await checkEntries(read(), to, { ...options, remarks: expected });

@@ -33,6 +33,30 @@ const kinds = {
   'key-spaces': ['spaces around keys are removed', 'to keep them, put the key in quotes'],
   'value-spaces': ['spaces around values are kept', 'put the value in quotes, or delete them'],
   invisible: ['invisible characters in keys are kept', 'put the key in quotes, or delete them'],
+  quotes: [
+    'quotes around values are removed',
+    'add --format tsv if that is right, or --format postgres if PostgreSQL wrote the file',
+  ],
+  times: [
+    'an "expiresAt" that is not a time with a zone is left out',
+    'write it as 2030-01-31T12:00:00Z',
+  ],
+  nulls: ['keys whose value is NULL are left out', "to keep them, export coalesce(value, '')"],
+  leases: [
+    'keys with a lease are stored without a TTL, because the file does not have it',
+    'to keep it, attach the etcd cluster and copy from there',
+  ],
+  'etcd-text': [
+    'lines are read as keys and values in turn, which is wrong if a value has a line break',
+    'etcdctl get -w json is exact',
+  ],
+  partial: ['the file says that it may lack some keys', 'export it again if you need all of them'],
+  empty: ['there are no keys to load', 'check the command that wrote the data'],
+  collections: ['large Redis collections are left out', 'only a snapshot file can hold them'],
+  'table-siblings': [
+    'a table holds only the latest of several concurrent values',
+    'a .jsonl file holds all of them',
+  ],
 } as const;
 
 const examplesMax = 5;

@@ -2,7 +2,7 @@
 // the file: a Bloom filter finds the keys that may have occurred before, and a second reading decides.
 
 import { hash } from 'node:crypto';
-import type { MovedEntry } from './entry.ts';
+import { type MovedEntry, nameOf } from './entry.ts';
 import { badLine } from './entry-lines.ts';
 
 /** With ten million keys, about one in a hundred is suspected without reason. */
@@ -49,7 +49,11 @@ async function refuseRepeats(
   for await (const { key, line = 0 } of entries) {
     const first = lines.get(key);
     if (first !== undefined)
-      throw badLine(line, `repeats the key of line ${first}`, 'delete one of the two lines');
+      throw badLine(
+        line,
+        `repeats the key of line ${first}: ${nameOf({ key })}`,
+        'delete one of the two',
+      );
     if (suspects.has(key)) lines.set(key, line);
   }
 }

@@ -1,15 +1,19 @@
-// Opens a file as the source of a copy: a snapshot, JSON lines, or a table. The whole file is validated
+// Opens a file as the source of a copy: a snapshot, JSON, or a table. The whole file is validated
 // first, so that a bad line is found before anything is written.
 
 import { advice, argumentError, DsysError } from '../../foundation/errors.ts';
+import { plainPieces, textPieces } from '../../foundation/input/text-file.ts';
 import { isInternal } from '../../redis/storage/effect-log.ts';
+import { decodeHead } from '../../redis/storage/encoding.ts';
 import { exportSaved } from '../../redis/storage/export.ts';
+import { yieldToEventLoop } from '../wait-until.ts';
 import { type MovedEntry, nameOf } from './entry.ts';
-import { badLine, parseOwnEntry, readLines } from './entry-lines.ts';
+import { badLine } from './entry-lines.ts';
+import { type FileOptions, formatOfName } from './formats.ts';
+import { readJson } from './json-file.ts';
 import { type DataWarning, Remarks } from './remarks.ts';
 import { visitUnique } from './repeated-keys.ts';
 import { isHeaderLine, readEntries, rescueWarnings, validateSnapshot } from './snapshot-file.ts';
-import type { TableOptions } from './table-file.ts';
 
 export interface SourceFile {
   readonly kind: 'snapshot' | 'file';
@@ -18,51 +22,94 @@ export interface SourceFile {
   read(prefix: string): AsyncIterable<MovedEntry>;
 }
 
-export async function openSourceFile(
-  path: string,
-  options: TableOptions = {},
-): Promise<SourceFile> {
-  const format = await findFormat(path, options).catch((cause: unknown) => {
-    throw inFile(path, cause);
-  });
-  if (format === 'snapshot') {
+type Reader = (path: string, options: FileOptions, remarks: Remarks) => AsyncIterable<MovedEntry>;
+
+export async function openSourceFile(path: string, options: FileOptions = {}): Promise<SourceFile> {
+  if (isSnapshotFile(path, options)) {
     const warnings = rescueWarnings(await validateSnapshot(path, { isCopy: true }));
     const read = (prefix: string) => exportSaved(() => readEntries(path), prefix);
     return { kind: 'snapshot', warnings, read };
   }
-  const readAll = format === 'table' ? (await import('./table-file.ts')).readTable : readJsonLines;
+  return openOwnFile(path, options).catch((cause: unknown) => {
+    throw inFile(options.name ?? path, cause);
+  });
+}
+
+/** A snapshot can have any name. */
+export function isSnapshotFile(path: string, { encoding, format }: FileOptions): boolean {
+  try {
+    const start = readStart(path, encoding);
+    // A map may have the key "format" too.
+    return /^\{"format":\d+,"cluster":/.test(start) || (format !== 'json' && isHeaderLine(start));
+  } catch (cause) {
+    throw inFile(path, cause);
+  }
+}
+
+/** The first line that is not blank, or its beginning if it is long. */
+function readStart(path: string, encoding: string | undefined): string {
+  if (/\.(xls[xm]?|ods|numbers)$/i.test(path))
+    throw argumentError('this is a spreadsheet', 'save it as CSV');
+  for (const piece of plainPieces(path, encoding, { atCommas: true })) {
+    const [start] = /\S[^\n]*/.exec(piece) ?? [];
+    if (start !== undefined) return start.trimEnd();
+  }
+  return '';
+}
+
+async function openOwnFile(path: string, options: FileOptions): Promise<SourceFile> {
   const remarks = new Remarks();
+  const readAll = await findReader(path, options, remarks);
   let readings = 0;
   // Only the first reading counts the remarks.
   const entries = () => readAll(path, options, readings++ === 0 ? remarks : new Remarks());
-  await visitUnique(entries, checkOwnKey).catch((cause: unknown) => {
-    throw inFile(path, cause);
+  // `dsys scan` prints the head of a large Redis collection, which is useless without its other parts.
+  const isHead = ({ value }: MovedEntry) => decodeHead(value) !== null;
+  await visitUnique(entries, (entry) => {
+    checkOwnKey(entry);
+    if (isHead(entry)) remarks.add('collections', nameOf(entry));
   });
   async function* read(prefix: string): AsyncGenerator<MovedEntry> {
-    for await (const entry of entries()) if (entry.key.startsWith(prefix)) yield entry;
+    for await (const entry of entries())
+      if (entry.key.startsWith(prefix) && !isHead(entry)) yield entry;
   }
   return { kind: 'file', warnings: remarks.warnings, read };
 }
 
-/** A snapshot can have any name. For other files the extension decides, or else the first character. */
-async function findFormat(path: string, { encoding }: TableOptions) {
-  if (/\.(xls[xm]?|ods|numbers)$/i.test(path))
-    throw argumentError('this is a spreadsheet', 'save it as CSV');
-  for await (const { text } of readLines(path, encoding)) {
-    if (isHeaderLine(text)) return 'snapshot';
-    if (/\.(csv|tsv|tab)$/i.test(path)) return 'table';
-    return /\.(nd)?jsonl?$/i.test(path) || /^(\{|\[\s*(\{|$))/.test(text) ? 'json-lines' : 'table';
+/** The flag decides, or else the extension, or else the first characters. */
+async function findReader(path: string, options: FileOptions, remarks: Remarks): Promise<Reader> {
+  const start = readStart(path, options.encoding);
+  const looksLikeJson = /^($|\{|\[\s*(\{|\]?$))/.test(start);
+  const format = options.format ?? formatOfName(path) ?? (looksLikeJson ? 'jsonl' : 'csv');
+  if (start === '') {
+    // In these formats, even an export without keys has a header or brackets.
+    if (['csv', 'tsv', 'json', 'consul'].includes(format))
+      throw argumentError('the file is empty', 'write a key and a value on each line');
+    remarks.add('empty', 'the input is empty');
   }
-  throw argumentError('the file is empty', 'write a key and a value on each line');
+  if (['csv', 'tsv', 'postgres'].includes(format))
+    return (await import('./table-file.ts')).readTable;
+  const mayBeText = format === 'etcd' && formatOfName(path) === undefined;
+  return mayBeText && !/^($|[[{\s]+("|$))/.test(start) ? readEtcdText : readJson;
 }
 
-async function* readJsonLines(path: string, { encoding }: TableOptions, remarks: Remarks) {
-  const example = 'write one object on each line, such as {"key":"user:1","value":"Alice"}';
-  try {
-    for await (const line of readLines(path, encoding)) yield parseOwnEntry(line, remarks);
-  } catch (cause) {
-    throw cause instanceof DsysError && cause.hint === '' ? cause.with({ hint: example }) : cause;
+/** Without `-w json`, `etcdctl get` prints each key and each value on a line, and escapes nothing. */
+async function* readEtcdText(path: string, { encoding }: FileOptions, remarks: Remarks) {
+  let line = 0;
+  let key = '';
+  for (const piece of textPieces(path, encoding)) {
+    for (const text of piece.replace(/\r?\n$/, '').split(/\r?\n/))
+      if (++line % 2 === 1) key = text;
+      else yield { line: line - 1, key, value: Buffer.from(text) };
+    await yieldToEventLoop();
   }
+  if (line % 2 === 1)
+    throw badLine(
+      line,
+      'is a key without a value, or a value has a line break',
+      'export with etcdctl get -w json',
+    );
+  remarks.add('etcd-text', `${line} lines`);
 }
 
 function checkOwnKey({ key, line = 0 }: MovedEntry): void {

@@ -1,5 +1,6 @@
-// Reads keys and values from CSV or TSV, as spreadsheets and scripts save them. Cells stay text. The first
-// rows decide the separator and the columns; if they allow two readings, the file is refused.
+// Reads keys and values from CSV or TSV, as spreadsheets and scripts save them, and from the text format of
+// PostgreSQL's COPY. Cells stay text. The first rows decide the separator and the columns; if they allow two
+// readings, the file is refused.
 
 import { pipeline, Readable } from 'node:stream';
 import { CsvError, type Options, parse } from 'csv-parse';
@@ -8,16 +9,13 @@ import { limits } from '../../core/model/limits.ts';
 import { findInvisible } from '../../foundation/input/characters.ts';
 import { lineAt } from '../../foundation/input/plain-text.ts';
 import { textPieces } from '../../foundation/input/text-file.ts';
+import { listSome } from '../../foundation/phrases.ts';
 import { yieldToEventLoop } from '../wait-until.ts';
 import { type MovedEntry, nameOf } from './entry.ts';
-import { badLine } from './entry-lines.ts';
+import { badLine, inLine } from './entry-lines.ts';
+import { type FileOptions, formatOfName } from './formats.ts';
 import type { Remarks } from './remarks.ts';
-
-export interface TableOptions {
-  readonly encoding?: string | undefined;
-  /** True if the first row is a header even if its names are not `key` and `value`. */
-  readonly header?: boolean | undefined;
-}
+import { columnName, extraColumns, fromCells, isHeader, quoteCell } from './table-cells.ts';
 
 interface Row {
   /** The line on which the row begins. */
@@ -34,6 +32,15 @@ interface Layout {
   readonly header: Row | undefined;
 }
 
+interface Columns {
+  /** The number of cells that a row must have. */
+  readonly needed: number;
+  readonly key: number;
+  readonly values: readonly number[];
+  /** A cell is null for PostgreSQL's NULL. Returns null if the row is left out. */
+  toEntry(cells: readonly (string | null)[]): MovedEntry | null;
+}
+
 const separators = [',', ';', '\t', '|'];
 const sampleRows = 100;
 /** Excel takes the separator from such a first line. */
@@ -42,33 +49,143 @@ const quoteHint = 'put the whole cell in quotes, and write each quote inside it 
 
 export async function* readTable(
   path: string,
-  options: TableOptions,
+  options: FileOptions,
   remarks: Remarks,
 ): AsyncGenerator<MovedEntry> {
   const { header, ...dialect } = await findLayout(path, options);
   const names = header === undefined ? [] : namesOf(header);
-  const [key, value] = findColumns(names);
+  const columns =
+    header && options.key !== undefined
+      ? wholeRow(header, options.key, remarks)
+      : keyAndValue(header, remarks);
   // pandas and R leave the name of the first column empty, so only empty names at the end do not count.
   const width = Math.max(2, widthOf(names));
-  for (const [at, name] of header?.cells.slice(0, width).entries() ?? [])
-    if (at !== key && at !== value)
-      remarks.add('fields', isBlank(name) ? `column ${at + 1}` : JSON.stringify(name));
   let isFirst = true;
   for await (const row of readRows(path, options, dialect)) {
     if (header !== undefined && row.line <= header.line) {
       if (row.line < header.line) skipTitle(row, header, remarks);
       continue;
     }
-    if (isHeader(namesOf(row))) throw badLine(row.line, 'is a second header', 'delete the line');
-    if (widthOf(row.cells) > width || row.cells.length <= Math.max(key, value))
-      throw wrongWidth(row, dialect);
-    if (row.cells.some((cell) => looksLikeRows(cell, dialect)))
-      remarks.add('rows', `line ${row.line}`);
-    const entry = parseRow(row, [row.cells[key] ?? '', row.cells[value] ?? ''], remarks);
-    if (isFirst && header === undefined) remarks.add('no-header', nameOf(entry));
+    if (repeatsHeader(row, names, options))
+      throw badLine(row.line, 'is a second header', 'delete the line');
+    if (widthOf(row.cells) > width || row.cells.length < columns.needed)
+      throw wrongWidth(row, dialect, options.key === undefined ? null : width);
+    if (options.format === undefined && dialect.delimiter === '\t') expectTsv(row, header, remarks);
+    const cells =
+      options.format === 'postgres'
+        ? decodePostgres(row)
+        : checkCells(row, columns, dialect, remarks);
+    const { line } = row;
+    const entry = inLine(line, () => columns.toEntry(cells));
+    if (entry === null) continue;
+    if (isFirst && header === undefined) remarks.add('no-header', nameOf({ key: entry.key, line }));
     isFirst = false;
-    yield entry;
+    yield { line, ...entry };
   }
+}
+
+function repeatsHeader(row: Row, names: readonly string[], { key }: FileOptions): boolean {
+  return key === undefined ? isHeader(namesOf(row)) : namesOf(row).join() === names.join();
+}
+
+function keyAndValue(header: Row | undefined, remarks: Remarks): Columns {
+  const names = header === undefined ? [] : namesOf(header);
+  const [key, value] = findColumns(names);
+  const [encoding = -1, expiresAt = -1] = extraColumns.map((extra) =>
+    names.findIndex((name, at) => name === columnName(extra) && at !== key && at !== value),
+  );
+  if (header) noteUnused(header, [key, value, encoding, expiresAt], remarks);
+  const toEntry: Columns['toEntry'] = (cells) => {
+    const cell = (at: number) => cells[at] ?? '';
+    const extra = { encoding: cell(encoding), expiresAt: cell(expiresAt) };
+    if (cells[value] !== null)
+      return fromCells({ key: cell(key), value: cell(value), ...extra }, remarks);
+    remarks.add('nulls', nameOf({ key: cell(key) }));
+    return null;
+  };
+  return { needed: Math.max(key, value) + 1, key, values: [value], toEntry };
+}
+
+/** Stores all named columns as a JSON object. A table has no types, so 01067 and 30 both stay text. */
+function wholeRow(header: Row, keyColumn: string, remarks: Remarks): Columns {
+  const names = header.cells.map((cell) => cell.trim().replace(/^"(.*)"$/, '$1'));
+  const key = names.includes(keyColumn)
+    ? names.indexOf(keyColumn)
+    : namesOf(header).indexOf(columnName(keyColumn));
+  const named = [...names.keys()].filter((at) => names[at] !== '');
+  if (key < 0) {
+    const hint = `add a header, or give --key one of its names: ${listSome(names, 8)}`;
+    throw badLine(header.line, `has no column ${JSON.stringify(keyColumn)}`, hint);
+  }
+  const repeated = names.find((name, at) => name !== '' && names.indexOf(name) < at);
+  if (repeated !== undefined)
+    throw badLine(
+      header.line,
+      `has the column ${JSON.stringify(repeated)} twice`,
+      'rename one of them',
+    );
+  noteUnused(header, named, remarks);
+  const toEntry: Columns['toEntry'] = (cells) => {
+    const row = Object.fromEntries(named.map((at) => [names[at], cells[at]]));
+    return { key: cells[key] ?? '', value: Buffer.from(JSON.stringify(row)) };
+  };
+  return { needed: widthOf(names), key, values: named.filter((at) => at !== key), toEntry };
+}
+
+function noteUnused({ cells }: Row, used: readonly number[], remarks: Remarks): void {
+  for (const [at, name] of cells.slice(0, widthOf(cells)).entries())
+    if (!used.includes(at))
+      remarks.add('fields', isBlank(name) ? `column ${at + 1}` : JSON.stringify(name));
+}
+
+/** `dsys scan` and PostgreSQL also write tabs, but escape with backslashes, and their quotes are data. */
+function expectTsv(row: Row, header: Row | undefined, remarks: Remarks): void {
+  const { line, cells, raw } = row;
+  const isQuoted = (cell: string) => hasQuoted(row, cell);
+  const hasEscapes = cells.some(
+    (cell) =>
+      cell.includes('\\') &&
+      !isQuoted(cell) &&
+      !cell.replace(/^\\N$|\\[\\bfnrtv]/g, '').includes('\\'),
+  );
+  const quoted = raw.trimStart().startsWith('"')
+    ? []
+    : cells.filter((cell) => isQuoted(cell) && !/["\t\r\n]/.test(cell));
+  // Excel quotes a cell with a comma even in TSV, so that alone is no reason to refuse the file.
+  const looksLikeScan =
+    /\\[nr]|\\u[\da-f]{4}|^\s*"[^"]*\\[bft]|\t\(\d+ bytes\)\s*$/.test(raw) ||
+    quoted.some((cell) => !cell.includes(','));
+  if (hasEscapes || (header === undefined && looksLikeScan))
+    throw badLine(
+      line,
+      `looks like the output of PostgreSQL's COPY${header ? '' : ' or of dsys scan'}`,
+      'add --format postgres to decode its escapes, or --format tsv if it is plain TSV' +
+        (header ? '' : '; the table of scan is not exact, so export with copy instead'),
+    );
+  if (quoted.length > 0) remarks.add('quotes', `line ${line}`);
+}
+
+const postgresEscapes: Readonly<Record<string, string>> = {
+  b: '\b',
+  f: '\f',
+  n: '\n',
+  r: '\r',
+  t: '\t',
+  v: '\v',
+  '\\': '\\',
+};
+
+function decodePostgres({ line, cells }: Row): (string | null)[] {
+  const decode = (written: string, letter: string): string => {
+    const character = postgresEscapes[letter];
+    if (character !== undefined) return character;
+    throw badLine(
+      line,
+      `has the escape ${written}, which COPY does not write`,
+      'if the file is plain TSV, use --format tsv',
+    );
+  };
+  return cells.map((cell) => (cell === '\\N' ? null : cell.replace(/\\(.?)/g, decode)));
 }
 
 /** If the header lacks `key` or `value`, the first column that is left takes its place. */
@@ -80,17 +197,30 @@ function findColumns(names: readonly string[]): readonly [key: number, value: nu
   return [key, value];
 }
 
-async function findLayout(path: string, options: TableOptions): Promise<Layout> {
+async function findLayout(path: string, options: FileOptions): Promise<Layout> {
   const [start = ''] = textPieces(path, options.encoding);
-  const declared = separatorLine.exec(start.split(/[\r\n]/, 1)[0] ?? '')?.[1];
+  const { format, key } = options;
+  const hasHeader = options.header || key !== undefined;
+  const isNamed = (names: readonly string[]) =>
+    key === undefined ? isHeader(names) : names.length > 1 && names.includes(columnName(key));
+  const declared =
+    format === 'tsv' || format === 'postgres'
+      ? '\t'
+      : separatorLine.exec(start.split(/[\r\n]/, 1)[0] ?? '')?.[1];
   const readings = await Promise.all(
     (declared === undefined ? separators : [declared]).map(async (delimiter) => {
       const rows = await readSample(path, options, delimiter);
-      const named = rows.find((row) => isHeader(namesOf(row)));
-      const header = named ?? rows.find(({ cells }) => options.header && !isBlank(cells[1] ?? ''));
+      const named = rows.find((row) => isNamed(namesOf(row)));
+      const header = named ?? rows.find(({ cells }) => hasHeader && !isBlank(cells[1] ?? ''));
       const table = rows.filter(({ line }) => line >= (header?.line ?? 0));
-      const ltrim = table.every(isPadded) && table.some(({ cells }) => cells[1]?.startsWith(' '));
-      const score = named ? Number.MAX_SAFE_INTEGER : scoreTable(table, header, delimiter, path);
+      // In the output of PostgreSQL and `dsys scan`, every space is data.
+      const isExact = format === 'postgres' || (delimiter === '\t' && header === undefined);
+      const ltrim =
+        !isExact && table.every(isPadded) && table.some(({ cells }) => cells[1]?.startsWith(' '));
+      // The earliest header wins, because a later one may be a line inside a quoted value.
+      const score = named
+        ? Number.MAX_SAFE_INTEGER - named.line
+        : scoreTable(table, header, delimiter, path);
       return { layout: { delimiter, ltrim, header }, score, line: rows[0]?.line ?? 1 };
     }),
   );
@@ -109,16 +239,17 @@ function scoreTable(
   delimiter: string,
   path: string,
 ) {
+  if (rows[0]?.cells.length === 1) return 0;
   const width = header === undefined ? 2 : widthOf(header.cells);
   const fitting = rows.filter(({ cells }) => widthOf(cells) === width).length;
   // The file will be refused. With a separator that it has, the error gives the right number of columns.
   if (fitting === 0) return rows.some(({ cells }) => cells.length > 1) ? 0.5 : 0;
   // A file that is named as TSV may well have a comma in every value.
-  return delimiter === '\t' && /\.(tsv|tab)$/i.test(path) ? fitting + sampleRows : fitting;
+  return delimiter === '\t' && formatOfName(path) === 'tsv' ? fitting + sampleRows : fitting;
 }
 
 /** The first rows. An error of the parser may only mean that this is the wrong separator. */
-async function readSample(path: string, options: TableOptions, delimiter: string): Promise<Row[]> {
+async function readSample(path: string, options: FileOptions, delimiter: string): Promise<Row[]> {
   const rows: Row[] = [];
   for await (const row of readRows(path, options, { delimiter, skip_records_with_error: true }))
     if (rows.push(row) === sampleRows) break;
@@ -128,7 +259,7 @@ async function readSample(path: string, options: TableOptions, delimiter: string
 /** The rows that are not empty. */
 async function* readRows(
   path: string,
-  { encoding }: TableOptions,
+  { encoding, format }: FileOptions,
   dialect: Options,
 ): AsyncGenerator<Row> {
   let next = 1;
@@ -136,11 +267,13 @@ async function* readRows(
   const numbered = ({ record: cells, raw }: { record: string[]; raw: string }): Row | null => {
     const line = next;
     next += cells.reduce((lines, cell) => lines + lineAt(cell, cell.length) - 1, 1);
-    const isSkipped = cells.every(isBlank) || (line === 1 && separatorLine.test(raw));
+    const isEnd = format === 'postgres' && raw.trim() === '\\.';
+    const isSkipped = isEnd || cells.every(isBlank) || (line === 1 && separatorLine.test(raw));
     return isSkipped ? null : { line, cells, raw };
   };
   const parser = parse({
     ...dialect,
+    ...(format === 'postgres' && { quote: false }),
     record_delimiter: ['\r\n', '\n', '\r'],
     relax_column_count: true,
     // Scripts write values such as {"name":"Alice"} without quotes around them.
@@ -174,28 +307,52 @@ function skipTitle(row: Row, header: Row, remarks: Remarks): void {
   remarks.add('title', nameOf({ key: title, line: row.line }));
 }
 
-function parseRow(row: Row, [given, text]: [string, string], remarks: Remarks): MovedEntry {
+/** Notes what may be a mistake in the row, and returns its cells without spaces around the key. */
+function checkCells(
+  row: Row,
+  columns: Columns,
+  dialect: Pick<Layout, 'delimiter'>,
+  remarks: Remarks,
+): string[] {
   const { line, cells } = row;
   const isQuoted = (cell: string) => hasQuoted(row, cell);
   // With `relax_quotes`, the parser accepts text after a closing quote, and puts the opening quote back. That
   // would let a stray quote join two rows.
   if (cells.some((cell) => cell.startsWith('"') && !isQuoted(cell)))
     throw badLine(line, 'has text after a closing quote', quoteHint);
+  if (
+    cells.some(
+      (cell, at) => looksLikeRows(cell, dialect) && !isQuoted(cells[at === 0 ? 1 : 0] ?? ''),
+    )
+  )
+    remarks.add('rows', `line ${line}`);
+  const given = cells[columns.key] ?? '';
   const key = isQuoted(given) ? given : given.trim();
   if (key !== given) remarks.add('key-spaces', `line ${line}`);
-  if (text !== text.trim() && !isQuoted(text)) remarks.add('value-spaces', `line ${line}`);
+  if (
+    cells.some((cell, at) => cell !== cell.trim() && columns.values.includes(at) && !isQuoted(cell))
+  )
+    remarks.add('value-spaces', `line ${line}`);
   if (findInvisible(key) !== null && !isQuoted(given)) remarks.add('invisible', `line ${line}`);
-  return { line, key, value: Buffer.from(text) };
+  return cells.with(columns.key, key);
 }
 
-function wrongWidth({ line, cells }: Row, { delimiter }: Pick<Layout, 'delimiter'>) {
+/** `width` is that of the header if whole rows are stored. */
+function wrongWidth(
+  { line, cells }: Row,
+  { delimiter }: Pick<Layout, 'delimiter'>,
+  width: number | null,
+) {
   const separator = JSON.stringify(delimiter);
+  const why = cells.length === 1 ? 'has only one column' : `has ${cells.length} columns`;
+  const quote = `put a value with ${separator} in quotes`;
+  if (width !== null) return badLine(line, why, `give each row ${width} cells, and ${quote}`);
+  const orEtcd = line === 1 ? '; for the output of etcdctl, add --format etcd' : '';
   const hint =
     cells.length < 3
-      ? `write a key, ${separator} and a value`
-      : `put a value with ${separator} in quotes, or name two columns "key" and "value"`;
-  const columns = cells.length === 1 ? 'only one column' : `${cells.length} columns`;
-  return badLine(line, `has ${columns}`, hint);
+      ? `write a key, ${separator} and a value${orEtcd}`
+      : `to store each row as JSON, add --key COLUMN; or ${quote}, or name two columns "key" and "value"`;
+  return badLine(line, why, hint);
 }
 
 /** A script that does not escape quotes can open one in a value, and close it by chance some rows later. */
@@ -205,7 +362,7 @@ function looksLikeRows(cell: string, { delimiter }: Pick<Layout, 'delimiter'>): 
 }
 
 function hasQuoted({ raw }: Row, cell: string): boolean {
-  return raw.includes(`"${cell.replaceAll('"', '""')}"`);
+  return raw.includes(quoteCell(cell));
 }
 
 /** False if the second cell has no space before it, although that could be seen. */
@@ -220,16 +377,7 @@ function widthOf(cells: readonly string[]): number {
 }
 
 function namesOf({ cells }: Row): string[] {
-  return cells.map((cell) =>
-    cell
-      .trim()
-      .replace(/^"(.*)"$/, '$1')
-      .toLowerCase(),
-  );
-}
-
-function isHeader(names: readonly string[]): boolean {
-  return names.includes('key') && names.includes('value');
+  return cells.map(columnName);
 }
 
 function isBlank(cell: string): boolean {

@@ -118,10 +118,19 @@ function isLongJson(path: string): boolean {
   }
 }
 
+interface Cuts {
+  /** Lets a piece of a long line end at a comma, because a whole JSON file may be one line. */
+  readonly atCommas?: boolean;
+}
+
 /** Like `textPieces`, but cleans the text as `plainText` does. */
-export function* plainPieces(path: string, legacyEncoding?: string): Generator<string> {
+export function* plainPieces(
+  path: string,
+  legacyEncoding?: string,
+  cuts: Cuts = {},
+): Generator<string> {
   let fence: RegExp | null | undefined;
-  for (const piece of textPieces(path, legacyEncoding)) {
+  for (const piece of textPieces(path, legacyEncoding, cuts)) {
     const text = withLineFeeds(piece);
     if (fence === undefined) fence = findFence(text);
     yield withoutFences(text, fence);
@@ -132,15 +141,21 @@ export function* plainPieces(path: string, legacyEncoding?: string): Generator<s
  * Reads a regular file in pieces of whole lines, and removes only its byte order mark. `legacyEncoding`
  * applies unless the first bytes show that the file is Unicode.
  */
-export function* textPieces(path: string, legacyEncoding = 'UTF-8'): Generator<string> {
+export function* textPieces(
+  path: string,
+  legacyEncoding = 'UTF-8',
+  cuts: Cuts = {},
+): Generator<string> {
   const start = startOf(path);
   const found = encodingOf(start);
   const hasMark = start.toString().startsWith('\uFEFF');
   const encoding = found === 'UTF-8' && !hasMark ? legacyEncoding : found;
   let linesBefore = 0;
-  for (const bytes of bytePieces(path, found)) {
+  let isFirst = true;
+  for (const bytes of bytePieces(path, found, cuts)) {
     const text = decode(bytes, encoding, { file: path, linesBefore });
-    yield linesBefore === 0 ? text.replace(/^\uFEFF/, '') : text;
+    yield isFirst ? text.replace(/^\uFEFF/, '') : text;
+    isFirst = false;
     linesBefore += lineAt(text, text.length) - 1;
   }
 }
@@ -157,14 +172,15 @@ function startOf(path: string): Buffer {
 }
 
 /** Yields pieces that end with a line or with the file. They all reuse one buffer. */
-function* bytePieces(path: string, encoding: string): Generator<Buffer> {
+function* bytePieces(path: string, encoding: string, { atCommas }: Cuts): Generator<Buffer> {
   const file = openSync(path, 'r');
   try {
     let buffer = Buffer.allocUnsafe(pieceBytes);
     for (let position = 0; ; ) {
       const read = readSync(file, buffer, { position });
       if (read === 0) return;
-      const end = read < buffer.length ? read : endOfLastLine(buffer, encoding);
+      let end = read < buffer.length ? read : endOfLast(0x0a, buffer, encoding);
+      if (end === 0 && atCommas) end = endOfLast(0x2c, buffer, encoding);
       if (end > 0) yield buffer.subarray(0, end);
       else if (buffer.length < lineBytesMax) buffer = Buffer.allocUnsafe(2 * buffer.length);
       else throw lineTooLong(path);
@@ -175,13 +191,13 @@ function* bytePieces(path: string, encoding: string): Generator<Buffer> {
   }
 }
 
-/** Returns 0 if no line ends here. A CR at the very end does not count, because an LF may follow. */
-function endOfLastLine(bytes: Buffer, encoding: string): number {
+/** The end of the last `mark` or CR, or 0. A CR at the very end does not count, because an LF may follow. */
+function endOfLast(mark: number, bytes: Buffer, encoding: string): number {
   const width = encoding.startsWith('UTF-16') ? 2 : 1;
   for (let end = bytes.length; end > 0; end -= width) {
     const at = end - width;
     const unit = encoding === 'UTF-16BE' ? bytes.readUInt16BE(at) : bytes.readUIntLE(at, width);
-    if (unit === 0x0a || (unit === 0x0d && end < bytes.length)) return end;
+    if (unit === mark || (unit === 0x0d && end < bytes.length)) return end;
   }
   return 0;
 }

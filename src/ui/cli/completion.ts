@@ -120,7 +120,14 @@ const usualArguments: Completions = {
   file: 'files',
 };
 const usualFlags: Completions = { name: 'clusters', via: 'nodes', bug: 'bugs' };
-const withFiles: readonly ValueSource[] = ['files', 'scenarios', 'lessons', 'snapshots', 'sources'];
+const withFiles: readonly ValueSource[] = [
+  'files',
+  'scenarios',
+  'lessons',
+  'snapshots',
+  'sources',
+  'destinations',
+];
 const pathValues = ['FILE', 'DIR'];
 
 async function valuesOf(field: Field, typed: Typed, current: string): Promise<Completion> {
@@ -155,6 +162,7 @@ const lookups: Readonly<Record<ValueSource, Lookup>> = {
   recipes: recipeNames,
   snapshots: snapshotNames,
   sources: () => [...new Set([...clusterNames(), ...snapshotNames()])],
+  destinations: () => clusterNames(),
   targets: async (cluster) => [...(await lookUp('nodes', cluster)), ...targetWords],
 };
 

@@ -28,7 +28,7 @@ export interface Field {
 
 /**
  * Values that are looked up when the user presses Tab. `targets`: nodes, roles and quantities. `sources`:
- * clusters and snapshots.
+ * clusters and snapshots. `destinations`: clusters and files.
  */
 export type ValueSource =
   | 'bugs'
@@ -41,6 +41,7 @@ export type ValueSource =
   | 'recipes'
   | 'snapshots'
   | 'sources'
+  | 'destinations'
   | 'targets';
 
 /** What to offer for arguments and flags that have no `options`, by their name. */

@@ -185,7 +185,12 @@ async function checkCopy(move: Move, from: string, source: Contents, db: Db): Pr
   );
   const copy = (signal: AbortSignal, dryRun = false) => {
     const interruptible = <Result>(work: (given: AbortSignal) => Result) => work(signal);
-    return copyKeys(from, move.to, { prefix: '', dryRun, progress: noProgress, interruptible });
+    const options = { prefix: '', dryRun, progress: noProgress, interruptible };
+    return copyKeys(from, move.to, {
+      ...options,
+      stdin: expect.unreachable,
+      print: expect.unreachable,
+    });
   };
   const dry = await copy(new AbortController().signal, true).catch((error: DsysError) => error);
   expect(await contentsOf(db), 'after the dry run').toEqual(before);

@@ -175,6 +175,91 @@ describe('JSON lines', () => {
   });
 });
 
+describe('the files of other tools', () => {
+  const consul = '[\n{"key":"k","flags":0,"value":"eA=="}\n]';
+  const etcd =
+    '{"header":{},"kvs":[{"key":"aw==","mod_revision":2,"value":"eA==","lease":7}],"more":true}';
+  const big = '12345678901234567890';
+
+  test.each<[name: string, content: string, options: object, value: string, ...warnings: string[]]>(
+    [
+      ['a', `[{"key":"k","value":${big}}]`, {}, big],
+      ['a', '{\n"key": "k",\n"value": "x"\n}', {}, 'x'],
+      ['a.json', `{\n"k": [${big}]\n}`, {}, `[${big}]`],
+      [
+        'a',
+        '{"schema":1,"entries":[{"key":"k","value":"x","version":{"hlc":1}}],"count":1}',
+        {},
+        'x',
+      ],
+      ['a', `[{ "id": "k",\n "a b": ${big} }]`, { key: 'id' }, `{"id":"k","a b":${big}}`],
+      ['a.csv', 'zip;ID;\n01067;k;', { key: 'id' }, '{"zip":"01067","ID":"k"}'],
+      ['a', consul, { format: 'consul' }, 'x'],
+      ['a', consul, { format: 'json' }, 'eA==', 'fields'],
+      ['a', etcd, { format: 'etcd' }, 'x', 'leases', 'partial'],
+      ['a', 'k\n\n', { format: 'etcd' }, '', 'etcd-text'],
+      [
+        'a',
+        'key\tvalue\nk\t"\\n\\\\N" \nb\t\\N\n\\.\n',
+        { format: 'postgres' },
+        '"\n\\N" ',
+        'nulls',
+      ],
+      ['a', 'key\tvalue\nk\tC:\\new', { format: 'tsv' }, 'C:\\new'],
+      ['a', 'key\tvalue\nk\tC:\\Users\\new', {}, 'C:\\Users\\new'],
+      ['a', 'key\tvalue\nk\t"dark"', {}, 'dark', 'quotes'],
+      ['a.csv', "key,value\nk,'=x", {}, "'=x"],
+      ['a.csv', "key,value,encoding,expiresAt\nk,'=x,latin1,soon", {}, "'=x", 'fields', 'times'],
+    ],
+  )('%s with %j is read with %j', async (...[name, content, options, value, ...warnings]) => {
+    expect(await load(content, name, options)).toEqual({ rows: [['k', value]], warnings });
+  });
+
+  test.each([
+    [consul, '--format consul'],
+    [etcd, '--format etcd'],
+    ['k\nx\n', '--format etcd'],
+    ['key\tvalue\nk\t\\N', '--format postgres'],
+    ['k\tC:\\Users\\u0000', 'the table of scan'],
+    ['k\t(3 bytes)\n', 'the table of scan'],
+    ['k\t"hello"\n', 'the table of scan'],
+    ['id,name,age\n1,Ann,30', '--key'],
+    ['{"id":1,"name":"Ann"}', '--key'],
+    ['{"schema":1,"error":{"retryable":true}}', 'repeat that command'],
+  ])('%j is refused with the hint %s', async (content, hint) => {
+    await expect(load(content, 'a')).rejects.toMatchObject({ hint: expect.stringContaining(hint) });
+  });
+
+  test.each([
+    ['line 1 has no column "id"', 'a,b\n1,2'],
+    ['line 1 has the column "a" twice', 'id,a,a\n1,2,3'],
+    ['line 1 is not valid JSON: expected a value, but found ]', '[{"id":1},]'],
+    ['line 2 has 2 columns', 'id,a,b\n1,2'],
+    ['line 2: "id" must be text or a number', '[\n{"id":null}]'],
+  ])('whole rows are refused because %s', async (message, content) => {
+    await expect(load(content, 'a', { key: 'id' })).rejects.toThrow(message);
+  });
+
+  test.each(['[{"key":"a","value":1}]', '{"a":12,"b":"\\""}', '{"entries":[],"count":0}'])(
+    '%s is refused wherever it is cut off',
+    async (content) => {
+      for (let end = 0; end < content.length; end++)
+        await expect(load(content.slice(0, end), 'a.json')).rejects.toMatchObject({
+          code: 'invalid-argument',
+        });
+    },
+  );
+
+  test.each(['utf8', 'utf16le'] as const)(
+    'a long line of %s is read across its pieces',
+    async (encoding) => {
+      const value = ',\uFEFF"😀\\'.repeat(20_000);
+      const content = Buffer.from(JSON.stringify([{ key: 'k', value }]), encoding);
+      expect((await load(content, 'a.json')).rows).toEqual([['k', value]]);
+    },
+  );
+});
+
 test('a snapshot is recognized under any name, and repeats the losses of its rescue', async () => {
   const rescue = { from: ['node1'], lostPartitions: [1, 2], damage: 'not a list' };
   const header = { format: 1, cluster: 'x', keys: 0, savedAt: new Date(), settings: {}, rescue };

@@ -1,0 +1,142 @@
+// Tests the files that `dsys copy` writes: they load back unchanged, and appear only when they are complete.
+
+import {
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { Readable } from 'node:stream';
+import fc from 'fast-check';
+import { afterAll, expect, test } from 'vitest';
+import type { MovedEntry } from '../../../src/cluster/data/entry.ts';
+import { expectExportFile, exportToFile } from '../../../src/cluster/data/export-file.ts';
+import { exportFormats } from '../../../src/cluster/data/formats.ts';
+import { openSourceFile } from '../../../src/cluster/data/source-file.ts';
+import { segmentKey } from '../../../src/redis/storage/effect-log.ts';
+import { encodeHead } from '../../../src/redis/storage/encoding.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'dsys-export-'));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+const progress = { begin() {}, count() {}, done() {}, warn() {} };
+const entry = (key: string, value: string | Buffer) => ({ key, value: Buffer.from(value) });
+
+async function write(entries: Iterable<MovedEntry>, path: string, options = {}) {
+  const { format, dryRun } = { format: undefined, dryRun: false, ...options };
+  const pieces: string[] = [];
+  const print = async (piece: string) => void pieces.push(piece);
+  const file = expectExportFile(path, format);
+  const { warnings } = await exportToFile(Readable.from(entries), file, {
+    dryRun,
+    progress,
+    print,
+  });
+  return { text: pieces.join(''), warnings: warnings.map(({ kind }) => kind) };
+}
+
+const units = [...'\'=+-@"\\,;|\t\r\n\0 \uFEFF\u2028\u00A0nN1é😀{['];
+const words = ['key', 'Value', '\nkey;value\n', '(3 bytes)', '\n```', 'sep=;', '\r\n'];
+const text = fc.string({ unit: fc.constantFrom(...units, ...words), maxLength: 4 });
+const bytes = fc.oneof(text, text, fc.uint8Array()).map((each) => Buffer.from(each));
+const generated = fc.record(
+  {
+    key: text.filter((key) => key !== ''),
+    value: bytes,
+    expiresAt: fc.date({
+      min: new Date('2200-01-01'),
+      max: new Date('2300-01-01'),
+      noInvalidDate: true,
+    }),
+    siblings: fc.array(
+      bytes.map((value) => ({ value, text: null })),
+      { minLength: 2, maxLength: 3 },
+    ),
+  },
+  { requiredKeys: ['key', 'value'] },
+);
+
+test.each(exportFormats)(
+  'generated entries load back from %s, whatever the name of the file',
+  async (format) => {
+    const lists = fc.uniqueArray(generated, { selector: ({ key }) => key, size: 'medium' });
+    const property = fc.asyncProperty(lists, fc.boolean(), async (given, hasExtension) => {
+      const path = join(folder, hasExtension ? `a.${format}` : 'a');
+      writeFileSync(path, (await write(given, '-', { format })).text);
+      const file = await openSourceFile(path);
+      const loaded = await Readable.from(file.read('')).toArray();
+      const expected = format.endsWith('sv')
+        ? given.map(({ siblings: _, ...rest }) => rest)
+        : given;
+      expect(loaded.map(({ line: _, ...rest }) => rest)).toEqual(expected);
+      expect(file.warnings.filter(({ kind }) => kind !== 'empty')).toEqual([]);
+    });
+    const awkward = [entry('a', 'x\nkey;value\n'), entry('key', 'value'), entry(' ', '')];
+    await fc.assert(property, {
+      seed: 1,
+      numRuns: 12,
+      examples: [
+        [[], false],
+        [[], true],
+        [awkward, true],
+      ],
+    });
+  },
+);
+
+test('a table has only the columns that it needs, and no formula', async () => {
+  const plain = [entry('a', "'=x"), entry('b', '-5')];
+  expect((await write(plain, '-', { format: 'csv' })).text).toBe("key,value\na,'=x\nb,-5\n");
+  const formulas = [entry('a', '=1+2'), entry('@b', "'x"), entry('c', Buffer.of(0xf8))];
+  expect((await write(formulas, '-', { format: 'csv' })).text).toBe(
+    "key,value,encoding\na,'=1+2,escaped\n'@b,''x,escaped\nc,'+A==,base64+escaped\n",
+  );
+});
+
+test('what a file cannot hold is named', async () => {
+  const head = encodeHead({ type: 'list', log: 'l', segment: 's', sealedBytes: 1, tail: '' });
+  const siblings = ['x', 'y'].map((each) => ({ value: Buffer.from(each), text: each }));
+  const entries = [
+    entry(segmentKey('l', 's'), 'part'),
+    entry('list', head),
+    { ...entry('cart', 'x'), siblings },
+    { ...entry('old', 'x'), expiresAt: new Date(0) },
+  ];
+  expect(await write(entries, '-', { format: 'tsv' })).toEqual({
+    text: 'key\tvalue\ncart\tx\n',
+    warnings: ['collections', 'table-siblings', 'expired'],
+  });
+});
+
+test('a file survives a failure and a dry run, and keeps its permissions and links', async () => {
+  const directory = mkdtempSync(join(folder, 'kept-'));
+  const path = join(directory, 'private.csv');
+  const link = join(directory, 'link.csv');
+  writeFileSync(path, 'old', { mode: 0o600 });
+  symlinkSync(path, link);
+  function* failing() {
+    yield entry('a', '1');
+    throw new Error('the source failed');
+  }
+  await expect(write(failing(), link)).rejects.toThrow('the source failed');
+  await write([entry('a', '1')], link, { dryRun: true });
+  expect(readFileSync(path, 'utf8')).toBe('old');
+  await write([entry('a', '1')], link);
+  expect(readFileSync(path, 'utf8')).toBe('key,value\na,1\n');
+  expect(statSync(path).mode & 0o777).toBe(0o600);
+  expect(readdirSync(directory)).toHaveLength(2);
+});
+
+test.each([
+  ['does not specify a format', 'a.xlsx', undefined],
+  ['can only be read', 'a.json', 'consul'],
+  ['cannot write', 'missing/a.csv', undefined],
+  ['is not a regular file', '.', 'csv'],
+] as const)('a destination is refused with "%s"', (message, name, format) => {
+  expect(() => expectExportFile(join(folder, name), format)).toThrow(message);
+});
