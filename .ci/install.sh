@@ -20,7 +20,7 @@ stop_service() {
 need() {
   local program
   # Debian puts nats-server and ip into /usr/sbin.
-  PATH=$PATH:/usr/sbin:$work/mongodb/bin
+  PATH=$PATH:/usr/sbin:$work/mongodb/bin:$work/consul/bin
   # Two stages can run at the same time.
   exec 9>"$work/install.lock"
   flock 9
@@ -52,7 +52,10 @@ install_program() {
     patroni) apt_install patroni python3-etcd ;;
     promtool) apt_install prometheus && stop_service prometheus ;;
     redis-server | nats-server | rabbitmq-server) apt_install "$1" && stop_service "$1" ;;
-    mongod) install_mongodb ;;
+    mongod) conda_install mongodb ;;
+    consul) conda_install consul ;;
+    etcdctl) apt_install etcd-client ;;
+    soffice) apt_install libreoffice-calc-nogui ;;
     go) apt_install golang-go && prefer_debian go ;;
     python3 | rustc) apt_install "$1" && prefer_debian "$1" ;;
     javac) apt_install default-jdk-headless && prefer_debian javac java ;;
@@ -60,10 +63,10 @@ install_program() {
   esac
 }
 
-# Debian has no MongoDB.
-install_mongodb() {
-  command -v micromamba >/dev/null || { echo 'install mongod or micromamba first' >&2; return 1; }
-  micromamba create -y -q -p "$work/mongodb" -c conda-forge mongodb
+# For the programs that Debian does not have.
+conda_install() {
+  command -v micromamba >/dev/null || { echo "install $1 or micromamba first" >&2; return 1; }
+  micromamba create -y -q -p "$work/$1" -c conda-forge "$1"
 }
 
 # Puts Debian's programs before a launcher without its compiler.

@@ -31,6 +31,7 @@ peers        nightly  Redis, etcd, PostgreSQL, Prometheus and other languages
 npm-packages nightly  published bugs of npm packages, and their fixes
 versions     nightly  tests and equal traces on Node.js 22, 24 and 26
 examples     nightly  the manual's examples, with several test runners
+exports      nightly  files of psql, sqlite3, etcdctl, Consul and LibreOffice
 archive      nightly  the archive for classrooms, without npm and network
 recipes      nightly  every recipe, with all anomalies and controls
 load         nightly  failover, recovery, resizing and restarts under load
@@ -286,7 +287,7 @@ stage_peers() {
   need etcd redis-server postgres cc promtool lsof zsh fish curl python3 go rustc javac
   vitest test/peers/vitest.config.ts --exclude test/peers/recipes.test.ts --exclude 'test/peers/postgres/**' \
     --exclude 'test/peers/requests/**' --exclude 'test/peers/live/**' --exclude 'test/peers/launcher/**' \
-    "${redis_tests[@]/#/--exclude=}"
+    --exclude test/peers/exports.test.ts "${redis_tests[@]/#/--exclude=}"
   npm run etcd:messages
   git diff --exit-code -- src/database/etcd
 }
@@ -337,6 +338,11 @@ stage_examples() {
   tarball=$work/$(npm pack --silent --pack-destination "$work" | tail -n 1)
   cd "$work"
   node "$root/test/harness/testing/examples.mjs" "$tarball"
+}
+
+stage_exports() {
+  need postgres sqlite3 etcd etcdctl consul soffice
+  vitest test/peers/vitest.config.ts test/peers/exports.test.ts
 }
 
 stage_archive() {

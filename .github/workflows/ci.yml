@@ -72,7 +72,7 @@ jobs:
           path: shared/data
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v2
-        if: matrix.stage == 'recipes' || matrix.stage == 'more-postgres'
+        if: matrix.stage == 'recipes' || matrix.stage == 'more-postgres' || matrix.stage == 'exports'
       - name: Run the stage
         working-directory: dsys
         run: |
