@@ -11,18 +11,20 @@ import { advice, argumentError, DsysError, dsys, usageError } from '../../founda
 import { clusterNames } from '../../foundation/home/home.ts';
 import { adviceForCluster } from '../../foundation/invocation.ts';
 import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
-import { exportEntries } from '../../redis/storage/export.ts';
 import { type Cluster, openCluster } from '../cluster.ts';
 import { connectTo } from '../connection.ts';
 import { adviceWithoutFlags, diagnosed } from '../faults/cluster-facts.ts';
+import { LineFile } from '../processes/line-file.ts';
 import { writeEntries } from './bulk-writer.ts';
 import { type CheckedDestination, type Counts, checkEntries } from './check-entries.ts';
-import { type MovedEntry, onMachineTime, rulesOfCluster } from './entry.ts';
+import { type MovedEntry, rulesOfCluster } from './entry.ts';
+import { formatEntry, parseSavedEntry, readLines } from './entry-lines.ts';
 import { type Exporting, expectExportFile, exportToFile } from './export-file.ts';
 import { asWriteError } from './file-draft.ts';
 import type { FileOptions } from './formats.ts';
-import { type DataWarning, findUnmergedWrites, Remarks } from './remarks.ts';
+import { type DataWarning, Remarks } from './remarks.ts';
 import { expectSnapshot, isPath, isSnapshot } from './snapshot.ts';
+import { readSourceCluster } from './source-cluster.ts';
 import { isSnapshotFile, openSourceFile } from './source-file.ts';
 
 interface CopyOptions extends FileOptions, Exporting {
@@ -32,7 +34,7 @@ interface CopyOptions extends FileOptions, Exporting {
   interruptible<Result>(work: (signal: AbortSignal) => Promise<Result>): Promise<Result>;
 }
 
-export interface Copied extends Counts {
+export interface Copied extends Counts, Pick<Source, 'consistent'> {
   readonly source: Source['kind'];
   readonly destination: 'cluster' | 'file';
   readonly warnings: readonly DataWarning[];
@@ -41,6 +43,8 @@ export interface Copied extends Counts {
 interface Source {
   readonly kind: 'cluster' | 'snapshot' | 'file';
   readonly warnings: readonly DataWarning[];
+  /** Whether the entries are those of one instant. Undefined if a file does not say. */
+  readonly consistent?: boolean | undefined;
   /** Each call reads the selected entries again. */
   read(): AsyncIterable<MovedEntry>;
 }
@@ -57,17 +61,22 @@ export async function copyKeys(from: string, to: string, options: CopyOptions): 
     expectUsedFlags(origin, isExport, options);
     const write = await (isExport ? prepareFile : prepareCluster)(origin, to, options);
     const name = from === '-' ? 'stdin' : from;
-    if (typeof origin === 'string') options.progress.begin(`reading ${name}`);
-    return withSource(origin, { ...options, name }, async ({ kind, warnings, read }) => {
-      const written = await write(read);
-      const destination = isExport ? 'file' : 'cluster';
-      return {
-        source: kind,
-        destination,
-        ...written,
-        warnings: [...warnings, ...written.warnings],
-      };
-    });
+    options.progress.begin(`reading ${name}`);
+    return withSource(
+      origin,
+      { ...options, name },
+      async ({ kind, consistent, warnings, read }) => {
+        const written = await write(read);
+        const destination = isExport ? 'file' : 'cluster';
+        return {
+          source: kind,
+          destination,
+          consistent,
+          ...written,
+          warnings: [...warnings, ...written.warnings],
+        };
+      },
+    );
   };
   try {
     return await (from === '-' ? withStdinFile(options, copy) : copy(await findOrigin(from)));
@@ -89,15 +98,25 @@ async function findOrigin(from: string): Promise<Origin> {
 }
 
 /** A source is read several times, so stdin is saved to a file first. */
-async function withStdinFile(
+function withStdinFile(
   { stdin }: CopyOptions,
   work: (path: string) => Promise<Copied>,
 ): Promise<Copied> {
+  return withTemporaryFile('stdin', (path) => writeFile(path, stdin()), work);
+}
+
+async function withTemporaryFile<Saved>(
+  name: string,
+  save: (path: string) => Promise<Saved>,
+  work: (path: string, saved: Saved) => Promise<Copied>,
+): Promise<Copied> {
   const directory = new TemporaryDirectory(join(tmpdir(), 'dsys-copy-'));
-  const path = join(directory.path, 'stdin');
+  const path = join(directory.path, name);
   try {
-    await writeFile(path, stdin());
-    return await work(path);
+    const saved = await save(path).catch((cause: unknown) => {
+      throw asWriteError(path, cause, 'set TMPDIR to another directory');
+    });
+    return await work(path, saved);
   } finally {
     await directory.remove();
   }
@@ -154,20 +173,29 @@ async function withSource(
   return work({ ...file, read: () => file.read(options.prefix) });
 }
 
+/** The keys go to a file first, because the reading may start over, and must not wait for the destination. */
 function withClusterSource(
   cluster: Cluster,
-  options: CopyOptions,
+  { prefix }: CopyOptions,
   work: (source: Source) => Promise<Copied>,
 ): Promise<Copied> {
-  return withSide('from', cluster, async (db) => {
-    async function* read(): AsyncGenerator<MovedEntry> {
+  const save = (path: string) =>
+    readSourceCluster(cluster, prefix, async (entries) => {
+      const file = new LineFile(path);
       try {
-        yield* onMachineTime(cluster, exportEntries(db, options.prefix));
-      } catch (cause) {
-        throw attributed('from', cluster, cause);
+        for await (const entry of entries) file.write(formatEntry(entry));
+      } finally {
+        file.close();
       }
+    }).catch((cause: unknown) => {
+      throw attributed('from', cluster, cause);
+    });
+  return withTemporaryFile('keys', save, (path, reading) => {
+    async function* read(): AsyncGenerator<MovedEntry> {
+      // Messages must not name the lines of a file that the user has never seen.
+      for await (const line of readLines(path)) yield { ...parseSavedEntry(line), line: undefined };
     }
-    return work({ kind: 'cluster', warnings: await findUnmergedWrites(cluster, db), read });
+    return work({ kind: 'cluster', ...reading, read });
   });
 }
 
@@ -188,36 +216,28 @@ function copyEntries(
   });
 }
 
-function withDestination<Result>(
+async function withDestination<Result>(
   cluster: Cluster,
   work: (to: CheckedDestination) => Promise<Result>,
 ): Promise<Result> {
   const { file } = cluster;
-  return withSide('to', cluster, async (db) => {
+  const withDb = async (db: Db): Promise<Result> => {
     const to = { db, ...rulesOfCluster(cluster), partitions: file.settings.partitions };
     if (file.etcd === undefined) return work(to);
     const { WriteCheck } = await import('../../database/etcd/write-check.ts');
     const check = new WriteCheck(file.etcd, file);
     return work({ ...to, check }).finally(() => check.close());
-  });
-}
-
-async function withSide<Result>(
-  side: Side,
-  cluster: Cluster,
-  work: (db: Db) => Promise<Result>,
-): Promise<Result> {
+  };
   try {
     const db = await connectTo(cluster);
-    return await work(db).finally(() => db.close());
+    return await withDb(db).finally(() => db.close());
   } catch (cause) {
-    throw attributed(side, cluster, cause);
+    throw attributed('to', cluster, cause);
   }
 }
 
-/** Names the cluster in the message and in the hint, unless the error already belongs to one side. */
+/** Names the cluster in the message and in the hint. */
 function attributed(side: Side, cluster: Cluster, cause: unknown): unknown {
-  if (cause instanceof DsysError && 'side' in cause.details) return cause;
   const error = diagnosed(cluster, cause);
   if (!(error instanceof DsysError)) return error;
   const { name } = cluster.paths;

@@ -30,15 +30,19 @@ export class FileDraft {
 }
 
 /** Explains the error of a system call. Returns any other error unchanged. */
-export function asWriteError(path: string, cause: unknown): unknown {
+export function asWriteError(
+  path: string,
+  cause: unknown,
+  instead = 'name a file elsewhere',
+): unknown {
   if (!isSystemError(cause)) return cause;
   const isFull = noRoomCodes.includes(cause.code);
   return new DsysError({
     code: isFull ? 'disk-full' : 'home-unusable',
     message: `cannot save ${path}: ${cause.message}`,
     hint: isFull
-      ? 'free some space, raise the limit on file sizes (ulimit -f), or name a file on another disk'
-      : 'check the permissions, or name a file in another directory',
+      ? `free some space, raise the limit on file sizes (ulimit -f), or ${instead}`
+      : `check the permissions, or ${instead}`,
     cause,
   });
 }

@@ -1,9 +1,6 @@
 // Collects what a copy, save or restore leaves out or changes, so that none of it happens in silence. Each
 // kind becomes one warning with a few examples, however many entries it concerns.
 
-import type { Db } from '../../database/client/api.ts';
-import { can } from '../../database/client/capabilities.ts';
-import { type Cluster, kindOf } from '../cluster.ts';
 import { findSiblingLoss, hasExpired, type MovedEntry, nameOf, type StoreRules } from './entry.ts';
 
 const kinds = {
@@ -92,17 +89,6 @@ export class Remarks {
       return { kind, message: `${what} (${list})`, hint };
     });
   }
-}
-
-/** A scan at quorum does not see the writes that are still in the journal of a single node. */
-export async function findUnmergedWrites(cluster: Cluster, db: Db): Promise<DataWarning[]> {
-  if (!can(kindOf(cluster), 'writes at one')) return [];
-  const remarks = new Remarks();
-  for (const status of await db.status({ timeoutMs: 1000 })) {
-    const pending = status.ok ? status.answer.pendingOneWrites : 0;
-    if (pending > 0) remarks.add('unmerged', `${pending} on ${status.node}`);
-  }
-  return remarks.warnings;
 }
 
 export function inconsistentWarning(hint: string): DataWarning {

@@ -3,7 +3,6 @@
 
 import { accessSync, constants, existsSync, mkdirSync, rmSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { isSystemError, noRoomCodes } from '../../foundation/atomic-files.ts';
 import { didYouMean } from '../../foundation/did-you-mean.ts';
 import { advice, argumentError, DsysError, dsys } from '../../foundation/errors.ts';
 import { snapshotDirectory, snapshotExtension, snapshotNames } from '../../foundation/home/home.ts';
@@ -13,6 +12,7 @@ import type { ExportedEntry } from '../../redis/storage/export.ts';
 import type { Cluster } from '../cluster.ts';
 import { adviceWithoutFlags, withDiagnosis } from '../faults/cluster-facts.ts';
 import { onMachineTime, rulesOfSettings } from './entry.ts';
+import { asWriteError } from './file-draft.ts';
 import { type RescueReport, rescueEntries, selectSurvivors } from './rescue.ts';
 import { SnapshotDraft } from './snapshot-draft.ts';
 import { formatHeader, type Header, readHeader } from './snapshot-file.ts';
@@ -79,16 +79,7 @@ function notSaved(cluster: Cluster, path: string, cause: unknown): unknown {
       hint: advice`${cause.advice}; to back up etcd as it is, use etcdctl snapshot save`,
     });
   if (cause instanceof DsysError) return cause.with({ hint: adviceWithoutFlags(cluster, cause) });
-  if (!isSystemError(cause)) return cause;
-  const isFull = noRoomCodes.includes(cause.code);
-  return new DsysError({
-    code: isFull ? 'disk-full' : 'home-unusable',
-    message: `cannot save ${path}: ${cause.message}`,
-    hint: isFull
-      ? 'free some space, raise the limit on file sizes (ulimit -f), or name a file on another disk'
-      : 'check the permissions, or name a file in another directory',
-    cause,
-  });
+  return asWriteError(path, cause);
 }
 
 function headerOf(cluster: Cluster, keys: number): Header {

@@ -17,6 +17,7 @@ import { isHeaderLine, readEntries, rescueWarnings, validateSnapshot } from './s
 
 export interface SourceFile {
   readonly kind: 'snapshot' | 'file';
+  readonly consistent?: boolean | undefined;
   readonly warnings: readonly DataWarning[];
   /** The entries whose keys have the prefix. Each call reads the file again. */
   read(prefix: string): AsyncIterable<MovedEntry>;
@@ -26,9 +27,14 @@ type Reader = (path: string, options: FileOptions, remarks: Remarks) => AsyncIte
 
 export async function openSourceFile(path: string, options: FileOptions = {}): Promise<SourceFile> {
   if (isSnapshotFile(path, options)) {
-    const warnings = rescueWarnings(await validateSnapshot(path, { isCopy: true }));
+    const header = await validateSnapshot(path, { isCopy: true });
     const read = (prefix: string) => exportSaved(() => readEntries(path), prefix);
-    return { kind: 'snapshot', warnings, read };
+    return {
+      kind: 'snapshot',
+      consistent: header.consistent,
+      warnings: rescueWarnings(header),
+      read,
+    };
   }
   return openOwnFile(path, options).catch((cause: unknown) => {
     throw inFile(options.name ?? path, cause);

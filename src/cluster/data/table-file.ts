@@ -320,11 +320,9 @@ function checkCells(
   // would let a stray quote join two rows.
   if (cells.some((cell) => cell.startsWith('"') && !isQuoted(cell)))
     throw badLine(line, 'has text after a closing quote', quoteHint);
-  if (
-    cells.some(
-      (cell, at) => looksLikeRows(cell, dialect) && !isQuoted(cells[at === 0 ? 1 : 0] ?? ''),
-    )
-  )
+  // If the neighboring cell is quoted too, the quotes were probably written on purpose.
+  const hasQuotedNeighbor = (at: number) => isQuoted(cells[at === 0 ? 1 : 0] ?? '');
+  if (cells.some((cell, at) => looksLikeRows(cell, dialect) && !hasQuotedNeighbor(at)))
     remarks.add('rows', `line ${line}`);
   const given = cells[columns.key] ?? '';
   const key = isQuoted(given) ? given : given.trim();
@@ -365,7 +363,7 @@ function hasQuoted({ raw }: Row, cell: string): boolean {
   return raw.includes(quoteCell(cell));
 }
 
-/** False if the second cell has no space before it, although that could be seen. */
+/** True for `a, b`. Also true if the second cell is empty or quoted, because we cannot tell then. */
 function isPadded(row: Row): boolean {
   const [, second = ''] = row.cells;
   return second === '' || second.startsWith(' ') || hasQuoted(row, second);
