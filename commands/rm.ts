@@ -57,7 +57,7 @@ async function removeCluster(word: string, isConfirmed: boolean): Promise<Comman
     ? `detach ${name}? Its etcd servers keep their data.`
     : `delete cluster ${name} and all its data (${root})?`;
   if (!isConfirmed) await confirmOrRefuse(question, dsys`rm ${name} --yes`);
-  deleteCluster(paths);
+  await deleteCluster(paths);
   return {
     json: { cluster: { name }, removed: true },
     text: () => [

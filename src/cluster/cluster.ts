@@ -108,9 +108,11 @@ export function moveCluster(paths: ClusterPaths, basePort: number): Promise<Clus
   });
 }
 
-/** Port blocks reserved by the clusters in DSYS_HOME. */
-export function knownBlocks(): PortBlock[] {
-  return allClusters().flatMap(({ file }) => blocksOf(file.basePort, portsOfMembers(file.members)));
+/** Port blocks reserved by the clusters in DSYS_HOME, other than the one named `except`. */
+export function knownBlocks(except?: string): PortBlock[] {
+  return allClusters()
+    .filter(({ paths }) => paths.name !== except)
+    .flatMap(({ file }) => blocksOf(file.basePort, portsOfMembers(file.members)));
 }
 
 export function portsOfMembers(members: ClusterFile['members']): number[] {

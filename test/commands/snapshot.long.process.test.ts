@@ -2,9 +2,7 @@
 
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test, vi } from 'vitest';
-import { planRestore, restoreSnapshot } from '../../src/cluster/data/restore.ts';
-import { assertNotInterrupted, noProgress } from '../../src/cluster/wait-until.ts';
+import { afterAll, beforeAll, expect, test } from 'vitest';
 import { connect } from '../../src/database/client/connect.ts';
 import { groupOfKey } from '../../src/foundation/wire/key-hash.ts';
 import { Lab } from './lab.ts';
@@ -62,19 +60,6 @@ test('a snapshot brings back settings and all keys, in a cluster of its own', as
   const { siblings = [] } = await db.get('cart');
   expect(siblings.map(({ text }) => text)).toEqual(['plums', 'pears']);
   expect(restored.stdout).toContain('Versions and lock tokens start again');
-});
-
-test('a restore that cannot start says that the old cluster is gone', async () => {
-  await lab.run(['down']);
-  vi.stubEnv('DSYS_HOME', lab.home);
-  const plan = await planRestore('prepared', { name: undefined, bumpsVersions: false });
-  // The first step of the start fails.
-  const done = () => assertNotInterrupted({ signal: AbortSignal.abort() });
-  const options = { limit: { timeoutMs: 180_000 }, basePort: undefined };
-  await expect(
-    restoreSnapshot(plan, { ...options, progress: { ...noProgress, done } }),
-  ).rejects.toThrow('the old cluster lab was deleted');
-  await lab.succeed(['snapshot', 'restore', 'prepared', '--timeout', '3m']);
 });
 
 test('--bump-versions continues above every version and token, however often it is restored', async () => {

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { openUnrecorded } from '../../src/database/client/open-client.ts';
+import { checkEveryStep } from '../cluster/data/interruptions.ts';
 import { checkMoves } from '../cluster/data/moves.ts';
 import { Json, Lab } from '../commands/lab.ts';
 
@@ -16,6 +17,10 @@ afterEach(() => lab.close());
 
 test('data arrives whole, or not at all, or the error says how much has arrived', async () => {
   await checkMoves(lab, ['three', 'lww', 'etcd'], 80);
+}, 1_800_000);
+
+test('an interrupted restore leaves the old cluster or the new one', async () => {
+  await checkEveryStep('--engine etcd');
 }, 1_800_000);
 
 /** Starts a server, and returns a function that calls its JSON API. */

@@ -1,26 +1,41 @@
-// `dsys snapshot restore`: makes a new cluster of a snapshot.
+// `dsys snapshot restore`: makes a new cluster of a snapshot. The cluster is filled in a scratch directory,
+// and takes the place of an old one only when it is complete and durable. However the command ends, the name
+// belongs to the whole old cluster or to the whole new one.
 
+import { dirname } from 'node:path';
 import { can, expectCapability } from '../../database/client/capabilities.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { syncAll, syncTree } from '../../foundation/atomic-files.ts';
+import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { type ClusterPaths, clusterNames, clusterPaths } from '../../foundation/home/home.ts';
+import { newScratch, type Scratch, swap, undoSwap } from '../../foundation/home/scratch.ts';
+import { monotonicMs } from '../../foundation/real-time.ts';
 import { allClusters, type Cluster, kindOf, knownBlocks, readCluster } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
-import { makeHome } from '../lifecycle/create.ts';
-import { assertStopped, deleteCluster, stopNodes } from '../lifecycle/down.ts';
+import {
+  makeHome,
+  removeAbandonedScratch,
+  removeCluster,
+  removeUnfinished,
+} from '../lifecycle/create.ts';
+import { assertStopped, killAll, releaseStopped, stopNodes } from '../lifecycle/down.ts';
+import { reapOnExit } from '../lifecycle/temporary-cluster.ts';
 import { executePlan } from '../lifecycle/up.ts';
-import { nodesOf, planCreate, type UpOptions } from '../lifecycle/up-plan.ts';
+import { nodesOf, planCreate, type UpOptions, type UpPlan } from '../lifecycle/up-plan.ts';
 import { withUpLock } from '../lock-files.ts';
 import { blockPorts, blocksOverlap, busyPorts } from '../ports/port-blocks.ts';
 import { gatewayPort, runningGateway } from '../processes/redis-gateway.ts';
-import type { WaitLimit, WaitProgress } from '../wait-until.ts';
+import {
+  assertNotInterrupted,
+  noProgress,
+  type WaitLimit,
+  type WaitProgress,
+} from '../wait-until.ts';
 import { writeEntries } from './bulk-writer.ts';
 import { rulesOfCluster, rulesOfSettings } from './entry.ts';
 import { startLogsAfter, versionAboveAllEarlier } from './first-version.ts';
 import { type DataWarning, Remarks } from './remarks.ts';
 import { expectSnapshot } from './snapshot.ts';
 import { type Header, readEntries, rescueWarnings, validateSnapshot } from './snapshot-file.ts';
-
-const stopMsMax = 10_000;
 
 /** A valid snapshot, and the cluster that is made of it. */
 interface RestorePlan {
@@ -76,64 +91,120 @@ interface Restored {
   readonly versionsAbove: number;
 }
 
-/** Creates the cluster with new ids and keys, and deletes a stopped one with this name first. */
-export async function restoreSnapshot(
-  { path, header, name, warnings, bumpsVersions }: RestorePlan,
-  { limit, progress, basePort: chosenPort }: Restoration,
-): Promise<Restored> {
-  const { basePort } = header;
-  const settings = { ...header.settings, ...(chosenPort && { basePort: chosenPort }) };
-  const paths = clusterPaths(name);
+/** Creates the cluster with new ids and keys, and replaces a stopped one with this name. */
+export async function restoreSnapshot(plan: RestorePlan, how: Restoration): Promise<Restored> {
+  const paths = clusterPaths(plan.name);
   makeHome(paths);
-  return withUpLock(paths, limit, async () => {
-    const ports = [portOf(paths), basePort];
-    const versionsAbove = bumpsVersions ? versionAboveAllEarlier() : 0;
-    const prepare = (cluster: Cluster) => startLogsAfter(cluster, versionsAbove);
-    const options: UpOptions = { wait: 'ready', limit, basePort: chosenPort };
-    const isReplaced = clusterNames().includes(name);
-    if (isReplaced) {
-      // Check the settings before deleting anything: they may conflict, or need an etcd that is not
-      // installed.
-      await planCreate(name, settings, options);
-      deleteCluster(paths);
-    }
-    const again = async () => {
-      const same = chosenPort ?? (await firstFree(ports, nodesOf(settings)));
-      return planCreate(name, { ...settings, ...(same && { basePort: same }) }, options);
-    };
-    const creating = bumpsVersions ? { ...options, prepare } : options;
+  return withUpLock(paths, how.limit, async () => {
+    await removeAbandonedScratch();
+    await prepareToReplace(paths);
+    const scratch = newScratch(paths.root);
+    const reaper = reapOnExit({ root: scratch.path });
     try {
-      await executePlan(await again(), { options: creating, progress, again });
+      const startedAt = monotonicMs();
+      const versionsAbove = plan.bumpsVersions ? versionAboveAllEarlier() : 0;
+      const started = await startEmpty(plan, { ...how, home: scratch.path, versionsAbove });
+      const cluster = readCluster(clusterPaths(plan.name, scratch.path));
+      const written = await fill(cluster, plan, how);
+      // The user's timeout is for an empty cluster. Nodes with many keys take longer to stop and start.
+      const timeoutMs = how.limit.timeoutMs + Math.round(monotonicMs() - startedAt);
+      await moveIntoPlace(scratch, started, { ...how, limit: { ...how.limit, timeoutMs } });
+      return { ...written, versionsAbove };
     } catch (cause) {
-      if (!isReplaced || !(cause instanceof DsysError)) throw cause;
-      const state = `the old cluster ${name} was deleted; the snapshot is unchanged`;
-      throw cause.with({ message: `${cause.message}\n${state}` });
-    }
-    const cluster = readCluster(paths);
-    try {
-      progress.begin('writing the keys');
-      const to = { ...rulesOfCluster(cluster), partitions: cluster.file.settings.partitions };
-      const remarks = new Remarks();
-      const writing = { keys: header.keys, remarks, progress, signal: limit.signal };
-      const keys = await withConnection(cluster, (db) =>
-        writeEntries(readEntries(path), { ...to, db }, writing),
-      );
-      progress.done(`keys written: ${keys}`);
-      return { keys, warnings: [...warnings, ...remarks.warnings], versionsAbove };
-    } catch (cause) {
-      await stopNodes(cluster, [], stopMsMax);
-      deleteCluster(paths);
-      if (!(cause instanceof DsysError)) throw cause;
-      throw cause.with({
-        message: `${cause.message}\nthe incomplete cluster ${name} was deleted`,
-        hint: 'the snapshot is unchanged; repeat the command to restore it',
-      });
+      throw cause instanceof DsysError ? withOutcome(cause, plan) : cause;
+    } finally {
+      await reaper.end();
     }
   });
 }
 
+/** Rejects if a running cluster, or a directory that is not a cluster, has this name. */
+async function prepareToReplace(paths: ClusterPaths): Promise<void> {
+  if (clusterNames().includes(paths.name)) await releaseStopped(paths);
+  else removeUnfinished(paths);
+}
+
+/** Starts the new cluster in `home`. It gets its final ports at once, because etcd cannot change them. */
+async function startEmpty(
+  { name, header, bumpsVersions }: RestorePlan,
+  {
+    progress,
+    versionsAbove,
+    ...given
+  }: Restoration & { readonly home: string; readonly versionsAbove: number },
+): Promise<UpPlan> {
+  const { settings } = header;
+  const prepare = (cluster: Cluster) => startLogsAfter(cluster, versionsAbove);
+  const options: UpOptions = { ...given, wait: 'ready', ...(bumpsVersions && { prepare }) };
+  const again = async () => {
+    const ports = [portOf(name), header.basePort];
+    const basePort = given.basePort ?? (await firstFree(ports, nodesOf(settings), name));
+    return planCreate(name, { ...settings, ...(basePort && { basePort }) }, options);
+  };
+  return (await executePlan(await again(), { options, progress, again })).plan;
+}
+
+async function fill(
+  cluster: Cluster,
+  { path, header, warnings }: RestorePlan,
+  { limit, progress }: Restoration,
+): Promise<Omit<Restored, 'versionsAbove'>> {
+  progress.begin('writing the keys');
+  const to = { ...rulesOfCluster(cluster), partitions: cluster.file.settings.partitions };
+  const remarks = new Remarks();
+  const writing = { keys: header.keys, remarks, progress, signal: limit.signal };
+  const keys = await withConnection(cluster, (db) =>
+    writeEntries(readEntries(path), { ...to, db }, writing),
+  ).catch((cause: unknown) => {
+    // The error's own hint would be about nodes that no longer exist when the user reads it.
+    const hint = advice`repeat the command; ${dsys`doctor`} checks the free disk space`;
+    throw cause instanceof DsysError ? cause.with({ hint }) : cause;
+  });
+  progress.done(`keys written: ${keys}`);
+  return { keys, warnings: [...warnings, ...remarks.warnings] };
+}
+
+/**
+ * Swaps the clusters, and swaps them back if the new one does not start. Its nodes must be restarted,
+ * because they open their files by path.
+ */
+async function moveIntoPlace(
+  scratch: Scratch,
+  started: UpPlan,
+  { limit, progress }: Restoration,
+): Promise<void> {
+  const paths = clusterPaths(started.name);
+  const syncRenames = () => syncAll([scratch.path, dirname(paths.root)]);
+  progress.begin('moving the new cluster into place');
+  await stopNodes(readCluster(clusterPaths(paths.name, scratch.path)), [], limit.timeoutMs);
+  await syncTree(scratch.path);
+  await syncRenames();
+  // Check again, because `dsys start` does not wait for the `up` lock.
+  await prepareToReplace(paths);
+  assertNotInterrupted(limit);
+  swap(scratch);
+  try {
+    await syncRenames();
+    const options: UpOptions = { wait: 'ready', limit };
+    await executePlan({ ...started, create: null }, { options, progress: noProgress });
+    progress.done('the new cluster is in place');
+    assertNotInterrupted(limit);
+  } catch (cause) {
+    await killAll(paths);
+    undoSwap(scratch);
+    await syncRenames();
+    throw cause;
+  }
+  removeCluster({ root: scratch.replaced });
+}
+
+function withOutcome(error: DsysError, { name, exists }: RestorePlan): DsysError {
+  const outcome = exists ? `the old cluster ${name} is unchanged` : 'no cluster was created';
+  return error.with({ message: `${error.message}\nnothing was restored; ${outcome}` });
+}
+
 /** Returns the cluster's base port, or undefined if it does not exist or its file is damaged. */
-function portOf({ name }: ClusterPaths): number | undefined {
+function portOf(name: string): number | undefined {
   return allClusters().find(({ paths }) => paths.name === name)?.file.basePort;
 }
 
@@ -144,10 +215,13 @@ function portOf({ name }: ClusterPaths): number | undefined {
 async function firstFree(
   ports: readonly (number | undefined)[],
   nodes: number,
+  replaced: string,
 ): Promise<number | undefined> {
   for (const basePort of ports) {
     if (basePort === undefined) continue;
-    const isReserved = knownBlocks().some((other) => blocksOverlap({ basePort, nodes }, other));
+    const isReserved = knownBlocks(replaced).some((other) =>
+      blocksOverlap({ basePort, nodes }, other),
+    );
     if (!isReserved && (await busyPorts(blockPorts(basePort, nodes))).length === 0) return basePort;
   }
   return undefined;

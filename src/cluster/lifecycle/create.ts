@@ -3,7 +3,7 @@
 // deleted safely.
 
 import { randomUUID } from 'node:crypto';
-import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { ConsensusName } from '../../core/model/configuration.ts';
 import type { ConflictRules, Leaders, Member } from '../../core/model/control-row.ts';
@@ -12,7 +12,13 @@ import { limits } from '../../core/model/limits.ts';
 import type { EtcdCluster } from '../../database/etcd/members.ts';
 import { syncAll, syncTree, writeFileDurably } from '../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys, errorMessage } from '../../foundation/errors.ts';
-import { type ClusterPaths, clusterNames, clusterPaths } from '../../foundation/home/home.ts';
+import {
+  type ClusterPaths,
+  clusterNames,
+  clusterPaths,
+  scratchDirectories,
+} from '../../foundation/home/home.ts';
+import { removeAtomically } from '../../foundation/home/scratch.ts';
 import type { EngineName } from '../../foundation/home/settings.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import {
@@ -25,8 +31,10 @@ import { type Cluster, readCluster } from '../cluster.ts';
 import { withUpLock } from '../lock-files.ts';
 import { makeDirectory, makeMember, signingKeyIn, writeKeys } from '../membership/join.ts';
 import { metricsPorts, nodePorts } from '../ports/port-blocks.ts';
+import { spawnReaper } from '../processes/child-process.ts';
 import { writeBrokenProgram } from '../processes/known-bugs.ts';
 import { removeOpenDirectory } from '../processes/open-directory.ts';
+import { processFacts } from '../processes/processes.ts';
 import { removeSharedMemory } from '../processes/shared-memory.ts';
 import { serverNodes } from '../services/layout.ts';
 import type { WaitLimit } from '../wait-until.ts';
@@ -65,10 +73,23 @@ export async function createCluster(plan: NewCluster): Promise<Cluster> {
 }
 
 /** Deletes the cluster's files and shared memory. None of its processes may be running. */
-export function removeCluster(paths: ClusterPaths): void {
+export function removeCluster(paths: Pick<ClusterPaths, 'root'>): void {
   removeSharedMemory(paths.root);
   removeOpenDirectory(paths.root);
-  rmSync(paths.root, { recursive: true, force: true, maxRetries: 3 });
+  removeAtomically(paths.root);
+}
+
+/**
+ * Deletes the scratch directories of commands that were killed, and ends the nodes in them. The reaper of
+ * such a command may not have finished yet, or may have been killed too.
+ */
+export async function removeAbandonedScratch(): Promise<void> {
+  for (const { path, owner } of scratchDirectories()) {
+    if (processFacts(owner).condition !== 'gone') continue;
+    const reaper = spawnReaper();
+    reaper.watchDirectory(path);
+    await reaper.end();
+  }
 }
 
 export function memberNames({ nodes, servers }: Pick<NewCluster, 'nodes' | 'servers'>): string[] {
@@ -90,15 +111,19 @@ export function makeHome(paths: ClusterPaths): void {
  */
 function claimDirectory(paths: ClusterPaths): void {
   makeHome(paths);
-  if (existsSync(paths.root)) {
-    if (!isUnfinished(paths)) throw notACluster(paths);
-    removeCluster(paths);
-  }
+  removeUnfinished(paths);
   try {
     mkdirSync(paths.root, { mode: 0o700 });
   } catch (cause) {
     throw unusableHome(dirname(paths.root), cause);
   }
+}
+
+/** Frees the place of a cluster that does not exist. Throws if other files are there. */
+export function removeUnfinished(paths: ClusterPaths): void {
+  if (!existsSync(paths.root)) return;
+  if (!isUnfinished(paths)) throw notACluster(paths);
+  removeCluster(paths);
 }
 
 const createdBeforeStart =

@@ -9,14 +9,14 @@ import { type Cluster, kindOf, readCluster } from '../cluster.ts';
 import { recordEvent } from '../events.ts';
 import { diagnosed } from '../faults/cluster-facts.ts';
 import { expectNode } from '../faults/target.ts';
-import { killLeftovers, liveProcess, signalProcess } from '../processes/node-process.ts';
+import { killLeftovers, killProcess, liveProcess } from '../processes/node-process.ts';
 import { readPidRecord } from '../processes/processes.ts';
 import { confirmAddresses, proxyName, stopIdleProxy } from '../processes/proxy-process.ts';
 import { gatewayOf, runningGateway } from '../processes/redis-gateway.ts';
 import { gatewayName } from '../processes/sidecar.ts';
 import { type StoppedCluster, stopInOrder } from '../processes/stop-order.ts';
 import { upstreamOf } from '../services/layout.ts';
-import { removeCluster } from './create.ts';
+import { removeAbandonedScratch, removeCluster } from './create.ts';
 
 interface DownResult {
   readonly stopped: readonly string[];
@@ -75,15 +75,24 @@ export async function stopNodes(
 }
 
 /** Deletes all files of a stopped cluster. */
-export function deleteCluster(paths: ClusterPaths): void {
-  assertStopped(paths);
-  // Kill leftover processes first. After the nodes have crashed, the proxy and the nodes' child processes may
-  // still be running.
-  for (const name of processNamesOf(paths)) {
-    const record = readPidRecord(nodePaths(paths, name));
-    if (record !== null) signalProcess(record, 'SIGKILL');
-  }
+export async function deleteCluster(paths: ClusterPaths): Promise<void> {
+  await removeAbandonedScratch();
+  await releaseStopped(paths);
   removeCluster(paths);
+}
+
+/**
+ * Rejects if the cluster is running, and otherwise ends its remaining processes. After the nodes have
+ * crashed, the proxy and the nodes' child processes may still be running.
+ */
+export async function releaseStopped(paths: ClusterPaths): Promise<void> {
+  assertStopped(paths);
+  await killAll(paths);
+}
+
+export async function killAll(paths: ClusterPaths): Promise<void> {
+  const records = processNamesOf(paths).map((name) => readPidRecord(nodePaths(paths, name)));
+  await Promise.all(records.map(killProcess));
 }
 
 export function assertStopped(paths: ClusterPaths): void {

@@ -3,11 +3,9 @@
 // happens.
 
 import { randomBytes } from 'node:crypto';
-import { join } from 'node:path';
 import { DsysError } from '../../foundation/errors.ts';
 import { type ClusterPaths, clusterPaths } from '../../foundation/home/home.ts';
 import type { ClusterConfig } from '../../foundation/home/settings.ts';
-import { packageRoot } from '../../foundation/package.ts';
 import { type Cluster, readCluster } from '../cluster.ts';
 import { blockSize, randomBlock } from '../ports/port-blocks.ts';
 import { releasePorts } from '../ports/reservations.ts';
@@ -94,13 +92,9 @@ export function planTemporaryCluster(
  * ends.
  */
 export function reapOnExit({ root }: Pick<ClusterPaths, 'root'>): Reaper {
-  const reaper = newReaper();
+  const reaper = spawnReaper();
   reaper.watchDirectory(root);
   return { ...reaper, end: () => reaper.end().finally(() => releasePorts(root)) };
-}
-
-export function newReaper(): Reaper {
-  return spawnReaper([join(packageRoot(), 'dist/lib/cluster/processes/reaper.js')]);
 }
 
 export function destroyCluster(paths: ClusterPaths): Promise<void> {

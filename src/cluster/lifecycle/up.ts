@@ -21,7 +21,7 @@ import { liveProcess } from '../processes/node-process.ts';
 import { hasProxy, stopIdleProxy } from '../processes/proxy-process.ts';
 import { gatewayReport, startGateway } from '../processes/redis-gateway.ts';
 import type { WaitProgress } from '../wait-until.ts';
-import { createCluster, makeHome, removeCluster } from './create.ts';
+import { createCluster, makeHome, removeAbandonedScratch, removeCluster } from './create.ts';
 import { killStarted, nodesToUndo, startNodes } from './start.ts';
 import { keepsAddresses, nameAndConfig, planUp, type UpOptions, type UpPlan } from './up-plan.ts';
 
@@ -49,7 +49,10 @@ export async function withPlan<Result>(
   // Pass the name that was resolved above, so that the plan is for the cluster whose lock we hold. Resolving
   // it again could give another name, if another command has created a cluster meanwhile.
   const plan = () => planUp({ ...options, name });
-  return withUpLock(paths, options.limit, async () => work(await plan()));
+  return withUpLock(paths, options.limit, async () => {
+    await removeAbandonedScratch();
+    return work(await plan());
+  });
 }
 
 /**

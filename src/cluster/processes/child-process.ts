@@ -209,7 +209,8 @@ export interface Reaper {
 }
 
 /** Starts the reaper, a process that outlives this one and notices its end because its stdin closes. */
-export function spawnReaper(args: readonly string[]): Reaper {
+export function spawnReaper(): Reaper {
+  const args = [join(packageRoot(), 'dist/lib/cluster/processes/reaper.js')];
   const stdio = ['pipe', 'ignore', 'ignore'] as const;
   const options = { detached: true, stdio: [...stdio], env: ownEnvironment() };
   const child = spawn(process.execPath, args, options);

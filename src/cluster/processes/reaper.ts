@@ -5,6 +5,7 @@ import { existsSync, readdirSync, rmSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { clusterNames, clusterPaths, nodePaths } from '../../foundation/home/home.ts';
+import { finishSwap, parseScratch } from '../../foundation/home/scratch.ts';
 import { pause } from '../wait-until.ts';
 import type { ReaperCommand } from './child-process.ts';
 import { killProcess } from './node-process.ts';
@@ -29,6 +30,8 @@ function obey(line: string): void {
 async function end(): Promise<void> {
   for (const group of groups) signalIfAlive(-group, 'SIGKILL');
   for (const directory of directories) {
+    const scratch = parseScratch(directory);
+    if (scratch !== null) finishSwap(scratch);
     await Promise.allSettled(clustersIn(directory).map(killServers));
     // Find the nodes by their command lines, which includes those that are still starting or are paused.
     for (let pids = nodesIn(directory); pids.length > 0; pids = nodesIn(directory)) {

@@ -9,6 +9,7 @@ import { hasCode, isMissing, readTextIfAny, writeFileWhole } from '../atomic-fil
 import { didYouMean } from '../did-you-mean.ts';
 import { type Advice, advice, argumentError, DsysError, dsys, errorMessage } from '../errors.ts';
 import { type ClusterFile, parseClusterFile } from '../wire/cluster-file.ts';
+import { finishSwap, parseScratch, type Scratch } from './scratch.ts';
 import { readConfigFile } from './settings.ts';
 
 export interface ClusterPaths {
@@ -108,11 +109,16 @@ export function nodePaths(cluster: ClusterPaths, node: string): NodePaths {
   };
 }
 
-/** Sorted names of all clusters. */
+/** Sorted names of all clusters, including one that a killed restore was just putting in place. */
 export function clusterNames(home = homeDirectory()): string[] {
+  for (const scratch of scratchDirectories(home)) finishSwap(scratch);
   return entriesOf(home)
-    .filter((name) => isThere(join(home, name, 'cluster.json')))
+    .filter((name) => parseScratch(name) === null && isThere(join(home, name, 'cluster.json')))
     .sort();
+}
+
+export function scratchDirectories(home = homeDirectory()): Scratch[] {
+  return entriesOf(home).flatMap((name) => parseScratch(join(home, name)) ?? []);
 }
 
 /**

@@ -8,8 +8,8 @@
 
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { newReaper } from '../../cluster/lifecycle/temporary-cluster.ts';
 import type { Reaper } from '../../cluster/processes/child-process.ts';
+import { spawnReaper } from '../../cluster/processes/child-process.ts';
 import { assertUnixLineEnds } from '../../cluster/processes/line-ends.ts';
 import { lastLines } from '../../cluster/processes/logs.ts';
 import { assertNotInterrupted, type WaitProgress } from '../../cluster/wait-until.ts';
@@ -166,7 +166,7 @@ export async function runTest(
 ): Promise<TestResult> {
   assertUnixLineEnds({ command: plan.command, cwd: process.cwd(), env: process.env });
   // Start the reaper before creating the run, because this process could be killed while the reaper starts.
-  const reaper = newReaper();
+  const reaper = spawnReaper();
   try {
     const run = createRun(programTests(), plan.workload);
     reaper.watchDirectory(run.directory);

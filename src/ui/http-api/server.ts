@@ -9,7 +9,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { parse } from 'node:querystring';
 import { buffer } from 'node:stream/consumers';
-import { newReaper } from '../../cluster/lifecycle/temporary-cluster.ts';
+import { spawnReaper } from '../../cluster/processes/child-process.ts';
 import { DsysError, exitCodes } from '../../foundation/errors.ts';
 import { keepDefaultVariable } from '../../foundation/home/home.ts';
 import { ownEnvironment, packageRoot } from '../../foundation/package.ts';
@@ -47,7 +47,7 @@ class Remote {
   readonly #token: string;
   readonly #menu = readEndpoints();
   /** Ends the streaming commands if this process is killed, because one of them may hold a lock. */
-  readonly #reaper = newReaper();
+  readonly #reaper = spawnReaper();
   /** The running commands, each with a promise for its exit. */
   readonly #running = new Map<ChildProcess, Promise<unknown>>();
 
