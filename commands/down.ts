@@ -3,7 +3,7 @@
 import { allClusters, kindOf } from '../src/cluster/cluster.ts';
 import { unmatchedRules } from '../src/cluster/faults/faults.ts';
 import { advice, dsys, usageError } from '../src/foundation/errors.ts';
-import { clusterNames } from '../src/foundation/home/home.ts';
+import { permanentNames } from '../src/foundation/home/home.ts';
 import { adviceForCluster } from '../src/foundation/invocation.ts';
 import { faultNotice } from '../src/ui/cli/cluster/active-faults.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
@@ -24,7 +24,7 @@ export default class Down extends DsysCommand<typeof Down> {
   static override flags = {
     ...clusterFlag,
     all: Flags.boolean({
-      description: 'stop every cluster, except attached ones',
+      description: 'stop every cluster, except attached and temporary ones',
       exclusive: ['name'],
     }),
     timeout: timeFlag({ description: 'how long to wait (default 10s)' }),
@@ -76,7 +76,9 @@ async function stop(
 /** A cluster that does not stop fails the command, but only after the others were stopped. */
 async function stopAll(timeoutMs: number, output: Output): Promise<CommandResult> {
   const attached = allClusters().filter((cluster) => kindOf(cluster) === 'attached');
-  const names = clusterNames().filter((name) => !attached.some(({ paths }) => paths.name === name));
+  const names = permanentNames().filter(
+    (name) => !attached.some(({ paths }) => paths.name === name),
+  );
   const stops = names.map(async (name) => {
     const { json, names: nodes } = await stop(name, [], timeoutMs, output).catch((cause) => {
       const error = asDsysError(cause);

@@ -281,7 +281,8 @@ async function serve(
   return withProgress(output, flags.timeout ?? defaultTimeoutMs, async (limit, progress) => {
     await withServers(
       name,
-      { servers, basePort: flags['base-port'], limit, progress },
+      // The user works with these servers from another terminal, also with `up` and `down`.
+      { servers, basePort: flags['base-port'], limit, progress, isTemporary: false },
       async (cluster, elapsedMs) => {
         await output.finish(await presentReady(cluster, elapsedMs));
         const deleted = new AbortController();

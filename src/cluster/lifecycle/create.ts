@@ -3,7 +3,7 @@
 // deleted safely.
 
 import { randomUUID } from 'node:crypto';
-import { existsSync, mkdirSync, readdirSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import type { ConsensusName } from '../../core/model/configuration.ts';
 import type { ConflictRules, Leaders, Member } from '../../core/model/control-row.ts';
@@ -59,6 +59,7 @@ export interface NewCluster {
   /** Name of a deliberate bug. */
   readonly bug?: string | undefined;
   readonly seed: string;
+  readonly isTemporary?: boolean | undefined;
 }
 
 /** Creates the cluster's files. If that fails, deletes the directory again. */
@@ -127,7 +128,7 @@ export function removeUnfinished(paths: ClusterPaths): void {
 }
 
 const createdBeforeStart =
-  /^(keys|node\d+|node\.cjs|(keys\/(client|node\d+)|node\d+\/identity|cluster)\.json(\.\d+\.tmp)?)$/;
+  /^(keys|node\d+|node\.cjs|\w+\.mark|(keys\/(client|node\d+)|node\d+\/identity|cluster)\.json(\.\d+\.tmp)?)$/;
 
 /** True if it contains only files that are written before the first node starts. */
 function isUnfinished({ root }: ClusterPaths): boolean {
@@ -158,6 +159,7 @@ async function fillDirectory(plan: NewCluster): Promise<Cluster> {
     clientPublicKey: client,
     members,
   } as const;
+  if (plan.isTemporary) writeFileSync(paths.temporary, '');
   if (plan.bug !== undefined) writeBrokenProgram(paths, plan.bug);
   const servers = members.map(({ addresses }) => addresses.client.replace('tcp://', ''));
   const etcd = { url: `etcd://${servers.join(',')}`, isAttached: false };

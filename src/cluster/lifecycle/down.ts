@@ -4,7 +4,7 @@
 import { readdirSync } from 'node:fs';
 import { expectCapability } from '../../database/client/capabilities.ts';
 import { advice, DsysError, dsys, type ErrorCode } from '../../foundation/errors.ts';
-import { type ClusterPaths, nodePaths, resolveCluster } from '../../foundation/home/home.ts';
+import { type ClusterPaths, clusterToStop, nodePaths } from '../../foundation/home/home.ts';
 import { type Cluster, kindOf, readCluster } from '../cluster.ts';
 import { recordEvent } from '../events.ts';
 import { diagnosed } from '../faults/cluster-facts.ts';
@@ -36,7 +36,7 @@ const damageCodes: readonly ErrorCode[] = ['config-invalid', 'home-unusable'];
 
 /** The selected cluster. If cluster.json is damaged, `nodes` are those that have a process. */
 export async function openStoppable(name: string | undefined): Promise<Stoppable> {
-  const paths = await resolveCluster(name);
+  const paths = await clusterToStop(name);
   try {
     const cluster = readCluster(paths);
     expectCapability(kindOf(cluster), 'processes');

@@ -21,7 +21,7 @@ const triesMax = 10;
 export interface TemporaryClusterOptions
   extends Pick<
     UpOptions,
-    'basePort' | 'servers' | 'managerOf' | 'home' | 'seed' | 'bug' | 'limit'
+    'basePort' | 'servers' | 'managerOf' | 'home' | 'seed' | 'bug' | 'limit' | 'isTemporary'
   > {
   readonly servesRedis?: boolean | undefined;
   readonly progress?: WaitProgress;
@@ -44,7 +44,10 @@ export async function withTemporaryCluster<Result>(
   const paths = clusterPaths(temporaryName(purpose));
   const reaper = reapOnExit(paths);
   try {
-    const { elapsedMs } = await startTemporaryCluster(paths.name, wanted, options);
+    const { elapsedMs } = await startTemporaryCluster(paths.name, wanted, {
+      ...options,
+      isTemporary: true,
+    });
     return await work(readCluster(paths), elapsedMs);
   } finally {
     await reaper.end();

@@ -64,6 +64,8 @@ export interface UpOptions extends Settings {
   readonly managerOf?: (cluster: Cluster) => NodeManager;
   /** Runs when the files of the cluster exist, before any node is started. */
   readonly prepare?: (cluster: Cluster) => Promise<void>;
+  /** True if `up` and `down` must not select the new cluster by themselves. */
+  readonly isTemporary?: boolean;
   readonly wait: WaitFor;
   readonly limit: WaitLimit;
   /** True if no node may outlive the command. */
@@ -234,6 +236,7 @@ export async function planCreate(
     conflicts: wanted.conflicts ?? {},
     seed: options.seed ?? String(freshSeed()),
     bug: options.bug,
+    isTemporary: options.isTemporary,
     servers: options.servers,
   };
   return { name, create, start: memberNames(create), basePort, isMove: false, nodes, redis };

@@ -27,6 +27,8 @@ export interface ClusterPaths {
   readonly recording: string;
   /** The program of the nodes, if it is not the usual one (`dsys up --bug`). */
   readonly program: string;
+  /** Exists if a command has created the cluster for its own work, such as a search. */
+  readonly temporary: string;
 }
 
 export interface NodePaths {
@@ -48,6 +50,7 @@ export interface NodePaths {
 
 /** Holds the name of the default cluster. */
 const usedFile = 'current';
+const temporaryMark = 'temporary.mark';
 const snapshots = 'snapshots';
 /** No cluster can have these names. */
 const reserved = [usedFile, snapshots];
@@ -75,6 +78,7 @@ export function clusterPaths(name: string, home = homeDirectory()): ClusterPaths
     runs: join(root, 'runs'),
     recording: join(root, 'recording'),
     program: join(root, 'node.cjs'),
+    temporary: join(root, temporaryMark),
   };
 }
 
@@ -117,6 +121,16 @@ export function clusterNames(home = homeDirectory()): string[] {
     .sort();
 }
 
+/** The names of all clusters, except the temporary ones of commands. */
+export function permanentNames(home = homeDirectory()): string[] {
+  return clusterNames(home).filter((name) => !existsSync(join(home, name, temporaryMark)));
+}
+
+/** The only cluster. A temporary one counts if there is no other, so that it can be inspected. */
+function onlyCluster(home: string): string | undefined {
+  return [permanentNames(home), clusterNames(home)].find((names) => names.length === 1)?.[0];
+}
+
 export function scratchDirectories(home = homeDirectory()): Scratch[] {
   return entriesOf(home).flatMap((name) => parseScratch(join(home, name)) ?? []);
 }
@@ -132,21 +146,39 @@ export async function resolveCluster(
   const directory = home ?? homeDirectory();
   const choice = await choiceOf(name, home);
   const names = clusterNames(directory);
-  const found = choice?.name ?? (names.length === 1 ? names[0] : undefined);
+  const found = choice?.name ?? onlyCluster(directory);
   if (found !== undefined && names.includes(found)) return clusterPaths(found, directory);
   throw clusterNotFound(choice, { home: directory, names });
+}
+
+/** Like `resolveCluster`, but finds a temporary cluster only if the user has selected it. */
+export async function clusterToStop(name: string | undefined): Promise<ClusterPaths> {
+  const paths = await resolveCluster(name);
+  if (!existsSync(paths.temporary) || (await choiceOf(name)) !== null) return paths;
+  throw onlyTemporary(paths.name, advice`to stop it anyway: ${dsys`down --name ${paths.name}`}`);
+}
+
+function onlyTemporary(name: string, hint: Advice): DsysError {
+  return new DsysError({
+    code: 'cluster-not-found',
+    message: `no cluster is selected, and ${name} is the temporary cluster of another command`,
+    hint,
+    details: { cluster: null, clusters: [name] },
+  });
 }
 
 export const defaultName = 'lab';
 
 /**
- * The cluster that `dsys up` creates or resumes: always the one that other commands would use. null if
- * none is selected and none exists.
+ * The cluster that `dsys up` creates or resumes: the one that other commands would use, unless that is
+ * temporary. null if none is selected and none exists.
  */
 export async function nameToStart(name: string | undefined): Promise<string | null> {
   const choice = await choiceOf(name);
   if (choice !== null) return choice.name;
-  const names = clusterNames();
+  const names = permanentNames();
+  if (names.length === 0 && clusterNames().includes(defaultName))
+    throw onlyTemporary(defaultName, advice`create another: ${dsys`up --name NAME`}`);
   if (names.length < 2) return names[0] ?? null;
   throw new DsysError({
     code: 'cluster-not-found',
@@ -196,7 +228,7 @@ export function useCluster(name: string): string | null {
  * else the only other cluster. Returns null if there is neither.
  */
 export function defaultBefore(name: string): string | null {
-  const [only = null, ...more] = clusterNames().filter((other) => other !== name);
+  const [only = null, ...more] = permanentNames().filter((other) => other !== name);
   return usedCluster() ?? (more.length === 0 ? only : null);
 }
 
@@ -208,8 +240,9 @@ export async function selectedCluster(): Promise<string | null> {
 /** True if commands find a cluster here without --name. */
 export async function hasCluster(): Promise<boolean> {
   const selected = await selectedCluster();
-  const names = clusterNames();
-  return selected === null ? names.length === 1 : names.includes(selected);
+  return selected === null
+    ? onlyCluster(homeDirectory()) !== undefined
+    : clusterNames().includes(selected);
 }
 
 /** If later commands would use a different cluster than `name`, describes which and why. Otherwise null. */

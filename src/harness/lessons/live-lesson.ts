@@ -84,7 +84,7 @@ async function askQuestions(
   const { nodes, consensus, conflicts } = lesson;
   const settings =
     consensus === 'pbft' ? { nodes, consensus } : { nodes, conflicts, deadNodeTimeout };
-  await startTemporaryCluster(name, settings, { seed, limit });
+  await startTemporaryCluster(name, settings, { seed, limit, isTemporary: true });
   useCluster(name);
   const cluster = readCluster(clusterPaths(name));
   const { answers: before, finishedAt } = attemptAt(lesson.id);

@@ -36,7 +36,7 @@ export function withServers<Result>(
   options: ServerOptions,
   work: (cluster: Cluster, elapsedMs: number) => Promise<Result>,
 ): Promise<Result> {
-  const start = () => startTemporaryCluster(name, {}, { ...options, managerOf });
+  const start = () => startTemporaryCluster(name, {}, { isTemporary: true, ...options, managerOf });
   return withClaimed(name, start, (cluster, { elapsedMs }) => work(cluster, elapsedMs));
 }
 
@@ -47,7 +47,7 @@ export function withStoppedServers<Result>(
   work: (cluster: Cluster) => Promise<Result>,
 ): Promise<Result> {
   const create = async () => {
-    const plan = await planTemporaryCluster(name, {}, options);
+    const plan = await planTemporaryCluster(name, {}, { isTemporary: true, ...options });
     assert(plan.create !== null, 'the cluster is new');
     return createCluster(plan.create);
   };

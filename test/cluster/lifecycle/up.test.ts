@@ -6,12 +6,18 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { afterEach, beforeEach, describe, expect, it } from 'vitest';
 import { createCluster, type NewCluster } from '../../../src/cluster/lifecycle/create.ts';
+import { openStoppable } from '../../../src/cluster/lifecycle/down.ts';
 import { executePlan } from '../../../src/cluster/lifecycle/up.ts';
 import { planUp, type UpOptions } from '../../../src/cluster/lifecycle/up-plan.ts';
 import { withStartLock } from '../../../src/cluster/lock-files.ts';
 import { processFacts, writePidRecord } from '../../../src/cluster/processes/processes.ts';
 import { noProgress } from '../../../src/cluster/wait-until.ts';
-import { clusterPaths, nodePaths, useCluster } from '../../../src/foundation/home/home.ts';
+import {
+  clusterPaths,
+  nodePaths,
+  resolveCluster,
+  useCluster,
+} from '../../../src/foundation/home/home.ts';
 
 const options: UpOptions = { name: 'lab', nodes: 1, wait: 'none', limit: { timeoutMs: 1000 } };
 const before = process.env.DSYS_HOME;
@@ -33,12 +39,25 @@ async function upWith(meanwhile: () => void): Promise<unknown> {
 
 describe('up without a name', () => {
   const unnamed: UpOptions = { ...options, name: undefined };
-  const create = async (name: string): Promise<unknown> =>
-    createCluster((await planUp({ ...options, name })).create as NewCluster);
+  const create = async (name: string, isTemporary = false): Promise<unknown> =>
+    createCluster((await planUp({ ...options, name, isTemporary })).create as NewCluster);
 
   it('resumes the only cluster, as all other commands use it', async () => {
     await create('shop');
     await expect(planUp(unnamed)).resolves.toMatchObject({ name: 'shop', create: null });
+  });
+
+  it('leaves the temporary cluster of another command alone, as down does', async () => {
+    await create('search', true);
+    await expect(planUp(unnamed)).resolves.toMatchObject({ name: 'lab' });
+    await expect(openStoppable(undefined)).rejects.toMatchObject({ code: 'cluster-not-found' });
+    expect((await openStoppable('search')).paths.name).toBe('search');
+    expect((await resolveCluster(undefined)).name).toBe('search');
+    await create('lab', true);
+    await expect(planUp(unnamed)).rejects.toThrow('lab is the temporary cluster');
+    await create('shop');
+    await expect(planUp(unnamed)).resolves.toMatchObject({ name: 'shop' });
+    expect((await openStoppable(undefined)).paths.name).toBe('shop');
   });
 
   it('creates none beside several, of which no one is selected', async () => {
