@@ -1,7 +1,9 @@
 // `dsys put KEY [VALUE]`: writes a value and shows which replicas acknowledged it.
 
 import type { VersionVector } from '../src/core/model/ids.ts';
+import { limits } from '../src/core/model/limits.ts';
 import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { parseDurationUpTo } from '../src/foundation/home/settings.ts';
 import { presentWrite, readValue } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { dataFlags, fenceFlag, ifVersionFlag, keyArgument, timeFlag } from '../src/ui/cli/flags.ts';
@@ -21,7 +23,10 @@ export default class Put extends DsysCommand<typeof Put> {
     ...dataFlags,
     ...ifVersionFlag,
     ...fenceFlag,
-    ttl: timeFlag({ description: 'delete the value after this time' }),
+    ttl: timeFlag({
+      description: 'delete the value after this time, at most 365d',
+      parse: async (text) => parseDurationUpTo(text, limits.ttlMsMax),
+    }),
     context: Flags.custom<VersionVector>({
       parse: async (text) => parseContext(text),
       description: 'replace exactly what a read with this context returned',
@@ -35,6 +40,9 @@ export default class Put extends DsysCommand<typeof Put> {
 
   async execute({ args, flags, output }: Input<typeof Put>): Promise<CommandResult> {
     const value = await readValue(args.value, args.key);
+    // A failed command before the pipe looks the same as a script that wants an empty value.
+    if (value.length === 0 && args.value !== '')
+      output.note('warning: stdin is empty, so the value is empty');
     const condition = flags['if-version'] === undefined ? {} : { ifVersion: flags['if-version'] };
     const expiry = flags.ttl === undefined ? {} : { ttlMs: flags.ttl };
     const context = flags.context === undefined ? {} : { context: flags.context };

@@ -61,6 +61,14 @@ it('commands to try fit 80 columns, also with --name', async () => {
   }
 });
 
+it('a TTL can be as long as a year', async () => {
+  await lab.succeed(['put', 'session', 'ann', '--ttl', '365d', '--timeout', '1m']);
+  expect(await lab.run(['put', 'session', 'ann', '--ttl', '366d'])).toMatchObject({
+    code: 64,
+    stderr: expect.stringContaining('at most 365d'),
+  });
+});
+
 describe('stdin', () => {
   it('without content is not used as an empty value: the missing VALUE is reported', async () => {
     const { code, stderr } = await lab.shell('dsys put forgotten </dev/null');
@@ -68,7 +76,11 @@ describe('stdin', () => {
     expect(stderr).toContain('missing value for forgotten');
     expect((await lab.run(['get', 'forgotten'])).code).toBe(4);
     expect((await lab.shell('dsys put forgotten - </dev/null')).code).toBe(0);
-    expect((await lab.shell('printf "" | dsys put piped')).code).toBe(0);
+    expect(await lab.shell('printf "" | dsys put piped')).toMatchObject({
+      code: 0,
+      stderr: expect.stringContaining('warning: stdin is empty'),
+    });
+    expect((await lab.succeed(['put', 'meant', ''])).stderr).toBe('');
   });
 });
 

@@ -79,11 +79,15 @@ export function exactDuration(ms: number): string {
 }
 
 export function parseDuration(text: string): number {
+  return parseDurationUpTo(text, durationMsMax);
+}
+
+export function parseDurationUpTo(text: string, msMax: number): number {
   const ms = millisecondsIn(text);
-  if (ms > 0 && ms <= durationMsMax) return ms;
+  if (ms > 0 && ms <= msMax) return ms;
   throw usageError(
     `${JSON.stringify(text)} is not a valid duration`,
-    'use a number with a unit, such as 250ms, 2s or 1m; at most 24h',
+    `use a number with a unit, such as 250ms, 2s or 1m; at most ${exactDuration(msMax)}`,
   );
 }
 
