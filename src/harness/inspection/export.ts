@@ -174,8 +174,8 @@ function withSecurity(deployment: Deployment, exported: EtcdFiles): Exported {
       warnings: [{ message, hint: 'add --tls to prevent that' }, ...warnings],
     };
   }
-  // Published ports, port forwarding and ssh tunnels all reach a server at 127.0.0.1.
-  const names = [...new Set([...hosts, '127.0.0.1'])]
+  // Published ports, port forwarding and ssh tunnels all reach a server at a loopback address.
+  const names = [...new Set([...hosts, 'localhost', '127.0.0.1', '::1'])]
     .map((host) => `${isIP(host) ? 'IP' : 'DNS'}:${host}`)
     .join(',');
   const options = ['ca', 'cert', 'key'].map((name) => {
@@ -244,7 +244,12 @@ export function forKubernetes(nodes: number, deployment: Deployment): Exported {
       `kubectl port-forward service/etcd ${clientPort}`,
     ],
     endpoints: [`127.0.0.1:${clientPort}`],
-    hosts: ['etcd', ...servers.map(({ host }) => host)],
+    // certificates.sh fills in the namespace.
+    hosts: ['etcd', ...servers.map(({ host }) => host)].flatMap((host) =>
+      ['', '.$NAMESPACE', '.$NAMESPACE.svc', '.$NAMESPACE.svc.cluster.local'].map(
+        (domain) => host + domain,
+      ),
+    ),
   });
 }
 
