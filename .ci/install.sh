@@ -6,8 +6,12 @@ as_root() {
   if [ "$(id -u)" -eq 0 ]; then "$@"; else sudo "$@"; fi
 }
 
-apt_install() {
+apt_update() {
   [ -f "$work/apt-updated" ] || { as_root apt-get update -qq && touch "$work/apt-updated"; }
+}
+
+apt_install() {
+  apt_update
   as_root env DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends "$@"
 }
 
@@ -68,6 +72,24 @@ conda_install() {
   command -v micromamba >/dev/null || { echo "install $1 or micromamba first" >&2; return 1; }
   micromamba create -y -q -p "$work/$1" -c conda-forge "$1"
 }
+
+# `unpack_debian_package SUITE PACKAGE DIRECTORY` takes a package of another Debian release from this machine's
+# mirror. It keeps apt's state in DIRECTORY, so the machine's own packages stay as they are.
+unpack_debian_package() (
+  apt_update
+  # shellcheck disable=SC2016
+  mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | sed -n 1p)
+  [ -n "$mirror" ] || { echo 'apt has no Debian mirror' >&2; return 1; }
+  mkdir -p "$3"/{lists/partial,cache,none}
+  cd "$3"
+  touch status
+  echo "deb [signed-by=/usr/share/keyrings/debian-archive-keyring.gpg] $mirror $1 main" >sources.list
+  options=(-qq -o "Dir::Etc::SourceList=$3/sources.list" -o "Dir::Etc::SourceParts=$3/none")
+  options+=(-o "Dir::State::Lists=$3/lists" -o "Dir::State::status=$3/status" -o "Dir::Cache=$3/cache")
+  apt-get "${options[@]}" update
+  apt-get "${options[@]}" download "$2"
+  dpkg-deb --extract "$2"_*.deb .
+)
 
 # Puts Debian's programs before a launcher without its compiler.
 prefer_debian() {

@@ -28,6 +28,7 @@ all-mutants  nightly  the simulator or a test finds every mutant
 more-pages   nightly  the page in Chromium: lessons, diagrams and large runs
 more-postgres nightly PostgreSQL 16 to 18 in the simulator
 peers        nightly  Redis, etcd, PostgreSQL, Prometheus and other languages
+newer-etcd   nightly  the etcd tests on version 3.5
 npm-packages nightly  published bugs of npm packages, and their fixes
 versions     nightly  tests and equal traces on Node.js 22, 24 and 26
 examples     nightly  the manual's examples, with several test runners
@@ -290,6 +291,14 @@ stage_peers() {
     --exclude test/peers/exports.test.ts "${redis_tests[@]/#/--exclude=}"
   npm run etcd:messages
   git diff --exit-code -- src/database/etcd
+}
+
+stage_newer_etcd() {
+  need openssl lsof redis-server
+  unpack_debian_package trixie etcd-server "$work/newer-etcd"
+  local PATH=$work/newer-etcd/usr/bin:$PATH
+  etcd --version | grep '^etcd Version: 3\.5\.' || { echo 'this stage needs etcd 3.5' >&2; return 1; }
+  vitest test/peers/vitest.config.ts test/peers/{etcd,redis/etcd,contract,production}
 }
 
 stage_npm_packages() {
