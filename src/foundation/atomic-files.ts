@@ -2,7 +2,16 @@
 // also syncs the file and its directory, because otherwise a power failure can leave an empty file
 // or none.
 
-import { fsync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  fsync,
+  lstatSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { type FileHandle, open, readdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { DsysError, errorMessage } from './errors.ts';
@@ -122,7 +131,7 @@ export function readGivenBytes(path: string, expected: string): Buffer {
 /** Writes a file that the user named. */
 export function writeGivenFile(path: string, text: string): void {
   try {
-    writeFileSync(path, text);
+    if (!tryToReplace(path, text)) writeFileSync(path, text);
   } catch (cause) {
     throw new DsysError({
       code: 'invalid-argument',
@@ -130,6 +139,27 @@ export function writeGivenFile(path: string, text: string): void {
       hint: 'use a file in a directory that exists and can be written',
       cause,
     });
+  }
+}
+
+/**
+ * Replaces a file atomically, so that a full disk does not destroy the old content. Returns false if the file
+ * must be written in place: for example a device, a link, or a file in a read-only directory.
+ */
+function tryToReplace(path: string, text: string): boolean {
+  const old = lstatSync(path, { throwIfNoEntry: false });
+  if (!old?.isFile() || old.nlink > 1 || (old.mode & 0o200) === 0) return false;
+  let draft: string | undefined;
+  try {
+    draft = writeDraft(path, text);
+    chownSync(draft, old.uid, old.gid);
+    chmodSync(draft, old.mode);
+    renameSync(draft, path);
+    return true;
+  } catch (cause) {
+    if (draft !== undefined) rmSync(draft, { force: true });
+    if (noRoomCodes.some((code) => hasCode(cause, code))) throw cause;
+    return false;
   }
 }
 

@@ -55,9 +55,8 @@ export function finishSwap({ root, replacement, replaced }: Scratch): void {
   if (existsSync(replaced) && !existsSync(root)) moveIfAny(replacement, root);
 }
 
-/** Deletes a cluster's directory. If the command is killed, the directory is either whole or gone. */
-export function removeAtomically(root: string): void {
-  const { path } = newScratch(root);
+/** Deletes a directory through a scratch directory. If the command is killed, it is either whole or gone. */
+export function removeAtomically(root: string, { path } = newScratch(root)): void {
   try {
     moveIfAny(root, path);
   } catch (cause) {

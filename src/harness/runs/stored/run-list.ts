@@ -1,10 +1,11 @@
 // All recorded runs in DSYS_HOME, for `dsys ls --runs` and `dsys rm --runs`. No history is read or checked,
 // so a long list is quick, and a damaged run is listed like any other.
 
-import { closeSync, existsSync, lstatSync, openSync, readdirSync, readSync, rmSync } from 'node:fs';
+import { closeSync, existsSync, lstatSync, openSync, readdirSync, readSync } from 'node:fs';
 import { join } from 'node:path';
 import { advice, DsysError, dsys, usageError } from '../../../foundation/errors.ts';
-import { clusterNames, clusterPaths } from '../../../foundation/home/home.ts';
+import { clusterNames, clusterPaths, homeDirectory } from '../../../foundation/home/home.ts';
+import { newScratch, removeAtomically } from '../../../foundation/home/scratch.ts';
 import { parseEvents } from '../../../timeline/event.ts';
 import { isRunning, timelineFile } from './run-timeline.ts';
 import { isOwnerAlive, programTests, type Run, readLastVerdict, runsOf } from './runs.ts';
@@ -64,7 +65,8 @@ export function runsNamed(word: string, all: readonly ListedRun[]): readonly Lis
 }
 
 export function deleteRun({ directory }: ListedRun): void {
-  rmSync(directory, { recursive: true, force: true });
+  // A run that has lost only some of its files would still be listed and checked.
+  removeAtomically(directory, newScratch(join(homeDirectory(), 'run')));
 }
 
 /** Describes a run. Returns null if it is not a directory or has just been deleted. */
