@@ -11,6 +11,7 @@ import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Put extends DsysCommand<typeof Put> {
   static override summary = 'write a value';
+  static override description = 'An empty pipe stores an empty value, with a warning.';
   static override group = 'data';
   static override args = {
     key: keyArgument,

@@ -4,7 +4,7 @@
 
 import { randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { basename, dirname } from 'node:path';
 import type { ConsensusName } from '../../core/model/configuration.ts';
 import type { ConflictRules, Leaders, Member } from '../../core/model/control-row.ts';
 import { clusterId, nodeId, storageId } from '../../core/model/ids.ts';
@@ -128,12 +128,12 @@ export function removeUnfinished(paths: ClusterPaths): void {
 }
 
 const createdBeforeStart =
-  /^(keys|node\d+|node\.cjs|\w+\.mark|(keys\/(client|node\d+)|node\d+\/identity|cluster)\.json(\.\d+\.tmp)?)$/;
+  /^(keys|node\d+|node\.cjs|(keys\/(client|node\d+)|node\d+\/identity|cluster)\.json(\.\d+\.tmp)?)$/;
 
 /** True if it contains only files that are written before the first node starts. */
-function isUnfinished({ root }: ClusterPaths): boolean {
+function isUnfinished({ root, temporary }: ClusterPaths): boolean {
   const names = readdirSync(root, { recursive: true, encoding: 'utf8' });
-  return names.every((name) => createdBeforeStart.test(name));
+  return names.every((name) => createdBeforeStart.test(name) || name === basename(temporary));
 }
 
 async function fillDirectory(plan: NewCluster): Promise<Cluster> {
