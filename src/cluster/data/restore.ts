@@ -156,9 +156,10 @@ async function fill(
   const keys = await withConnection(cluster, (db) =>
     writeEntries(readEntries(path), { ...to, db }, writing),
   ).catch((cause: unknown) => {
+    if (!(cause instanceof DsysError) || cause.code === 'interrupted') throw cause;
     // The error's own hint would be about nodes that no longer exist when the user reads it.
     const hint = advice`repeat the command; ${dsys`doctor`} checks the free disk space`;
-    throw cause instanceof DsysError ? cause.with({ hint }) : cause;
+    throw cause.with({ hint });
   });
   progress.done(`keys written: ${keys}`);
   return { keys, warnings: [...warnings, ...remarks.warnings] };
