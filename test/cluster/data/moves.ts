@@ -236,7 +236,7 @@ async function checkRestore(move: Move, path: string, source: Contents, lab: Lab
   const keys = [...source.keys()];
   const result = await withFailure(move, keys[move.at % keys.length] ?? '', restore);
   if (result instanceof DsysError) {
-    expect(result.message).toMatch(/ keys were written.*\nnothing was restored/);
+    expect(result.message).toMatch(/(^interrupted| keys were written.*)\nnothing was restored/);
     expect(clusterNames()).not.toContain('restored');
     await restore(new AbortController().signal);
   }
