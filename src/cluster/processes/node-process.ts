@@ -1,7 +1,7 @@
 // Starts, signals and waits for the processes of one node. Signals go only to the process recorded in
 // the pid file (pid and start time) and, for a server of the user, to those that it has started.
 
-import { mkdirSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, rmSync, truncateSync } from 'node:fs';
 import { constants } from 'node:os';
 import type { NodeId } from '../../core/model/ids.ts';
 import { writeFileWhole } from '../../foundation/atomic-files.ts';
@@ -64,6 +64,9 @@ export async function spawnNode(
   command: readonly string[] = nodeCommand(cluster, node),
 ): Promise<PidRecord> {
   const paths = preparePaths(cluster, node);
+  // If this command is killed before it records the new pid, the old record would hide the process. With an
+  // empty file, it is found by its command line. The file stays, as evidence that the node has run before.
+  if (existsSync(paths.pid)) truncateSync(paths.pid);
   const pid = spawnDetached({ command, cwd: cluster.root, env: nodeEnvironment() }, paths.log);
   return recordOrKill(paths, { ...identify(pid, node, paths), startedAt: wallMs() });
 }

@@ -38,3 +38,10 @@ test('a killed rm leaves no part of the cluster under its name', async () => {
   expect(await lab.up(...small.split(' '))).toMatchObject({ code: 0 });
   expect(leftovers(lab)).toEqual([]);
 });
+
+test('a node is found although its command was killed before it could record the pid', async () => {
+  const { lab, words } = await prepareRestore(small);
+  await runUntil(lab, words, { step: 'before lab/nodeN/pid #1', signal: 'SIGKILL' });
+  expect((await lab.succeed(['down', '--timeout', '3m'])).stdout).toBe('stopped node1\n');
+  expect(lab.commands()).toEqual([]);
+});
