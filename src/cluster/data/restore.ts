@@ -35,7 +35,7 @@ import { rulesOfCluster, rulesOfSettings } from './entry.ts';
 import { startLogsAfter, versionAboveAllEarlier } from './first-version.ts';
 import { type DataWarning, Remarks } from './remarks.ts';
 import { expectSnapshot } from './snapshot.ts';
-import { type Header, readEntries, rescueWarnings, validateSnapshot } from './snapshot-file.ts';
+import { type Header, readEntries, savedWarnings, validateSnapshot } from './snapshot-file.ts';
 
 /** A valid snapshot, and the cluster that is made of it. */
 interface RestorePlan {
@@ -74,7 +74,7 @@ export async function planRestore(
   const redisPort = can(kind, 'redis')
     ? (suggestGatewayPort(paths) ?? suggestGatewayPort(clusterPaths(header.cluster)))
     : null;
-  const warnings = rescueWarnings(header);
+  const warnings = savedWarnings(header);
   const versions = { bumpsVersions, canBumpVersions: can(kind, 'higher versions') };
   return { path, header, name: paths.name, exists, redisPort, warnings, ...versions };
 }

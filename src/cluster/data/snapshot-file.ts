@@ -104,7 +104,7 @@ export async function* readEntries(path: string): AsyncGenerator<MovedEntry> {
 }
 
 /** Repeats what the snapshot is known to lack, because it may be used much later, or by somebody else. */
-export function rescueWarnings({ rescue, consistent }: Header): DataWarning[] {
+export function savedWarnings({ rescue, consistent }: Header): DataWarning[] {
   const hint =
     'this was reported when the snapshot was saved; check the data before you rely on it';
   if (!isObject(rescue)) return consistent === false ? [inconsistentWarning(hint)] : [];

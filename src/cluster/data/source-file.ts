@@ -13,7 +13,7 @@ import { type FileOptions, formatOfName } from './formats.ts';
 import { readJson } from './json-file.ts';
 import { type DataWarning, Remarks } from './remarks.ts';
 import { visitUnique } from './repeated-keys.ts';
-import { isHeaderLine, readEntries, rescueWarnings, validateSnapshot } from './snapshot-file.ts';
+import { isHeaderLine, readEntries, savedWarnings, validateSnapshot } from './snapshot-file.ts';
 
 export interface SourceFile {
   readonly kind: 'snapshot' | 'file';
@@ -32,7 +32,7 @@ export async function openSourceFile(path: string, options: FileOptions = {}): P
     return {
       kind: 'snapshot',
       consistent: header.consistent,
-      warnings: rescueWarnings(header),
+      warnings: savedWarnings(header),
       read,
     };
   }
