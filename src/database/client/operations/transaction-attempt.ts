@@ -313,7 +313,11 @@ export class Attempt implements Transaction {
     const request = { timeoutMs, ...(fence && { fence }), ...(signal && { signal }) };
     this.#openReads += 1;
     try {
-      return expectKind(await requests.run({ kind: 'get', key }, request, timeoutMs), 'read');
+      const result = await requests.run({ kind: 'get', key }, request, timeoutMs);
+      // On a busy machine, the socket can have the response at once. That must not decide whether a call
+      // that was not awaited is in time.
+      if (this.#phase === 'returned') await this.#afterMicrotasks();
+      return expectKind(result, 'read');
     } catch (error) {
       if (error instanceof DsysError) this.failure ??= error;
       throw error;

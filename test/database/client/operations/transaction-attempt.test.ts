@@ -3,6 +3,7 @@
 
 import { describe, expect, it } from 'vitest';
 import type { Db, Transaction } from '../../../../src/database/client/api.ts';
+import { Attempt } from '../../../../src/database/client/operations/transaction-attempt.ts';
 import { recordedDb } from '../../../../src/database/client/recording-client.ts';
 import { withCallerErrors } from '../../../../src/database/client/validation/caller-errors.ts';
 import { checkedDb } from '../../../../src/database/client/validation/checked-client.ts';
@@ -196,3 +197,19 @@ it('a batch applies ifVersion, and refuses the fields that it does not apply', (
     ]);
     expect(await textOf(db, 'a')).toBe('new');
   }));
+
+it('an increment that is not awaited is too late even if its response needs no turn of the event loop', async () => {
+  const requests = {
+    run: async () => ({ kind: 'read', value: null, version: null }),
+    platform: { afterMicrotasks: () => new Promise((resolve) => setImmediate(resolve)) },
+  };
+  const attempt = new Attempt({
+    requests: requests as never,
+    options: {},
+    seen: [],
+    leftMs: () => 1000,
+  });
+  void attempt.incr('a');
+  await attempt.finish();
+  expect([attempt.failure?.code, attempt.writes]).toEqual(['invalid-argument', []]);
+});
