@@ -1,6 +1,6 @@
 // `npm run bench -- snapshots`: saves snapshots while clients transfer money between 100 accounts. Each must
-// have the right sum, without faults, with kills and a join, and with `--keys` further keys. The longest time
-// without a transfer and the command's memory must not grow with the keys.
+// have the right sum, without faults, with kills and a join, and with `--keys` further keys. The hold of the
+// writers and the command's memory must not grow with the keys.
 
 import { createReadStream, rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,6 +8,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { execa } from 'execa';
 import type { Db } from '../../src/database/client/api.ts';
+import { openUnrecorded } from '../../src/database/client/open-client.ts';
 import { ignoreFailure } from '../../src/foundation/errors.ts';
 import { BenchCluster } from '../lib/cluster.ts';
 import { dsysProgram } from '../lib/processes.ts';
@@ -92,6 +93,20 @@ async function measure(name: string, rounds: number, cluster: BenchCluster, tran
   };
 }
 
+/** The median time from the first request until the hold has ended. No writer is held back for longer. */
+async function measureHold({ home }: BenchCluster): Promise<number> {
+  await using db = await openUnrecorded({ home });
+  const times: number[] = [];
+  for (let round = 0; round < 21; round++) {
+    await sleep(200);
+    const begin = performance.now();
+    await db.snapshot({ prefix: '', timeoutMs: 30_000 }, async () => {
+      times.push(performance.now() - begin);
+    });
+  }
+  return Math.round(median(times));
+}
+
 /** Kills and restarts the nodes in turn until the signal is aborted. Returns the number of kills. */
 async function disturb(cluster: BenchCluster, nodes: number, signal: AbortSignal): Promise<number> {
   let kills = 0;
@@ -132,15 +147,21 @@ await runProgram({
       disturb(cluster, nodes, ended.signal),
     ]);
     const small = await measure(`${accounts} keys`, 5, cluster, transfers);
+    const smallHoldMs = await measureHold(cluster);
     await cluster.fill(keys);
     const large = await measure(`${keys} more keys`, 5, cluster, transfers);
+    const largeHoldMs = await measureHold(cluster);
     const phases = [calm, faulty, small, large];
     const lines = phases.map(
       ({ name, ...figures }) => `${name}: ${Object.entries(figures).flat().join(' ')}`,
     );
     return {
-      json: { phases, kills },
-      text: [...lines, `kills: ${kills}; transfers, times and memory are medians`].join('\n'),
+      json: { phases, kills, smallHoldMs, largeHoldMs },
+      text: [
+        ...lines,
+        `hold: ${smallHoldMs} ms with ${small.name}, ${largeHoldMs} ms with ${large.name}`,
+        `kills: ${kills}; transfers, times and memory are medians`,
+      ].join('\n'),
       broken: phases.flatMap((phase) => [
         ...(phase.wrong > 0 ? [`${phase.name}: a sum was wrong`] : []),
         ...(phase.transfers === 0 ? [`${phase.name}: no transfers succeeded`] : []),
@@ -149,7 +170,7 @@ await runProgram({
           : []),
       ]),
       missed: [
-        ...(large.pauseMs > 2 * small.pauseMs ? ['writers pause longer with many keys'] : []),
+        ...(largeHoldMs > 1.5 * smallHoldMs ? ['writers are held back longer with many keys'] : []),
         ...(large.peakMiB > 256 ? ['the command needs more than 256 MiB'] : []),
       ],
     };
