@@ -132,3 +132,12 @@ test('a restored cluster says how to start the Redis gateway again', async () =>
     `dsys redis --port ${lab.basePort + 29}`,
   );
 });
+
+test('an export never replaces a snapshot, and says if its prefix matches nothing', async () => {
+  const path = saveFile({ key: 'a', text: '1' });
+  const { json } = await lab.json(['copy', 'lab', path, '--format', 'jsonl']);
+  expect(json.at('error', 'code')).toBe('already-exists');
+  expect((await lab.succeed(['copy', path, '-', '-p', 'typo'])).stderr).toContain(
+    'no key has the prefix',
+  );
+});

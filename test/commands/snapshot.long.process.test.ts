@@ -96,6 +96,9 @@ test('a save names the writes at one that a node could not merge yet', async () 
   await dsys('wait --for leader --timeout 2m');
   const { stderr } = await dsys(`snapshot save ${join(lab.home, 'split.jsonl')}`);
   expect(stderr).toContain(`not merged yet may be missing (1 on ${node})`);
+  await dsys(`pause ${node}`);
+  expect((await dsys('copy lab - -p late')).stderr).toContain(`${node} did not say`);
+  await dsys(`resume ${node}`);
   await dsys('heal');
 });
 

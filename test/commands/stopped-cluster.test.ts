@@ -82,8 +82,8 @@ it('says that a node has left', async () => {
   });
 });
 
-it('suggests a snapshot for a copy to a file', async () => {
-  expect((await run('copy lab out.jsonl')).error.hint).toContain('save out.jsonl --name lab');
+it('says how to start the source of a copy to a file', async () => {
+  expect((await run('copy lab out.jsonl')).error.hint).toContain('up --name lab');
 });
 
 it('says what --yes confirms', async () => {

@@ -2,7 +2,7 @@
 // cluster, it reads the source twice: first to check every entry (check-entries.ts), then to write them
 // (bulk-writer.ts).
 
-import { existsSync, realpathSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -24,6 +24,7 @@ import { asWriteError } from './file-draft.ts';
 import type { FileOptions } from './formats.ts';
 import { type DataWarning, Remarks } from './remarks.ts';
 import { expectSnapshot, isPath, isSnapshot } from './snapshot.ts';
+import { readHeader } from './snapshot-file.ts';
 import { readSourceCluster } from './source-cluster.ts';
 import { isSnapshotFile, openSourceFile } from './source-file.ts';
 
@@ -59,7 +60,7 @@ export async function copyKeys(from: string, to: string, options: CopyOptions): 
   const isExport = to === '-' || (isPath(to) && !to.includes('://'));
   const copy = async (origin: Origin): Promise<Copied> => {
     expectUsedFlags(origin, isExport, options);
-    const write = await (isExport ? prepareFile : prepareCluster)(origin, to, options);
+    const write = await (isExport ? prepareFile(to, options) : prepareCluster(origin, to, options));
     const name = from === '-' ? 'stdin' : from;
     options.progress.begin(`reading ${name}`);
     return withSource(
@@ -67,13 +68,16 @@ export async function copyKeys(from: string, to: string, options: CopyOptions): 
       { ...options, name },
       async ({ kind, consistent, warnings, read }) => {
         const written = await write(read);
+        const remarks = new Remarks();
+        if (written.keys === 0 && written.warnings.length === 0 && options.prefix !== '')
+          remarks.add('prefix', JSON.stringify(options.prefix));
         const destination = isExport ? 'file' : 'cluster';
         return {
           source: kind,
           destination,
           consistent,
           ...written,
-          warnings: [...warnings, ...written.warnings],
+          warnings: [...warnings, ...written.warnings, ...remarks.warnings],
         };
       },
     );
@@ -102,7 +106,15 @@ function withStdinFile(
   { stdin }: CopyOptions,
   work: (path: string) => Promise<Copied>,
 ): Promise<Copied> {
-  return withTemporaryFile('stdin', (path) => writeFile(path, stdin()), work);
+  return withTemporaryFile(
+    'stdin',
+    (path) => writeFile(path, stdin()),
+    (path) =>
+      work(path).catch((cause: unknown) => {
+        if (!(cause instanceof DsysError)) throw cause;
+        throw cause.with({ message: cause.message.replaceAll(path, 'stdin') });
+      }),
+  );
 }
 
 async function withTemporaryFile<Saved>(
@@ -143,10 +155,15 @@ function expectUsedFlags(origin: Origin, isExport: boolean, options: CopyOptions
     );
 }
 
-function prepareFile(origin: Origin, path: string, options: CopyOptions) {
+async function prepareFile(path: string, options: CopyOptions) {
   const file = expectExportFile(path, options.format);
-  if (typeof origin === 'string' && existsSync(path) && realpathSync(origin) === realpathSync(path))
-    throw argumentError(`${path} cannot be copied to itself`, 'name another file');
+  // With its arguments in the wrong order, the command would otherwise destroy a backup.
+  if (path !== '-' && (await readHeader(path).catch(() => null)) !== null)
+    throw new DsysError({
+      code: 'already-exists',
+      message: `${path} is a snapshot, which an export does not replace`,
+      hint: 'name another file; to load the snapshot, put it before the cluster',
+    });
   return async (read: Source['read']): Promise<Written> => ({
     ...(await exportToFile(read(), file, options)),
     overwritten: null,
@@ -154,7 +171,12 @@ function prepareFile(origin: Origin, path: string, options: CopyOptions) {
 }
 
 async function prepareCluster(origin: Origin, name: string, options: CopyOptions) {
-  const to = await openCluster(name);
+  const to = await openCluster(name).catch((cause: unknown) => {
+    if (!(cause instanceof DsysError) || cause.code !== 'cluster-not-found') throw cause;
+    throw cause.with({
+      hint: advice`name a cluster from ${dsys`ls`}, or a file such as ${name}.csv`,
+    });
+  });
   if (typeof origin !== 'string' && origin.paths.root === to.paths.root)
     throw argumentError(
       `${to.paths.name} cannot be copied to itself`,

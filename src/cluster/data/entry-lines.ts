@@ -132,7 +132,9 @@ function parseSiblings(siblings: unknown): NonNullable<Entry['siblings']> {
 const timeWithZone = /^\d{4}-\d\d-\d\d[T ][\d:.]+(Z|[+-]\d\d(:?\d\d)?)$/;
 
 export function isTime(text: string): boolean {
-  return timeWithZone.test(text) && !Number.isNaN(Date.parse(text));
+  if (!timeWithZone.test(text) || Number.isNaN(Date.parse(text))) return false;
+  // Date.parse takes February 30 for a day in March.
+  return new Date(text.slice(0, 10)).getUTCDate() === Number(text.slice(8, 10));
 }
 
 export function parseTime(value: unknown, name: string): Date {

@@ -142,6 +142,7 @@ function fromEtcd({ key: encoded, value = '', lease }: Fields, remarks: Remarks)
       `the key ${JSON.stringify(encoded)} is not UTF-8 text in Base64`,
       'export with etcdctl get -w json, and leave out binary keys',
     );
+  if (value === '') remarks.add('no-values', nameOf({ key }));
   if (lease) remarks.add('leases', nameOf({ key }));
   return { key, bytes: value };
 }

@@ -34,6 +34,15 @@ const kinds = {
     'quotes around values are removed',
     'add --format tsv if that is right, or --format postgres if PostgreSQL wrote the file',
   ],
+  'bar-quotes': [
+    'quotes around values are removed',
+    'add --format csv if that is right; from sqlite3 or psql, export CSV instead',
+  ],
+  'no-values': [
+    'keys without a value are stored as empty',
+    'that is wrong if etcdctl was run with --keys-only',
+  ],
+  prefix: ['no key has the prefix', '--prefix selects keys, and does not add to them'],
   times: [
     'an "expiresAt" that is not a time with a zone is left out',
     'write it as 2030-01-31T12:00:00Z',

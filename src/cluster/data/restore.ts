@@ -201,7 +201,10 @@ async function moveIntoPlace(
 
 function withOutcome(error: DsysError, { name, exists }: RestorePlan): DsysError {
   const outcome = exists ? `the old cluster ${name} is unchanged` : 'no cluster was created';
-  return error.with({ message: `${error.message}\nnothing was restored; ${outcome}` });
+  const ports = error.code === 'port-busy' && {
+    hint: 'repeat the command with another --base-port',
+  };
+  return error.with({ message: `${error.message}\nnothing was restored; ${outcome}`, ...ports });
 }
 
 /** Returns the cluster's base port, or undefined if it does not exist or its file is damaged. */

@@ -3,9 +3,12 @@
 
 import { dirname } from 'node:path';
 import type { Db } from '../../database/client/api.ts';
+import { can } from '../../database/client/capabilities.ts';
 import { type ExportedEntry, exportEntries } from '../../redis/storage/export.ts';
 import { bulkTimeoutMs as timeoutMs } from '../../redis/storage/log-cache.ts';
 import type { Cluster } from '../cluster.ts';
+import { kindOf } from '../cluster.ts';
+import { isRunning, liveProcess } from '../processes/node-process.ts';
 import { onMachineTime } from './entry.ts';
 import { type DataWarning, inconsistentWarning, Remarks } from './remarks.ts';
 
@@ -27,12 +30,8 @@ export async function readSourceCluster(
   const read = (view: Pick<Db, 'scan'>) =>
     save(onMachineTime(cluster, exportEntries(view, prefix)));
   try {
-    const answers = cluster.file.etcd === undefined ? await db.status({ timeoutMs: 1000 }) : [];
-    const statuses = answers.flatMap((each) => (each.ok ? [each.answer] : []));
     const remarks = new Remarks();
-    // The logs do not have the writes that are still in the journal of a single node.
-    for (const { node, pendingOneWrites } of statuses)
-      if (pendingOneWrites > 0) remarks.add('unmerged', `${pendingOneWrites} on ${node}`);
+    const statuses = cluster.file.etcd === undefined ? await askNodes(cluster, db, remarks) : [];
     const partitionKeys = Math.max(
       1,
       ...statuses.flatMap(({ groups }) => groups.map(({ keys }) => keys)),
@@ -43,9 +42,26 @@ export async function readSourceCluster(
       : await db.snapshot({ prefix, timeoutMs, partitionKeys }, read);
     if (obstacle === null) return { consistent: true, warnings: remarks.warnings };
     await read(db);
-    const hint = `${obstacle}; ${old ? 'restart the nodes' : 'end the faults or stop the writers'}, then try again`;
+    const remedy = old ? 'restart the nodes' : 'end the faults or stop the writers';
+    const hint = `${obstacle}; ${remedy}, then try again`;
     return { consistent: false, warnings: [inconsistentWarning(hint), ...remarks.warnings] };
   } finally {
     await db.close();
   }
+}
+
+/** Returns the status of each node that responds, and notes the writes at `one` that the logs may lack. */
+async function askNodes(cluster: Cluster, db: Db, remarks: Remarks) {
+  const { paths } = cluster;
+  let answers = await db.status({ timeoutMs: 1000 });
+  // Such a node may only be busy.
+  if (answers.some(({ ok, node }) => !ok && isRunning(paths, node)))
+    answers = await db.status({ timeoutMs: 5000 });
+  for (const each of can(kindOf(cluster), 'writes at one') ? answers : []) {
+    const pending = each.ok ? each.answer.pendingOneWrites : 0;
+    if (pending > 0) remarks.add('unmerged', `${pending} on ${each.node}`);
+    if (!each.ok && liveProcess(paths, each.node) !== null)
+      remarks.add('unmerged', `${each.node} did not say whether it has any`);
+  }
+  return answers.flatMap((each) => (each.ok ? [each.answer] : []));
 }

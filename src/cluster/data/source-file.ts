@@ -45,8 +45,9 @@ export async function openSourceFile(path: string, options: FileOptions = {}): P
 export function isSnapshotFile(path: string, { encoding, format }: FileOptions): boolean {
   try {
     const start = readStart(path, encoding);
-    // A map may have the key "format" too.
-    return /^\{"format":\d+,"cluster":/.test(start) || (format !== 'json' && isHeaderLine(start));
+    if (/^\{"format":\d+,"cluster":/.test(start)) return true;
+    // An editor may have reformatted the header, but a map or a row may have the field "format" too.
+    return format !== 'json' && isHeaderLine(start) && /"(savedAt|keys)"/.test(start);
   } catch (cause) {
     throw inFile(path, cause);
   }

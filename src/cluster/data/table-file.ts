@@ -71,6 +71,13 @@ export async function* readTable(
     if (widthOf(row.cells) > width || row.cells.length < columns.needed)
       throw wrongWidth(row, dialect, options.key === undefined ? null : width);
     if (options.format === undefined && dialect.delimiter === '\t') expectTsv(row, header, remarks);
+    // sqlite3 and psql write this separator, and their quotes are data.
+    if (
+      options.format === undefined &&
+      dialect.delimiter === '|' &&
+      /\|"[^"|]*"(\||\s*$)/.test(row.raw)
+    )
+      remarks.add('bar-quotes', `line ${row.line}`);
     const cells =
       options.format === 'postgres'
         ? decodePostgres(row)

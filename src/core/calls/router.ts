@@ -2,7 +2,7 @@
 // for, or else the leader of the group.
 //
 //   status, topology and the other queries      this node, always
-//   unpin, and a scan of a pin                  this node, if it has a replica of the partition
+//   unpin, and a scan of a pin, at `one`        this node, if it has a replica of the partition
 //   get, scan, put, delete and watch at `one`   any replica of the partition
 //   everything else                             the leader of the partition or of the control group
 
@@ -114,9 +114,10 @@ export class Router {
     const { calls, holds } = this.#options;
     if (replica.machine.kind !== 'data') return false;
     const { partition } = replica.machine;
-    if (operation.kind === 'scan' && operation.pin)
+    const isAtOne = call.request.consistency === 'one';
+    if (operation.kind === 'scan' && operation.pin && isAtOne)
       calls.answer(call, scanResult(operation, partition));
-    else if (operation.kind === 'unpin') {
+    else if (operation.kind === 'unpin' && (isAtOne || replica.raft.isLeader)) {
       if (!operation.keepsKeys) partition.pins.drop(operation.name);
       calls.answer(call, { kind: 'unpinned' });
       holds.end(replica, operation.name);

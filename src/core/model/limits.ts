@@ -229,7 +229,7 @@ export const limits = {
   /** The maximum number of entries and bytes in one page of a scan. */
   scanEntriesMax: 1000,
   scanBytesMax: 1 << 20,
-  /** The maximum number of snapshots that read a replica at once. Beyond it, the oldest has to start again. */
+  /** The maximum number of snapshots that read a replica at once. Beyond it, the oldest starts again. */
   pinsMax: 32,
   /** A pin that nobody reads for five minutes is dropped, because its client has probably died. */
   pinIdleTicks: 30_000,

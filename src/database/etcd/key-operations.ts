@@ -118,7 +118,12 @@ export class KeyOperations {
         }),
     );
     const last = kvs.at(-1);
-    return { kind: 'scanned', entries, next: more && last ? keyText(last.key) : null };
+    return {
+      kind: 'scanned',
+      entries,
+      next: more && last ? keyText(last.key) : null,
+      isPinned: pin !== undefined,
+    };
   }
 
   /** Reads one page of a scan, with fewer keys if their values are too large for one response. */

@@ -354,7 +354,12 @@ export const result = union<Result>({
   ],
   scanned: [
     3,
-    { entries: list(scanEntry, listMax), next: nullable(keyPrefix), isUndecided: optional(flag) },
+    {
+      entries: list(scanEntry, listMax),
+      next: nullable(keyPrefix),
+      isUndecided: optional(flag),
+      isPinned: optional(flag),
+    },
   ],
   status: [4, { status: nodeStatus }],
   topology: [5, { topology }],

@@ -16,7 +16,7 @@ const older: readonly (readonly [string, string, string])[] = [
   ['foundation/wire/client-message.ts', 'transact: [15,', 'transact: [1015,'],
   ['foundation/wire/client-message.ts', "'lease-begin': [17,", "'lease-begin': [1017,"],
   ['foundation/wire/client-message.ts', 'records: [22,', 'records: [1022,'],
-  ['foundation/wire/client-message.ts', 'pin: [24,', 'pin: [1024,'],
+  ['foundation/wire/client-message.ts', 'pin: [\n    24,', 'pin: [1024,'],
   ['foundation/wire/client-message.ts', 'pins: optional(count),', ''],
 ];
 

@@ -1,3 +1,5 @@
+// When a pin moves, and when it ends. The simulator checks what it shows.
+
 import { expect, it } from 'vitest';
 import { resolverWith } from '../../../src/core/data/merges.ts';
 import { Partition } from '../../../src/core/data/partition.ts';

@@ -6,7 +6,7 @@
 // Safety rests only on the two equal rounds. The proof is in docs/internals/transactions.md, "Snapshots".
 
 import { assert } from '../../../core/model/assert.ts';
-import type { GroupId } from '../../../core/model/ids.ts';
+import type { GroupId, NodeId } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
 import type { ReadOperation } from '../../../core/model/operation.ts';
 import { DsysError, ignoreFailure } from '../../../foundation/errors.ts';
@@ -22,7 +22,8 @@ const holdMsMin = 1000;
 const pauseMs = 500;
 /** Holds and pins end by themselves, so a node that does not respond is not worth a long wait. */
 const unpinMs = 1000;
-const holderMs = 10_000;
+/** If a former leader is silent for this long, starting again is quicker than waiting for it. */
+const formerLeaderMs = 5000;
 /** A node sorts this many keys in a few milliseconds. */
 const warmUpKeys = 10_000;
 
@@ -68,6 +69,8 @@ class Attempt {
   readonly #requests: Requests;
   readonly #options: SnapshotOptions & { readonly name: string };
   readonly #pins = new Map<GroupId, ResultOf<'pinned'>>();
+  /** The nodes that have a pin, but no longer lead its partition. */
+  readonly #formerLeaders = new Map<GroupId, NodeId>();
 
   constructor(requests: Requests, options: SnapshotOptions & { readonly name: string }) {
     this.#requests = requests;
@@ -99,23 +102,26 @@ class Attempt {
     const pinned = this.#pins.get(query.group);
     assert(pinned !== undefined, 'every partition is pinned');
     const scan = { kind: 'scan', ...query, prefix, pin: { name, index: pinned.index } } as const;
-    // If the only holder is silent, starting again is quicker than waiting for it.
-    const waitMs = pinned.holder ? Math.min(timeoutMs, holderMs) : timeoutMs;
-    return expectKind(await this.#askHolder(pinned, scan, waitMs).catch(failAttempt), 'scanned');
+    const response = this.#ask(scan, timeoutMs).catch((cause: unknown) => {
+      if (pinned.holder === null || this.#formerLeaders.has(query.group)) throw cause;
+      this.#formerLeaders.set(query.group, pinned.holder);
+      return this.#ask(scan, timeoutMs);
+    });
+    const page = expectKind(await response.catch(failAttempt), 'scanned');
+    if (!page.isPinned) throw new FailedAttempt('a node runs an earlier version of dsys');
+    return page;
   }
 
   async unpin({ keepsKeys }: { readonly keepsKeys: boolean }): Promise<void> {
     const { name } = this.#options;
-    const responses = Array.from(this.#pins, ([group, pinned]) =>
-      this.#askHolder(pinned, { kind: 'unpin', group, name, keepsKeys }, unpinMs).catch(
-        ignoreFailure,
-      ),
+    const responses = Array.from(this.#pins.keys(), (group) =>
+      this.#ask({ kind: 'unpin', group, name, keepsKeys }, unpinMs).catch(ignoreFailure),
     );
     await Promise.all(responses);
   }
 
   /**
-   * A leader loads and sorts its keys at the first scan. That, and any election, should be over before writers
+   * A leader loads and sorts its keys at the first scan. That, and any election, should end before writers
    * have to wait. Large partitions are asked one at a time, so that the node serves writers in between.
    */
   async #warmUp(groups: readonly GroupId[]): Promise<void> {
@@ -140,15 +146,17 @@ class Attempt {
     return (await Promise.all(responses).catch(failAttempt)).every(Boolean);
   }
 
-  async #askHolder(
-    { holder }: ResultOf<'pinned'>,
-    operation: ReadOperation,
+  /** Asks the leader if possible, because other nodes relay requests to it if the client cannot reach it. */
+  async #ask(
+    operation: ReadOperation & { readonly group: GroupId },
     timeoutMs: number,
   ): Promise<Success> {
+    const via = this.#formerLeaders.get(operation.group);
+    if (via === undefined) return this.#requests.run(operation, {}, timeoutMs);
     return this.#requests.run(
       operation,
-      holder ? { via: holder, consistency: 'one' } : {},
-      timeoutMs,
+      { via, consistency: 'one' },
+      Math.min(timeoutMs, formerLeaderMs),
     );
   }
 }

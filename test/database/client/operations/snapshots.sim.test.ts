@@ -69,6 +69,10 @@ it.each<[string, Fault[]]>([
   ['a dead node', [{ kind: 'kill', node: node1, ...lasting }]],
   ['a paused node', [{ kind: 'pause', node: node1, ...lasting }]],
   ['an isolated node', [{ kind: 'isolate', node: node1, breaks: false, ...lasting }]],
+  [
+    'a leader that refuses clients',
+    [{ kind: 'clients', node: node1, how: 'refuse', ...lasting } as Fault],
+  ],
   ['a long delay', [slow(130)]],
 ])('a snapshot has whole transfers with %s', (_, faults) =>
   inCluster(
@@ -155,6 +159,19 @@ it.each([
     { ...shape, ...settings },
   ),
 );
+
+it('a snapshot goes on reading from a node that has lost the leadership', () =>
+  inCluster(
+    async (db, { openDatabase, sleep }) => {
+      await db.put('a', '1');
+      const snapshot = await takeSnapshot(openDatabase(), () => sleep(4000));
+      expect(snapshot).toEqual({ obstacle: null, values: { a: 1 }, readings: 1 });
+    },
+    {
+      ...shape,
+      faults: [{ kind: 'isolate', node: node1, breaks: true, ...lasting, at: tick(250) }],
+    },
+  ));
 
 it('a snapshot starts again when a restart loses its pin, and gives up if that goes on', () =>
   inCluster(
