@@ -16,6 +16,11 @@ vi.mock('../../src/ui/cli/cluster/data.ts', () => ({
   },
 }));
 
+vi.mock('../../src/cluster/cluster.ts', async (original) => ({
+  ...(await original<object>()),
+  openCluster: async () => ({ paths: { name: 'lab', root: import.meta.dirname } }),
+}));
+
 test('scan warns of undecided writes, and lists their partitions in JSON', async () => {
   expect(await runCommand('scan', ['--consistency', 'one'])).toMatchObject({
     exitCode: 0,

@@ -106,15 +106,7 @@ function withStdinFile(
   { stdin }: CopyOptions,
   work: (path: string) => Promise<Copied>,
 ): Promise<Copied> {
-  return withTemporaryFile(
-    'stdin',
-    (path) => writeFile(path, stdin()),
-    (path) =>
-      work(path).catch((cause: unknown) => {
-        if (!(cause instanceof DsysError)) throw cause;
-        throw cause.with({ message: cause.message.replaceAll(path, 'stdin') });
-      }),
-  );
+  return withTemporaryFile('stdin', (path) => writeFile(path, stdin()), work);
 }
 
 async function withTemporaryFile<Saved>(
