@@ -3,7 +3,7 @@
 //   pin all partitions ─► again, until a round returns the same indexes ─► end the hold ─► scan the pins
 //   └────────────────── the leaders hold back new writes ─────────────┘
 //
-// Safety rests only on the two equal rounds. The proof is in docs/internals/transactions.md, "Snapshots".
+// Safety rests only on the two equal rounds. The rules are in docs/internals/transactions.md, "Snapshots".
 
 import { assert } from '../../../core/model/assert.ts';
 import type { GroupId, NodeId } from '../../../core/model/ids.ts';
