@@ -135,8 +135,12 @@ test('a restored cluster says how to start the Redis gateway again', async () =>
 
 test('an export never replaces a snapshot, and says if its prefix matches nothing', async () => {
   const path = saveFile({ key: 'a', text: '1' });
-  const { json } = await lab.json(['copy', 'lab', path, '--format', 'jsonl']);
-  expect(json.at('error', 'code')).toBe('already-exists');
+  const later = join(lab.home, 'later.jsonl');
+  writeFileSync(later, '{"format":2,"cluster":"lab"}\n');
+  for (const each of [path, later]) {
+    const { json } = await lab.json(['copy', 'lab', each, '--format', 'jsonl']);
+    expect(json.at('error', 'code')).toBe('already-exists');
+  }
   expect((await lab.succeed(['copy', path, '-', '-p', 'typo'])).stderr).toContain(
     'no key has the prefix',
   );

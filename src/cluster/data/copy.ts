@@ -7,7 +7,14 @@ import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Db } from '../../database/client/api.ts';
-import { advice, argumentError, DsysError, dsys, usageError } from '../../foundation/errors.ts';
+import {
+  advice,
+  argumentError,
+  DsysError,
+  dsys,
+  ignoreFailure,
+  usageError,
+} from '../../foundation/errors.ts';
 import { clusterNames } from '../../foundation/home/home.ts';
 import { adviceForCluster } from '../../foundation/invocation.ts';
 import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
@@ -24,7 +31,6 @@ import { asWriteError } from './file-draft.ts';
 import type { FileOptions } from './formats.ts';
 import { type DataWarning, Remarks } from './remarks.ts';
 import { expectSnapshot, isPath, isSnapshot } from './snapshot.ts';
-import { readHeader } from './snapshot-file.ts';
 import { readSourceCluster } from './source-cluster.ts';
 import { isSnapshotFile, openSourceFile } from './source-file.ts';
 
@@ -147,10 +153,20 @@ function expectUsedFlags(origin: Origin, isExport: boolean, options: CopyOptions
     );
 }
 
-async function prepareFile(path: string, options: CopyOptions) {
+/** Includes a snapshot that is damaged or has a later format, which may still be the only backup. */
+function holdsSnapshot(path: string): boolean {
+  try {
+    return path !== '-' && existsSync(path) && isSnapshotFile(path, {});
+  } catch (cause) {
+    // A file that is not text is not a snapshot.
+    return ignoreFailure(cause) ?? false;
+  }
+}
+
+function prepareFile(path: string, options: CopyOptions) {
   const file = expectExportFile(path, options.format);
   // With its arguments in the wrong order, the command would otherwise destroy a backup.
-  if (path !== '-' && (await readHeader(path).catch(() => null)) !== null)
+  if (holdsSnapshot(path))
     throw new DsysError({
       code: 'already-exists',
       message: `${path} is a snapshot, which an export does not replace`,
