@@ -170,6 +170,7 @@ await runProgram({
           : []),
       ]),
       missed: [
+        ...(large.pauseMs > 2 * small.pauseMs ? ['writers pause longer with many keys'] : []),
         ...(largeHoldMs > 1.5 * smallHoldMs ? ['writers are held back longer with many keys'] : []),
         ...(large.peakMiB > 256 ? ['the command needs more than 256 MiB'] : []),
       ],
