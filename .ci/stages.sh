@@ -183,7 +183,8 @@ stage_page() {
 }
 
 stage_programs() {
-  need python3 go rustc
+  need python3 go rustc curl
+  vitest test/peers/vitest.config.ts test/peers/http-examples --testNamePattern 'on dsys'
   bench correctness/classic-bugs --rounds 30 --only sockets,files,redis
   bench correctness/live-samples --rounds 1 --seconds 6
   bench correctness/packages --rounds 5 --only correct/express
@@ -379,6 +380,7 @@ stage_load() {
   bench database/failover --rounds 10
   bench database/recovery --seconds 1
   bench database/redis --rounds 400
+  bench database/http --seconds 1
   bench harness/proxy --rounds 2 --seconds 0.1
   bench database/elastic
   bench database/resize --keys 1 --rounds 1

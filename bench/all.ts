@@ -29,6 +29,7 @@ const benchmarks = new Map<string, readonly [program: string, ...flags: string[]
   ['viewer', ['harness/viewer']],
   ['proxy', ['harness/proxy']],
   ['launcher', ['harness/launcher']],
+  ['http', ['database/http']],
   ['redis', ['database/redis']],
   ['simulate', ['correctness/simulated-samples']],
   ['services', ['simulation/services']],

@@ -55,14 +55,14 @@ export default class Del extends DsysCommand<typeof Del> {
 
 async function deleteOne(
   key: string,
-  { flags, output }: Input<typeof Del>,
+  { flags, output, served }: Input<typeof Del>,
 ): Promise<CommandResult> {
   const condition = flags['if-version'] === undefined ? {} : { ifVersion: flags['if-version'] };
   // The response to a delete does not say whether the key existed. Only a key that looks like a pattern is
   // read first, because a read also appears in recordings, and uses up a fault that counts requests.
   const isPattern = /[*?]/.test(key) && !output.json && !output.quiet;
   const before = isPattern ? await tryToRead(key, flags) : null;
-  const shown = await presentWrite({ key, flags, output }, (db, options) =>
+  const shown = await presentWrite({ key, flags, output, served }, (db, options) =>
     db.del(key, { ...options, ...condition }),
   );
   if (before?.found === false && shown.failure === undefined) {

@@ -7,7 +7,7 @@ import { holdLock } from '../src/ui/cli/cluster/hold-lock.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
-import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
+import { type CommandResult, noOutput } from '../src/ui/cli/output.ts';
 import { printable } from '../src/ui/terminal/text.ts';
 
 export default class Elect extends DsysCommand<typeof Elect> {
@@ -32,27 +32,26 @@ export default class Elect extends DsysCommand<typeof Elect> {
   };
   static override examples = ['<%= config.bin %> elect scheduler --candidate "$(hostname)"'];
 
-  async execute({ args: { name }, flags, output }: Input<typeof Elect>): Promise<CommandResult> {
+  async execute(input: Input<typeof Elect>): Promise<CommandResult> {
+    const { args, flags, output, served } = input;
     const { candidate } = flags;
-    if (candidate === undefined) return showWinners(name, flags.name, output);
-    return holdLock({ lock: name, candidate, command: [], flags, output });
+    if (candidate === undefined) return showWinners(input);
+    return holdLock({ lock: args.name, candidate, command: [], flags, output, served });
   }
 }
 
-async function showWinners(
-  election: string,
-  cluster: string | undefined,
-  output: Output,
-): Promise<CommandResult> {
-  const opened = await openCluster(cluster);
-  await interruptible((signal) =>
-    withConnection(opened, async (db) => {
-      for await (const holder of db.observe(election, { signal })) {
+async function showWinners(input: Input<typeof Elect>): Promise<CommandResult> {
+  const { args, flags, output, served } = input;
+  const cluster = served?.cluster ?? (await openCluster(flags.name));
+  const observe = (signal: AbortSignal) =>
+    withConnection(cluster, async (db) => {
+      for await (const holder of db.observe(args.name, { signal })) {
         const text = holder === null ? '(nobody)' : printable(holder.value);
         const { value = null, token = null } = holder ?? {};
-        output.item({ name: election, value, token }, text);
+        output.item({ name: args.name, value, token }, text);
+        await served?.stream?.drained();
       }
-    }),
-  );
+    });
+  await interruptible(observe, served);
   return noOutput;
 }

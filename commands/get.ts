@@ -33,12 +33,18 @@ export default class Get extends DsysCommand<typeof Get> {
     '<%= config.bin %> get user:1001 --replicas',
   ];
 
-  async execute({ args: { key }, flags, output }: Input<typeof Get>): Promise<CommandResult> {
+  async execute({
+    args: { key },
+    flags,
+    output,
+    served,
+  }: Input<typeof Get>): Promise<CommandResult> {
     if (flags.replicas) return presentReplicas(key, flags);
-    const cluster = await openCluster(flags.name);
+    const cluster = served?.cluster ?? (await openCluster(flags.name));
     const read = await runOperation(flags, (db, options) => db.get(key, options), cluster);
     const { durationMs } = read;
-    const result = withMachineTime(read.result, readJump(cluster.paths.root).aheadMs);
+    const aheadMs = read.result.expiresAt ? readJump(cluster.paths.root).aheadMs : 0;
+    const result = withMachineTime(read.result, aheadMs);
     const json = jsonOf(result, { key, consistency: flags.consistency, durationMs });
     const { value, text, version, via, siblings } = result;
     if (value === null) return { json, text: () => [], names: [], failure: keyNotFound(key) };

@@ -2,7 +2,7 @@
 
 import { advice, type DsysError, dsys } from '../src/foundation/errors.ts';
 import { parseWhole } from '../src/foundation/home/settings.ts';
-import { type DataFlags, presentWrite, tryToRead } from '../src/ui/cli/cluster/data.ts';
+import { presentWrite, tryToRead } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { dataFlags, fenceFlag, keyArgument } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
@@ -25,13 +25,15 @@ export default class Incr extends DsysCommand<typeof Incr> {
   static override flags = { ...dataFlags, ...fenceFlag };
   static override examples = ['<%= config.bin %> incr visits', '<%= config.bin %> incr stock -5'];
 
-  async execute({ args, flags, output }: Input<typeof Incr>): Promise<CommandResult> {
+  async execute({ args, flags, output, served }: Input<typeof Incr>): Promise<CommandResult> {
     const delta = parseWhole(args.delta, bounds);
-    const shown = await presentWrite({ key: args.key, flags, output }, (db, options) =>
+    const shown = await presentWrite({ key: args.key, flags, output, served }, (db, options) =>
       db.incr(args.key, delta, options),
     );
-    if (shown.failure?.code === 'not-a-number')
-      return { ...shown, failure: await withValue(shown.failure, args.key, flags) };
+    if (shown.failure?.code === 'not-a-number') {
+      const read = await tryToRead(args.key, flags, served?.cluster);
+      return { ...shown, failure: withValue(shown.failure, args.key, read?.text ?? null) };
+    }
     const { value } = shown.json;
     return value === undefined
       ? shown
@@ -42,8 +44,7 @@ export default class Incr extends DsysCommand<typeof Incr> {
 const shownMax = 40;
 
 /** Shows the value in quotes. It may look like a number, because `echo 5 | dsys put` stores a newline too. */
-async function withValue(failure: DsysError, key: string, flags: DataFlags): Promise<DsysError> {
-  const text = (await tryToRead(key, flags))?.text ?? null;
+function withValue(failure: DsysError, key: string, text: string | null): DsysError {
   if (text === null) return failure;
   const value = oneLine(
     JSON.stringify(text.length > shownMax ? `${text.slice(0, shownMax)}…` : text),

@@ -63,6 +63,7 @@ export default class Learn extends DsysCommand<typeof Learn> {
       args.lesson ?? (ofPlaying.some((flag) => flag in flags) ? course.nextLesson() : null);
     if (word === null) return course.presentLessons();
     const { learnInBrowser, learnInTerminal } = await import('../src/ui/cli/learn/session.ts');
-    return (flags.ui ? learnInBrowser : learnInTerminal)(word, flags, output);
+    if (flags.ui) return learnInBrowser(word, flags, output, this.createCommand);
+    return learnInTerminal(word, flags, output);
   }
 }

@@ -31,8 +31,8 @@ export default class Lock extends DsysCommand<typeof Lock> {
   };
   static override examples = ['<%= config.bin %> lock backup --timeout 10s -- ./backup.sh'];
 
-  async execute({ args, flags, output }: Input<typeof Lock>): Promise<CommandResult> {
+  async execute({ args, flags, output, served }: Input<typeof Lock>): Promise<CommandResult> {
     const command = (args.command ?? []) as unknown as readonly string[];
-    return holdLock({ lock: args.name, candidate: null, command, flags, output });
+    return holdLock({ lock: args.name, candidate: null, command, flags, output, served });
   }
 }

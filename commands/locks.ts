@@ -13,10 +13,9 @@ export default class Locks extends DsysCommand<typeof Locks> {
   static override flags = clusterFlag;
   static override examples = ['<%= config.bin %> locks'];
 
-  async execute({ flags }: Input<typeof Locks>): Promise<CommandResult> {
-    const state = await withConnection(await openCluster(flags.name), (db) =>
-      db.control({ timeoutMs: 1000 }),
-    );
+  async execute({ flags, served }: Input<typeof Locks>): Promise<CommandResult> {
+    const cluster = served?.cluster ?? (await openCluster(flags.name));
+    const state = await withConnection(cluster, (db) => db.control({ timeoutMs: 1000 }));
     const locks: readonly LockInfo[] = state.locks;
     return {
       json: { locks },

@@ -2,8 +2,8 @@
 
 import { openCluster } from '../src/cluster/cluster.ts';
 import { expectNode } from '../src/cluster/faults/target.ts';
+import { gatewaysOf } from '../src/cluster/processes/gateways.ts';
 import { followLogs, readLogs } from '../src/cluster/processes/logs.ts';
-import { gatewayOf } from '../src/cluster/processes/redis-gateway.ts';
 import { nodesByService } from '../src/cluster/services/layout.ts';
 import { nodePaths } from '../src/foundation/home/home.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
@@ -31,7 +31,7 @@ export default class Logs extends DsysCommand<typeof Logs> {
 
   async execute({ args, flags, output }: Input<typeof Logs>): Promise<CommandResult> {
     const { paths, nodes, file } = await openCluster(flags.name);
-    const all = [...nodes, ...gatewayOf(paths)];
+    const all = [...nodes, ...gatewaysOf(paths)];
     const words = args.node === undefined ? [] : [args.node].flat();
     const named = (word: string) => nodesByService(file.servers).get(word) ?? expectNode(word, all);
     const names = words.length === 0 ? all : words.flatMap(named);

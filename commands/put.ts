@@ -39,15 +39,15 @@ export default class Put extends DsysCommand<typeof Put> {
     '<%= config.bin %> put logo < logo.png',
   ];
 
-  async execute({ args, flags, output }: Input<typeof Put>): Promise<CommandResult> {
-    const value = await readValue(args.value, args.key);
+  async execute({ args, flags, output, served }: Input<typeof Put>): Promise<CommandResult> {
+    const value = served?.value ?? (await readValue(args.value, args.key));
     // A failed command before the pipe looks the same as a script that wants an empty value.
     if (value.length === 0 && args.value !== '')
       output.note('warning: stdin is empty, so the value is empty');
     const condition = flags['if-version'] === undefined ? {} : { ifVersion: flags['if-version'] };
     const expiry = flags.ttl === undefined ? {} : { ttlMs: flags.ttl };
     const context = flags.context === undefined ? {} : { context: flags.context };
-    return presentWrite({ key: args.key, flags, output }, (db, options) =>
+    return presentWrite({ key: args.key, flags, output, served }, (db, options) =>
       db.put(args.key, value, { ...options, ...condition, ...expiry, ...context }),
     );
   }

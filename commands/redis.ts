@@ -17,7 +17,7 @@ export default class Redis extends DsysCommand<typeof Redis> {
     ...clusterFlag,
     port: numberFlag({
       description: `port of the gateway (default ${defaultPort})`,
-      ...ranges.redis,
+      ...ranges.gatewayPort,
     })(),
     stop: Flags.boolean({ description: 'stop the gateway', exclusive: ['port'] }),
   };
@@ -25,18 +25,19 @@ export default class Redis extends DsysCommand<typeof Redis> {
 
   async execute({ flags }: Input<typeof Redis>): Promise<CommandResult> {
     const { gatewayPort, startGateway, stopGateway } = await import(
-      '../src/cluster/processes/redis-gateway.ts'
+      '../src/cluster/processes/gateways.ts'
     );
     const cluster = await openCluster(flags.name);
     const { name } = cluster.paths;
     if (flags.stop) {
-      const wasRunning = await stopGateway(cluster.paths);
+      const wasRunning = await stopGateway(cluster.paths, 'redis');
       const text = wasRunning ? 'stopped the Redis gateway' : 'the Redis gateway was not running';
       return { json: { redis: null, wasRunning }, text: () => [text], names: [] };
     }
     const gateway = await startGateway(
       cluster,
-      flags.port ?? gatewayPort(cluster.paths) ?? defaultPort,
+      'redis',
+      flags.port ?? gatewayPort(cluster.paths, 'redis') ?? defaultPort,
     );
     return {
       json: { redis: gateway },

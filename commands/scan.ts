@@ -10,7 +10,7 @@ import { readJump } from '../src/foundation/home/clock-file.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import { scanVisible } from '../src/redis/storage/effect-log.ts';
 import { type DataFlags, runOperation } from '../src/ui/cli/cluster/data.ts';
-import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { DsysCommand, Flags, type Input, type ServedRequest } from '../src/ui/cli/command.ts';
 import { dataFlags, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
 import { expiryText, oneLine, printable } from '../src/ui/terminal/text.ts';
@@ -22,29 +22,44 @@ export default class Scan extends DsysCommand<typeof Scan> {
     ...dataFlags,
     timeout: timeFlag({ description: 'timeout of a page (default: 1s, or 10s at level one)' }),
     prefix: Flags.string({ char: 'p', description: 'only keys with this prefix', helpValue: 'P' }),
+    after: Flags.string({
+      description: 'only keys after this one, for the next page',
+      helpValue: 'KEY',
+    }),
     limit: numberFlag({ description: 'maximum number of entries', min: 1, max: 1_000_000_000 })(),
   };
   static override examples = ['<%= config.bin %> scan --prefix user: --limit 10'];
 
-  async execute({ flags, output }: Input<typeof Scan>): Promise<CommandResult> {
-    return runScan(flags, output);
+  async execute({ flags, output, served }: Input<typeof Scan>): Promise<CommandResult> {
+    return runScan(flags, output, served);
   }
 }
 
 interface ScanFlags extends DataFlags {
   readonly prefix: string | undefined;
+  readonly after: string | undefined;
   readonly limit: number | undefined;
 }
 
 /** What the table does not show exactly, with the first key that it concerns and the number of others. */
 type Losses = Map<string, { readonly key: string; more: number }>;
 
-async function runScan(flags: ScanFlags, output: Output): Promise<CommandResult> {
-  const cluster = await openCluster(flags.name);
+/** About what the version of an entry takes in memory. */
+const versionBytes = 400;
+
+async function runScan(
+  flags: ScanFlags,
+  output: Output,
+  served?: ServedRequest,
+): Promise<CommandResult> {
+  const cluster = served?.cluster ?? (await openCluster(flags.name));
+  let bytes = 0;
   const entries: object[] = [];
   const losses: Losses = new Map();
   const { durationMs, undecided } = await scanAll(cluster, flags, (entry) => {
     const { key, version } = entry;
+    bytes += key.length + entry.value.length + versionBytes;
+    served?.checkSize(bytes);
     if (output.json) entries.push({ key, ...jsonFields(entry), version });
     else if (output.quiet) output.line(key);
     else if (process.stdout.isTTY) output.line(terminalLines(entry));
@@ -70,6 +85,7 @@ async function scanAll(cluster: Cluster, flags: ScanFlags, onEntry: (entry: Entr
   const range = {
     ...prefix,
     ...limit,
+    ...(flags.after && { after: flags.after }),
     onUndecided: (partition: number) => undecided.add(partition),
   };
   const { aheadMs } = readJump(cluster.paths.root);

@@ -164,7 +164,7 @@ async function restore(
   const { selectCluster } = await import('../src/ui/cli/cluster/selection.ts');
   const bumpsVersions = flags['bump-versions'];
   const plan = await planRestore(snapshot, { name: flags.name, bumpsVersions });
-  const { name, exists, redisPort } = plan;
+  const { name, exists, gatewaySteps: steps } = plan;
   const question = `replace cluster ${name} and all its data by snapshot ${snapshot}?`;
   const port = flags['base-port'] === undefined ? [] : ['--base-port', flags['base-port']];
   const given = [...port, ...(bumpsVersions ? ['--bump-versions'] : [])];
@@ -182,10 +182,6 @@ async function restore(
     });
     const selection = await selectCluster(name);
     const elapsedMs = Math.round(performance.now() - startedAt);
-    const steps =
-      redisPort === null
-        ? []
-        : [advice`start its Redis gateway: ${dsys`redis --port ${redisPort} --name ${name}`}`];
     const hints = steps.map(formatAdviceForProgram);
     return {
       json: {

@@ -1,6 +1,6 @@
 // `dsys txn`: reads and writes several keys at one moment, or none of them.
 
-import { openCluster } from '../src/cluster/cluster.ts';
+import { type Cluster, openCluster } from '../src/cluster/cluster.ts';
 import { withConnection } from '../src/cluster/connection.ts';
 import { jsonValue } from '../src/cluster/data/json-fields.ts';
 import type { ScriptRead, StepWarning, TxnStep } from '../src/cluster/data/txn.ts';
@@ -43,9 +43,12 @@ export default class Txn extends DsysCommand<typeof Txn> {
     'echo "incr visits" | <%= config.bin %> txn -',
   ];
 
-  async execute({ args, flags, output }: Input<typeof Txn>): Promise<CommandResult> {
-    const steps: readonly TxnStep[] | null = await readSteps(args.file, flags);
-    return steps === null ? askSteps(flags, output) : presentTransaction(flags, steps, output);
+  async execute({ args, flags, output, served }: Input<typeof Txn>): Promise<CommandResult> {
+    const steps: readonly TxnStep[] | null = served
+      ? stepsOfFlags(flags)
+      : await readSteps(args.file, flags);
+    if (steps === null) return askSteps(flags, output);
+    return presentTransaction(flags, steps, output, served?.cluster);
   }
 }
 
@@ -68,12 +71,7 @@ async function readSteps(
   file: string | undefined,
   flags: TransactionFlags,
 ): Promise<readonly TxnStep[] | null> {
-  const steps = [
-    ...(flags.check ?? []).map((pair) => stepOf('check', pair)),
-    ...(flags.get ?? []).map((key): TxnStep => ({ kind: 'get', key, value: '' })),
-    ...(flags.put ?? []).map((pair) => stepOf('put', pair)),
-    ...(flags.del ?? []).map((key): TxnStep => ({ kind: 'del', key, value: '' })),
-  ];
+  const steps = stepsOfFlags(flags);
   if (steps.length > 0 && file === undefined) return steps;
   if (steps.length > 0) throw usageError('a file and flags cannot be combined', 'use one of them');
   const { parseScript } = await import('../src/cluster/data/txn.ts');
@@ -90,10 +88,20 @@ async function readSteps(
   );
 }
 
+function stepsOfFlags(flags: TransactionFlags): readonly TxnStep[] {
+  return [
+    ...(flags.check ?? []).map((pair) => stepOf('check', pair)),
+    ...(flags.get ?? []).map((key): TxnStep => ({ kind: 'get', key, value: '' })),
+    ...(flags.put ?? []).map((pair) => stepOf('put', pair)),
+    ...(flags.del ?? []).map((key): TxnStep => ({ kind: 'del', key, value: '' })),
+  ];
+}
+
 async function presentTransaction(
   flags: TransactionFlags,
   steps: readonly TxnStep[],
   output: Output,
+  opened?: Cluster,
 ): Promise<CommandResult> {
   const { runScript } = await import('../src/cluster/data/txn.ts');
   const warnings = steps.flatMap(({ warning }) => warning ?? []);
@@ -103,7 +111,8 @@ async function presentTransaction(
   const noted = listed.length === 0 ? {} : { warnings: listed };
   try {
     const writes = steps.some(({ kind }) => ['put', 'del', 'incr'].includes(kind));
-    const cluster = await (writes ? openForWriting(flags.name, output) : openCluster(flags.name));
+    const cluster =
+      opened ?? (await (writes ? openForWriting(flags.name, output) : openCluster(flags.name)));
     const { reads, txnId } = await withConnection(cluster, (db) =>
       runScript(db, steps, optionsOf(flags)),
     );

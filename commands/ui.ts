@@ -3,9 +3,15 @@
 import { openCluster } from '../src/cluster/cluster.ts';
 import { hasCluster } from '../src/foundation/home/home.ts';
 import type { TimelineEvent } from '../src/timeline/event.ts';
-import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import {
+  Args,
+  type CommandFactory,
+  DsysCommand,
+  type FlagsOf,
+  type Input,
+} from '../src/ui/cli/command.ts';
 import { clusterFlag } from '../src/ui/cli/flags.ts';
-import type { CommandResult } from '../src/ui/cli/output.ts';
+import type { CommandResult, Output } from '../src/ui/cli/output.ts';
 import {
   finishedSource,
   pageFlag,
@@ -39,7 +45,7 @@ export default class Ui extends DsysCommand<typeof Ui> {
     if (test?.isLive && html === undefined) return serveViewer(test.source, flags, output);
     const run = args.run ?? test?.name;
     if (run === undefined && html === undefined)
-      return serveViewer(await liveSource(name), flags, output);
+      return serveCluster(flags, output, this.createCommand);
     const events = await eventsOf(run, name);
     if (html === undefined) return serveViewer(finishedSource(events), flags, output);
     await writePage(html, run ?? 'dsys', events);
@@ -61,19 +67,25 @@ async function testOf(word: string | undefined) {
   return isLive || !(await hasCluster()) ? { name: run.name, isLive, source } : null;
 }
 
-async function liveSource(name: string | undefined): Promise<ViewerSource> {
-  const cluster = await openCluster(name);
+async function serveCluster(
+  flags: FlagsOf<typeof Ui>,
+  output: Output,
+  createCommand: CommandFactory,
+): Promise<CommandResult> {
+  const cluster = await openCluster(flags.name);
   const { followTimeline } = await import('../src/harness/inspection/timelines.ts');
-  const { runDsys } = await import('../src/cluster/processes/child-process.ts');
+  const { Gateway } = await import('../src/ui/http-api/gateway.ts');
   const { ReplicaSampler } = await import('../src/timeline/replica-sampler.ts');
   const { listKeys } = await import('../src/cluster/status/replicas.ts');
   const sampler = new ReplicaSampler();
-  return {
+  const gateway = new Gateway(cluster.paths.name, createCommand);
+  const source: ViewerSource = {
     events: (signal) => followTimeline(cluster, signal, { sampler }),
     select: (key) => sampler.select(key),
     keys: (prefix, limit) => listKeys(cluster, prefix, limit),
-    run: (words) => runDsys([...words, '--name', cluster.paths.name]),
+    run: (line) => gateway.run(line),
   };
+  return serveViewer(source, flags, output).finally(() => gateway.close());
 }
 
 /** Returns the events of a recorded run, or else those that the live cluster's nodes still have. */

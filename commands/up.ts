@@ -4,9 +4,10 @@ import type { Cluster } from '../src/cluster/cluster.ts';
 import type { UpResult } from '../src/cluster/lifecycle/up.ts';
 import type { UpOptions, UpPlan } from '../src/cluster/lifecycle/up-plan.ts';
 import { readBug } from '../src/cluster/processes/known-bugs.ts';
+import type { ClusterReport } from '../src/cluster/status/report.ts';
 import { consensusNames } from '../src/core/model/configuration.ts';
 import type { ConflictRules } from '../src/core/model/control-row.ts';
-import { advice, dsys, exitCodes } from '../src/foundation/errors.ts';
+import { advice, dsys, exitCodes, quoted } from '../src/foundation/errors.ts';
 import {
   engineNames,
   leaderChoices,
@@ -72,7 +73,11 @@ export default class Up extends DsysCommand<typeof Up> {
     }),
     redis: numberFlag({
       description: 'also serve Redis clients at this port (see dsys redis)',
-      ...ranges.redis,
+      ...ranges.gatewayPort,
+    })({ helpValue: 'PORT' }),
+    http: numberFlag({
+      description: 'also serve HTTP clients at this port; DSYS_TOKEN chooses their token',
+      ...ranges.gatewayPort,
     })({ helpValue: 'PORT' }),
     wait: Flags.option({ options: ['ready', 'listening', 'none'] as const })({
       default: 'ready' as const,
@@ -95,6 +100,7 @@ export default class Up extends DsysCommand<typeof Up> {
     '<%= config.bin %> up',
     '<%= config.bin %> up --nodes 5 --name big',
     '<%= config.bin %> up --consensus pbft --nodes 4',
+    '<%= config.bin %> up --http 8080',
     '<%= config.bin %> up --foreground',
   ];
 
@@ -131,10 +137,10 @@ async function runUp(request: UpRequest): Promise<CommandResult> {
   const { executePlan, withPlan } = await import('../src/cluster/lifecycle/up.ts');
   const { clusterPaths } = await import('../src/foundation/home/home.ts');
   const { readCluster } = await import('../src/cluster/cluster.ts');
-  const { startGateway } = await import('../src/cluster/processes/redis-gateway.ts');
+  const { gatewayReports, startGateway } = await import('../src/cluster/processes/gateways.ts');
   const phases = await output.phases();
   try {
-    const { name, redis, result } = await withPlan(options, async (plan) => {
+    const { name, gateways, result } = await withPlan(options, async (plan) => {
       const isRunning = plan.start.length === 0;
       return {
         ...plan,
@@ -142,10 +148,12 @@ async function runUp(request: UpRequest): Promise<CommandResult> {
       };
     });
     const cluster = readCluster(clusterPaths(name));
-    if (result === null && redis !== null) await startGateway(cluster, redis);
-    if (result === null) return await presentRunning(cluster, request);
+    if (result === null)
+      for (const [protocol, port] of gateways) await startGateway(cluster, protocol, port);
+    const { http } = gatewayReports(cluster.paths);
+    if (result === null) return await presentRunning(cluster, request, httpLines(http));
     const { selectCluster } = await import('../src/ui/cli/cluster/selection.ts');
-    const shown = presentResult(result, faultNotice(cluster), await selectCluster(name));
+    const shown = presentResult(result, faultNotice(cluster), await selectCluster(name), http);
     return options.foreground ? await stay(cluster, shown, request) : shown;
   } finally {
     phases.stop();
@@ -174,7 +182,11 @@ async function stay(
 }
 
 /** All nodes are already running; waits until the cluster is available. */
-async function presentRunning(cluster: Cluster, { options }: UpRequest): Promise<CommandResult> {
+async function presentRunning(
+  cluster: Cluster,
+  { options }: UpRequest,
+  connect: readonly string[],
+): Promise<CommandResult> {
   const { restartLostProxy } = await import('../src/cluster/processes/proxy-process.ts');
   await restartLostProxy(cluster);
   const { managerOf } = await import('../src/harness/node-managers.ts');
@@ -184,8 +196,12 @@ async function presentRunning(cluster: Cluster, { options }: UpRequest): Promise
     options.wait === 'ready' && (await managerOf(cluster).waitUntilReady([], goal)).isReady;
   const { faults, lines } = faultNotice(cluster);
   const shown = await presentStatus(cluster, { faultLines: lines });
+  const text: CommandResult['text'] = async (detail) => [
+    ...((await shown.text(detail)) as readonly string[]),
+    ...connect,
+  ];
   const json = { ...shown.json, faults, created: false, ready, started: [], elapsedMs: 0 };
-  return { ...shown, json };
+  return { ...shown, json, text };
 }
 
 function presentPlan(plan: UpPlan): CommandResult {
@@ -205,6 +221,7 @@ function presentResult(
   { plan, pids, elapsedMs, removed, report, isReady }: UpResult,
   { faults, lines: faultLines }: FaultNotice,
   selection: readonly string[],
+  http: ClusterReport['http'],
 ): CommandResult {
   const { name } = plan;
   const start = plan.start.filter((node) => !removed.includes(node));
@@ -213,6 +230,7 @@ function presentResult(
   return {
     json: {
       ...(report ?? { cluster: { name, nodes: plan.nodes } }),
+      http,
       created: plan.create !== null,
       faults,
       ready: isReady,
@@ -226,7 +244,10 @@ function presentResult(
         : `Cluster ${name} is ${isReady ? 'ready' : 'started'} in ${time}`,
       ...removed.map(removedLine),
       ...bugLines(report?.cluster.bug ?? null),
-      ...(report?.cluster.command || isImpaired ? [] : [firstWrite(), ...nextSteps()]),
+      ...(report?.cluster.command || isImpaired
+        ? []
+        : [firstWrite(), ...nextSteps(), ...(http ? [] : [connectLine()])]),
+      ...httpLines(http),
       ...endpointLines(report?.cluster.endpoints),
       ...selection,
       ...faultLines,
@@ -254,6 +275,20 @@ function nextSteps(): readonly string[] {
     advice`watch     ${dsys`status --watch`}`,
     advice`stop      ${dsys`down`}`,
   ].map((step) => `  ${formatAdvice(step)}`);
+}
+
+function connectLine(): string {
+  return formatAdvice(advice`  connect   ${dsys`up --http 8080`}    for any language`);
+}
+
+/** The token itself is not printed, because the output of `up` often ends up in the logs of CI. */
+function httpLines(http: ClusterReport['http']): readonly string[] {
+  if (http === null) return [];
+  return [
+    `  connect   export DSYS_TOKEN=$(cat ${quoted(http.tokenFile)})`,
+    '            curl -H "Authorization: Bearer $DSYS_TOKEN" -X PUT -d Alice \\',
+    `              '${http.url}/v1/kv/user:1001?consistency=quorum'`,
+  ];
 }
 
 /** Returns the line that tells etcd clients where to connect. */

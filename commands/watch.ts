@@ -31,10 +31,11 @@ export default class Watch extends DsysCommand<typeof Watch> {
     '<%= config.bin %> watch --prefix user:',
   ];
 
-  async execute({ args, flags, output }: Input<typeof Watch>): Promise<CommandResult> {
+  async execute(input: Input<typeof Watch>): Promise<CommandResult> {
+    const { args, flags } = input;
     const { prefix, from, limit = Number.POSITIVE_INFINITY } = flags;
     const range = { ...(args.key && { key: args.key }), ...(prefix && { prefix }) };
-    return follow(flags.name, { ...range, ...(from && { from }), limit }, output);
+    return follow({ ...range, ...(from && { from }), limit }, input);
   }
 }
 
@@ -46,24 +47,25 @@ interface Followed {
 }
 
 async function follow(
-  name: string | undefined,
   { limit, ...range }: Followed,
-  output: Output,
+  { flags, output, served }: Input<typeof Watch>,
 ): Promise<CommandResult> {
-  const cluster = await openCluster(name);
-  await interruptible((signal) =>
+  const cluster = served?.cluster ?? (await openCluster(flags.name));
+  const watch = (signal: AbortSignal) =>
     withConnection(cluster, async (db) => {
       const changes = db.watch({ ...range, signal });
       await changes.ready;
       output.note('watching; Ctrl-C stops it');
+      served?.stream?.begin();
       let left = limit;
       for await (const change of untilInterrupted(changes, signal)) {
         print(change, output);
         left -= 1;
         if (left === 0) return;
+        await served?.stream?.drained();
       }
-    }),
-  );
+    });
+  await interruptible(watch, served);
   return noOutput;
 }
 

@@ -19,6 +19,9 @@ nodes: 3
 # Port where Redis clients can use the cluster. By default there is none.
 # redis: 6379
 
+# Port where programs in any language can use the cluster over HTTP. By default there is none.
+# http: 8080
+
 # raft; or pbft: 4, 7, 10, … nodes, of which 1, 2, 3, … may lie. Cannot be changed later.
 # consensus: raft
 

@@ -6,7 +6,7 @@ import { rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { runDsys } from '../../src/cluster/processes/child-process.ts';
+import { execa } from 'execa';
 import { DsysError } from '../../src/foundation/errors.ts';
 import { packageRoot } from '../../src/foundation/package.ts';
 import {
@@ -14,6 +14,7 @@ import {
   type SimulateOptions,
   simulate,
 } from '../../src/simulation/programs/simulate.ts';
+import { dsysProgram } from '../lib/processes.ts';
 import { type Outcome, runProgram } from '../lib/runner.ts';
 
 const sample = (file: string): string => join(packageRoot(), 'templates/samples', file);
@@ -51,12 +52,15 @@ async function ofFunction(
 }
 
 async function ofRaft(flags: string, args: string, file = 'textbook-raft.cjs'): Promise<Searched> {
-  const { json } = await runDsys([
-    ...`test lin-kv --simulate ${flags}`.split(' '),
+  const words = [
+    ...`test lin-kv --json --simulate ${flags}`.split(' '),
     sample(file),
     ...args.split(' '),
-  ]);
-  const { failures = [], ...found } = json as Searched & { failures?: readonly Searched[] };
+  ];
+  const { stdout } = await execa(process.execPath, [dsysProgram, ...words], { reject: false });
+  const { failures = [], ...found } = JSON.parse(stdout) as Searched & {
+    failures?: readonly Searched[];
+  };
   return { ...found, story: failures[0]?.story };
 }
 

@@ -51,7 +51,11 @@ export class EtcdStore implements Store {
   }
 
   async connect(): Promise<Session> {
-    return new EtcdClient((await this.#leader()).client);
+    return new EtcdClient(await this.leaderAddress());
+  }
+
+  async leaderAddress(): Promise<string> {
+    return (await this.#leader()).client;
   }
 
   async failOver(key: string): Promise<number> {

@@ -1,10 +1,11 @@
 // All commands and their modules, which are loaded on demand.
 
-import type { Config } from '../../src/ui/cli/command.ts';
+import { assert } from '../../src/core/model/assert.ts';
+import type { AnyCommand, CommandConfig, Config } from '../../src/ui/cli/command.ts';
 
 export interface CommandClass {
   id: string;
-  new (argv: string[], config: Config): { start(): Promise<unknown> };
+  new (argv: string[], config: Config): AnyCommand;
 }
 
 export type CommandLoader = () => Promise<{ readonly default: CommandClass }>;
@@ -80,4 +81,23 @@ export const commands: Readonly<Record<string, CommandLoader>> = {
   wait: () => import('../wait.ts'),
   watch: () => import('../watch.ts'),
   workload: () => import('../workload.ts'),
+};
+
+export async function createCommand(verb: string, argv: readonly string[]): Promise<AnyCommand> {
+  const load = commands[verb];
+  assert(load !== undefined, `${verb} must be a command`);
+  const { default: CommandClass } = await load();
+  CommandClass.id = verb;
+  return new CommandClass([...argv], commandConfig as Config);
+}
+
+/**
+ * The part of oclif's configuration that commands need. Loading the full configuration would take longer than
+ * running a command.
+ */
+const commandConfig: Partial<CommandConfig> = {
+  createCommand,
+  bin: 'dsys',
+  // dsys has no hooks.
+  runHook: async () => ({ successes: [], failures: [] }),
 };

@@ -3,7 +3,7 @@
 import { findChangedInput, readBuildRecord } from '../../src/foundation/build.ts';
 import { exitCodes } from '../../src/foundation/errors.ts';
 import { mapUncaughtErrors } from '../../src/foundation/stack-traces.ts';
-import { type Config, settings } from '../../src/ui/cli/command.ts';
+import { settings } from '../../src/ui/cli/command.ts';
 import {
   allCommandsHelp,
   commandHelp,
@@ -16,7 +16,7 @@ import { interrupt } from '../../src/ui/cli/interrupt.ts';
 import { reportFailure, unknownCommand, wantsJson } from '../../src/ui/cli/usage-error.ts';
 import { asDsysError, failureText } from '../../src/ui/terminal/error-text.ts';
 import { readManifest } from '../../src/ui/terminal/manifest.ts';
-import { type CommandLoader, commands } from './commands.ts';
+import { commands, createCommand } from './commands.ts';
 
 /** The parts of `process` that only the entry point uses. */
 export interface ProcessContext {
@@ -86,19 +86,13 @@ async function dispatch(argv: readonly string[]): Promise<void> {
   const words = commandFirst(argv);
   const [command, ...rest] = words[0] === 'help' ? helpWords(words) : words;
   const json = wantsJson(argv);
-  const load = loaderOf(command);
   if (command === undefined && !json) return print(firstScreen);
   if (command === undefined || helpFlags.includes(command)) return showRootHelp(argv);
   if (command === '--version') return showVersion(json);
-  if (load === undefined) throw unknownCommand([command, ...rest], Object.keys(commands));
+  if (!Object.hasOwn(commands, command))
+    throw unknownCommand([command, ...rest], Object.keys(commands));
   if (asksForHelp(rest)) return showHelp(command, json);
-  const { default: CommandClass } = await load();
-  CommandClass.id = command;
-  await new CommandClass(rest, commandConfig as Config).start();
-}
-
-function loaderOf(command = ''): CommandLoader | undefined {
-  return Object.hasOwn(commands, command) ? commands[command] : undefined;
+  await (await createCommand(command, rest)).start();
 }
 
 function showRootHelp(argv: readonly string[]): void {
@@ -168,13 +162,3 @@ const jsonLine = (value: unknown): string => `${JSON.stringify(value)}\n`;
 function print(text: string): void {
   process.stdout.write(text);
 }
-
-/**
- * The part of oclif's configuration that commands need. Loading the full configuration would take longer than
- * running a command.
- */
-const commandConfig: Partial<Config> = {
-  bin: 'dsys',
-  // dsys has no hooks.
-  runHook: async () => ({ successes: [], failures: [] }),
-};

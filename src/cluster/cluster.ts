@@ -2,6 +2,7 @@
 
 import type { ConsensusName } from '../core/model/configuration.ts';
 import { byNumber } from '../core/model/ids.ts';
+import type { Db } from '../database/client/api.ts';
 import { type ClusterKind, expectCapability } from '../database/client/capabilities.ts';
 import { writeFileDurably } from '../foundation/atomic-files.ts';
 import { DsysError } from '../foundation/errors.ts';
@@ -28,6 +29,8 @@ export interface Cluster {
   readonly file: ClusterFile;
   /** Names of all members, in order. */
   readonly nodes: readonly string[];
+  /** Set in a server, whose requests share one open client (served-cluster.ts). */
+  readonly connect?: () => Promise<Db>;
 }
 
 export function consensusOf({ file }: Pick<Cluster, 'file'>): ConsensusName {

@@ -11,6 +11,7 @@ import { isRunning } from './processes/node-process.ts';
 
 /** Loads the client library, and zeromq with it, only when a command needs a connection. */
 export async function connectTo(cluster: Cluster): Promise<Db> {
+  if (cluster.connect !== undefined) return cluster.connect();
   const { openClient } = await import('../database/client/open-client.ts');
   return openClient({
     cluster: cluster.paths.name,

@@ -1,6 +1,7 @@
 // A live cluster for the tests of the page: the test decides what happens, and when.
 
 import type { TimelineEvent } from '../../src/timeline/event.ts';
+import type { CommandLine } from '../../src/ui/http-api/endpoints.ts';
 import type { ViewerSource } from '../../src/ui/viewer/server.ts';
 
 /** As long as the errors of real clusters. */
@@ -30,10 +31,18 @@ export class FakeCluster implements ViewerSource {
 
   readonly select = (key: string): void => void this.selected.push(key);
 
-  readonly run = async (args: readonly string[]) => {
-    this.commands.push(args.join(' '));
+  readonly run = async ({ verb, args, value, flags }: CommandLine) => {
+    const words = [
+      verb,
+      Object.values(args),
+      value?.toString() ?? [],
+      flags.map((flag) => flag.split('=')),
+    ];
+    this.commands.push(words.flat(2).join(' '));
     const error = { code: 'unavailable', ...refusal };
-    return args[0] === 'get' ? { exitCode: 3, json: { error } } : { exitCode: 0, json: {} };
+    return verb === 'get'
+      ? { exitCode: 3, output: JSON.stringify({ error }) }
+      : { exitCode: 0, output: '{}' };
   };
 
   async *events(signal: AbortSignal): AsyncGenerator<readonly TimelineEvent[]> {

@@ -5,7 +5,7 @@
 import { dirname } from 'node:path';
 import { can, expectCapability } from '../../database/client/capabilities.ts';
 import { syncAll, syncTree } from '../../foundation/atomic-files.ts';
-import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { type Advice, advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { type ClusterPaths, clusterNames, clusterPaths } from '../../foundation/home/home.ts';
 import { newScratch, type Scratch, swap, undoSwap } from '../../foundation/home/scratch.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
@@ -23,7 +23,8 @@ import { executePlan } from '../lifecycle/up.ts';
 import { nodesOf, planCreate, type UpOptions, type UpPlan } from '../lifecycle/up-plan.ts';
 import { withUpLock } from '../lock-files.ts';
 import { blockPorts, blocksOverlap, busyPorts } from '../ports/port-blocks.ts';
-import { gatewayPort, runningGateway } from '../processes/redis-gateway.ts';
+import { gatewayPort, runningGateway, startCommand } from '../processes/gateways.ts';
+import { type Protocol, protocols, protocolTitles } from '../processes/sidecar.ts';
 import {
   assertNotInterrupted,
   noProgress,
@@ -44,8 +45,8 @@ interface RestorePlan {
   readonly name: string;
   /** True if a stopped cluster is replaced. */
   readonly exists: boolean;
-  /** A port to suggest for the Redis gateway, if the replaced or the saved cluster has one. */
-  readonly redisPort: number | null;
+  /** How to start the gateways that the replaced or the saved cluster has. */
+  readonly gatewaySteps: readonly Advice[];
   /** What the snapshot is known to lack. */
   readonly warnings: readonly DataWarning[];
   /** True if versions and lock tokens continue above those of earlier clusters (first-version.ts). */
@@ -71,17 +72,22 @@ export async function planRestore(
   }
   const { kind } = rulesOfSettings(header.settings);
   if (bumpsVersions) expectCapability(kind, 'higher versions');
-  const redisPort = can(kind, 'redis')
-    ? (suggestGatewayPort(paths) ?? suggestGatewayPort(clusterPaths(header.cluster)))
-    : null;
+  const gatewaySteps = protocols.flatMap((protocol) => {
+    const port =
+      suggestPort(paths, protocol) ?? suggestPort(clusterPaths(header.cluster), protocol);
+    if (port === null || (protocol === 'redis' && !can(kind, 'redis'))) return [];
+    return [
+      advice`start its ${protocolTitles[protocol]} gateway: ${startCommand(paths.name, protocol, port)}`,
+    ];
+  });
   const warnings = savedWarnings(header);
   const versions = { bumpsVersions, canBumpVersions: can(kind, 'higher versions') };
-  return { path, header, name: paths.name, exists, redisPort, warnings, ...versions };
+  return { path, header, name: paths.name, exists, gatewaySteps, warnings, ...versions };
 }
 
-function suggestGatewayPort(paths: ClusterPaths): number | null {
-  const running = runningGateway(paths);
-  return running === null ? gatewayPort(paths) : running.port + 1;
+function suggestPort(paths: ClusterPaths, protocol: Protocol): number | null {
+  const running = runningGateway(paths, protocol);
+  return running === null ? gatewayPort(paths, protocol) : running.port + 1;
 }
 
 interface Restored {

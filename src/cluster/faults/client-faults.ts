@@ -17,9 +17,9 @@ import {
   searchRule,
 } from '../../foundation/faults/proxy/settings.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
+import { gatewaysOf } from '../processes/gateways.ts';
 import { hasProxy } from '../processes/proxy-process.ts';
-import { gatewayOf } from '../processes/redis-gateway.ts';
-import { gatewayName } from '../processes/sidecar.ts';
+import { redisGateway } from '../processes/sidecar.ts';
 
 interface WantedClientFault extends StreamSettings {
   readonly how: ClientFault['how'];
@@ -52,7 +52,7 @@ export function checkClientFault(wanted: WantedClientFault): void {
 export function clientFaults(nodes: readonly NodeId[], wanted: WantedClientFault): LiveEffect[] {
   checkClientFault(wanted);
   const { how, times: first = null, after } = wanted;
-  if ((after || how === 'readonly') && nodes.some((node) => node !== gatewayName))
+  if ((after || how === 'readonly') && nodes.some((node) => node !== redisGateway))
     throw usageError(
       `${after ? '--after' : how} works only for Redis clients`,
       'use redis as the node',
@@ -92,7 +92,7 @@ export function lossRule(cluster: Cluster, named: readonly NodeId[], wanted: Los
   expectNoStream('--key, --operation, --times or --before', wanted);
   const { key = '*', times = 1, before = false } = wanted;
   const operation = wanted.operation?.toLowerCase() ?? null;
-  const gateways = gatewayOf(cluster.paths).map(nodeId);
+  const gateways = gatewaysOf(cluster.paths, ['redis']).map(nodeId);
   if (typeof key !== 'string' || key === '')
     throw usageError('the key must be a pattern', "use one such as 'order:*'");
   expectLosses(times);

@@ -38,7 +38,7 @@ import {
   restartLostProxy,
   runsWithoutProxy,
 } from '../processes/proxy-process.ts';
-import { gatewayName } from '../processes/sidecar.ts';
+import { redisGateway } from '../processes/sidecar.ts';
 import { waitUntil } from '../wait-until.ts';
 
 const pollMs = 5;
@@ -82,7 +82,7 @@ export async function startFaults(
   for (const effect of effects) {
     expectFault(cluster, effect.kind);
     if (isStreamEffect(effect)) expectStreams(cluster, effect);
-    if (effect.kind === 'clients' && effect.first !== null && effect.node !== gatewayName)
+    if (effect.kind === 'clients' && effect.first !== null && effect.node !== redisGateway)
       expectCapability(kindOf(cluster), 'counted faults');
     if (effect.kind === 'lose') startTally(cluster, effect);
   }
@@ -114,7 +114,7 @@ export async function startFaults(
 
 function expectStreams(cluster: Cluster, effect: LiveEffect): void {
   expectCapability(kindOf(cluster), 'stream faults');
-  if (targetsOf(effect).includes(gatewayName))
+  if (targetsOf(effect).includes(redisGateway))
     throw unsupported(
       kindOf(cluster),
       'faults of byte streams at its Redis gateway, which has no proxy',
@@ -284,13 +284,13 @@ export async function confirmFaults(cluster: Cluster, members = cluster.nodes): 
  * anything, we wait for it only if a fault affects it.
  */
 function gatewayToTell(cluster: Cluster): readonly string[] {
-  const record = liveProcess(cluster.paths, gatewayName);
+  const record = liveProcess(cluster.paths, redisGateway);
   if (record === null) return [];
   const isMeant = faultsIfReadable(cluster).some(
-    ({ effect }) => effect.kind === 'lose' || targetsOf(effect).includes(gatewayName),
+    ({ effect }) => effect.kind === 'lose' || targetsOf(effect).includes(redisGateway),
   );
-  return isMeant || readSeenFaults(nodePaths(cluster.paths, gatewayName), record) !== null
-    ? [gatewayName]
+  return isMeant || readSeenFaults(nodePaths(cluster.paths, redisGateway), record) !== null
+    ? [redisGateway]
     : [];
 }
 
@@ -321,7 +321,7 @@ function placeOf(cluster: Cluster, effect: LiveEffect): string {
   // a fault that slices the data, and the proxy applies both.
   const { direction, connections, ...amounts } = ('stream' in effect && effect.stream) || {};
   const variant = Object.keys(amounts).sort();
-  if (effect.kind === 'clients' && effect.node !== gatewayName && hasProxy(cluster))
+  if (effect.kind === 'clients' && effect.node !== redisGateway && hasProxy(cluster))
     return JSON.stringify([effect.node, effect.how, direction ?? 'requests', variant]);
   if ('node' in effect) return `${effect.kind} ${effect.node}`;
   const { kind, from, to, oneWay } = effect;

@@ -24,7 +24,7 @@ import { withDiagnosis } from './cluster-facts.ts';
 export interface TargetFacts {
   /** Every node of the cluster, in order. */
   readonly nodes: readonly string[];
-  /** Targets that can only be selected by name, namely the Redis gateway. */
+  /** Targets that can only be selected by name, namely the gateways. */
   readonly others?: readonly string[];
   /** The names of former members. */
   readonly removed?: readonly string[];

@@ -1,7 +1,7 @@
 // `dsys down` stops nodes and keeps their data; `dsys rm` deletes a cluster. Both also work when
 // cluster.json is damaged: processes are then found by their pid files.
 
-import { readdirSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { expectCapability } from '../../database/client/capabilities.ts';
 import { advice, DsysError, dsys, type ErrorCode } from '../../foundation/errors.ts';
 import { type ClusterPaths, clusterToStop, nodePaths } from '../../foundation/home/home.ts';
@@ -9,11 +9,11 @@ import { type Cluster, kindOf, readCluster } from '../cluster.ts';
 import { recordEvent } from '../events.ts';
 import { diagnosed } from '../faults/cluster-facts.ts';
 import { expectNode } from '../faults/target.ts';
-import { killLeftovers, killProcess, liveProcess } from '../processes/node-process.ts';
+import { gatewaysOf } from '../processes/gateways.ts';
+import { killLeftovers, killProcess, liveNodes, liveProcess } from '../processes/node-process.ts';
 import { readPidRecord } from '../processes/processes.ts';
 import { confirmAddresses, proxyName, stopIdleProxy } from '../processes/proxy-process.ts';
-import { gatewayOf, runningGateway } from '../processes/redis-gateway.ts';
-import { gatewayName } from '../processes/sidecar.ts';
+import { gatewayNames } from '../processes/sidecar.ts';
 import { type StoppedCluster, stopInOrder } from '../processes/stop-order.ts';
 import { upstreamOf } from '../services/layout.ts';
 import { removeAbandonedScratch, removeCluster } from './create.ts';
@@ -50,7 +50,7 @@ export async function openStoppable(name: string | undefined): Promise<Stoppable
 }
 
 /**
- * Stops the named nodes, or all of them and the Redis gateway, dependents first. Rejects if one does not
+ * Stops the named nodes, or all of them and the gateways, dependents first. Rejects if one does not
  * stop in time.
  */
 export async function stopNodes(
@@ -58,9 +58,11 @@ export async function stopNodes(
   words: readonly string[],
   timeoutMs: number,
 ): Promise<DownResult> {
-  // The gateway may run although its directory was deleted.
-  const gateway = runningGateway(cluster.paths) === null ? gatewayOf(cluster.paths) : [gatewayName];
-  const all = [...new Set([...cluster.nodes, ...gateway])];
+  // A gateway may run although its directory was deleted.
+  const lost = gatewayNames.filter((name) => !existsSync(nodePaths(cluster.paths, name).root));
+  const all = [
+    ...new Set([...cluster.nodes, ...gatewaysOf(cluster.paths), ...liveNodes(cluster.paths, lost)]),
+  ];
   const names = words.length === 0 ? all : words.map((word) => expectNode(word, all));
   const stopped = names.filter((node) => liveProcess(cluster.paths, node) !== null);
   const [end] = await Promise.allSettled([stopInOrder(cluster, stopped, timeoutMs)]);
@@ -115,10 +117,10 @@ function runningNodes(paths: ClusterPaths): string[] {
   );
 }
 
-/** The names of all directories, and of the gateway and the proxy, whose directories may be deleted. */
+/** The names of all directories, and of the gateways and the proxy, whose directories may be deleted. */
 function processNamesOf(paths: ClusterPaths): string[] {
   const names = readdirSync(paths.root, { withFileTypes: true })
     .filter((entry) => entry.isDirectory())
     .map((entry) => entry.name);
-  return [...new Set([...names, gatewayName, proxyName])].sort();
+  return [...new Set([...names, ...gatewayNames, proxyName])].sort();
 }

@@ -36,11 +36,11 @@ import {
   useOtherPorts,
 } from '../ports/port-blocks.ts';
 import { assertEtcdInstalled } from '../processes/etcd-program.ts';
+import { type GatewayPorts, planGateways } from '../processes/gateways.ts';
 import { bugOf, expectBug } from '../processes/known-bugs.ts';
 import { assertNodeVersion, liveProcess } from '../processes/node-process.ts';
 import { recordedProcess } from '../processes/processes.ts';
 import { processOf } from '../processes/proxy-process.ts';
-import { assertGatewayFits, gatewayPort } from '../processes/redis-gateway.ts';
 import { namesAddresses } from '../services/placeholders.ts';
 import type { WaitLimit } from '../wait-until.ts';
 import { memberNames, type NewCluster } from './create.ts';
@@ -82,8 +82,7 @@ export interface UpPlan {
   /** True if the existing cluster is first moved to the planned ports. */
   readonly isMove: boolean;
   readonly nodes: number;
-  /** Port of the Redis gateway; null: none is started. */
-  readonly redis: number | null;
+  readonly gateways: GatewayPorts;
 }
 
 const defaults = {
@@ -154,12 +153,11 @@ async function planResume(
       keepsAddresses(cluster) ? '' : useOtherPorts,
     );
   else await assertOwnPortsFree(cluster, start);
-  const redis = options.redis ?? config.redis ?? gatewayPort(cluster.paths);
-  if (redis !== null) {
-    expectCapability(kindOf(cluster), 'redis');
-    await assertGatewayFits(cluster.paths, redis);
-  }
-  return { name, create: null, start, basePort, isMove, nodes, redis };
+  const gateways = await planGateways(cluster.paths, kindOf(cluster), {
+    ...config,
+    ...given(options),
+  });
+  return { name, create: null, start, basePort, isMove, nodes, gateways };
 }
 
 /**
@@ -219,9 +217,8 @@ export async function planCreate(
   const replication = wanted.replication ?? replicas;
   if (replication > nodes) throw tooFewNodes(nodes, replication);
   const basePort = await freeBlock(nodes, wanted.basePort);
-  const { redis = null } = wanted;
   const paths = clusterPaths(name, options.home);
-  if (redis !== null) await assertGatewayFits(paths, redis);
+  const gateways = await planGateways(paths, kind, wanted);
   const create = {
     paths,
     nodes,
@@ -239,7 +236,7 @@ export async function planCreate(
     isTemporary: options.isTemporary,
     servers: options.servers,
   };
-  return { name, create, start: memberNames(create), basePort, isMove: false, nodes, redis };
+  return { name, create, start: memberNames(create), basePort, isMove: false, nodes, gateways };
 }
 
 const ofPartitions = ['replication', 'partitions', 'leaders', 'zones', 'conflicts', 'bug'] as const;
@@ -297,7 +294,7 @@ async function freeBlock(nodes: number, wanted: number | undefined): Promise<num
 
 function given(options: UpOptions): ClusterConfig {
   const { nodes, basePort, replication, partitions, leaders, zones } = options;
-  const { deadNodeTimeout, conflicts, redis, engine, consensus } = options;
+  const { deadNodeTimeout, conflicts, redis, http, engine, consensus } = options;
   const entries = Object.entries({
     conflicts,
     nodes,
@@ -308,6 +305,7 @@ function given(options: UpOptions): ClusterConfig {
     zones,
     deadNodeTimeout,
     redis,
+    http,
     engine,
     consensus,
   });

@@ -16,10 +16,11 @@ import type { NodeManager, Occasion, Reached, StartedNode } from '../nodes/node-
 import { storeManagerOf } from '../nodes/store-nodes.ts';
 import { removedAtStart } from '../nodes/store-readiness.ts';
 import { blockSize } from '../ports/port-blocks.ts';
+import { gatewayReports, startGateway, stopGateway } from '../processes/gateways.ts';
 import { withKeptLogs } from '../processes/kept-logs.ts';
 import { liveProcess } from '../processes/node-process.ts';
 import { hasProxy, stopIdleProxy } from '../processes/proxy-process.ts';
-import { gatewayReport, startGateway } from '../processes/redis-gateway.ts';
+import { protocolTitles } from '../processes/sidecar.ts';
 import type { WaitProgress } from '../wait-until.ts';
 import { createCluster, makeHome, removeAbandonedScratch, removeCluster } from './create.ts';
 import { killStarted, nodesToUndo, startNodes } from './start.ts';
@@ -123,19 +124,18 @@ async function startAndWait(attempt: Attempt): Promise<UpResult> {
     progress.done(timed(isOnlyProxy ? 'the proxy runs' : spawned, attempt));
     recordEvent(cluster.paths, { kind: plan.create ? 'up' : 'resume', detail: { pids } });
     const { report, isReady } = await waitFor(attempt, started);
-    await serveRedis(attempt);
+    await startGateways(attempt);
     const elapsedMs = monotonicMs() - attempt.startedAt;
     // Find the nodes that were removed from the cluster. Prefer the report, because `removedAtStart` only
     // sees nodes that have already exited.
     const without = report?.membership.removed ?? removedAtStart(cluster, started);
     await Promise.all(without.map((node) => tryToRecoverWrites(cluster, node, progress.warn)));
-    const redis = gatewayReport(cluster.paths);
     return {
       plan,
       pids,
       elapsedMs,
       removed: without,
-      report: report && { ...report, redis },
+      report: report && { ...report, ...gatewayReports(cluster.paths) },
       isReady,
     };
   } catch (cause) {
@@ -145,17 +145,19 @@ async function startAndWait(attempt: Attempt): Promise<UpResult> {
     await stopIdleProxy(cluster);
     if (plan.create === null) throw diagnosis;
     const failure = cluster.file.servers ? withKeptLogs(cluster, cause) : cause;
+    for (const [protocol] of plan.gateways) await stopGateway(cluster.paths, protocol);
     await removeUnused(cluster);
     throw failure;
   }
 }
 
-async function serveRedis(attempt: Attempt): Promise<void> {
+async function startGateways(attempt: Attempt): Promise<void> {
   const { plan, cluster, progress } = attempt;
-  if (plan.redis === null) return;
-  progress.begin('starting the Redis gateway');
-  const { port } = await startGateway(cluster, plan.redis);
-  progress.done(timed(`Redis clients can use 127.0.0.1:${port}`, attempt));
+  for (const [protocol, port] of plan.gateways) {
+    progress.begin(`starting the ${protocolTitles[protocol]} gateway`);
+    await startGateway(cluster, protocol, port);
+    progress.done(timed(`${protocolTitles[protocol]} clients can use 127.0.0.1:${port}`, attempt));
+  }
 }
 
 /** Deletes the cluster, unless another command has started its nodes meanwhile. */

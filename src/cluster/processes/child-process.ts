@@ -6,7 +6,6 @@ import { closeSync, openSync } from 'node:fs';
 import { Socket } from 'node:net';
 import { constants } from 'node:os';
 import { join } from 'node:path';
-import { exitCodes } from '../../foundation/errors.ts';
 import { keepOutputTail } from '../../foundation/output-tail.ts';
 import { ownEnvironment, packageRoot } from '../../foundation/package.ts';
 import { clearTimeout, setTimeout } from '../../foundation/real-time.ts';
@@ -66,7 +65,6 @@ function carryVariables(given: NodeJS.ProcessEnv): { env: NodeJS.ProcessEnv; res
  */
 const boundScript = '{ read -r _ <&3; kill -9 0; } >/dev/null 2>&1 & exec "$@" 2>&1 3<&-';
 const outputBytesMax = 4096;
-const stderrTailMax = 400;
 
 /** Runs a user's program and leaves none of its processes behind. `exitCode` is null after a timeout. */
 export function runBriefly(
@@ -261,24 +259,4 @@ export function startForeground(options: {
     child.on('exit', (code, signal) => resolve(exitCodeOf(code, signal)));
   });
   return { ended, pid: child.pid ?? null };
-}
-
-/** Runs a dsys command with --json. If it prints nothing, `json` is the end of its stderr. */
-export async function runDsys(
-  args: readonly string[],
-): Promise<{ readonly exitCode: number; readonly json: unknown }> {
-  const { execa } = await import('execa');
-  const words = [join(packageRoot(), 'bin', 'dsys.js'), ...args, '--json'];
-  const options = {
-    reject: false,
-    killSignal: 'SIGKILL',
-    env: ownEnvironment(),
-    extendEnv: false,
-  } as const;
-  const {
-    exitCode = exitCodes.bug,
-    stdout,
-    stderr,
-  } = await execa(process.execPath, words, options);
-  return { exitCode, json: stdout === '' ? stderr.slice(-stderrTailMax) : JSON.parse(stdout) };
 }

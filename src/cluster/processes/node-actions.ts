@@ -19,10 +19,10 @@ import { upstreamOf } from '../services/layout.ts';
 import { probeCluster } from '../status/probe.ts';
 import type { NodeState } from '../status/report.ts';
 import { waitUntil } from '../wait-until.ts';
+import { gatewaysOf, resumeGateway } from './gateways.ts';
 import { effectOf, killNode, pauseNode, resumeNode, type SignalName } from './node-process.ts';
 import { type ProcessCondition, readPidRecord, recordedProcess } from './processes.ts';
 import { confirmAddresses, stopIdleProxy } from './proxy-process.ts';
-import { gatewayOf, resumeGateway } from './redis-gateway.ts';
 import { stopInOrder } from './stop-order.ts';
 
 export type NodeAction = 'kill' | 'stop' | 'start' | 'restart' | 'pause' | 'resume';
@@ -83,7 +83,7 @@ async function selectAndAct(manager: NodeManager, request: ActionRequest): Promi
   const { servers } = cluster.file;
   if (losesUnsynced && !servers?.hasPowerCuts) expectCapability(kindOf(cluster), 'unsynced writes');
   const facts = await targetFacts(manager, words);
-  const others = gatewayOf(cluster.paths);
+  const others = gatewaysOf(cluster.paths);
   const processes = [...cluster.nodes, ...others];
   const conditions = new Map(processes.map((node) => [node, conditionOf(cluster, node)]));
   const starts = action === 'start' || action === 'restart';
@@ -156,7 +156,7 @@ async function perform(
   return new Map(await Promise.all(nodes.map(async (node) => [node, await act(node)] as const)));
 }
 
-/** Starts the nodes, and then what needs them: applications and the Redis gateway. */
+/** Starts the nodes, and then what needs them: applications and gateways. */
 async function startAll(
   manager: NodeManager,
   names: readonly string[],
@@ -168,7 +168,7 @@ async function startAll(
   for await (const group of manager.groupsToStart(nodes, 'restart', { timeoutMs }))
     for (const [node, pid] of await bringUp(manager, group, timeoutMs)) pids.set(node, pid);
   for (const name of names.filter((each) => !nodes.includes(each))) {
-    const gateway = await resumeGateway(cluster);
+    const gateway = await resumeGateway(cluster, name);
     if (gateway !== null) pids.set(name, gateway.pid);
   }
   return pids;

@@ -3,6 +3,7 @@
 
 import { existsSync, mkdirSync, rmSync, truncateSync } from 'node:fs';
 import { constants } from 'node:os';
+import { dirname } from 'node:path';
 import type { NodeId } from '../../core/model/ids.ts';
 import { writeFileWhole } from '../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
@@ -67,7 +68,9 @@ export async function spawnNode(
   // If this command is killed before it records the new pid, the old record would hide the process. With an
   // empty file, it is found by its command line. The file stays, as evidence that the node has run before.
   if (existsSync(paths.pid)) truncateSync(paths.pid);
-  const pid = spawnDetached({ command, cwd: cluster.root, env: nodeEnvironment() }, paths.log);
+  // The user's DSYS_HOME may be relative to another directory.
+  const env = { ...nodeEnvironment(), DSYS_HOME: dirname(cluster.root) };
+  const pid = spawnDetached({ command, cwd: cluster.root, env }, paths.log);
   return recordOrKill(paths, { ...identify(pid, node, paths), startedAt: wallMs() });
 }
 

@@ -1,4 +1,4 @@
-// Starts a process that runs beside the nodes of a cluster: its Redis gateway or its proxy.
+// Starts a process that runs beside the nodes of a cluster: a gateway or its proxy.
 
 import { join } from 'node:path';
 import type { ClusterPaths } from '../../foundation/home/home.ts';
@@ -7,7 +7,7 @@ import { waitUntil } from '../wait-until.ts';
 import { killProcess, spawnNode } from './node-process.ts';
 import { nodeArguments, type PidRecord, recordedProcess } from './processes.ts';
 
-interface Sidecar {
+export interface Sidecar {
   readonly name: string;
   /** Relative to the root of the package. */
   readonly program: string;
@@ -15,7 +15,14 @@ interface Sidecar {
   readonly isReady: (record: PidRecord) => boolean;
 }
 
-export const gatewayName = 'redis.gateway';
+/** The protocols in which a gateway can serve a cluster. Each is also a flag of `dsys up`. */
+export const protocols = ['redis', 'http'] as const;
+export type Protocol = (typeof protocols)[number];
+export const protocolTitles = { redis: 'Redis', http: 'HTTP' } as const;
+
+export const gatewayName = (protocol: Protocol): string => `${protocol}.gateway`;
+export const gatewayNames = protocols.map(gatewayName);
+export const redisGateway = gatewayName('redis');
 
 const startMsMax = 60_000;
 const pollMs = 10;

@@ -3,7 +3,7 @@
 import type { Cluster } from '../cluster.ts';
 import { nodesOfService, startOrder } from '../services/layout.ts';
 import { liveProcess, stopNode } from './node-process.ts';
-import { gatewayName } from './sidecar.ts';
+import { gatewayNames } from './sidecar.ts';
 
 /** `file` is missing if cluster.json is damaged. */
 export type StoppedCluster = Pick<Cluster, 'paths'> & Partial<Pick<Cluster, 'file'>>;
@@ -31,12 +31,12 @@ export async function stopInOrder(
 }
 
 /**
- * Groups the nodes in the order in which they stop: first the Redis gateway, which is a client of the nodes,
+ * Groups the nodes in the order in which they stop: first the gateways, which are clients of the nodes,
  * then the services in the reverse order of their start.
  */
 function groupForStop({ file }: StoppedCluster, nodes: readonly string[]): readonly string[][] {
   const services = startOrder(file?.servers ?? { services: [] }).toReversed();
-  const groups = [[gatewayName], ...services.map((group) => group.flatMap(nodesOfService))];
+  const groups = [gatewayNames, ...services.map((group) => group.flatMap(nodesOfService))];
   const others = nodes.filter((node) => !groups.flat().includes(node));
   return [...groups.map((group) => group.filter((node) => nodes.includes(node))), others];
 }

@@ -13,7 +13,7 @@ import {
   type TimelineEvent,
 } from '../../timeline/event.ts';
 import type { ClusterEvent } from '../events.ts';
-import { gatewayName } from '../processes/sidecar.ts';
+import { gatewayNames } from '../processes/sidecar.ts';
 import type { NodeReport } from './report.ts';
 
 /** What an event says about the process of a node. Nodes report their start themselves. */
@@ -226,9 +226,9 @@ export function listFiles(files: readonly string[]): string {
   return listSome([...new Set(files)], filesShownMax);
 }
 
-/** Excludes the Redis gateway, whose condition is taken only from its status. */
+/** Excludes the gateways, whose condition is taken only from the status. */
 function isNode(name: string): boolean {
-  return name !== gatewayName;
+  return !gatewayNames.includes(name);
 }
 
 export function conditionOf(t: number, node: string, condition: NodeCondition): ConditionEvent {

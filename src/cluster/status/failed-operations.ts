@@ -1,7 +1,7 @@
 // Operations of commands that failed or timed out, so that `dsys explain ID` can say why later.
 
 import { randomBytes } from 'node:crypto';
-import { appendFileSync, statfsSync } from 'node:fs';
+import { appendFileSync, statfsSync, statSync } from 'node:fs';
 import { constants } from 'node:os';
 import { join } from 'node:path';
 import { readTextIfAny, writeFileWhole } from '../../foundation/atomic-files.ts';
@@ -17,7 +17,8 @@ import type { ClusterPaths } from '../../foundation/home/home.ts';
 import type { FailedOperation } from '../../timeline/explain/steps.ts';
 import { hintOf } from '../processes/processes.ts';
 
-const keptMax = 200;
+/** When the file is larger, its older half is dropped. A failure takes about 300 bytes. */
+const fileBytesMax = 256 << 10;
 
 function fileOf({ root }: ClusterPaths): string {
   return join(root, 'failures.jsonl');
@@ -57,12 +58,12 @@ export function withExplainHint(
  */
 function store(paths: ClusterPaths, failure: FailedOperation): boolean {
   try {
-    const others = readFailures(paths);
-    const line = `${JSON.stringify(failure)}\n`;
-    if (others.length < 2 * keptMax) appendFileSync(fileOf(paths), line, { mode: 0o600 });
-    else {
-      const kept = others.slice(-keptMax).map((each) => `${JSON.stringify(each)}\n`);
-      writeFileWhole(fileOf(paths), `${kept.join('')}${line}`);
+    const file = fileOf(paths);
+    appendFileSync(file, `${JSON.stringify(failure)}\n`, { mode: 0o600 });
+    // The file is not read each time, because a server may have thousands of failures at once.
+    if (statSync(file).size > fileBytesMax) {
+      const lines = (readTextIfAny(file) ?? '').split('\n');
+      writeFileWhole(file, lines.slice(lines.length / 2).join('\n'));
     }
     return true;
   } catch {

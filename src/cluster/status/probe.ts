@@ -29,6 +29,7 @@ import { activeFaults, faultReport, faultsIfReadable } from '../faults/faults.ts
 import { clientDelayMs } from '../faults/start-limits.ts';
 import type { BlockerFacts } from '../membership/blockers.ts';
 import { groupViews, isOutdated } from '../membership/pending-moves.ts';
+import { gatewayReports } from '../processes/gateways.ts';
 import { bugOf } from '../processes/known-bugs.ts';
 import { lastLines } from '../processes/logs.ts';
 import { liveProcess } from '../processes/node-process.ts';
@@ -40,7 +41,6 @@ import {
   recordedProcess,
 } from '../processes/processes.ts';
 import { hasLostProxy, isServing, processOf } from '../processes/proxy-process.ts';
-import { gatewayReport } from '../processes/redis-gateway.ts';
 import { errorLines, exitOf, outputOf } from '../processes/server-exit.ts';
 import { upstreamOf } from '../services/layout.ts';
 import { exitReason, readableLines, reasonLines } from './failed-operations.ts';
@@ -263,7 +263,7 @@ function reportFrom(
     hasQuorum: etcd !== undefined && control !== null,
     areCut: etcd && ((one, other) => areCut(effects, one, other)),
     raftEffects: etcd ? undefined : raftEffects,
-    redis: gatewayReport(cluster.paths),
+    ...gatewayReports(cluster.paths),
   });
   return withDiskLoss(report, readDiskLoss(cluster.paths, cluster.file), [...answers.values()]);
 }

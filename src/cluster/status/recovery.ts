@@ -15,6 +15,7 @@ import {
 } from '../../database/faults/lost-disks.ts';
 import { type Advice, advice, dsys } from '../../foundation/errors.ts';
 import { groupViews } from '../membership/pending-moves.ts';
+import { protocols, protocolTitles } from '../processes/sidecar.ts';
 import type { ClusterReport, NodeReport } from './report.ts';
 
 /** Returns the steps, or none for a healthy cluster. A crash that a restart cannot fix has its own hint. */
@@ -77,14 +78,15 @@ export function withDiskLoss(
   return { ...report, nodes, diskLoss: { ...loss, needsRescue } };
 }
 
-/**
- * Returns the step for the Redis gateway. None is needed if all nodes are down, because `dsys up` starts it
- * too.
- */
-function gatewaySteps({ redis, nodes }: ClusterReport): readonly Advice[] {
-  if (redis === null || nodes.every(({ pid }) => pid === null)) return [];
-  if (redis.state === 'paused') return [advice`resume the Redis gateway: ${dsys`resume redis`}`];
-  return redis.pid === null ? [advice`start the Redis gateway: ${dsys`start redis`}`] : [];
+/** No step is needed if all nodes are down, because `dsys up` starts the gateways too. */
+function gatewaySteps(report: ClusterReport): readonly Advice[] {
+  if (report.nodes.every(({ pid }) => pid === null)) return [];
+  return protocols.flatMap((protocol) => {
+    const { state, pid } = report[protocol] ?? {};
+    if (state !== 'paused' && pid !== null) return [];
+    const verb = pid === null ? 'start' : 'resume';
+    return [advice`${verb} the ${protocolTitles[protocol]} gateway: ${dsys`${verb} ${protocol}`}`];
+  });
 }
 
 export function removedAdvice(node: string): Advice {

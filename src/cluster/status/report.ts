@@ -194,6 +194,8 @@ export interface ClusterReport {
   readonly faults: readonly FaultReport[];
   /** The process that serves Redis clients; null: there is none. */
   readonly redis: GatewayReport | null;
+  /** The process of `dsys up --http`; null: there is none. */
+  readonly http: (GatewayReport & { readonly url: string; readonly tokenFile: string }) | null;
   /** How far the cluster's clock has been moved ahead. */
   readonly aheadMs: number;
   /** Why faults.json cannot be read, or null if it can. */
@@ -226,6 +228,7 @@ interface ReportInput extends ReachabilityFacts {
   readonly faultsProblem?: string | null;
   readonly warnings?: readonly FaultWarning[];
   readonly redis?: GatewayReport | null;
+  readonly http?: ClusterReport['http'];
 }
 
 /** A replica that is more than this many log entries behind does not count as a copy. */
@@ -271,6 +274,7 @@ export function clusterReport(input: ReportInput): ClusterReport {
     faultsProblem: input.faultsProblem ?? null,
     warnings: input.warnings ?? [],
     redis: input.redis ?? null,
+    http: input.http ?? null,
   };
 }
 
@@ -525,7 +529,7 @@ function disputedIn(beliefs: Matrix<Belief>): string[] {
   return [...said].flatMap(([peer, words]) => (words.size > 1 ? [peer] : [])).sort();
 }
 
-/** The Redis gateway as it appears in `dsys status --json`. */
+/** A gateway as it appears in `dsys status --json`. */
 export interface GatewayReport {
   readonly name: string;
   readonly state: NodeState;

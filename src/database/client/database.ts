@@ -104,6 +104,12 @@ export interface DatabaseOptions {
   readonly scanEntriesMax: number;
 }
 
+/** The client whose connections a caller uses. */
+interface Owner {
+  readonly requests: Requests;
+  readonly onClose: () => Promise<void>;
+}
+
 export class Database implements Db {
   readonly #requests: Requests;
   readonly #transactions: OptimisticTransactions;
@@ -111,15 +117,29 @@ export class Database implements Db {
   readonly #engine: Engine;
   readonly #reads: MonotonicReads;
   readonly #scanEntriesMax: number;
+  readonly #options: DatabaseOptions;
+  readonly #owner: Owner | undefined;
   #snapshots = 0;
 
-  constructor({ engine, platform, routing, id, scanEntriesMax }: DatabaseOptions) {
+  constructor(options: DatabaseOptions, owner?: Owner) {
+    const { engine, platform, routing, id, scanEntriesMax } = options;
+    this.#options = options;
+    this.#owner = owner;
     this.#engine = engine;
-    this.#requests = new Requests(platform, engine, routing);
+    this.#requests = owner?.requests ?? new Requests(platform, engine, routing);
     this.#reads = new MonotonicReads(this.#requests);
     this.#transactions = new OptimisticTransactions(this.#requests);
     this.#locks = new LeasedLocks(this.#requests, id);
     this.#scanEntriesMax = scanEntriesMax;
+  }
+
+  /**
+   * Returns a client that uses the connections of this one, but knows nothing of what it has read or written,
+   * and holds locks under its own name. Closing it only calls `onClose`.
+   */
+  forCaller(caller: number, onClose: Owner['onClose']): Db {
+    const options = { ...this.#options, id: `${this.#options.id}/${caller}` };
+    return new Database(options, { requests: this.#requests, onClose });
   }
 
   async put(
@@ -324,7 +344,7 @@ export class Database implements Db {
   }
 
   close(): Promise<void> {
-    return this.#engine.close();
+    return this.#owner?.onClose() ?? this.#engine.close();
   }
 
   async #write(

@@ -7,14 +7,13 @@ import type { ConnectOptions, Db } from './api.ts';
 import { type ClusterAccess, clusterAccess } from './cluster-access.ts';
 import type { Database } from './database.ts';
 import { invalid } from './dispatch/requests.ts';
-import { openDatabase } from './open-database.ts';
-import type { ClientPlatform } from './platform/platform.ts';
+import { type ClusterDatabaseOptions, openDatabase } from './open-database.ts';
 import { loadPlatform } from './platform/real-platform.ts';
 import { cachedBriefly, recordedDb, recordTo } from './recording-client.ts';
 
 async function openCluster(
   access: ClusterAccess,
-  options: { readonly platform: ClientPlatform; readonly name: string | undefined },
+  options: Omit<ClusterDatabaseOptions, 'access'>,
 ): Promise<Database> {
   const { etcd } = access;
   if (etcd === undefined) return openDatabase({ access, ...options });
@@ -60,12 +59,32 @@ export async function openClientWithFacts(
     url === undefined ? options : { ...options, ...clusterIn(url) },
   );
   const db = await openCluster(access, { platform, name });
-  const { recording, readFacts } = access;
-  if (recording === undefined) return { db, readFacts };
-  const recorded = recordedDb(db, {
-    client: `${process.pid}/${++opened}`,
-    write: recordTo(recording),
-    isOn: cachedBriefly(() => existsSync(recording)),
-  });
-  return { db: recorded, readFacts };
+  return { db: createRecorder(access)(db), readFacts: access.readFacts };
+}
+
+/** One client for many independent callers. */
+export interface SharedClient {
+  /** Each caller has its own session guarantees, and is a client of its own in a recording. */
+  forCaller(onClose: () => Promise<void>): Db;
+  close(): Promise<void>;
+}
+
+export async function openSharedClient(options: ConnectOptions): Promise<SharedClient> {
+  const platform = await loadPlatform();
+  const access = await clusterAccess(options);
+  const db = await openCluster(access, { platform, name: options.name, isShared: true });
+  const recorded = createRecorder(access);
+  let callers = 0;
+  return {
+    forCaller: (onClose) => recorded(db.forCaller(++callers, onClose)),
+    close: () => db.close(),
+  };
+}
+
+/** Returns a function that makes a client record its calls while `dsys record` is on. */
+function createRecorder({ recording }: ClusterAccess): (db: Db) => Db {
+  if (recording === undefined) return (db) => db;
+  const write = recordTo(recording);
+  const isOn = cachedBriefly(() => existsSync(recording));
+  return (db) => recordedDb(db, { client: `${process.pid}/${++opened}`, write, isOn });
 }

@@ -15,6 +15,8 @@ export interface ClusterDatabaseOptions {
   readonly platform: ClientPlatform;
   /** A prefix for the random client id. */
   readonly name?: string | undefined;
+  /** True if independent callers use the client, each through `Database.forCaller`. */
+  readonly isShared?: boolean;
   /** These limits must match those of the nodes. */
   readonly bounds?: Pick<Bounds, 'sessionResultsMax' | 'scanEntriesMax'>;
 }
@@ -23,16 +25,18 @@ export function openDatabase({
   access,
   platform: machine,
   name,
+  isShared,
   bounds = limits,
 }: ClusterDatabaseOptions): Database {
   const platform = access.aheadMs === undefined ? machine : withJumps(machine, access.aheadMs);
   if (access.pbft) return openVoting({ access, platform, bounds });
   const { nodes, partitions } = access;
-  const unique = platform.uniqueId();
-  const id = name === undefined ? unique : `${name}/${unique}`;
+  const newId = () => clientId((name === undefined ? '' : `${name}/`) + platform.uniqueId());
+  const id = newId();
   const routing = new RoutingTable({ nodes: nodes.map(({ node }) => nodeId(node)), partitions });
   const session = new Session({
-    clientId: clientId(id),
+    clientId: id,
+    nextClientId: isShared ? newId : undefined,
     wallMs: platform.wallMs,
     openMax: bounds.sessionResultsMax,
   });

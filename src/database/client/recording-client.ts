@@ -120,8 +120,8 @@ export function recordedDb(db: Db, { client, write, isOn = () => true }: Recorde
 export const noticeMsMax = 2;
 
 /** Caches the result briefly, because checking the file system takes a tenth of the time of a call. */
-export function cachedBriefly(ask: () => boolean, nowMs = monotonicMs): () => boolean {
-  let answer = false;
+export function cachedBriefly<Answer>(ask: () => Answer, nowMs = monotonicMs): () => Answer {
+  let answer: Answer;
   let askedMs = Number.NEGATIVE_INFINITY;
   return () => {
     const atMs = nowMs();

@@ -211,7 +211,7 @@ async function choiceOf(name: string | undefined, home?: string): Promise<Choice
 }
 
 /**
- * Set for commands that `dsys serve` runs. They do not change the default cluster, because their caller is
+ * Set for commands that the HTTP gateway runs. They do not change the default cluster, because their caller is
  * not the user at the terminal.
  */
 export const keepDefaultVariable = 'DSYS_KEEP_DEFAULT';

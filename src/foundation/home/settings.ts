@@ -29,7 +29,7 @@ export const ranges = {
   replication: { min: 1, max: 9 },
   partitions: { min: 1, max: 1024 },
   basePort: { min: 1024, max: 65_000 },
-  redis: { min: 1024, max: 65_535 },
+  gatewayPort: { min: 1024, max: 65_535 },
 } as const satisfies Record<string, Range>;
 
 export function parseWhole(text: string, { min, max }: Range): number {
@@ -144,7 +144,8 @@ const parsers = {
   replication: (text: string) => parseWhole(text, ranges.replication),
   partitions: (text: string) => parseWhole(text, ranges.partitions),
   basePort: (text: string) => parseWhole(text, ranges.basePort),
-  redis: (text: string) => parseWhole(text, ranges.redis),
+  redis: (text: string) => parseWhole(text, ranges.gatewayPort),
+  http: (text: string) => parseWhole(text, ranges.gatewayPort),
   leaders: parseLeaders,
   engine: parseEngine,
   consensus: parseConsensus,

@@ -18,8 +18,8 @@ import type { FaultWarning } from '../../cluster/faults/warning.ts';
 import { joinNode } from '../../cluster/membership/join.ts';
 import { leaveCluster, replaceNode } from '../../cluster/membership/leave.ts';
 import type { Reaper } from '../../cluster/processes/child-process.ts';
+import { gatewaysOf, runningGateway } from '../../cluster/processes/gateways.ts';
 import { actOnNodes, type NodeAction } from '../../cluster/processes/node-actions.ts';
-import { gatewayOf, runningGateway } from '../../cluster/processes/redis-gateway.ts';
 import { crashedNodes } from '../../cluster/status/probe.ts';
 import { recoverySteps } from '../../cluster/status/recovery.ts';
 import { noProgress, waitUntil } from '../../cluster/wait-until.ts';
@@ -113,7 +113,7 @@ export class LiveTestCluster implements TestCluster {
   }
 
   get redisUrl(): string | null {
-    const gateway = runningGateway(this.#cluster.paths);
+    const gateway = runningGateway(this.#cluster.paths, 'redis');
     return gateway === null ? null : `redis://127.0.0.1:${gateway.port}`;
   }
 
@@ -304,7 +304,12 @@ export class LiveTestCluster implements TestCluster {
   async #serversOf(targets: readonly string[]) {
     const cluster = this.#cluster;
     return (
-      await selectNodes(managerOf(cluster), targets, undefined, gatewayOf(cluster.paths))
+      await selectNodes(
+        managerOf(cluster),
+        targets,
+        undefined,
+        gatewaysOf(cluster.paths, ['redis']),
+      )
     ).sets.flat();
   }
 
@@ -394,7 +399,7 @@ export class LiveTestCluster implements TestCluster {
     const crashes = this.#reportCrashes();
     const timeoutMs = options.timeoutMs ?? waitMsDefault;
     await this.heal();
-    const all = ['all', ...gatewayOf(this.#cluster.paths)].join();
+    const all = ['all', ...gatewaysOf(this.#cluster.paths)].join();
     // Resume paused nodes first, because a starting node waits for the others.
     await this.#actWherePossible(['resume', 'start'], all);
     await this.waitFor('all-up', { timeoutMs });

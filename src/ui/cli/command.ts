@@ -7,9 +7,10 @@ import type { Config } from '@oclif/core/config';
 import * as Flags from '@oclif/core/flags';
 import type * as Interfaces from '@oclif/core/interfaces';
 import { settings } from '@oclif/core/settings';
+import type { Cluster } from '../../cluster/cluster.ts';
 import type { Completions } from '../terminal/manifest.ts';
 import { type CommandResult, type Output, standardOutput } from './output.ts';
-import { reportFailure } from './usage-error.ts';
+import { expectedError, reportFailure } from './usage-error.ts';
 
 export { Args, type Config, Flags, type Interfaces, settings };
 
@@ -31,7 +32,37 @@ export interface Input<Class extends typeof Command> {
   readonly flags: FlagsOf<Class>;
   readonly args: ArgsOf<Class>;
   readonly output: Output;
+  /** Set if the command runs inside an HTTP server. It must then leave stdin and the process alone. */
+  readonly served?: ServedRequest | undefined;
 }
+
+/** What the gateway gives to the commands that it runs in its own process (http-api/gateway.ts). */
+export interface ServedRequest {
+  readonly cluster: Cluster;
+  /** The value of `put`. */
+  readonly value: Uint8Array | undefined;
+  /** Set for the commands that run until the caller disconnects. */
+  readonly stream: ResponseStream | undefined;
+  /** Throws if a result of this size is too large to collect in the server. */
+  checkSize(bytes: number): void;
+}
+
+export interface ResponseStream {
+  /** Aborts when the caller has disconnected. */
+  readonly signal: AbortSignal;
+  /** Sends the headers, unless they were already sent. */
+  begin(): void;
+  write(data: string | Uint8Array): void;
+  /** Resolves when the caller can take more, or has been disconnected because it stopped reading. */
+  drained(): Promise<void>;
+}
+
+export type AnyCommand = DsysCommand<typeof Command>;
+
+/** Loads a command by its name. */
+export type CommandFactory = (verb: string, argv: readonly string[]) => Promise<AnyCommand>;
+
+export type CommandConfig = Config & { readonly createCommand: CommandFactory };
 
 export abstract class DsysCommand<Class extends typeof Command> extends Command {
   static override baseFlags = globalFlags;
@@ -44,6 +75,11 @@ export abstract class DsysCommand<Class extends typeof Command> extends Command 
    * have `options`, or a common name such as `target`.
    */
   static completions: Completions | undefined;
+
+  /** For the commands that serve other commands over HTTP. */
+  get createCommand(): CommandFactory {
+    return (this.config as CommandConfig).createCommand;
+  }
 
   /** Runs the command; the result is printed. */
   abstract execute(input: Input<Class>): Promise<CommandResult>;
@@ -58,12 +94,7 @@ export abstract class DsysCommand<Class extends typeof Command> extends Command 
 
   override async run(): Promise<void> {
     // Pass the arguments explicitly, because oclif does not see those that a command has inherited.
-    const { args: expected, flags: own, baseFlags, strict } = this.ctor as unknown as Class;
-    const { flags: known, argv } = withLiteralValues(own, this.argv);
-    const { flags, args } = await this.parse(
-      { args: expected, flags: known, baseFlags, strict },
-      argv,
-    );
+    const { flags, args } = await this.#parseWith(this.ctor.args);
     const output = standardOutput(flags as { json: boolean; quiet: boolean });
     const input = { flags, args, output } as unknown as Input<Class>;
     await output.finish(await this.execute(input));
@@ -72,6 +103,21 @@ export abstract class DsysCommand<Class extends typeof Command> extends Command 
   /** Replaces oclif's own error output. */
   override async catch(cause: unknown): Promise<void> {
     reportFailure(cause, { argv: this.argv, command: this.ctor });
+  }
+
+  /** Parses a command line that has only flags. Rejects with the error that `run` would print. */
+  async parseFlags(): Promise<FlagsOf<Class>> {
+    try {
+      return (await this.#parseWith({})).flags as FlagsOf<Class>;
+    } catch (cause) {
+      throw expectedError(cause, this.ctor, this.argv);
+    }
+  }
+
+  #parseWith(args: Class['args']) {
+    const { flags: own, baseFlags, strict } = this.ctor as unknown as Class;
+    const { flags, argv } = withLiteralValues(own, this.argv);
+    return this.parse({ args, flags, baseFlags, strict }, argv);
   }
 }
 

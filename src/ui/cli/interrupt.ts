@@ -2,15 +2,21 @@
 // 130; work that must clean up receives an AbortSignal instead, whose reason is the name of the signal.
 
 import type { WaitLimit, WaitProgress } from '../../cluster/wait-until.ts';
+import type { ServedRequest } from './command.ts';
 import type { Output } from './output.ts';
 
 const controller = new AbortController();
 let cleaningUp = 0;
 
-/** Runs work that watches `signal` and cleans up when it aborts. */
+/**
+ * Runs work that watches `signal` and cleans up when it aborts. For an HTTP request, that happens when the
+ * caller disconnects.
+ */
 export async function interruptible<Result>(
   work: (signal: AbortSignal) => Promise<Result>,
+  served?: ServedRequest,
 ): Promise<Result> {
+  if (served?.stream !== undefined) return work(served.stream.signal);
   cleaningUp++;
   try {
     return await work(controller.signal);

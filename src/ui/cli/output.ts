@@ -50,16 +50,24 @@ interface OutputFlags {
   readonly verbose?: boolean;
 }
 
-export function standardOutput(flags: OutputFlags): Output {
-  return new StandardOutput(flags);
+/** `write` receives the items of a stream. */
+export function standardOutput(
+  flags: OutputFlags,
+  write: Write = (text) => process.stdout.write(text),
+): Output {
+  return new StandardOutput(flags, write);
 }
+
+type Write = (text: string) => unknown;
 
 class StandardOutput implements Output {
   readonly json: boolean;
   readonly quiet: boolean;
   readonly #detail: Detail;
+  readonly #write: Write;
 
-  constructor(flags: OutputFlags) {
+  constructor(flags: OutputFlags, write: Write) {
+    this.#write = write;
     this.json = flags.json;
     this.quiet = flags.quiet;
     this.#detail = { verbose: flags.verbose === true };
@@ -79,25 +87,33 @@ class StandardOutput implements Output {
   }
 
   item(json: Readonly<Record<string, unknown>>, text: string): void {
-    process.stdout.write(this.json ? `${JSON.stringify({ schema: 1, ...json })}\n` : `${text}\n`);
+    this.#write(this.json ? `${JSON.stringify({ schema: 1, ...json })}\n` : `${text}\n`);
   }
 
   async finish(shown: CommandResult): Promise<void> {
     if (shown === noOutput) return;
     if (shown.exitCode !== undefined) process.exitCode = shown.exitCode;
-    if (shown.failure !== undefined) return this.#finishFailed(shown.json, shown.failure);
-    const { warnings } = shown;
-    if (this.json)
-      writeLines([JSON.stringify({ schema: 1, ...shown.json, ...(warnings && { warnings }) })]);
+    if (shown.failure !== undefined) return this.#finishFailed(shown, shown.failure);
+    if (this.json) writeLines([JSON.stringify(resultJson(shown))]);
     else writeData(this.quiet ? shown.names : await shown.text(this.#detail));
-    for (const warning of warnings ?? []) process.stderr.write(`${warningLines(warning)}\n`);
+    for (const warning of shown.warnings ?? []) process.stderr.write(`${warningLines(warning)}\n`);
   }
 
-  #finishFailed(json: Readonly<Record<string, unknown>>, failure: DsysError): void {
+  #finishFailed(shown: CommandResult, failure: DsysError): void {
     process.exitCode = failure.exitCode;
     if (!this.json) return void process.stderr.write(failureText(failure));
-    writeLines([JSON.stringify({ schema: 1, ...json, error: failureJson(failure).error })]);
+    writeLines([JSON.stringify(resultJson(shown))]);
   }
+}
+
+/** What a command prints with --json. */
+export function resultJson({
+  json,
+  failure,
+  warnings,
+}: Pick<CommandResult, 'json' | 'failure' | 'warnings'>): CommandResult['json'] {
+  if (failure !== undefined) return { schema: 1, ...json, error: failureJson(failure).error };
+  return { schema: 1, ...json, ...(warnings && { warnings }) };
 }
 
 function writeData(data: readonly string[] | Uint8Array): void {

@@ -59,7 +59,11 @@ function isParseError(cause: unknown): cause is ParseError {
   return cause instanceof Error && !(cause instanceof DsysError) && 'oclif' in cause;
 }
 
-function expectedError(cause: unknown, command: CommandFacts, argv: readonly string[]): DsysError {
+export function expectedError(
+  cause: unknown,
+  command: CommandFacts,
+  argv: readonly string[],
+): DsysError {
   if (isParseError(cause)) return explainParseError(cause, command);
   const error = asDsysError(cause);
   if (error.code === 'usage') return withPlainMessage(error);

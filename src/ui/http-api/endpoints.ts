@@ -1,5 +1,5 @@
-// The commands that `dsys serve` offers, and how the fields of a request become a command line. Both
-// follow from the description that also makes the help, so the two cannot differ.
+// The commands that the HTTP API and the web UI offer, and how the fields of a request become a command line.
+// Both follow from the description that also makes the help, so they cannot differ from it.
 
 import { didYouMean } from '../../foundation/did-you-mean.ts';
 import { type DsysError, usageError } from '../../foundation/errors.ts';
@@ -15,9 +15,13 @@ export interface Endpoint {
 }
 
 export interface CommandLine {
-  readonly words: readonly string[];
-  /** The text for the command's standard input. */
-  readonly input: string;
+  readonly verb: string;
+  /** Such as `--ttl=10s`. */
+  readonly flags: readonly string[];
+  /** The arguments by name, in the order of the command line. */
+  readonly args: Readonly<Record<string, string | readonly string[]>>;
+  /** The value of `put`, which may be longer than a command line, and need not be text. */
+  readonly value: Uint8Array | undefined;
   /** True if the command prints a line for each event, and runs until the caller disconnects. */
   readonly isStream: boolean;
 }
@@ -47,15 +51,12 @@ const withheldFlags = [
   'svg',
   'foreground',
   'watch',
+  'http',
 ];
 
-export function readEndpoints(): {
-  readonly version: string;
-  readonly endpoints: readonly Endpoint[];
-} {
-  const { version, commands } = readManifest();
-  const endpoints = commands
-    .filter(({ id }) => reads.includes(id) || changes.includes(id))
+export function readEndpoints(): ReadonlyMap<string, Endpoint> {
+  const endpoints = readManifest()
+    .commands.filter(({ id }) => reads.includes(id) || changes.includes(id))
     .map(({ id: verb, summary, args, flags }) => {
       const fields = [...kept(args, withheldArguments), ...kept(flags, withheldFlags)];
       return {
@@ -65,7 +66,7 @@ export function readEndpoints(): {
         isRead: reads.includes(verb),
       };
     });
-  return { version, endpoints };
+  return new Map(endpoints.map((endpoint) => [endpoint.verb, endpoint]));
 }
 
 function kept(fields: Record<string, Field>, withheld: readonly string[]): readonly Field[] {
@@ -73,9 +74,7 @@ function kept(fields: Record<string, Field>, withheld: readonly string[]): reado
   return named.filter(({ name, hidden }) => !hidden && !withheld.includes(name));
 }
 
-/**
- * The value of `put`. It is passed on standard input, because it can be longer than a command line allows.
- */
+/** The value of `put` is required here, because it cannot come from a prompt. */
 const value: Field = { name: 'value', required: true, description: 'text of at most 1 MiB' };
 const isValue = (verb: string, { name }: Field): boolean => verb === 'put' && name === 'value';
 
@@ -88,52 +87,106 @@ const lineBytesMax = 100_000;
  * Converts a request to a command line. Throws `usage` for unknown fields; the command itself checks the
  * values.
  */
-export function commandLineOf({ verb, fields }: Endpoint, given: unknown = {}): CommandLine {
-  const names = fields.map(({ name }) => name);
-  const listed =
-    names.length === 0 ? `${verb} has no fields` : `the fields of ${verb} are: ${names.join(', ')}`;
-  if (typeof given !== 'object' || given === null || Array.isArray(given))
-    throw usage('the request must be a JSON object', listed);
-  const found = new Map<string, unknown>();
-  for (const [word, each] of Object.entries(given).filter(([, each]) => each !== null)) {
-    const name = fields.find(({ aliases }) => aliases?.includes(word))?.name ?? word;
-    if (!names.includes(name)) throw unknown(`${verb} has no field`, name, names, listed);
-    if (found.has(name)) throw usage(`the field ${name} is given under two names`, listed);
-    found.set(name, each);
-  }
-  const missing = fields.find(
-    ({ name, required }) => required && [found.get(name) ?? []].flat().length === 0,
-  );
-  if (missing !== undefined) throw usage(`the field ${missing.name} is missing`, listed);
+export function commandLineOf(endpoint: Endpoint, given: unknown = {}): CommandLine {
+  const { verb, fields } = endpoint;
+  const found = matchFields(endpoint, given);
   const flags: string[] = [];
-  const args: string[] = [];
-  let input = '';
+  const args: Record<string, string | readonly string[]> = {};
+  let bytes = 0;
   for (const field of fields) {
-    const texts = textsOf(field, found.get(field.name) ?? []);
-    if (field === value) input = texts.join('');
-    if (field.type === undefined) args.push(...(field === value ? ['-'] : texts));
-    else flags.push(...texts.flatMap((text) => flagOf(field, text)));
+    const isArgument = field.type === undefined;
+    const texts = textsOf(field, found.get(field) ?? (isArgument ? field.default : undefined));
+    if (field.required && texts.length === 0)
+      throw usage(`the field ${field.name} is missing`, listFields(endpoint));
+    if (field === value) continue;
+    for (const text of texts) {
+      bytes += Buffer.byteLength(text) + (isArgument ? 0 : field.name.length);
+      if (bytes > lineBytesMax || text.includes('\0')) throw unfitForCommandLine();
+      if (isArgument) args[field.name] = field.multiple ? texts : text;
+      else flags.push(...flagOf(field, text));
+    }
   }
-  const words = [verb, '--json', ...flags, '--', ...args];
-  if (
-    Buffer.byteLength(words.join(' ')) > lineBytesMax ||
-    words.some((word) => word.includes('\0'))
-  )
-    throw usage(
-      `the fields have more than ${lineBytesMax} bytes, or a null character`,
-      'only the value of put may',
-    );
-  return { words, input, isStream: streams.includes(verb) || flags.includes('--follow') };
+  const isStream = streams.includes(verb) || flags.includes('--follow');
+  const text = found.get(value);
+  return {
+    verb,
+    flags,
+    args,
+    value: text === undefined ? text : Buffer.from(String(text)),
+    isStream,
+  };
 }
 
-function textsOf({ name, multiple }: Field, given: unknown): readonly string[] {
-  const items: readonly unknown[] = [given].flat();
-  if (
-    items.some((item) => typeof item === 'object') ||
-    (!multiple && items.length > 0 && Array.isArray(given))
-  )
-    throw usage(`${name} must be ${multiple ? 'a list of texts' : 'one text, number or boolean'}`);
-  return items.map(String);
+function matchFields(endpoint: Endpoint, given: unknown): ReadonlyMap<Field, unknown> {
+  if (typeof given !== 'object' || given === null || Array.isArray(given))
+    throw usage('the request must be a JSON object', listFields(endpoint));
+  const found = new Map<Field, unknown>();
+  for (const [word, each] of Object.entries(given)) {
+    if (each === null) continue;
+    const field = expectField(endpoint, word);
+    if (found.has(field))
+      throw usage(`the field ${field.name} is given under two names`, listFields(endpoint));
+    found.set(field, each);
+  }
+  return found;
+}
+
+function expectField(endpoint: Endpoint, word: string): Field {
+  const { verb, fields } = endpoint;
+  const field = fields.find(({ name, aliases }) => name === word || aliases?.includes(word));
+  if (field !== undefined) return field;
+  const names = fields.map(({ name }) => name);
+  throw unknown(`${verb} has no field`, word, names, listFields(endpoint));
+}
+
+function listFields({ verb, fields }: Endpoint): string {
+  const names = fields.map(({ name }) => name).join(', ');
+  return names === '' ? `${verb} has no fields` : `the fields of ${verb} are: ${names}`;
+}
+
+function unfitForCommandLine(): DsysError {
+  return usage(
+    `the fields have more than ${lineBytesMax} bytes, or a null character`,
+    'only the value of put may',
+  );
+}
+
+/** Converts the words after the verb, as the web UI shows them beside a button, to the fields of a request. */
+export function fieldsOfWords(
+  endpoint: Endpoint,
+  words: readonly string[],
+): Record<string, unknown> {
+  const given: Record<string, unknown> = {};
+  const add = ({ name }: Field, text: string | undefined): void => {
+    if (text === undefined) throw usage(`--${name} needs a value`, '');
+    given[name] = name in given ? [given[name], text].flat() : text;
+  };
+  const open = endpoint.fields.filter(({ type }) => type === undefined);
+  const rest = [...words];
+  let hasFlags = true;
+  for (let word = rest.shift(); word !== undefined; word = rest.shift()) {
+    if (hasFlags && word === '--') hasFlags = false;
+    else if (hasFlags && word.startsWith('--')) {
+      const flag = expectField(endpoint, word.slice(2));
+      add(flag, flag.type === 'boolean' ? 'true' : rest.shift());
+    } else {
+      const argument = open[0]?.multiple ? open[0] : open.shift();
+      if (argument === undefined) throw usage(`${endpoint.verb}: too many arguments`, '');
+      add(argument, word);
+    }
+  }
+  return given;
+}
+
+function textsOf(field: Field, given: unknown): readonly string[] {
+  if (typeof given !== 'object') return given === undefined ? [] : [String(given)];
+  const { name, multiple } = field;
+  const isList = Array.isArray(given) && given.every((item) => typeof item !== 'object');
+  if (isList && (multiple || given.length === 0)) return given.map(String);
+  throw usage(
+    `${name} must be ${multiple ? 'a list of texts' : 'one text, number or boolean'}`,
+    field === value ? 'to store a JSON document, send it as the body of PUT /v1/kv/KEY' : undefined,
+  );
 }
 
 function flagOf({ name, type, allowNo }: Field, text: string): readonly string[] {

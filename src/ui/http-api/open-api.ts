@@ -1,20 +1,10 @@
 // Describes the endpoints of `dsys serve` in OpenAPI 3.1.
 
-import { errorCodes, exitCodes } from '../../foundation/errors.ts';
-import type { Field } from '../terminal/manifest.ts';
+import { errorCodes } from '../../foundation/errors.ts';
+import { type Field, readManifest } from '../terminal/manifest.ts';
 import { type Endpoint, streams } from './endpoints.ts';
-
-/** The HTTP status for each exit code, and its meaning. */
-export const statuses: Readonly<Record<number, readonly [status: number, meaning: string]>> = {
-  [exitCodes.done]: [200, 'Done. The body is what the command prints with --json.'],
-  [exitCodes.failed]: [422, 'It certainly failed, or a check found a violation.'],
-  [exitCodes.unknown]: [504, 'The outcome is unknown: it may still take effect.'],
-  [exitCodes.unavailable]: [503, 'The cluster is not available.'],
-  [exitCodes.notFound]: [404, 'There is no such cluster, node or key.'],
-  [exitCodes.conflict]: [409, 'It conflicts with the state of the cluster.'],
-  [exitCodes.usage]: [400, 'The request is invalid.'],
-  [exitCodes.bug]: [500, 'A bug in dsys, or the command was interrupted.'],
-};
+import { keyEndpoint, keysPath } from './key-routes.ts';
+import { statuses } from './responses.ts';
 
 const text = { type: 'string' };
 
@@ -52,7 +42,12 @@ const headers = {
   },
 };
 
-export function openApiOf(endpoints: readonly Endpoint[], version: string, url: string): object {
+const commonResponses = Object.fromEntries(
+  allStatuses.map(([status]) => [status, { $ref: `#/components/responses/${status}` }]),
+);
+
+export function openApiOf(endpoints: ReadonlyMap<string, Endpoint>, url: string): object {
+  const { version } = readManifest();
   const responses = allStatuses.map(([status, description]) => [
     status,
     { description, headers, content: { 'application/json': content } },
@@ -62,9 +57,10 @@ export function openApiOf(endpoints: readonly Endpoint[], version: string, url: 
     info: { title: 'dsys', version, description: 'The commands for one cluster.' },
     servers: [{ url }],
     security: [{ token: [] }],
-    paths: Object.fromEntries(
-      endpoints.map((endpoint) => [`/v1/${endpoint.verb}`, pathOf(endpoint)]),
-    ),
+    paths: Object.fromEntries([
+      [`${keysPath}{key}`, keyPathOf(endpoints)],
+      ...[...endpoints].map(([verb, endpoint]) => [`/v1/${verb}`, pathOf(endpoint)]),
+    ]),
     components: {
       securitySchemes: { token: { type: 'http', scheme: 'bearer' } },
       schemas: { Answer: answer },
@@ -85,9 +81,7 @@ function pathOf({ verb, summary, fields, isRead }: Endpoint): object {
     content: { 'application/json': content, ...stream.content },
   };
   const responses = {
-    ...Object.fromEntries(
-      allStatuses.map(([status]) => [status, { $ref: `#/components/responses/${status}` }]),
-    ),
+    ...commonResponses,
     ...(fields.some(({ name }) => name === 'follow') && { 200: respondOrStream }),
     ...(streams.includes(verb) && { 200: stream }),
   };
@@ -101,15 +95,59 @@ function pathOf({ verb, summary, fields, isRead }: Endpoint): object {
     required: schema.required.length > 0,
     content: { 'application/json': { schema } },
   };
-  const parameters = fields.map((field) => ({
+  const parameters = fields.map(parameterOf);
+  return {
+    post: { operationId: verb, summary, requestBody, responses },
+    ...(isRead && { get: { operationId: `${verb}-by-query`, summary, parameters, responses } }),
+  };
+}
+
+function parameterOf(field: Field): object {
+  return {
     name: field.name,
     in: 'query',
     required: field.required ?? false,
     schema: schemaOf(field),
-  }));
+  };
+}
+
+function keyPathOf(endpoints: ReadonlyMap<string, Endpoint>): object {
+  const described = (description: string) => ({ description, schema: text });
+  const json = (description: string) => ({ description, content: { 'application/json': content } });
+  const bytes = { 'application/octet-stream': { schema: { ...text, format: 'binary' } } };
+  const tag = { ETag: described('The version. Absent for a write at one that is not merged yet.') };
+  const operation = (method: 'GET' | 'PUT' | 'DELETE', summary: string, responses: object) => ({
+    operationId: `${method.toLowerCase()}-key`,
+    summary,
+    parameters: [
+      { name: 'key', in: 'path', required: true, ...described('At most 4 KiB of UTF-8.') },
+      ...keyEndpoint(endpoints, method)
+        .fields.filter(({ name }) => name !== 'key')
+        .map(parameterOf),
+      { name: 'If-Match', in: 'header', ...described('ETags, or * for any value.') },
+      { name: 'If-None-Match', in: 'header', ...described('ETags, or * for any value.') },
+    ],
+    responses: { ...commonResponses, 412: json('If-Match or If-None-Match failed.'), ...responses },
+  });
+  const valueHeaders = {
+    ...tag,
+    'dsys-via': described('The node that responded.'),
+    'dsys-expires-at': described('When the value expires, in ISO 8601.'),
+    'dsys-siblings': described('The number of concurrent values. The body is the latest one.'),
+  };
   return {
-    post: { operationId: verb, summary, requestBody, responses },
-    ...(isRead && { get: { operationId: `${verb}-by-query`, summary, parameters, responses } }),
+    get: operation('GET', 'read a value', {
+      200: { description: 'The value.', headers: valueHeaders, content: bytes },
+      304: { description: 'The value has a version that If-None-Match names.' },
+    }),
+    put: {
+      ...operation('PUT', 'write a value', {
+        200: { ...json('Written. The body is that of /v1/put.'), headers: tag },
+        413: json('The value is larger than 1 MiB.'),
+      }),
+      requestBody: { content: bytes },
+    },
+    delete: operation('DELETE', 'delete a key, if it exists', {}),
   };
 }
 

@@ -263,11 +263,13 @@ export function hintLine(hint: string): string {
   return `  → ${hint}`;
 }
 
-export function gatewayLines({ redis }: ClusterReport, palette: Palette): string[] {
-  if (redis === null) return [];
-  const { name, address, state, pid } = redis;
-  const process = pid === null ? name : `${name} (pid ${pid})`;
-  return [`REDIS  ${address}  ${statePaint(state, palette)(state)}  ${process}`];
+export function gatewayLines({ redis, http }: ClusterReport, palette: Palette): string[] {
+  return Object.entries({ REDIS: redis, HTTP: http }).flatMap(([title, gateway]) => {
+    if (gateway === null) return [];
+    const { name, address, state, pid } = gateway;
+    const process = pid === null ? name : `${name} (pid ${pid})`;
+    return [`${title.padEnd(7)}${address}  ${statePaint(state, palette)(state)}  ${process}`];
+  });
 }
 
 export function faultLines(

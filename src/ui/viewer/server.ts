@@ -9,14 +9,20 @@
 
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
-import { consistencies } from '../../core/model/operation.ts';
 import { checkKey } from '../../database/client/dispatch/requests.ts';
 import { DsysError, errorMessage, usageError } from '../../foundation/errors.ts';
-import { isNodeName } from '../../foundation/wire/schema.ts';
+import { newToken } from '../../foundation/home/token-file.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
 import { pageWith } from '../../timeline/offline-page.ts';
+import {
+  type CommandLine,
+  commandLineOf,
+  fieldsOfWords,
+  readEndpoints,
+} from '../http-api/endpoints.ts';
+import type { Outcome } from '../http-api/gateway.ts';
+import { isLocal, isToken, listenLocally, readJson } from '../http-api/local-server.ts';
 import { type Chunk, History } from './history.ts';
-import { isLocal, isToken, listenLocally, newToken, readJson } from './local-server.ts';
 
 export interface ViewerSource {
   /**
@@ -24,13 +30,8 @@ export interface ViewerSource {
    * complete.
    */
   events(signal: AbortSignal): AsyncIterable<readonly TimelineEvent[]>;
-  /**
-   * Runs a dsys command against the cluster, such as ['kill', 'node2']. null: a recorded or simulated
-   * run, which cannot be changed.
-   */
-  readonly run:
-    | ((args: readonly string[]) => Promise<{ readonly exitCode: number; readonly json: unknown }>)
-    | null;
+  /** Runs commands against the cluster. null: a recorded or simulated run, which cannot be changed. */
+  readonly run: ((line: CommandLine) => Promise<Outcome>) | null;
   /** Receives the learner's clicks when a lesson is taken in the browser. */
   readonly reply?: (clicked: unknown) => Promise<void>;
   /** Receives the key that the page shows, so that its replicas become part of the events. */
@@ -147,7 +148,8 @@ async function runAction(
   { run }: ViewerSource,
 ): Promise<void> {
   if (run === null) return refuse(response, 409, 'this run is over and cannot be changed');
-  sendResult(response, await run(expectAction(await readJson(request, bodyBytesMax))));
+  const { exitCode, output } = await run(parseCommand(await readJson(request, bodyBytesMax)));
+  sendResult(response, { exitCode, json: JSON.parse(String(output)) });
 }
 
 async function sendKeys(
@@ -231,54 +233,17 @@ export async function streamHistory(options: {
   response.end();
 }
 
-/**
- * The allowed commands, with their minimum and maximum number of arguments. With too few, `put` and `get`
- * would prompt for more.
- */
-const allowed: Readonly<Record<string, readonly [number, number]>> = {
-  kill: [1, 9],
-  pause: [1, 9],
-  resume: [1, 9],
-  start: [1, 9],
-  split: [1, 9],
-  isolate: [1, 1],
-  slow: [1, 3],
-  heal: [0, 1],
-  put: [2, 2],
-  get: [1, 1],
-};
-
-/** The flags that `put` and `get` may have after their arguments, in this order, and their values. */
-const routingFlags: readonly (readonly [string, (value: string) => boolean])[] = [
-  ['--via', (value) => isNodeName(value) && !value.startsWith('-')],
-  ['--consistency', (value) => consistencies.some((level) => level === value)],
-];
-
-const wordLengthMax = 4096;
-
-/**
- * Returns the words if they are a command that the buttons send, or else throws. A stolen token can
- * therefore do no more than the buttons.
- */
-function expectAction(words: unknown): readonly string[] {
+/** Accepts the commands of the HTTP API, except those that never end or that write to a directory. */
+function parseCommand(words: unknown): CommandLine {
   if (!isTexts(words)) throw refused('expected a list of words');
-  const [verb = '', ...all] = words;
-  const rest = verb === 'put' || verb === 'get' ? withoutRouting(all) : all;
-  const range = Object.hasOwn(allowed, verb) ? allowed[verb] : undefined;
-  if (range === undefined) throw refused(`the page cannot run ${JSON.stringify(verb)}`);
-  if (rest.length < range[0]) throw refused(`${verb}: an argument is missing`);
-  if (rest.length > range[1]) throw refused(`${verb}: too many arguments`);
-  const flag = rest.find((word) => word.startsWith('-') || word === '');
-  if (flag !== undefined) throw refused(`${verb}: the page cannot use ${JSON.stringify(flag)}`);
-  if (rest.some((word) => word.length > wordLengthMax)) throw refused(`${verb}: too long`);
-  return words;
-}
-
-function withoutRouting(words: readonly string[]): readonly string[] {
-  return routingFlags.reduceRight((rest, [flag, isValid]) => {
-    const [name, value = ''] = rest.slice(-2);
-    return name === flag && isValid(value) ? rest.slice(0, -2) : rest;
-  }, words);
+  const [verb = '', ...rest] = words;
+  const endpoint = readEndpoints().get(verb);
+  if (endpoint === undefined) throw refused(`the page cannot run ${JSON.stringify(verb)}`);
+  const fields = fieldsOfWords(endpoint, rest);
+  const line = commandLineOf(endpoint, fields);
+  if (line.isStream || 'artifacts' in fields)
+    throw refused(`the page cannot run ${verb} in this way`);
+  return line;
 }
 
 function expectKey(key: unknown): string {

@@ -6,7 +6,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { parseScript, runScript } from '../../../src/cluster/data/txn.ts';
 import { parseExactJson } from '../../../src/foundation/input/exact-json.ts';
-import { readJson } from '../../../src/ui/viewer/local-server.ts';
+import { readJson } from '../../../src/ui/http-api/local-server.ts';
 import { checkText } from '../../../src/verification/checkers/check.ts';
 import { parseEdn } from '../../../src/verification/checkers/history/file-rows.ts';
 import { stepBudget } from '../../../src/verification/checkers/result.ts';

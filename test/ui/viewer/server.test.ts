@@ -105,16 +105,22 @@ describe('commands', () => {
     expect(cluster.commands).toEqual(['kill node2', 'get x']);
   });
 
-  it('reads and writes through a node and at a consistency level', async () => {
+  it('runs the commands of the HTTP API, with their flags', async () => {
     const cluster = new FakeCluster([]);
     const address = await view(cluster);
     const commands = [
-      'put x 1 --via node2 --consistency one',
+      'put x 1 --consistency one --via node2',
+      'put balance -5',
+      'del x',
+      'join',
+      'leave node4 --force',
+      'slow node1 200ms',
       'put x 1 --consistency all',
       'get x --via node3',
     ];
     for (const command of commands) await post(address, command.split(' '));
-    expect(cluster.commands).toEqual(commands);
+    await post(address, ['put', '--', '--via', '--']);
+    expect(cluster.commands).toEqual([...commands, 'put --via --']);
   });
 
   it('passes on the key that a page shows, if it is a valid key', async () => {
@@ -133,13 +139,19 @@ describe('commands', () => {
     const cluster = new FakeCluster([]);
     const refused = [
       ['rm', 'lab'],
-      ['kill', '--signal=SIGTERM'],
+      ['run', 'true'],
+      ['lock', 'a', '--', 'true'],
+      ['txn', 'package.json'],
+      ['check', 'package.json'],
+      ['check', '--html', 'a.html'],
+      ['check', '--artifacts', 'a'],
+      ['workload', 'set', '--artifacts=a'],
+      ['up', '--config', 'a.yaml'],
+      ['up', '--http', '8080'],
+      ['logs'],
+      ['events', '--follow'],
       ['put', 'key'],
-      ['get', '-'],
       ['get', 'x', '--via'],
-      ['get', 'x', '--via', '--json'],
-      ['get', 'x', '--via', 'node 1'],
-      ['get', 'x', '--consistency', 'most'],
       ['get', 'x', '--via', 'node1', '--via', 'node2'],
       ['get', 'x', '--name', 'other'],
       ['put', 'x', '--via', 'node1'],

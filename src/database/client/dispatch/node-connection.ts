@@ -343,6 +343,11 @@ interface SessionOptions {
    * The maximum number of pending writes, which is the number of results that a node remembers per client.
    */
   readonly openMax: number;
+  /**
+   * If set, a write that stays pending never blocks later ones: they continue under a new client id. This is
+   * for a client that independent callers share, and whose owner limits the number of their calls.
+   */
+  readonly nextClientId?: (() => ClientId) | undefined;
 }
 
 /**
@@ -354,6 +359,7 @@ export class Session {
   readonly #options: SessionOptions;
   /** Writes that have ended while an earlier one is still open. */
   readonly #endedEarly = new Set<number>();
+  #clientId: ClientId;
   #lastSeq = 0;
   #firstUnanswered = 1;
   #lastIssued: Timestamp = { wallMs: 0, logical: 0 };
@@ -362,6 +368,7 @@ export class Session {
 
   constructor(options: SessionOptions) {
     this.#options = options;
+    this.#clientId = options.clientId;
   }
 
   get hasRoom(): boolean {
@@ -370,10 +377,16 @@ export class Session {
 
   /** Assigns the next sequence number to a write. Returns null while too many writes are pending. */
   begin(): SessionRef | null {
-    if (!this.hasRoom) return null;
+    if (!this.hasRoom) {
+      if (this.#options.nextClientId === undefined) return null;
+      this.#clientId = this.#options.nextClientId();
+      this.#lastSeq = 0;
+      this.#firstUnanswered = 1;
+      this.#endedEarly.clear();
+    }
     this.#lastSeq += 1;
     return {
-      clientId: this.#options.clientId,
+      clientId: this.#clientId,
       seq: this.#lastSeq,
       firstUnanswered: this.#firstUnanswered,
       issuedAt: this.#issue(),
@@ -381,7 +394,8 @@ export class Session {
   }
 
   /** Called when a write will not be sent again, whatever its outcome. */
-  end({ seq }: SessionRef): void {
+  end({ clientId, seq }: SessionRef): void {
+    if (clientId !== this.#clientId) return;
     this.#endedEarly.add(seq);
     while (this.#endedEarly.delete(this.#firstUnanswered)) this.#firstUnanswered += 1;
   }

@@ -24,6 +24,8 @@ const pollMs = 2500;
 /** How long the watch keeps retrying while a partition has no leader that responds. */
 const silenceMsMax = 15_000;
 const retryMs = 50;
+/** A watch reads no further ahead of its caller than this, plus one page for each partition. */
+const queuedBytesMax = 4 << 20;
 
 /** A change, or only a notice that a partition's position has advanced. */
 interface Item {
@@ -42,6 +44,7 @@ export class Watch implements Changes {
   readonly #positions = new Map<GroupId, WatchPosition>();
   readonly #queue: Item[] = [];
   readonly #queueMax: number;
+  #queuedBytes = 0;
   /** The next items to deliver, in reverse order, because removing the first item of a long array is slow. */
   #head: Item[] = [];
   /** Readers wait for new items, and writers wait for room in the queue. */
@@ -79,7 +82,8 @@ export class Watch implements Changes {
         continue;
       }
       this.#positions.set(item.group, item.position);
-      if (this.#waiting < this.#queueMax) for (const wake of this.#wakeWriters.splice(0)) wake();
+      this.#queuedBytes -= item.change?.value?.length ?? 0;
+      if (!this.#isFull) for (const wake of this.#wakeWriters.splice(0)) wake();
       if (item.change !== null)
         return { done: false, value: { ...item.change, cursor: this.cursor } };
     }
@@ -118,6 +122,7 @@ export class Watch implements Changes {
       const skipped = deliveredBefore(changes, from);
       for (const [at, { key, value, version, txn }] of changes.entries()) {
         if (at < skipped) continue;
+        this.#queuedBytes += value?.length ?? 0;
         const isLast = changes[at + 1]?.version.index !== version.index;
         const position = { index: version.index, key: isLast ? null : nameOfKey(key) };
         const change = { key, ...ownValue(value), version, partition: group };
@@ -127,8 +132,7 @@ export class Watch implements Changes {
       // A replica that is behind must not move the cursor back to before that transaction.
       if (upTo >= from.index) this.#queue.push({ group, position: after(upTo), change: null });
       for (const wake of this.#wakeReaders.splice(0)) wake();
-      if (this.#waiting >= this.#queueMax)
-        await new Promise<void>((resolve) => this.#wakeWriters.push(resolve));
+      if (this.#isFull) await new Promise<void>((resolve) => this.#wakeWriters.push(resolve));
     }
   }
 
@@ -186,8 +190,9 @@ export class Watch implements Changes {
     return expectKind(await this.#requests.run(operation, options, pollMs), 'changes');
   }
 
-  get #waiting(): number {
-    return this.#head.length + this.#queue.length;
+  get #isFull(): boolean {
+    const items = this.#head.length + this.#queue.length;
+    return items >= this.#queueMax || this.#queuedBytes >= queuedBytesMax;
   }
 
   /** The cursor has one position when watching a key, and one per partition when watching a prefix. */

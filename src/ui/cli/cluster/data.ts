@@ -19,6 +19,7 @@ import {
 import { formatAdvice } from '../../../foundation/invocation.ts';
 import { asDsysError } from '../../terminal/error-text.ts';
 import { printable } from '../../terminal/text.ts';
+import type { ServedRequest } from '../command.ts';
 import type { CommandResult, Output } from '../output.ts';
 import { openForWriting } from './attached.ts';
 
@@ -76,9 +77,13 @@ export async function runOperation<Result>(
  * Reads a key only to explain the result of a write. Returns null if that fails, because the write may
  * succeed anyway, and reports its own errors.
  */
-export function tryToRead(key: string, flags: DataFlags): Promise<ReadResult | null> {
+export function tryToRead(
+  key: string,
+  flags: DataFlags,
+  opened?: Cluster,
+): Promise<ReadResult | null> {
   const read = (db: Db, options: CallOptions) => db.get(key, options).catch(() => null);
-  return runOperation(flags, read).then(
+  return runOperation(flags, read, opened).then(
     ({ result }) => result,
     () => null,
   );
@@ -92,13 +97,19 @@ interface Written {
 
 /** Formats the result of a write: `ok`, `failed` or `unknown`. */
 export async function presentWrite<Result extends Written>(
-  write: { readonly key: string; readonly flags: DataFlags; readonly output: Output },
+  write: {
+    readonly key: string;
+    readonly flags: DataFlags;
+    readonly output: Output;
+    readonly served: ServedRequest | undefined;
+  },
   operation: (db: Db, options: CallOptions) => Promise<Result>,
 ): Promise<CommandResult> {
-  const { key, flags, output } = write;
+  const { key, flags, output, served } = write;
   const facts = { key, consistency: flags.consistency };
   try {
-    const measured = await runOperation(flags, operation, await openForWriting(flags.name, output));
+    const cluster = served?.cluster ?? (await openForWriting(flags.name, output));
+    const measured = await runOperation(flags, operation, cluster);
     const { durationMs } = measured;
     const result = Object.fromEntries(Object.entries(measured.result));
     return {

@@ -93,8 +93,8 @@ export async function runFault({
   const { managerOf } = await import('../../../harness/node-managers.ts');
   const { selectNodes } = await import('../../../cluster/faults/target.ts');
   const { startFaults } = await import('../../../cluster/faults/faults.ts');
-  const { gatewayOf } = await import('../../../cluster/processes/redis-gateway.ts');
-  const others = acceptsGateway ? gatewayOf(cluster.paths) : [];
+  const { gatewaysOf } = await import('../../../cluster/processes/gateways.ts');
+  const others = acceptsGateway ? gatewaysOf(cluster.paths, ['redis']) : [];
   const drawn = await selectNodes(managerOf(cluster), words, flags.seed, others).catch(
     (cause: unknown) => {
       throw amount === undefined ? cause : withAmount(cause, words, amount);

@@ -3,6 +3,7 @@
 import { withConnection } from '../../../cluster/connection.ts';
 import type { Lock, Office } from '../../../database/client/api.ts';
 import { DsysError } from '../../../foundation/errors.ts';
+import type { ServedRequest } from '../command.ts';
 import { interruptible, untilAborted } from '../interrupt.ts';
 import { type CommandResult, noOutput, type Output } from '../output.ts';
 import { openForWriting } from './attached.ts';
@@ -18,12 +19,13 @@ export interface HoldRequest {
     readonly timeout: number | undefined;
   };
   readonly output: Output;
+  readonly served: ServedRequest | undefined;
 }
 
 export async function holdLock(request: HoldRequest): Promise<CommandResult> {
-  const { lock: name, candidate, flags } = request;
-  const cluster = await openForWriting(flags.name, request.output);
-  return interruptible((signal) =>
+  const { lock: name, candidate, flags, output, served } = request;
+  const cluster = served?.cluster ?? (await openForWriting(flags.name, output));
+  const hold = (signal: AbortSignal) =>
     withConnection(cluster, async (db) => {
       const ttl = flags.ttl === undefined ? {} : { ttlMs: flags.ttl };
       const wait = flags.timeout === undefined ? {} : { waitMs: flags.timeout };
@@ -33,8 +35,8 @@ export async function holdLock(request: HoldRequest): Promise<CommandResult> {
           ? await db.lock(name, options)
           : await db.elect(name, candidate, options);
       return useLock(request, lock, signal);
-    }),
-  );
+    });
+  return interruptible(hold, served);
 }
 
 async function useLock(

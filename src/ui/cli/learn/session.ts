@@ -1,7 +1,6 @@
 // `dsys learn LESSON`: runs a lesson for a learner at a terminal or in the browser, or for a script.
 
 import type { Cluster } from '../../../cluster/cluster.ts';
-import { runDsys } from '../../../cluster/processes/child-process.ts';
 import { assertNotInterrupted, waitUntil } from '../../../cluster/wait-until.ts';
 import { advice, dsys, usageError } from '../../../foundation/errors.ts';
 import { formatAdvice, formatAdviceForProgram } from '../../../foundation/invocation.ts';
@@ -24,10 +23,13 @@ import { type Learner, scriptedLearner } from '../../../harness/lessons/teach.ts
 import type { TimelineEvent } from '../../../timeline/event.ts';
 import type { PassageListener, QuestionPassage } from '../../../timeline/passage.ts';
 import { ReplicaSampler } from '../../../timeline/replica-sampler.ts';
+import type { CommandLine } from '../../http-api/endpoints.ts';
+import { Gateway } from '../../http-api/gateway.ts';
 import { passagePrinter } from '../../terminal/passage-view.ts';
 import { askText, canAsk } from '../../terminal/prompts.ts';
 import { paletteFor } from '../../terminal/text.ts';
 import type { Viewer, ViewerSource } from '../../viewer/server.ts';
+import type { CommandFactory } from '../command.ts';
 import { interruptible, untilAborted } from '../interrupt.ts';
 import { type CommandResult, noOutput, type Output } from '../output.ts';
 import { pageLines, showViewer, type ViewerFlags, writePage } from '../viewer.ts';
@@ -172,6 +174,7 @@ export async function learnInBrowser(
   word: string,
   flags: SittingFlags,
   output: Output,
+  createCommand: CommandFactory,
 ): Promise<CommandResult> {
   const first = await readLesson(word);
   const { seed = seedDefault, again } = flags;
@@ -181,10 +184,15 @@ export async function learnInBrowser(
     const take = async (lesson: Lesson): Promise<string | null> => {
       const learnerAt = async (cluster: Cluster): Promise<Learner> => {
         const previous = page;
-        page = new LessonPage(lesson, cluster, signal);
+        page = new LessonPage(
+          lesson,
+          cluster,
+          new Gateway(cluster.paths.name, createCommand),
+          signal,
+        );
         viewer?.replace(page);
         viewer ??= await showViewer(page, flags, output);
-        previous?.close();
+        await previous?.close();
         return page;
       };
       const note = (text: string): void => output.note(text);
@@ -198,8 +206,8 @@ export async function learnInBrowser(
       for (let next = await take(first); next !== null; ) next = await take(await readLesson(next));
       return noOutput;
     } finally {
-      page?.close();
       await viewer?.close();
+      await page?.close();
     }
   });
 }
@@ -209,6 +217,7 @@ class LessonPage implements Learner, ViewerSource {
   readonly #lesson: Lesson;
   readonly #cluster: Cluster;
   readonly #signal: AbortSignal;
+  readonly #gateway: Gateway;
   readonly #sampler = new ReplicaSampler();
   readonly #closing = new AbortController();
   /** Aborts when the learner asks for the next lesson. */
@@ -218,8 +227,9 @@ class LessonPage implements Learner, ViewerSource {
   /** Set when the task is solved, unless this was the last lesson. */
   #next: string | null = null;
 
-  constructor(lesson: Lesson, cluster: Cluster, signal: AbortSignal) {
+  constructor(lesson: Lesson, cluster: Cluster, gateway: Gateway, signal: AbortSignal) {
     this.#lesson = lesson;
+    this.#gateway = gateway;
     this.#cluster = cluster;
     this.#signal = signal;
   }
@@ -247,14 +257,14 @@ class LessonPage implements Learner, ViewerSource {
   }
 
   /** Called when the viewer no longer shows this lesson. */
-  close(): void {
+  async close(): Promise<void> {
     this.#closing.abort();
+    await this.#gateway.close();
   }
 
   readonly select = (key: string): void => this.#sampler.select(key);
 
-  readonly run = (words: readonly string[]) =>
-    runDsys([...words, '--name', this.#cluster.paths.name]);
+  readonly run = (line: CommandLine) => this.#gateway.run(line);
 
   readonly reply = async (clicked: unknown): Promise<void> => {
     if (clicked === 'check') await presentCheck(this.#lesson.id);

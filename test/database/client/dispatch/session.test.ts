@@ -26,6 +26,24 @@ test('firstUnanswered does not pass an open write', () => {
   expect(begin(session).firstUnanswered).toBe(4);
 });
 
+test('in a shared client, a write that stays open does not hold up the others', () => {
+  const nextClientId = () => clientId('d');
+  const session = new Session({
+    clientId: clientId('c'),
+    nextClientId,
+    wallMs: () => 5,
+    openMax: 10,
+  });
+  const open = begin(session);
+  for (let at = 1; at < 10; at++) session.end(begin(session));
+  const next = begin(session);
+  expect(next).toMatchObject({ clientId: 'd', seq: 1, firstUnanswered: 1 });
+  session.end(open);
+  expect(begin(session)).toMatchObject({ seq: 2, firstUnanswered: 1 });
+  session.end(next);
+  expect(begin(session)).toMatchObject({ seq: 3, firstUnanswered: 2 });
+});
+
 test('no more writes are open than a node remembers results for', () => {
   const session = openSession();
   const open = Array.from({ length: 10 }, () => begin(session));

@@ -37,6 +37,16 @@ describe('a watch', () => {
       expect(await take(changes, 20)).toEqual(expected);
     }));
 
+  it('keeps only a few large values for a caller that does not read', () =>
+    inCluster(async (db, { sleep }) => {
+      const changes = db.watch({ key: 'k' });
+      await changes.ready;
+      for (let n = 0; n < 6; n++) await db.put('k', 'x'.repeat(1 << 20));
+      await sleep(100);
+      await changes.return?.();
+      expect((await take(changes, 6)).length).toBe(4);
+    }));
+
   it('continues at a cursor', () =>
     inCluster(async (db) => {
       const first = db.watch();

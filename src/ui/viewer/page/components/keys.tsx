@@ -165,6 +165,11 @@ function Requests(props: {
     ...(clusterState.nodes.has(via) ? ['--via', via] : []),
     ...(level === 'quorum' ? [] : ['--consistency', level]),
   ];
+  // After `--`, a key or value that begins with a dash is not taken for a flag.
+  const wordsOf = (verb: string, ...args: readonly string[]) =>
+    args.some((word) => /^-\D/.test(word))
+      ? [verb, ...flags, '--', ...args]
+      : [verb, ...args, ...flags];
   return (
     <>
       <label class="field">
@@ -196,13 +201,8 @@ function Requests(props: {
           </select>
         </div>
       )}
-      <CommandRow
-        label="Write"
-        words={['put', key, value, ...flags]}
-        run={run}
-        isReady={key !== ''}
-      />
-      <CommandRow label="Read" words={['get', key, ...flags]} run={run} isReady={key !== ''} />
+      <CommandRow label="Write" words={wordsOf('put', key, value)} run={run} isReady={key !== ''} />
+      <CommandRow label="Read" words={wordsOf('get', key)} run={run} isReady={key !== ''} />
     </>
   );
 }

@@ -2,7 +2,7 @@
 // send requests to a local port. Two checks keep those out: a secret token, and the headers Host and Origin,
 // in which the browser names the website.
 
-import { randomBytes, timingSafeEqual } from 'node:crypto';
+import { timingSafeEqual } from 'node:crypto';
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type RequestListener } from 'node:http';
 import type { AddressInfo } from 'node:net';
@@ -15,12 +15,22 @@ export interface LocalServer {
   close(): Promise<void>;
 }
 
+/**
+ * A request must arrive in time, because its body takes memory. An idle connection may stay for long, because
+ * not every client reconnects by itself.
+ */
+const timeouts = {
+  requestTimeout: 30_000,
+  connectionsCheckingInterval: 1000,
+  keepAliveTimeout: 600_000,
+};
+
 /** Resolves when it listens. Without a port it takes a free one. */
 export async function listenLocally(
   port: number | null,
   answer: RequestListener,
 ): Promise<LocalServer> {
-  const server = createServer((request, response) => {
+  const server = createServer(timeouts, (request, response) => {
     response.setHeader('cache-control', 'no-store');
     response.setHeader('x-content-type-options', 'nosniff');
     answer(request, response);
@@ -51,10 +61,6 @@ export function isLocal({ headers }: IncomingMessage): boolean {
   return origin === undefined || origin === `http://${host}`;
 }
 
-export function newToken(): string {
-  return randomBytes(16).toString('hex');
-}
-
 export function isToken(token: string, given: string | null): boolean {
   const expected = Buffer.from(token);
   const found = Buffer.from(given ?? '');
@@ -62,20 +68,49 @@ export function isToken(token: string, given: string | null): boolean {
 }
 
 /**
- * Reads a JSON body, or returns undefined if it is empty. An oversized body is still read to its end, so
- * that the error reaches the client. Integers beyond 2^53 become strings.
+ * Reads the body. Returns null as soon as it is known to be too large. `reserve` is told the size of each
+ * part, and may throw to refuse it.
  */
-export async function readJson(request: IncomingMessage, bytesMax: number): Promise<unknown> {
+export async function readBody(
+  request: IncomingMessage,
+  bytesMax: number,
+  reserve: (bytes: number) => void = () => undefined,
+): Promise<Buffer | null> {
+  if (Number(request.headers['content-length']) > bytesMax) return null;
   const parts: Buffer[] = [];
   let bytes = 0;
-  for await (const part of request as AsyncIterable<Buffer>) {
-    bytes += part.length;
-    if (bytes <= bytesMax) parts.push(part);
-  }
-  if (bytes > bytesMax)
+  // Events cost much less than `for await`, which would also destroy the connection before a refusal is sent.
+  return new Promise((resolve, reject) => {
+    const onData = (part: Buffer): void => {
+      try {
+        bytes += part.length;
+        reserve(part.length);
+        if (bytes <= bytesMax) return void parts.push(part);
+        resolve(null);
+      } catch (cause) {
+        reject(cause);
+      }
+      request.off('data', onData);
+      parts.length = 0;
+    };
+    request.on('data', onData).on('error', reject);
+    request.on('end', () => resolve(Buffer.concat(parts.splice(0))));
+  });
+}
+
+const utf8 = new TextDecoder('utf-8', { fatal: true });
+
+/** Reads a JSON body, or returns undefined if it is empty. Integers beyond 2^53 become strings. */
+export async function readJson(
+  request: IncomingMessage,
+  bytesMax: number,
+  reserve?: (bytes: number) => void,
+): Promise<unknown> {
+  const body = await readBody(request, bytesMax, reserve);
+  if (body === null)
     throw new DsysError({ code: 'usage', message: `the request has more than ${bytesMax} bytes` });
   try {
-    const text = new TextDecoder('utf-8', { fatal: true }).decode(Buffer.concat(parts));
+    const text = utf8.decode(body);
     return text.trim() === '' ? undefined : parseExactJson(text, String);
   } catch (cause) {
     throw new DsysError({ code: 'usage', message: 'the request is not valid JSON', cause });

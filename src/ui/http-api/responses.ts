@@ -1,0 +1,94 @@
+// Sends the responses of the HTTP API. A caller that stops reading is disconnected, so that its response does
+// not stay in memory.
+
+import { once } from 'node:events';
+import type { OutgoingHttpHeaders, ServerResponse } from 'node:http';
+import { type DsysError, exitCodes } from '../../foundation/errors.ts';
+import type { ResponseStream } from '../cli/command.ts';
+import { type Outcome, outcomeOf } from './gateway.ts';
+
+export interface Reply {
+  readonly status: number;
+  readonly headers: OutgoingHttpHeaders;
+  readonly body: string | Buffer;
+}
+
+/** The HTTP status for each exit code, and its meaning. */
+export const statuses: Readonly<Record<number, readonly [status: number, meaning: string]>> = {
+  [exitCodes.done]: [200, 'Done. The body is what the command prints with --json.'],
+  [exitCodes.failed]: [422, 'It certainly failed, or a check found a violation.'],
+  [exitCodes.unknown]: [504, 'The outcome is unknown: it may still take effect.'],
+  [exitCodes.unavailable]: [503, 'The cluster is not available.'],
+  [exitCodes.notFound]: [404, 'There is no such cluster, node or key.'],
+  [exitCodes.conflict]: [409, 'It conflicts with the state of the cluster.'],
+  [exitCodes.usage]: [400, 'The request is invalid.'],
+  [exitCodes.bug]: [500, 'A bug in dsys, or the command was interrupted.'],
+};
+
+/** How long a caller may leave the buffers of its connection full. */
+const stalledMsMax = 10_000;
+/** A larger body is sent in pieces, so that a slow caller can be told from one that has stopped. */
+const pieceBytes = 256 << 10;
+
+export function replyOf(
+  { exitCode, output }: Outcome,
+  status = statuses[exitCode]?.[0] ?? 500,
+): Reply {
+  const headers = { 'content-type': 'application/json', 'dsys-exit-code': exitCode };
+  return { status, headers, body: output };
+}
+
+export function refusal(failure: DsysError, status?: number, headers?: OutgoingHttpHeaders): Reply {
+  const reply = replyOf(outcomeOf({ json: {}, failure }), status);
+  Object.assign(reply.headers, headers);
+  return reply;
+}
+
+/** Resolves when the body no longer takes much memory. */
+export async function send(
+  response: ServerResponse,
+  { status, headers, body }: Reply,
+): Promise<void> {
+  const { req: request } = response;
+  headers['content-length'] = Buffer.byteLength(body);
+  response.writeHead(status, headers);
+  if (request.complete && body.length <= pieceBytes) return void response.end(body);
+  const bytes = typeof body === 'string' ? Buffer.from(body) : body;
+  using stream = openStream(response);
+  for (let at = 0; at < bytes.length; at += pieceBytes) {
+    stream.write(bytes.subarray(at, at + pieceBytes));
+    await stream.drained();
+  }
+  // Many clients read nothing until they have sent everything, and would miss the refusal if the connection
+  // were closed now.
+  if (request.complete) response.end();
+  else request.once('end', () => response.end()).resume();
+}
+
+export function openStream(response: ServerResponse): ResponseStream & Disposable {
+  // A pipelined response gets no event when its connection closes, so listen to the socket.
+  const { socket } = response.req;
+  const closing = new AbortController();
+  const { signal } = closing;
+  const abort = () => closing.abort();
+  if (socket.setMaxListeners(0).once('close', abort).destroyed) abort();
+  const begin = (): void => {
+    if (!response.headersSent)
+      response.writeHead(200, { 'content-type': 'application/x-ndjson' }).flushHeaders();
+  };
+  return {
+    signal,
+    begin,
+    write(data) {
+      begin();
+      if (!signal.aborted) response.write(data);
+    },
+    async drained() {
+      if (!response.writableNeedDrain) return;
+      const timer = setTimeout(() => socket.destroy(), stalledMsMax);
+      await once(response, 'drain', { signal }).catch(abort);
+      clearTimeout(timer);
+    },
+    [Symbol.dispose]: () => socket.off('close', abort),
+  };
+}
