@@ -34,11 +34,8 @@ export default class Redis extends DsysCommand<typeof Redis> {
       const text = wasRunning ? 'stopped the Redis gateway' : 'the Redis gateway was not running';
       return { json: { redis: null, wasRunning }, text: () => [text], names: [] };
     }
-    const gateway = await startGateway(
-      cluster,
-      'redis',
-      flags.port ?? gatewayPort(cluster.paths, 'redis') ?? defaultPort,
-    );
+    const port = flags.port ?? gatewayPort(cluster.paths, 'redis') ?? defaultPort;
+    const gateway = await startGateway(cluster, 'redis', port);
     return {
       json: { redis: gateway },
       text: () => [

@@ -1,5 +1,5 @@
-// `dsys serve`: offers the keys and the commands of one cluster over HTTP, until Ctrl-C. `dsys up --http` runs
-// it in the background, as the cluster's HTTP gateway.
+// `dsys serve`: offers the keys and the commands of one cluster over HTTP, until Ctrl-C. `dsys up --http`
+// runs it in the background, as the cluster's HTTP gateway.
 
 import { listeningFile, stopGateway } from '../src/cluster/processes/gateways.ts';
 import { writeFileWhole } from '../src/foundation/atomic-files.ts';

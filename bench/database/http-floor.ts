@@ -1,5 +1,5 @@
-// The least that an HTTP server on one client can do, for http.ts: no token, no options and no limits. It takes
-// DSYS_HOME as its argument, and tells its parent where it listens.
+// The least that an HTTP server on one client can do, for http.ts: no token, no options and no limits. It
+// takes DSYS_HOME as its argument, and tells its parent where it listens.
 
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';

@@ -1,5 +1,5 @@
-// An HTTP client for benchmarks. That of Node.js takes as much processor time as a server, which would hide the
-// differences between servers. This one understands only responses that have a Content-Length.
+// An HTTP client for benchmarks. That of Node.js takes as much processor time as a server, which would hide
+// the differences between servers. This one understands only responses that have a Content-Length.
 
 import { connect, type Socket } from 'node:net';
 

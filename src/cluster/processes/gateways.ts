@@ -265,10 +265,10 @@ function notRunning({ name }: ClusterPaths): DsysError {
 }
 
 function notStarted(protocol: Protocol, log: string): DsysError {
-  const lines = lastLines(log, 8);
+  const lines = lastLines(log, 8).map((line) => `\n    ${line}`);
   return new DsysError({
     code: 'start-failed',
-    message: `the ${protocolTitles[protocol]} gateway did not start:${lines.map((line) => `\n    ${line}`).join('')}`,
+    message: `the ${protocolTitles[protocol]} gateway did not start:${lines.join('')}`,
     hint: advice`see ${log}; ${dsys`doctor`} checks this machine`,
   });
 }

@@ -556,7 +556,7 @@ export function nodeOfCommand(
   command: string,
 ): { readonly clusterRoot: string; readonly node: string } | null {
   const usual =
-    /(?:node\.cjs|proxy\/main\.js|(?:redis\/main\.js|dsys\.js serve \S+) --port \d+) --home (\S.*) --node (\S+)$/s;
+    /(?:node\.cjs|(?:proxy|redis)\/main\.js|dsys\.js serve)(?: \S+){0,3} --home (\S.*) --node (\S+)$/s;
   const etcd = /--data-dir (\S.*)\/([^/]+)\/etcd$/s;
   const [, clusterRoot, node] = usual.exec(command) ?? etcd.exec(command) ?? [];
   return clusterRoot === undefined || node === undefined ? null : { clusterRoot, node };

@@ -211,8 +211,8 @@ async function choiceOf(name: string | undefined, home?: string): Promise<Choice
 }
 
 /**
- * Set for commands that the HTTP gateway runs. They do not change the default cluster, because their caller is
- * not the user at the terminal.
+ * Set for commands that the HTTP gateway runs. They do not change the default cluster, because their caller
+ * is not the user at the terminal.
  */
 export const keepDefaultVariable = 'DSYS_KEEP_DEFAULT';
 

@@ -151,7 +151,9 @@ function unfitForCommandLine(): DsysError {
   );
 }
 
-/** Converts the words after the verb, as the web UI shows them beside a button, to the fields of a request. */
+/**
+ * Converts the words after the verb, as the web UI shows them beside a button, to the fields of a request.
+ */
 export function fieldsOfWords(
   endpoint: Endpoint,
   words: readonly string[],

@@ -22,11 +22,16 @@ export async function expectLinearizable(
   const history: object[] = [];
   /** The status of each write to a key of its own, which no later write can hide. */
   const statuses = new Map<string, number | undefined>();
-  let [clock, ended, succeeded, isOver] = [0, 0, 0, false];
+  let clock = 0;
+  let ended = 0;
+  let succeeded = 0;
+  let isOver = false;
   const caller = async (client: number) => {
     for (let step = client; !isOver; step++) {
       const begun = ++clock;
-      const [isRead, isOwn, value] = [step % 3 === 0, step % 3 === 1, `${begun}`];
+      const isRead = step % 3 === 0;
+      const isOwn = step % 3 === 1;
+      const value = `${begun}`;
       const key = isOwn ? `own${begun}` : `shared${step % 4}`;
       const query = `timeout=500ms&consistency=${levels[client % levels.length]}`;
       const { status, text } = await send(
