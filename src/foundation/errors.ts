@@ -58,6 +58,7 @@ export const errorCodes = {
   overloaded: facts(3, true, 'a limit was reached and nothing was done; retry later'),
   'condition-failed': facts(1, false, '--if-version did not match; nothing was written'),
   'not-a-number': facts(1, false, 'the value to increment is not a whole number'),
+  'not-json': facts(1, false, 'json() was called for a value that is not JSON'),
   fenced: facts(1, false, 'the lock of the fence was released or lost; nothing was changed'),
   'lock-held': facts(5, true, 'another client holds the lock'),
   'lock-lost': facts(1, false, 'the lock was lost, because its holder was silent for too long'),

@@ -3,6 +3,7 @@
 
 import { EventEmitter, on } from 'node:events';
 import type { Change, Changes, ReadResult, Transaction } from '../../src/database/client/api.ts';
+import { encodeValue, withJson } from '../../src/database/client/json-values.ts';
 import { DsysError } from '../../src/foundation/errors.ts';
 import { type Store, timeOfDay } from '../../src/redis/keyspace.ts';
 import { inProtocol, type Reply, type Words } from '../../src/redis/resp.ts';
@@ -34,7 +35,8 @@ export class MemoryStore implements Store {
     const value = this.values.get(key) ?? null;
     const text = value === null ? null : new TextDecoder().decode(value);
     const version = this.#versionOf(key);
-    return { found: value !== null, value, text, version, via: 'node1', ...this.#ttls.get(key) };
+    const found = value !== null;
+    return withJson(key, { found, value, text, version, via: 'node1', ...this.#ttls.get(key) });
   }
 
   async put(key: string, value: string | Uint8Array, options: Ttl = {}) {
@@ -59,7 +61,13 @@ export class MemoryStore implements Store {
     for (const key of keys.sort().slice(0, limit)) {
       const value = this.values.get(key);
       if (value !== undefined)
-        yield { key, value, text: null, version: this.#versionOf(key), ...this.#ttls.get(key) };
+        yield withJson(key, {
+          key,
+          value,
+          text: null,
+          version: this.#versionOf(key),
+          ...this.#ttls.get(key),
+        });
     }
   }
 
@@ -74,7 +82,7 @@ export class MemoryStore implements Store {
       id: null,
       get: (key) => reads.set(key, reads.get(key) ?? this.get(key)).get(key) as never,
       put: (key, value, options) => {
-        writes.set(key, Buffer.from(value));
+        writes.set(key, Buffer.from(encodeValue(value)));
         ttls.set(key, options);
       },
       del: (key) => void writes.set(key, null),

@@ -26,7 +26,7 @@ export function formatEntry({
   expiresAt,
   siblings,
   ...value
-}: Omit<Entry, 'version'>): string {
+}: Omit<Entry, 'version' | 'json'>): string {
   return JSON.stringify({ key, ...encoded(value), expiresAt, siblings: siblings?.map(encoded) });
 }
 
@@ -122,7 +122,7 @@ function encodeText(text: string): Uint8Array {
   return Buffer.from(text);
 }
 
-function parseSiblings(siblings: unknown): NonNullable<Entry['siblings']> {
+function parseSiblings(siblings: unknown): NonNullable<MovedEntry['siblings']> {
   if (!Array.isArray(siblings) || !siblings.every(isObject) || siblings.length > limits.siblingsMax)
     throw badField(`"siblings" must be a list of up to ${limits.siblingsMax} values`);
   return siblings.map((each) => ({ value: parseValue(each), text: null }));

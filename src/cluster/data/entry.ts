@@ -9,7 +9,7 @@
 
 import { type ConflictRules, policyOf } from '../../core/model/control-row.ts';
 import { limits } from '../../core/model/limits.ts';
-import type { Entry } from '../../database/client/api.ts';
+import type { Entry, ReadResult } from '../../database/client/api.ts';
 import { type ClusterKind, can } from '../../database/client/capabilities.ts';
 import { checkKey, checkValue } from '../../database/client/dispatch/requests.ts';
 import { isReserved } from '../../database/etcd/values.ts';
@@ -21,7 +21,8 @@ import { wallMs } from '../../foundation/real-time.ts';
 import type { ExportedEntry } from '../../redis/storage/export.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
 
-export interface MovedEntry extends Pick<Entry, 'key' | 'value' | 'expiresAt' | 'siblings'> {
+export interface MovedEntry extends Pick<Entry, 'key' | 'value' | 'expiresAt'> {
+  readonly siblings?: readonly Pick<ReadResult, 'value' | 'text'>[];
   /** Only if the entry comes from a file. */
   readonly line?: number | undefined;
 }

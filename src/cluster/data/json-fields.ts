@@ -3,6 +3,7 @@
 
 import type { ReadResult } from '../../database/client/api.ts';
 import { textOf } from '../../database/client/dispatch/requests.ts';
+import type { MovedEntry } from './entry.ts';
 
 /** UTF-8 values become strings, others base64. */
 export function jsonValue(
@@ -13,7 +14,9 @@ export function jsonValue(
   return { value: Buffer.from(value).toString('base64'), encoding: 'base64' };
 }
 
-export function jsonFields(held: Pick<ReadResult, 'value' | 'expiresAt' | 'siblings'>) {
+export function jsonFields(
+  held: Pick<ReadResult, 'value'> & Pick<MovedEntry, 'expiresAt' | 'siblings'>,
+) {
   const siblings = held.siblings?.map(({ value }) => jsonValue(value));
   const siblingEncodings = siblings?.map(({ encoding }) => encoding ?? null);
   return {

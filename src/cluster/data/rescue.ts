@@ -191,7 +191,7 @@ async function* exportAll(
     for (const stored of batch) {
       const { key, value } = stored;
       if (isInternal(key)) continue;
-      const entry = { key, value, text: textOf(value), ...optionalReadFields(stored) };
+      const entry = { key, value, text: textOf(value), ...optionalReadFields(key, stored) };
       const head = decodeHead(value);
       if (head === null) {
         yield entry;

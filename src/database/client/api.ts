@@ -105,7 +105,21 @@ export interface IncrementResult extends WriteResult {
   readonly value: number;
 }
 
-export interface ReadResult {
+/**
+ * Text and bytes are stored as they are, and a plain object or an array as JSON. Anything that JSON would
+ * lose, such as a Map or NaN, is refused with `invalid-argument`.
+ */
+export type Value = string | Uint8Array | object;
+
+export interface JsonReadable {
+  /**
+   * Parses the value as JSON. Returns null if there is no value, and throws `not-json` if it is not JSON.
+   * `Parsed` is not checked. This method is not enumerable, so a copy of the result does not have it.
+   */
+  json<Parsed = unknown>(): Parsed | null;
+}
+
+export interface ReadResult extends JsonReadable {
   readonly found: boolean;
   readonly value: Uint8Array | null;
   /** The value as text; null if there is none or if it is not valid UTF-8. */
@@ -119,10 +133,10 @@ export interface ReadResult {
    * All values that were written concurrently, the latest first. Absent if there is only one. A write
    * with `context: version.vector` replaces them.
    */
-  readonly siblings?: readonly Pick<ReadResult, 'value' | 'text'>[];
+  readonly siblings?: readonly Pick<ReadResult, 'value' | 'text' | 'json'>[];
 }
 
-export interface Entry extends Pick<ReadResult, 'siblings' | 'expiresAt'> {
+export interface Entry extends JsonReadable, Pick<ReadResult, 'siblings' | 'expiresAt'> {
   readonly key: string;
   readonly value: Uint8Array;
   readonly text: string | null;
@@ -141,7 +155,7 @@ export interface Transaction {
   /** Identifies the transaction, as in `Change.txn`. null until it is committed. */
   readonly id: string | null;
   get(key: string): Promise<TransactionValue>;
-  put(key: string, value: string | Uint8Array, options?: TransactionPutOptions): void;
+  put(key: string, value: Value, options?: TransactionPutOptions): void;
   del(key: string, options?: TransactionDeleteOptions): void;
   /** Returns the new number. */
   incr(key: string, delta?: number): Promise<number>;
@@ -160,7 +174,7 @@ export interface TransactionPutOptions extends TransactionDeleteOptions {
   readonly ttlMs?: number | 'keep';
 }
 
-export interface TransactionValue {
+export interface TransactionValue extends JsonReadable {
   readonly found: boolean;
   readonly value: Uint8Array | null;
   readonly text: string | null;
@@ -176,7 +190,7 @@ export type BatchOperation =
   | { readonly check: string; readonly version: number }
   | {
       readonly put: string;
-      readonly value: string | Uint8Array;
+      readonly value: Value;
       readonly ttlMs?: number;
       /** The same as a `check` of this key. */
       readonly ifVersion?: number;
@@ -242,7 +256,7 @@ export interface WatchOptions extends Pick<ReadOptions, 'signal'> {
   readonly from?: string;
 }
 
-export interface Change {
+export interface Change extends JsonReadable {
   readonly key: string;
   /** null if the key was deleted or has expired. */
   readonly value: Uint8Array | null;
@@ -276,7 +290,7 @@ export interface Conflict {
   readonly isOverwritten: boolean;
 }
 
-export interface ConflictingWrite {
+export interface ConflictingWrite extends JsonReadable {
   /** null: a delete. */
   readonly value: Uint8Array | null;
   readonly text: string | null;
@@ -332,7 +346,7 @@ export interface ConfigureOptions extends AdministerOptions {
  * A client of one cluster. Thousands of operations may be in flight; concurrent ones are batched.
  */
 export interface Db extends AsyncDisposable {
-  put(key: string, value: string | Uint8Array, options?: PutOptions): Promise<WriteResult>;
+  put(key: string, value: Value, options?: PutOptions): Promise<WriteResult>;
   get(key: string, options?: ReadOptions): Promise<ReadResult>;
   del(key: string, options?: DeleteOptions): Promise<WriteResult>;
   /** Adds to an integer. A key without a value counts as 0. */

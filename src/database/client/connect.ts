@@ -41,6 +41,7 @@ export type {
   Holder,
   IncrementOptions,
   IncrementResult,
+  JsonReadable,
   KeyPair,
   LeaveOptions,
   Lock,
@@ -60,6 +61,7 @@ export type {
   TransactionOptions,
   TransactionPutOptions,
   TransactionValue,
+  Value,
   WatchOptions,
   WriteResult,
 } from './api.ts';

@@ -55,6 +55,7 @@ import type {
   ScanOptions,
   Transaction,
   TransactionOptions,
+  Value,
   WatchOptions,
   WriteResult,
 } from './api.ts';
@@ -76,6 +77,7 @@ import {
   textOf,
 } from './dispatch/requests.ts';
 import type { RoutingTable } from './dispatch/routing.ts';
+import { withJson } from './json-values.ts';
 import { LeasedLocks } from './operations/leased-locks.ts';
 import {
   MonotonicReads,
@@ -142,11 +144,7 @@ export class Database implements Db {
     return new Database(options, { requests: this.#requests, onClose });
   }
 
-  async put(
-    key: string,
-    value: string | Uint8Array,
-    options: PutOptions = {},
-  ): Promise<WriteResult> {
+  async put(key: string, value: Value, options: PutOptions = {}): Promise<WriteResult> {
     const bytes = checkValue(value);
     const { ifVersion, context } = conditionOf(key, options);
     const ttlMs = checkTtl(options);
@@ -158,13 +156,13 @@ export class Database implements Db {
     checkKey(key);
     const result = await this.#reads.get(key, options);
     const { value, version, via } = result;
-    return {
+    return withJson(key, {
       found: value !== null,
       ...ownValue(value),
       version,
       via,
-      ...optionalReadFields(result),
-    };
+      ...optionalReadFields(key, result),
+    });
   }
 
   async del(key: string, options: DeleteOptions = {}): Promise<WriteResult> {
@@ -208,7 +206,8 @@ export class Database implements Db {
     for await (const entry of entries) {
       const { key, value, version } = entry;
       const own = new Uint8Array(value);
-      yield { key, value: own, version, text: textOf(own), ...optionalReadFields(entry) };
+      const optional = optionalReadFields(key, entry);
+      yield withJson(key, { key, value: own, version, text: textOf(own), ...optional });
     }
   }
 
@@ -397,8 +396,8 @@ export class Database implements Db {
       for (const { key, winner, loser, isOverwritten } of page.conflicts)
         conflicts.push({
           key,
-          winner: toConflictingWrite(winner),
-          loser: toConflictingWrite(loser),
+          winner: toConflictingWrite(key, winner),
+          loser: toConflictingWrite(key, loser),
           isOverwritten,
         });
       after = page.next;
@@ -437,19 +436,20 @@ export class Database implements Db {
 
 /** The optional fields of a read result, which most keys do not have. */
 export function optionalReadFields(
+  key: string,
   stored: Pick<Stored, 'value' | 'siblings' | 'expiresAt'>,
 ): Pick<ReadResult, 'siblings' | 'expiresAt'> {
   const { value, siblings = [] } = stored;
   const expiry = expiryOf(stored);
   return siblings.length === 0
     ? expiry
-    : { ...expiry, siblings: [value, ...siblings].map(ownValue) };
+    : { ...expiry, siblings: [value, ...siblings].map((each) => withJson(key, ownValue(each))) };
 }
 
 /** The value is copied out of the received frame. */
-function toConflictingWrite({ value, dot, hlc }: ConflictingWrite): Conflict['loser'] {
+function toConflictingWrite(key: string, { value, dot, hlc }: ConflictingWrite): Conflict['loser'] {
   const index = logIndex(dot?.origin === logOrigin ? dot.counter : 0);
-  return { ...ownValue(value), version: { index, hlc } };
+  return withJson(key, { ...ownValue(value), version: { index, hlc } });
 }
 
 function queryCall(operation: NodeQuery, via: NodeId | null, timeoutMs: number): CallOptions {

@@ -17,8 +17,10 @@ import type {
   ScanOptions,
   Transaction,
   TransactionPutOptions,
+  Value,
 } from './api.ts';
 import { textOf } from './dispatch/requests.ts';
+import { encodeIfValid } from './json-values.ts';
 
 /** What a call did to one key. Values are text; see `recordedValue`. */
 export interface KeyAccess {
@@ -213,7 +215,7 @@ function outcomeOf(cause: unknown): RecordedCall['outcome'] {
 type Begin = (f: RecordedCall['f'], options?: ReadOptions) => CallRecord;
 
 function recordedMethods(db: Db, begin: Begin): Partial<Db> {
-  const write = (key: string, value: unknown, options: PutOptions | undefined) => {
+  const write = (key: string, value: Value | null, options: PutOptions | undefined) => {
     const { ifVersion, ttlMs } = options ?? {};
     // Convert the value only once, because the caller may reuse its buffer.
     let access: KeyAccess | undefined;
@@ -339,7 +341,8 @@ class RecordedAttempt implements Transaction {
     return result;
   };
 
-  readonly put: Transaction['put'] = (key, value, options) => {
+  readonly put: Transaction['put'] = (key, given, options) => {
+    const value = encodeIfValid(given);
     this.#tx.put(key, value, options);
     this.#noteWrite(key, recordedValue(value), options);
   };
@@ -386,7 +389,8 @@ const shownBytes = 40;
  * Returns short text unchanged. Other values become their start, length and hash, so that they stay
  * distinguishable.
  */
-function recordedValue(value: unknown): string | null {
+function recordedValue(given: Value | null): string | null {
+  const value = given && encodeIfValid(given);
   const bytes = typeof value === 'string' ? Buffer.from(value) : value;
   if (!(bytes instanceof Uint8Array)) return null;
   const text = bytes.length <= textBytesMax ? textOf(bytes) : null;

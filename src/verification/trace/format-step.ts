@@ -2,6 +2,7 @@
 
 import { assertNever } from '../../core/model/assert.ts';
 import type { BatchOperation, PutOptions } from '../../database/client/api.ts';
+import { encodeValue } from '../../database/client/json-values.ts';
 import { describeEffect, offsetOf, timeOf } from '../../foundation/faults/description.ts';
 import { exactDuration } from '../../foundation/home/settings.ts';
 import { showOperation } from '../checkers/report.ts';
@@ -229,7 +230,8 @@ function formatArguments(call: Call): string {
 }
 
 function formatBatchOperation(operation: BatchOperation): string {
-  if ('put' in operation) return `put ${operation.put} ${formatValue(operation.value)}`;
+  if ('put' in operation)
+    return `put ${operation.put} ${formatValue(encodeValue(operation.value))}`;
   return Object.entries(operation).flat().join(' ');
 }
 

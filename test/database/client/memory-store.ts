@@ -7,6 +7,7 @@ import type {
   PutOptions,
   Transaction,
 } from '../../../src/database/client/api.ts';
+import { encodeValue } from '../../../src/database/client/json-values.ts';
 import { DsysError } from '../../../src/foundation/errors.ts';
 
 interface Row {
@@ -96,7 +97,7 @@ export class MemoryStore {
         throw conflict();
     const values = operations.flatMap((each) => ('get' in each ? [this.#read(each.get)] : []));
     for (const each of operations) {
-      if ('put' in each) this.set(each.put, each.value, each.ttlMs);
+      if ('put' in each) this.set(each.put, encodeValue(each.value), each.ttlMs);
       if ('del' in each) this.set(each.del, null);
     }
     return { values };
@@ -114,7 +115,8 @@ export class MemoryStore {
       const result = await callback({
         id: null,
         get,
-        put: (key, value, options) => void writes.set(key, { value, ...options }),
+        put: (key, value, options) =>
+          void writes.set(key, { value: encodeValue(value), ...options }),
         del: (key) => void writes.set(key, { value: null }),
         async incr(key, delta = 1) {
           const sum = Number((await get(key)).text ?? 0) + delta;

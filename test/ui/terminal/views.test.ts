@@ -355,6 +355,7 @@ describe('conflicts', () => {
     const written = (text: string | null) => ({
       value: text === null ? null : Buffer.from(text),
       text,
+      json: () => null,
       version: { index: logIndex(1), hlc: { wallMs: 1_800_000_000_000, logical: 0 } },
     });
     const conflict = { key: 'k', winner: written(null), loser: written('x'.repeat(30)) };

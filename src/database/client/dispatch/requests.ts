@@ -24,7 +24,8 @@ import { advice, argumentError, DsysError, dsys } from '../../../foundation/erro
 import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
 import { MalformedError } from '../../../foundation/wire/msgpack.ts';
 import { clientContext } from '../../../foundation/wire/schema.ts';
-import type { DeleteOptions, PutOptions, QueryOptions, ReadOptions } from '../api.ts';
+import type { DeleteOptions, PutOptions, QueryOptions, ReadOptions, Value } from '../api.ts';
+import { encodeValue } from '../json-values.ts';
 import type { ClientPlatform } from '../platform/platform.ts';
 import type { CallOptions, Engine, Success } from './call.ts';
 import type { RoutingTable } from './routing.ts';
@@ -260,10 +261,9 @@ export function checkKey(key: string): void {
 }
 
 /** Returns a copy as bytes, because the caller may reuse its buffer before the write is sent. */
-export function checkValue(value: string | Uint8Array): Uint8Array {
+export function checkValue(given: Value, owner?: string): Uint8Array {
+  const value = encodeValue(given, owner);
   const bytes = typeof value === 'string' ? encoder.encode(value) : value;
-  if (!(bytes instanceof Uint8Array))
-    throw invalid(`a value must be a string or a Uint8Array, not ${typeof value}`);
   if (bytes.length > limits.valueBytesMax)
     throw invalid(
       `the value has ${bytes.length} bytes; at most ${limits.valueBytesMax} are allowed`,

@@ -34,6 +34,7 @@ import {
   type Requests,
   type ResultOf,
 } from '../dispatch/requests.ts';
+import { withJson } from '../json-values.ts';
 import { Attempt, expectedVersion, type Snapshot, versionOf } from './transaction-attempt.ts';
 import { budgetMs, fenced, Retries } from './transaction-retries.ts';
 
@@ -257,8 +258,9 @@ function valuesOf(
     if (!('get' in each)) return [];
     const read: Omit<ReadValue, 'key'> = byKey.get(each.get) ?? { value: null, version: null };
     const { value, version } = read;
+    const key = each.get;
     return [
-      { key: each.get, found: value !== null, ...ownValue(value), version, ...expiryOf(read) },
+      withJson(key, { key, found: value !== null, ...ownValue(value), version, ...expiryOf(read) }),
     ];
   });
 }

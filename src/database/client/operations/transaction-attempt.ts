@@ -17,6 +17,7 @@ import type {
   TransactionOptions,
   TransactionPutOptions,
   TransactionValue,
+  Value,
 } from '../api.ts';
 import {
   checkCondition,
@@ -32,6 +33,7 @@ import {
   type Requests,
   textOf,
 } from '../dispatch/requests.ts';
+import { withJson } from '../json-values.ts';
 import { checkTxCall, type TxMethod, unusedTxOption } from '../validation/checked-client.ts';
 
 /** Values that were read at one moment. */
@@ -124,18 +126,23 @@ export class Attempt implements Transaction {
       const read = written === undefined ? await this.#read(key) : await this.#pending(written);
       const { value, version } = read;
       const found = value !== null;
-      return { found, ...ownValue(value), version: found ? version : null, ...expiryOf(read) };
+      return withJson(key, {
+        found,
+        ...ownValue(value),
+        version: found ? version : null,
+        ...expiryOf(read),
+      });
     } catch (error) {
       if (this.failure === null) await this.#holdBack(error);
       throw error;
     }
   }
 
-  put(key: string, value: string | Uint8Array, options: TransactionPutOptions = {}): void {
+  put(key: string, value: Value, options: TransactionPutOptions = {}): void {
     try {
       this.#checkCall('put', [key, value, options], options);
       const { ttlMs } = options;
-      const bytes = checkValue(value);
+      const bytes = checkValue(value, 'tx.put');
       const isKept = ttlMs === 'keep';
       const ttl = isKept ? this.#ttlOf(key) : checkTtl(ttlMs === undefined ? {} : { ttlMs });
       this.#addCondition(key, options);

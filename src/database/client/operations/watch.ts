@@ -18,6 +18,7 @@ import {
   type Requests,
   type ResultOf,
 } from '../dispatch/requests.ts';
+import { withJson } from '../json-values.ts';
 
 /** The timeout of a request. A node responds a second before it, even if there are no changes. */
 const pollMs = 2500;
@@ -30,7 +31,7 @@ const queuedBytesMax = 4 << 20;
 /** A change, or only a notice that a partition's position has advanced. */
 interface Item {
   readonly group: GroupId;
-  readonly change: Omit<Change, 'cursor'> | null;
+  readonly change: Omit<Change, 'cursor' | 'json'> | null;
   /** Where to continue after this item. */
   readonly position: WatchPosition;
 }
@@ -85,7 +86,10 @@ export class Watch implements Changes {
       this.#queuedBytes -= item.change?.value?.length ?? 0;
       if (!this.#isFull) for (const wake of this.#wakeWriters.splice(0)) wake();
       if (item.change !== null)
-        return { done: false, value: { ...item.change, cursor: this.cursor } };
+        return {
+          done: false,
+          value: withJson(item.change.key, { ...item.change, cursor: this.cursor }),
+        };
     }
   }
 

@@ -10,6 +10,7 @@ import {
   aNumber,
   anArray,
   anObject,
+  anything,
   aString,
   type Check,
   isObject,
@@ -37,14 +38,14 @@ import type {
   TransactionDeleteOptions,
   TransactionOptions,
   TransactionPutOptions,
+  Value,
   WatchOptions,
 } from '../api.ts';
+import { encodeValue } from '../json-values.ts';
 
 const key = aString;
-const value = typeCheck(
-  'a string or a Uint8Array',
-  (given) => typeof given === 'string' || given instanceof Uint8Array,
-);
+/** `encodeValue` checks a value while it converts it. */
+const value = anything;
 /** Avoids `instanceof`, because test environments have their own AbortSignal class. */
 const signal = typeCheck('an AbortSignal', (given) => isObject(given) && 'aborted' in given);
 const fence = typeCheck(
@@ -232,13 +233,25 @@ export function checkedDb(db: Db, run = (checks: () => void): void => checks()):
       run(() => {
         for (const [at, [name, check]] of parameters.entries()) check(args[at], name, owner);
       });
-      return method(...args);
+      return method(...encodeValues(owner, args));
     };
   };
   return wrapMethods(db, (method, name) => {
     const own = checked(method, name, dbSignatures[name]);
     return iteratorMethods.includes(name) ? own : rejecting(own);
   });
+}
+
+/** Converts objects at once, because the caller may change them before the call is recorded or sent. */
+function encodeValues(method: string, args: unknown[]): unknown[] {
+  if (method === 'put') return [args[0], encodeValue(args[1] as Value), args[2]];
+  if (method !== 'batch') return args;
+  const encoded = (args[0] as readonly BatchOperation[]).map((each) => {
+    if (!('put' in each)) return each;
+    const stored = encodeValue(each.value, 'batch');
+    return stored === each.value ? each : { ...each, value: stored };
+  });
+  return [encoded, args[1]];
 }
 
 /** Turns synchronous errors into rejections, because a method that returns a promise must not throw. */

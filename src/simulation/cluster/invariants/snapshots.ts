@@ -55,7 +55,7 @@ export class SnapshotInstants {
       const { value, version } = row;
       return [
         key,
-        describe({ value, version, ...optionalReadFields(partition.stored(row)) }),
+        describe({ value, version, ...optionalReadFields(key, partition.stored(row)) }),
       ] as const;
     });
     const prepared = [...this.#partitions.values()].flatMap(({ transactions }) => [
@@ -69,7 +69,12 @@ export class SnapshotInstants {
   }
 }
 
-function describe({ value, version, siblings, expiresAt }: Omit<Entry, 'key' | 'text'>): string {
+function describe({
+  value,
+  version,
+  siblings,
+  expiresAt,
+}: Omit<Entry, 'key' | 'text' | 'json'>): string {
   const vector = Object.entries(version.vector).sort();
   return JSON.stringify([textOf(value), vector, siblings?.map(({ text }) => text), expiresAt]);
 }

@@ -27,8 +27,8 @@ afterEach(() => vi.restoreAllMocks());
 describe('an argument of the wrong type', () => {
   it.each<[string, (db: Db) => Promise<unknown>]>([
     [
-      'put: value must be a string or a Uint8Array, not an object',
-      (db) => db.put('k', any({ a: 1 })),
+      'put: value must be a string, a Uint8Array, a plain object or an array, not 7',
+      (db) => db.put('k', any(7)),
     ],
     ['get: key must be a string, not 7', (db) => db.get(any(7))],
     [

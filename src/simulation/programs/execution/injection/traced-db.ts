@@ -6,7 +6,9 @@ import type {
   Lock,
   LockOptions,
   Transaction,
+  Value,
 } from '../../../../database/client/api.ts';
+import { encodeIfValid, encodeValue } from '../../../../database/client/json-values.ts';
 import { ttlMsDefault } from '../../../../database/client/operations/leased-locks.ts';
 import type { Call, CallResult, InnerCall } from '../../../../verification/trace/steps.ts';
 
@@ -151,7 +153,8 @@ function tracedTransaction(tx: Transaction, calls: InnerCall[]): Transaction {
         calls.push({ call: { method: 'get', key }, result: foundOf(found) });
         return found;
       }),
-    put(key, value, options) {
+    put(key, given, options) {
+      const value = encodeIfValid(given);
       tx.put(key, value, options);
       calls.push({ call: { method: 'put', key, value: excerpt(value) } });
     },
@@ -193,7 +196,8 @@ function holderOf(holder: Holder | null): CallResult {
 const valueLengthMax = 1000;
 
 /** Copies the beginning of a value, because the program may change its bytes later. */
-function excerpt(value: string | Uint8Array): string | Uint8Array {
+function excerpt(given: Value): string | Uint8Array {
+  const value = encodeValue(given);
   if (typeof value === 'string') return value.slice(0, valueLengthMax);
   return new Uint8Array(value.subarray(0, valueLengthMax));
 }

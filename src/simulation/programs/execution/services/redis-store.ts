@@ -14,6 +14,7 @@ import type {
   WriteResult,
 } from '../../../../database/client/api.ts';
 import { textOf } from '../../../../database/client/dispatch/requests.ts';
+import { encodeValue, parseValue } from '../../../../database/client/json-values.ts';
 import { DsysError } from '../../../../foundation/errors.ts';
 import type { Store, StoreTransaction } from '../../../../redis/keyspace.ts';
 import type { Guest } from '../../../guest/guest.ts';
@@ -40,7 +41,7 @@ export class RedisStore implements Store {
   }
 
   async get(key: string): Promise<ReadResult> {
-    return new Read(this.#data.get(key));
+    return new Read(key, this.#data.get(key));
   }
 
   async put(key: string, value: string | Uint8Array, options?: PutOptions): Promise<WriteResult> {
@@ -66,7 +67,7 @@ export class RedisStore implements Store {
       return item === undefined ? [] : [{ key, item }];
     });
     for (const { key, item } of entries.slice(0, limit))
-      yield Object.assign(new Read(item), { key, value: item.value, version: item.version });
+      yield Object.assign(new Read(key, item), { key, value: item.value, version: item.version });
   }
 
   /** Runs the callback again if another transaction has changed a key that it has read. */
@@ -78,12 +79,13 @@ export class RedisStore implements Store {
       const writes = new Map<string, Write>();
       const getAtOnce = (key: string): ReadResult => {
         if (!reads.has(key)) reads.set(key, this.#data.get(key));
-        return new Read(reads.get(key));
+        return new Read(key, reads.get(key));
       };
       const result = await callback({
         getAtOnce,
         get: async (key) => getAtOnce(key),
-        put: (key, value, ttl) => writes.set(key, { ...ttl, key, value: Buffer.from(value) }),
+        put: (key, value, ttl) =>
+          writes.set(key, { ...ttl, key, value: Buffer.from(encodeValue(value)) }),
         del: (key) => writes.set(key, { key, value: null }),
       });
       if ([...reads].some(([key, item]) => this.#data.get(key) !== item)) continue;
@@ -144,8 +146,10 @@ class Read implements ReadResult {
   readonly version: ReadResult['version'];
   readonly expiresAt?: Date;
   readonly via = via;
+  readonly #key: string;
 
-  constructor(item: Item | undefined) {
+  constructor(key: string, item: Item | undefined) {
+    this.#key = key;
     this.found = item !== undefined;
     this.value = item?.value ?? null;
     this.version = item?.version ?? null;
@@ -156,5 +160,9 @@ class Read implements ReadResult {
   /** The gateway rarely needs the text, so it is decoded only on demand. */
   get text(): string | null {
     return this.value && textOf(this.value);
+  }
+
+  json<Parsed>(): Parsed | null {
+    return parseValue(this.#key, this);
   }
 }
