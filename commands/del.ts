@@ -20,7 +20,7 @@ export default class Del extends DsysCommand<typeof Del> {
     key: Args.string({ name: 'KEY', ignoreStdin: true, description: 'at most 4 KiB of UTF-8' }),
   };
   static override flags = {
-    ...dataFlags,
+    ...dataFlags('del'),
     ...ifVersionFlag,
     ...fenceFlag,
     prefix: Flags.string({

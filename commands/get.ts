@@ -20,7 +20,7 @@ export default class Get extends DsysCommand<typeof Get> {
   static override group = 'data';
   static override args = { key: keyArgument };
   static override flags = {
-    ...dataFlags,
+    ...dataFlags('get'),
     ...fenceFlag,
     replicas: Flags.boolean({
       description: 'show what each replica holds: value, unmerged writes, end of its log',

@@ -22,7 +22,7 @@ export default class Incr extends DsysCommand<typeof Incr> {
       description: 'amount; may be negative',
     }),
   };
-  static override flags = { ...dataFlags, ...fenceFlag };
+  static override flags = { ...dataFlags('incr'), ...fenceFlag };
   static override examples = ['<%= config.bin %> incr visits', '<%= config.bin %> incr stock -5'];
 
   async execute({ args, flags, output, served }: Input<typeof Incr>): Promise<CommandResult> {

@@ -21,7 +21,7 @@ export default class Put extends DsysCommand<typeof Put> {
     }),
   };
   static override flags = {
-    ...dataFlags,
+    ...dataFlags('put'),
     ...ifVersionFlag,
     ...fenceFlag,
     ttl: timeFlag({

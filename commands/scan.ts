@@ -19,7 +19,7 @@ export default class Scan extends DsysCommand<typeof Scan> {
   static override summary = 'list keys and values';
   static override group = 'data';
   static override flags = {
-    ...dataFlags,
+    ...dataFlags('scan'),
     timeout: timeFlag({ description: 'timeout of a page (default: 1s, or 10s at level one)' }),
     prefix: Flags.string({ char: 'p', description: 'only keys with this prefix', helpValue: 'P' }),
     after: Flags.string({

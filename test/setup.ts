@@ -12,6 +12,9 @@ if (!needsRealTime.test(expect.getState().testPath ?? '')) await import('./stead
 
 fc.configureGlobal({ seed: Number(process.env.FAST_CHECK_SEED ?? 1) });
 
+// The tests expect quorum, whatever the default of the developer's shell is.
+delete process.env.DSYS_CONSISTENCY;
+
 const environment = { ...process.env };
 
 afterAll(() => {

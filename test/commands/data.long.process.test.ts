@@ -16,6 +16,29 @@ beforeAll(async () => {
 
 afterAll(() => lab.close());
 
+test.each([
+  ['all', 'put level 1', 'all'],
+  ['all', 'incr level', 'all'],
+  ['all', 'get level --consistency quorum', 'quorum'],
+  ['one', 'scan', 'one'],
+  ['one', 'incr level', 'quorum'],
+  ['one', 'put level 1 --ttl 1h', 'quorum'],
+  ['one', 'del unused --if-version 0', 'quorum'],
+])('with DSYS_CONSISTENCY=%s, %s reports %s', async (level, line, consistency) => {
+  const { code, stdout } = await lab.shell(
+    `DSYS_CONSISTENCY=${level} dsys ${line} --json --timeout 1m`,
+  );
+  expect({ code, ...JSON.parse(stdout) }).toMatchObject({ code: 0, consistency });
+});
+
+test('an invalid DSYS_CONSISTENCY fails only the commands that use it', async () => {
+  expect(await lab.shell('DSYS_CONSISTENCY=most dsys get level')).toMatchObject({
+    code: 64,
+    stderr: expect.stringContaining('DSYS_CONSISTENCY is "most"'),
+  });
+  expect((await lab.shell('DSYS_CONSISTENCY=most dsys reset --yes')).code).toBe(0);
+});
+
 test('Enter at the prompt of put asks again', async () => {
   const running = lab.startOnTerminal(['put', 'name', ...patiently]);
   let screen = '';

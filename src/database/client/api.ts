@@ -42,10 +42,15 @@ export interface ConnectOptions {
   readonly consensus?: 'raft' | 'pbft';
   /** A prefix for the random client id, which makes this client easy to recognize. */
   readonly name?: string;
+  /**
+   * The default level of `put`, `get`, `del`, `incr` and `scan`. A call that does not have this level uses
+   * `quorum` (docs/guide/consistency.md). Default: DSYS_CONSISTENCY, or `quorum`.
+   */
+  readonly consistency?: Consistency;
 }
 
 export interface ReadOptions {
-  /** Default `quorum`. */
+  /** Default: the option of `connect`, DSYS_CONSISTENCY, or `quorum`. */
   readonly consistency?: Consistency;
   /** For the whole operation, including retries. Default 1000 for reads, 2000 for writes. */
   readonly timeoutMs?: number;

@@ -9,6 +9,7 @@
 
 import { anArray, anObject, aString, optionsOf } from '../../foundation/input/arguments.ts';
 import type { ConnectOptions, Db } from './api.ts';
+import { readDefaultLevel, withDefaultLevel } from './default-consistency.ts';
 import { checkName } from './dispatch/requests.ts';
 import { openClientWithFacts } from './open-client.ts';
 import { connectOverride } from './platform/platform.ts';
@@ -75,6 +76,7 @@ const checkOptions = optionsOf<ConnectOptions>({
   clusterId: aString,
   consensus: aString,
   name: aString,
+  consistency: aString,
 });
 
 /**
@@ -83,9 +85,10 @@ const checkOptions = optionsOf<ConnectOptions>({
  */
 export async function connect(options: ConnectOptions = {}): Promise<Db> {
   checkName(options?.name);
-  const simulated = connectOverride.connect?.();
+  const simulated = connectOverride.connect?.(options);
   if (simulated !== undefined) return simulated;
   checkOptions(options, 'options', 'connect');
-  const { db, readFacts } = await openClientWithFacts(options);
-  return withCallerErrors(checkedDb(db), readFacts);
+  const level = readDefaultLevel(options);
+  const { db, kind, readFacts } = await openClientWithFacts(options);
+  return withCallerErrors(checkedDb(withDefaultLevel(db, level, kind)), readFacts);
 }

@@ -4,6 +4,7 @@
 import { existsSync } from 'node:fs';
 import { withoutPassword } from '../../foundation/errors.ts';
 import type { ConnectOptions, Db } from './api.ts';
+import type { ClusterKind } from './capabilities.ts';
 import { type ClusterAccess, clusterAccess } from './cluster-access.ts';
 import type { Database } from './database.ts';
 import { invalid } from './dispatch/requests.ts';
@@ -46,20 +47,23 @@ export async function openClient(options: ConnectOptions): Promise<Db> {
 }
 
 /** `readFacts` is missing if the cluster is not in DSYS_HOME. */
-export async function openClientWithFacts(
-  options: ConnectOptions,
-): Promise<{ readonly db: Db; readonly readFacts?: ClusterAccess['readFacts'] }> {
+export async function openClientWithFacts(options: ConnectOptions): Promise<{
+  readonly db: Db;
+  readonly kind: ClusterKind;
+  readonly readFacts?: ClusterAccess['readFacts'];
+}> {
   const { name, url } = options;
   const platform = await loadPlatform();
   if (url?.includes(':') && !url.startsWith('dsys:')) {
     const { connectToEtcd } = await import('../etcd/engine.ts');
-    return { db: await connectToEtcd(url, { platform, name }) };
+    return { db: await connectToEtcd(url, { platform, name }), kind: 'etcd' };
   }
   const access = await clusterAccess(
     url === undefined ? options : { ...options, ...clusterIn(url) },
   );
   const db = await openCluster(access, { platform, name });
-  return { db: createRecorder(access)(db), readFacts: access.readFacts };
+  const kind = access.etcd ? 'etcd' : access.pbft ? 'pbft' : 'raft';
+  return { db: createRecorder(access)(db), kind, readFacts: access.readFacts };
 }
 
 /** One client for many independent callers. */

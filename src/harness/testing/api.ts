@@ -19,7 +19,7 @@ export interface TestCluster extends AsyncDisposable {
   /** The URL of each node that has one, by its name. */
   readonly urls: Readonly<Record<string, string>>;
   /** Opens another client, which is closed when the cluster stops. */
-  connect(options?: Pick<ConnectOptions, 'name'>): Promise<Db>;
+  connect(options?: Pick<ConnectOptions, 'name' | 'consistency'>): Promise<Db>;
 
   /**
    * Kills the target nodes and returns their names. A target is a node name such as `node1`, or `leader`,

@@ -140,7 +140,7 @@ export class LiveTestCluster implements TestCluster {
     );
   }
 
-  async connect(options: Pick<ConnectOptions, 'name'> = {}): Promise<Db> {
+  async connect(options: Pick<ConnectOptions, 'name' | 'consistency'> = {}): Promise<Db> {
     anObject(options, 'options', 'connect');
     const db = await connect({ ...options, cluster: this.#name, home: this.home });
     this.#connections.add(db);
@@ -385,7 +385,7 @@ export class LiveTestCluster implements TestCluster {
   }
 
   async reset(): Promise<void> {
-    const db = await connect({ cluster: this.#name, home: this.home });
+    const db = await connect({ cluster: this.#name, home: this.home, consistency: 'quorum' });
     try {
       await (this.#history as TestHistory).reset(this.#cluster, () => deleteAllKeys(db));
     } finally {

@@ -56,7 +56,7 @@ export { sometimes };
 // Install the runtime on import, because the program's modules may capture the timer functions when they
 // load.
 installRuntime();
-connectOverride.connect = () => currentWorld()?.connect();
+connectOverride.connect = (options) => currentWorld()?.connect(options);
 
 /**
  * Calls `test` once or more for each seed. Rejects with `not-as-expected` if it or one of the programs

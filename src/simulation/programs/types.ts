@@ -1,6 +1,6 @@
 // The public types of `dsys/sim`. They depend only on other public types.
 
-import type { Db } from '../../database/client/api.ts';
+import type { ConnectOptions, Db } from '../../database/client/api.ts';
 import type { Evidence } from '../../verification/checkers/evidence.ts';
 import type {
   AcceptedFinding,
@@ -51,7 +51,7 @@ export interface World {
   /** The URL of PostgreSQL, which runs if the option `postgres` is set. */
   readonly postgresUrl: string;
   /** A client of the simulated cluster. `connect` of `dsys` does the same while a simulation runs. */
-  connect(): Promise<Db>;
+  connect(options?: Pick<ConnectOptions, 'consistency'>): Promise<Db>;
   sleep(ms: number): Promise<void>;
   /**
    * Crashes a program, a node such as `node1`, or the `leader`. It starts again after a while. Default: this

@@ -1,8 +1,10 @@
 // Flags and arguments shared by several commands. `ignoreStdin` stops oclif from reading arguments
 // from stdin, which belongs to VALUE.
 
+import type { Consistency } from '../../core/model/operation.ts';
 import type { Fence } from '../../database/client/api.ts';
-import { advice, dsys, usageError } from '../../foundation/errors.ts';
+import type { DataMethod } from '../../database/client/default-consistency.ts';
+import { advice, dsys, ignoreFailure, usageError } from '../../foundation/errors.ts';
 import { parseDuration, parseWhole, parseZone } from '../../foundation/home/settings.ts';
 import { recipeNames } from '../../foundation/package.ts';
 import { Args, Flags } from './command.ts';
@@ -87,12 +89,34 @@ function parseFence(text: string): Fence {
 }
 
 /** Flags of all commands that read or write data. */
-export const dataFlags = {
+export const dataFlags = (method: DataMethod) => ({
   ...clusterFlag,
-  consistency: consistencyFlag(),
+  consistency: consistencyFlag({
+    description: 'one, quorum or all; DSYS_CONSISTENCY changes the default',
+    default: ({ flags }) => findDefaultLevel(method, flags),
+    // Without this, the help would show the variable's value at the time of the build.
+    defaultHelp: async () => 'quorum' as const,
+  }),
   via: Flags.string({ description: 'send the request to this node', helpValue: 'NODE' }),
   timeout: timeFlag({ description: 'how long to wait (default: 1s for reads, 2s for writes)' }),
-};
+});
+
+/** The level is chosen during parsing, so that a command prints the level that it really uses. */
+async function findDefaultLevel(
+  method: DataMethod,
+  flags: Readonly<Record<string, string>>,
+): Promise<Consistency> {
+  const { chooseLevel, readDefaultLevel } = await import(
+    '../../database/client/default-consistency.ts'
+  );
+  const level = readDefaultLevel();
+  if (level === 'quorum') return level;
+  const { kindOf, openCluster } = await import('../../cluster/cluster.ts');
+  // If the cluster cannot be opened, the command reports that itself.
+  const kind = await openCluster(flags.name).then(kindOf, ignoreFailure);
+  const { 'if-version': ifVersion, ttl: ttlMs, fence } = flags;
+  return chooseLevel(level, kind ?? 'raft', method, { ifVersion, ttlMs, fence });
+}
 
 export const keyArgument = Args.string({
   name: 'KEY',

@@ -174,3 +174,17 @@ test('an argument of the wrong type is named as in a real cluster', async () => 
   });
   expect(error.message).toContain('batch: operations must be an array, not an object');
 });
+
+test('a program can store objects and set a default level, and its trace shows both', async () => {
+  const { message } = await failure({ seeds: 1, faults: [] }, async () => {
+    const db = await connect({ consistency: 'all' });
+    await db.put('a', [1]);
+    await db.transaction(async (tx) => tx.put('b', [(await tx.get('a')).json()]));
+    process.env.DSYS_CONSISTENCY = 'one';
+    await (await connect()).get('a');
+    throw new Error('show the trace');
+  });
+  expect(message).toMatch(/put a .*\[1\].*all/);
+  expect(message).toContain('[[1]]');
+  expect(message).toMatch(/get a .*one/);
+});

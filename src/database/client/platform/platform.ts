@@ -1,10 +1,11 @@
 // What a client needs from its surroundings: time, randomness and sockets. Everything else in this
 // folder is deterministic, so the simulator runs the same client on a simulated platform.
 
-import type { Db, KeyPair, NodeAddress } from '../api.ts';
+import type { ConnectOptions, Db, KeyPair, NodeAddress } from '../api.ts';
 
 /** Set by `dsys/sim`. For a simulated program, it returns a client of the simulated cluster. */
-export const connectOverride: { connect?: () => Promise<Db> | undefined } = {};
+export const connectOverride: { connect?: (options: ConnectOptions) => Promise<Db> | undefined } =
+  {};
 
 /** Why a node cannot be used at the moment. */
 export type ConnectionFault =

@@ -2,7 +2,11 @@
 // the faults that hit its process.
 
 import { seededRandom } from '../../../core/model/random.ts';
-import type { Db } from '../../../database/client/api.ts';
+import type { ConnectOptions, Db } from '../../../database/client/api.ts';
+import {
+  readDefaultLevel,
+  withDefaultLevel,
+} from '../../../database/client/default-consistency.ts';
 import type { CallFault } from '../../../verification/faults/planned-fault.ts';
 import type { FaultSite, Location, ProgramEvent } from '../../../verification/trace/steps.ts';
 import { type Guest, outside } from '../../guest/guest.ts';
@@ -191,7 +195,7 @@ export class SimulatedProgram implements Resident {
     excuses.errors.onAssertion = (error) => loggedBugs.onAssertion(error);
     if (pid !== undefined) this.#machine.processes?.add(guest, pid, () => this.#isRunning);
     this.#machine.disk.mount(guest, new FileSite(site, this.#machine, this.name));
-    const connect = () => this.#connect(process);
+    const connect = (options?: ConnectOptions) => this.#connect(process, options);
     const own = {
       name: this.name,
       starts: this.#starts,
@@ -435,7 +439,7 @@ export class SimulatedProgram implements Resident {
     };
   }
 
-  async #connect(process: Process): Promise<Db> {
+  async #connect(process: Process, options?: ConnectOptions): Promise<Db> {
     const run = this.#run;
     const cluster = run.needCluster();
     if (cluster === null) return retiredClient;
@@ -445,7 +449,9 @@ export class SimulatedProgram implements Resident {
     const id = process.guest.random.stream('client').below(2 ** 32);
     const name = `${this.name.replaceAll(/\W/g, '').slice(0, 20)}-${id}-${this.#clients}`;
     const aheadMs = () => run.aheadMs;
-    return process.clients[this.#isService ? 'connectUntraced' : 'connect'](name, aheadMs);
+    if (this.#isService) return process.clients.connectUntraced(name, aheadMs);
+    const level = readDefaultLevel(options);
+    return withDefaultLevel(process.clients.connect(name, aheadMs), level, 'raft');
   }
 
   #reach({ name, group = name, kinds, ...others }: InjectionPoint): readonly CallFault[] {
