@@ -8,7 +8,7 @@ import { count } from '../src/foundation/phrases.ts';
 import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
 import { presentWrite, runOperation, tryToRead } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { dataFlags, fenceFlag, ifVersionFlag } from '../src/ui/cli/flags.ts';
+import { dataFlags, fenceFlag, ifVersionFlag, yesFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult, Output } from '../src/ui/cli/output.ts';
 import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
 import { printable } from '../src/ui/terminal/text.ts';
@@ -29,10 +29,7 @@ export default class Del extends DsysCommand<typeof Del> {
       helpValue: 'P',
       exclusive: ['if-version'],
     }),
-    yes: Flags.boolean({
-      char: 'y',
-      description: 'with --prefix: do not ask on an attached cluster',
-    }),
+    yes: yesFlag('with --prefix: do not ask on an attached cluster'),
   };
   static override examples = [
     '<%= config.bin %> del user:1001',

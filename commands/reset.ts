@@ -10,8 +10,8 @@ import { can, expectCapability } from '../src/database/client/capabilities.ts';
 import { type Advice, advice, dsys } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import { count } from '../src/foundation/phrases.ts';
-import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, quietFlag } from '../src/ui/cli/flags.ts';
+import { DsysCommand, type Input } from '../src/ui/cli/command.ts';
+import { clusterFlag, quietFlag, yesFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
 
@@ -23,7 +23,7 @@ export default class Reset extends DsysCommand<typeof Reset> {
   static override flags = {
     ...clusterFlag,
     ...quietFlag('print only the number of deleted keys'),
-    yes: Flags.boolean({ char: 'y', description: 'do not ask' }),
+    yes: yesFlag('do not ask'),
   };
   static override examples = [
     '<%= config.bin %> reset',

@@ -6,6 +6,7 @@ import { advice, dsys, usageError } from '../src/foundation/errors.ts';
 import { resolveCluster } from '../src/foundation/home/home.ts';
 import { millisecondsIn } from '../src/foundation/home/settings.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import { yesFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
 
@@ -25,7 +26,7 @@ export default class Rm extends DsysCommand<typeof Rm> {
       helpValue: 'AGE',
       parse: async (text) => ageOf(text),
     })({ dependsOn: ['runs'] }),
-    yes: Flags.boolean({ char: 'y', description: 'do not ask' }),
+    yes: yesFlag('do not ask'),
   };
   static override completions = { name: 'clusters' } as const;
   static override examples = [

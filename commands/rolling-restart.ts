@@ -3,7 +3,7 @@
 import { openCluster } from '../src/cluster/cluster.ts';
 import { advice, DsysError, dsys, usageError } from '../src/foundation/errors.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, numberFlag, timeFlag, yesFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { askYes, canAsk } from '../src/ui/terminal/prompts.ts';
@@ -24,7 +24,7 @@ export default class RollingRestart extends DsysCommand<typeof RollingRestart> {
     'wait-healthy': Flags.boolean({
       description: 'wait for the cluster to be healthy before each node instead of failing',
     }),
-    yes: Flags.boolean({ char: 'y', description: 'do not ask before continuing' }),
+    yes: yesFlag('do not ask before continuing'),
     timeout: timeFlag({ description: 'limit for each node (default 1m)' }),
   };
   static override examples = ['<%= config.bin %> rolling-restart --canary 1'];

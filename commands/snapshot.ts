@@ -10,7 +10,7 @@ import { ranges } from '../src/foundation/home/settings.ts';
 import { formatAdvice, formatAdviceForProgram } from '../src/foundation/invocation.ts';
 import { count } from '../src/foundation/phrases.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, numberFlag, timeFlag, yesFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import type { CommandResult, Output } from '../src/ui/cli/output.ts';
 import { columns } from '../src/ui/terminal/columns.ts';
@@ -52,7 +52,7 @@ export default class SnapshotCommand extends DsysCommand<typeof SnapshotCommand>
     'bump-versions': Flags.boolean({
       description: 'restore: continue above the old versions and lock tokens',
     }),
-    yes: Flags.boolean({ char: 'y', description: 'restore: replace a cluster without asking' }),
+    yes: yesFlag('restore: replace a cluster without asking'),
     timeout: timeFlag({ description: 'restore: how long to wait for the start (default 30s)' }),
   };
   static override completions = { snapshot: 'snapshots', from: 'nodes' } as const;

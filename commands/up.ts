@@ -61,7 +61,7 @@ export default class Up extends DsysCommand<typeof Up> {
         'together: one node leads all partitions (default); spread: all nodes share them',
     }),
     conflicts: Flags.custom<ConflictRules>({
-      parse: async (text) => parseConflicts(text),
+      parse: async (text) => parseConflicts(text.startsWith('{') ? text : text.toLowerCase()),
       description: 'policy for concurrent writes: lww (default), siblings, or counter',
       helpValue: 'POLICY',
     })(),

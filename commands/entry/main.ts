@@ -31,6 +31,7 @@ export interface ProcessContext {
 }
 
 const helpFlags = ['--help', '-h'];
+const versionWords = ['--version', 'version'];
 
 /** Runs one command and sets the exit code. */
 export async function main(host: ProcessContext): Promise<void> {
@@ -88,7 +89,7 @@ async function dispatch(argv: readonly string[]): Promise<void> {
   const json = wantsJson(argv);
   if (command === undefined && !json) return print(firstScreen);
   if (command === undefined || helpFlags.includes(command)) return showRootHelp(argv);
-  if (command === '--version') return showVersion(json);
+  if (versionWords.includes(command)) return showVersion(json);
   if (!Object.hasOwn(commands, command))
     throw unknownCommand([command, ...rest], Object.keys(commands));
   if (asksForHelp(rest)) return showHelp(command, json);

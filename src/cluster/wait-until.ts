@@ -1,6 +1,6 @@
 // How commands wait: polling with a timeout, and reports of their progress.
 
-import { type Advice, advice, DsysError, dsys } from '../foundation/errors.ts';
+import { type Advice, advice, DsysError, dsys, ifFlag } from '../foundation/errors.ts';
 import { monotonicMs, setImmediate, setTimeout } from '../foundation/real-time.ts';
 
 export function pause(ms: number): Promise<void> {
@@ -59,7 +59,10 @@ export function notReady(limit: WaitLimit, missing: readonly string[], details =
   return new DsysError({
     code: 'not-ready',
     message: `not ready after ${limit.timeoutMs / 1000} s: ${shown}`,
-    hint: advice`allow more time (--timeout 60s); ${dsys`doctor`} checks this machine`,
+    hint: [
+      ifFlag('timeout', 'allow more time (--timeout 60s); '),
+      advice`${dsys`doctor`} checks this machine`,
+    ],
     libraryWording: { hint: advice`raise timeoutMs; ${dsys`doctor`} checks this machine` },
     details: { missing, ...details },
   });

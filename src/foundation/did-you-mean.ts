@@ -33,6 +33,8 @@ export function unknownChoice(what: string, name: string, names: readonly string
 export function didYouMean(word: string, candidates: readonly string[]): string | null {
   const synonym = Object.hasOwn(synonyms, word) ? synonyms[word] : undefined;
   if (synonym !== undefined && candidates.includes(synonym)) return synonym;
+  const same = candidates.find((candidate) => candidate === word.toLowerCase());
+  if (same !== undefined) return same;
   const longer = candidates.filter((candidate) => word.length > 2 && candidate.startsWith(word));
   if (longer.length === 1) return longer[0] ?? null;
   const near = candidates

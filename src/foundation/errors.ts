@@ -155,6 +155,18 @@ export function advice(text: TemplateStringsArray, ...values: readonly (Word | A
   });
 }
 
+/** Marks a part of a hint that suggests a flag, for an error that commands without the flag can get too. */
+export function ifFlag(flag: string, text: Advice): Advice {
+  return Object.assign([text], { flag });
+}
+
+/** Removes the parts of a hint that suggest a flag other than these. */
+export function adviceForFlags(text: Advice, flags: readonly string[]): Advice {
+  if (typeof text === 'string' || 'dsys' in text) return text;
+  if ('flag' in text && !flags.includes(String(text.flag))) return '';
+  return text.map((piece) => adviceForFlags(piece, flags));
+}
+
 export function piecesOf(text: Advice): readonly (string | Command)[] {
   return typeof text === 'string' || 'dsys' in text ? [text] : text.flatMap(piecesOf);
 }

@@ -76,6 +76,7 @@ describe('help', () => {
   });
 
   it('also describes the version in both forms', async () => {
+    expect((await asked('version')).stdout).toMatch(/^dsys \d/);
     expect(JSON.parse((await asked('--version', '--json')).stdout)).toEqual({
       schema: 1,
       version: expect.stringMatching(/^\d+\.\d+\.\d+/),

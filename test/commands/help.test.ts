@@ -66,6 +66,10 @@ describe('the list of the main commands', () => {
     ]);
   });
 
+  it.each(['del', 'copy', 'redis', 'serve'])('has %s', (name) => {
+    expect(text).toMatch(new RegExp(`^ {2}(\\w+, )?${name}\\b`, 'm'));
+  });
+
   it('names only flags that exist', () => {
     const modes = [...text.matchAll(/^ {2}(\w+) --(\S+)/gm)];
     expect(modes).not.toEqual([]);
@@ -121,6 +125,10 @@ describe('the help of a command', () => {
 
   it('continues a long example with a backslash', () => {
     expect(helpOf('test')).toMatch(/--time-limit 20 \\\n +--rate 10\n/);
+  });
+
+  it('lists the values of a flag as alternatives', () => {
+    for (const name of ['put', 'bench']) expect(helpOf(name)).toContain('one, quorum or all');
   });
 
   it('shows no earlier names', () => {

@@ -15,6 +15,7 @@ import {
   DsysError,
   dsys,
   errorMessage,
+  ifFlag,
   ignoreFailure,
 } from '../../foundation/errors.ts';
 import { count } from '../../foundation/phrases.ts';
@@ -309,7 +310,8 @@ function tooFew(facts: {
     message: `without ${node}, ${staying} nodes remain for ${replicationFactor} copies of each partition`,
     hint: [
       advice`add another node first (${dsys`join`}), reduce the number of copies `,
-      advice`(${dsys`configure --replication ${staying}`}), or use --force`,
+      advice`(${dsys`configure --replication ${staying}`})`,
+      ifFlag('force', ', or use --force'),
     ],
     details: { ...facts, reason: 'too-few' },
   });

@@ -6,7 +6,7 @@ import { constants } from 'node:os';
 import { dirname } from 'node:path';
 import type { NodeId } from '../../core/model/ids.ts';
 import { writeFileWhole } from '../../foundation/atomic-files.ts';
-import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { advice, DsysError, dsys, ifFlag } from '../../foundation/errors.ts';
 import { type ClusterPaths, type NodePaths, nodePaths } from '../../foundation/home/home.ts';
 import { ownEnvironment } from '../../foundation/package.ts';
 import { wallMs } from '../../foundation/real-time.ts';
@@ -339,7 +339,10 @@ async function endNode(
   throw new DsysError({
     code: 'still-running',
     message: `${node} (pid ${record.pid}) is still running after ${timeoutMs / 1000} s`,
-    hint: advice`wait longer (--timeout 60s), or force it to stop: ${dsys`kill ${node}`}`,
+    hint: [
+      ifFlag('timeout', 'wait longer (--timeout 60s), or '),
+      advice`force it to stop: ${dsys`kill ${node}`}`,
+    ],
     details: { node, pid: record.pid, timeoutMs },
   });
 }

@@ -155,7 +155,7 @@ function contains(hint: Advice, isMeant: (command: Command) => boolean): boolean
 
 /** Replaces the `advice` template that contains a matching command. The text around it is kept. */
 function replaceClause(hint: Advice, isMeant: (command: Command) => boolean, by: Advice): Advice {
-  if (typeof hint === 'string' || isCommand(hint)) return hint;
+  if (typeof hint === 'string' || isCommand(hint) || !contains(hint, isMeant)) return hint;
   if (hint.some((piece) => isCommand(piece) && isMeant(piece))) return by;
   return hint.map((piece) => replaceClause(piece, isMeant, by));
 }

@@ -7,7 +7,15 @@ import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { hasCode, isMissing, readTextIfAny, writeFileWhole } from '../atomic-files.ts';
 import { didYouMean } from '../did-you-mean.ts';
-import { type Advice, advice, argumentError, DsysError, dsys, errorMessage } from '../errors.ts';
+import {
+  type Advice,
+  advice,
+  argumentError,
+  DsysError,
+  dsys,
+  errorMessage,
+  ifFlag,
+} from '../errors.ts';
 import { type ClusterFile, parseClusterFile } from '../wire/cluster-file.ts';
 import { finishSwap, parseScratch, type Scratch } from './scratch.ts';
 import { readConfigFile } from './settings.ts';
@@ -281,7 +289,8 @@ function clusterNotFound(
 function notFoundHint(choice: Choice | null, names: readonly string[]): Advice {
   const similar = choice === null ? null : didYouMean(choice.name, names);
   const create = choice?.hasServices ? dsys`run` : dsys`up`;
-  if (choice?.by) return advice`create it: ${create}; or use another one: --name NAME`;
+  if (choice?.by)
+    return advice`create it: ${create}${ifFlag('name', '; or use another one: --name NAME')}`;
   if (similar !== null) return advice`did you mean ${similar}? ${dsys`use ${similar}`}`;
   return names.length === 0
     ? advice`create one: ${dsys`up --nodes 3`}`

@@ -17,7 +17,7 @@ import { can } from '../../database/client/capabilities.ts';
 import { disagreement } from '../../database/client/pbft/reply-quorum.ts';
 import { faultsBehind } from '../../database/faults/blame.ts';
 import { inOrder, nodeSteps } from '../../database/faults/diagnosis.ts';
-import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { advice, DsysError, dsys, ifFlag } from '../../foundation/errors.ts';
 import { count } from '../../foundation/phrases.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { managerOf } from '../node-managers.ts';
@@ -97,7 +97,7 @@ function notReached(cluster: Cluster, goal: WaitGoal, timeoutMs: number, lack: L
   });
   if (steps.length > 0 || faultsBehind(error, facts).length > 0) return error;
   return error.with({
-    hint: advice`see ${dsys`status`}; --timeout waits longer`,
+    hint: advice`see ${dsys`status`}${ifFlag('timeout', '; --timeout waits longer')}`,
     libraryWording: { ...libraryWording, hint: 'a larger timeoutMs waits longer' },
   });
 }

@@ -10,7 +10,7 @@ import { isServing, ownPorts } from '../../cluster/processes/proxy-process.ts';
 import { type Address, listens, serviceOf, upstreamOf } from '../../cluster/services/layout.ts';
 import { host } from '../../cluster/services/placeholders.ts';
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { DsysError, ifFlag } from '../../foundation/errors.ts';
 import { clearTimeout, setTimeout } from '../../foundation/real-time.ts';
 import type { CommandLine } from '../../foundation/wire/server-facts.ts';
 import { launchOf } from './endpoints.ts';
@@ -81,7 +81,7 @@ function lateServer(cluster: Cluster, { node, what, hint }: Obstacle, limit: Wai
   return startFailure(cluster, 'not-ready', {
     node,
     what: `is not ready after ${limit.timeoutMs / 1000} s: ${what}`,
-    hint: `${hint}, or allow more time with --timeout`,
+    hint: [hint, ifFlag('timeout', ', or allow more time with --timeout')],
   }).with({ libraryWording: { hint: `${hint}, or raise timeoutMs` }, cause: undefined });
 }
 

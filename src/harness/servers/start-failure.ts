@@ -10,7 +10,7 @@ import {
 } from '../../cluster/processes/server-exit.ts';
 import { serviceOf } from '../../cluster/services/layout.ts';
 import { host } from '../../cluster/services/placeholders.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { type Advice, DsysError } from '../../foundation/errors.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import { shortened } from '../../foundation/phrases.ts';
 import { launcherHint } from './launcher/installation.ts';
@@ -55,7 +55,7 @@ export async function earlyEnd(cluster: Cluster, node: string): Promise<Obstacle
 export function startFailure(
   cluster: Cluster,
   code: 'start-failed' | 'not-ready',
-  { node, subject = node, what, hint }: Obstacle,
+  { node, subject = node, what, hint }: Omit<Obstacle, 'hint'> & { readonly hint: Advice },
 ): DsysError {
   const lines = errorLines(outputOf(nodePaths(cluster.paths, node)));
   const log = [lines.length === 0 ? 'its log is empty' : 'from its log:', ...lines];
@@ -67,7 +67,7 @@ export function startFailure(
     code,
     message,
     hint: serviceOf(cluster, node)?.runsAsNobody
-      ? `${hint};\n    ${asNobody}`
+      ? [hint, `;\n    ${asNobody}`]
       : refusesRoot
         ? 'give the service `allowRoot: false`, so that it runs as nobody'
         : hint,

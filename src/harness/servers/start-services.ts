@@ -12,7 +12,7 @@ import { nodesOfService, serviceOf, startOrder } from '../../cluster/services/la
 import { usesLeaderAddress, waitForLeaderAddress } from '../../cluster/services/leader-address.ts';
 import { namesLeader } from '../../cluster/services/placeholders.ts';
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { DsysError, ifFlag } from '../../foundation/errors.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import type { AdapterFile, ServerFacts } from '../../foundation/wire/server-facts.ts';
 import { type LoadedAdapter, withAdapter } from './adapters/adapter-thread.ts';
@@ -138,7 +138,7 @@ async function formCluster(cluster: Cluster, file: AdapterFile, limit: WaitLimit
     throw new DsysError({
       code: 'not-ready',
       message: `the cluster is not ready after ${limit.timeoutMs / 1000} s: ${missing}`,
-      hint: 'see the logs of the nodes, or allow more time with --timeout',
+      hint: ['see the logs of the nodes', ifFlag('timeout', ', or allow more time with --timeout')],
       libraryWording: { hint: 'see the logs of the nodes, or raise timeoutMs' },
     });
   });

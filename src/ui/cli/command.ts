@@ -10,7 +10,7 @@ import { settings } from '@oclif/core/settings';
 import type { Cluster } from '../../cluster/cluster.ts';
 import type { Completions } from '../terminal/manifest.ts';
 import { type CommandResult, type Output, standardOutput } from './output.ts';
-import { expectedError, reportFailure } from './usage-error.ts';
+import { expectedError, reportFailure, withUsableHint } from './usage-error.ts';
 
 export { Args, type Config, Flags, type Interfaces, settings };
 
@@ -97,7 +97,9 @@ export abstract class DsysCommand<Class extends typeof Command> extends Command 
     const { flags, args } = await this.#parseWith(this.ctor.args);
     const output = standardOutput(flags as { json: boolean; quiet: boolean });
     const input = { flags, args, output } as unknown as Input<Class>;
-    await output.finish(await this.execute(input));
+    const result = await this.execute(input);
+    const failure = result.failure && withUsableHint(result.failure, this.ctor);
+    await output.finish(failure ? { ...result, failure } : result);
   }
 
   /** Replaces oclif's own error output. */
@@ -117,8 +119,32 @@ export abstract class DsysCommand<Class extends typeof Command> extends Command 
   #parseWith(args: Class['args']) {
     const { flags: own, baseFlags, strict } = this.ctor as unknown as Class;
     const { flags, argv } = withLiteralValues(own, this.argv);
-    return this.parse({ args, flags, baseFlags, strict }, argv);
+    return this.parse(
+      { args: inAnyCase(args, argv), flags: inAnyCase(flags, argv), baseFlags, strict },
+      argv,
+    );
   }
+}
+
+/**
+ * Lets flags and arguments with fixed values take them in any case, as in `--consistency QUORUM`. oclif
+ * compares a value before it calls the parser, so the spellings on the command line become valid values too.
+ */
+function inAnyCase<Fields extends Interfaces.FlagInput | Interfaces.ArgInput>(
+  fields: Fields,
+  words: readonly string[],
+): Fields {
+  const values = words.map((word) => word.replace(/^(?:--[^=]+=|-\w=?)/, ''));
+  const entries = Object.entries(fields ?? {}).map(([name, field]) => {
+    const options: readonly string[] = field.options ?? [];
+    const find = (text: string) =>
+      options.find((each) => each.toLowerCase() === text.toLowerCase());
+    const spellings = values.filter((text) => !options.includes(text) && find(text));
+    if (spellings.length === 0) return [name, field];
+    const parse = (text: string, ...rest: unknown[]) => field.parse(find(text), ...rest);
+    return [name, { ...field, options: [...options, ...spellings], parse }];
+  });
+  return Object.fromEntries(entries);
 }
 
 /**

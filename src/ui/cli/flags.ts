@@ -16,8 +16,12 @@ export const clusterFlag = {
   }),
 };
 
+/** Many other tools call this flag --force. */
+export const yesFlag = (description: string) =>
+  Flags.boolean({ char: 'y', aliases: ['force'], description });
+
 export const confirmLoadFlag = {
-  yes: Flags.boolean({ char: 'y', description: 'do not ask on an attached cluster' }),
+  yes: yesFlag('do not ask on an attached cluster'),
 };
 
 export const artifactsFlag = {
@@ -56,6 +60,7 @@ export const numberFlag = (options: {
   });
 
 export const consistencyFlag = Flags.option({
+  char: 'c',
   options: ['one', 'quorum', 'all'] as const,
   default: 'quorum' as const,
   description: 'consistency level',

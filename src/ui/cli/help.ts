@@ -58,15 +58,15 @@ const uses: readonly Use[] = [
       'demo',
       'learn',
       'ui',
-      'scan',
-      'snapshot',
+      ['scan, del', 'list or delete keys'],
+      ['snapshot, copy', 'save and restore a cluster, or import and export keys'],
+      ['redis, serve', 'use the cluster from a Redis client, or over HTTP'],
       ['pause, resume', 'pause and resume nodes (SIGSTOP, SIGCONT)'],
       ['split, slow', 'cut or delay the network between nodes'],
       ['faults, heal', 'list or end the active faults'],
       'explain',
       'logs',
-      'ls',
-      'rm',
+      ['ls, rm', 'list or delete clusters and recorded runs'],
     ],
   },
   {
@@ -194,7 +194,7 @@ function explanation({ description = '', options = [], default: usual }: Field):
   const words = description.split(/[^\w-]+/);
   const isListed = options.every((option) => words.includes(option));
   const notes = [
-    ...(isListed ? [] : [`one of ${options.join(', ')}`]),
+    ...(isListed ? [] : [options.join(', ').replace(/, (?=[^,]+$)/, ' or ')]),
     ...(usual === undefined || typeof usual === 'boolean' ? [] : [`default ${usual}`]),
   ];
   return notes.length === 0 ? description : `${description} (${notes.join('; ')})`;

@@ -25,7 +25,8 @@ export const askIfMeant = (...words: string[]): Advice => advice`did you mean ${
 
 /**
  * Each pattern is matched against `COMMAND WORD`, and the first match counts. WORD is the rejected argument
- * or flag, or the word after an unknown command. A function receives the group that the pattern captures.
+ * or flag, or the word after an unknown command. A flag is first tried as `--flag=VALUE`. A function receives
+ * the group that the pattern captures.
  */
 const meanings: readonly (readonly [RegExp, Advice | ((word: string) => Advice)])[] = [
   [/^(?:remove|delete|destroy|decommission|rm) (node\d+)$/, leave],
@@ -40,7 +41,7 @@ const meanings: readonly (readonly [RegExp, Advice | ((word: string) => Advice)]
   [/^rm [^-]/, advice`list the clusters: ${dsys`ls`}; ${leave()}; ${deleteKey}`],
   [/^(?:backup|dump|save) /, save],
   [
-    /^export (?:data$|keys$|json|.*[./])/,
+    /^export (?:data$|keys$|json|(?!-).*[./])/,
     advice`${save}; for deployment files, see ${dsys`export --help`}`,
   ],
   [/^(?:restore|import|load) /, load],
@@ -50,6 +51,16 @@ const meanings: readonly (readonly [RegExp, Advice | ((word: string) => Advice)]
     /^status (?:--)?(cluster|consensus|data|nodes|raft|ring|links|beliefs)$/,
     (view) => askIfMeant('status', '--view', view),
   ],
+  [
+    /^(?:up|init|configure) (?:--consistency|-c)=(?:(one|quorum|all)$)?/i,
+    (level) =>
+      `each client chooses its level; set a default: export DSYS_CONSISTENCY=${level || 'quorum'}`,
+  ],
+  [
+    /^(?:shell|repl|console|cli) /,
+    advice`there is no interactive shell; use single commands, such as ${dsys`scan`}`,
+  ],
+  [/^-[vV] $/, askIfMeant('--version')],
   [/^(?:set|write) /, askIfMeant('put')],
   [/^read /, askIfMeant('get')],
   [/^list /, askIfMeant('ls')],
@@ -67,6 +78,28 @@ export function suggestByMeaning(command: string, word: string): Advice | null {
     if (match !== null) return typeof hint === 'function' ? hint(match[1] ?? '') : hint;
   }
   return null;
+}
+
+/** Suggests whole commands for one that has too many arguments. `flags` are the words of its flags. */
+export function suggestForArguments(
+  command: string,
+  args: readonly string[],
+  flags: readonly string[],
+): Advice | null {
+  const [first = ''] = args;
+  if (args.some((word) => word.startsWith('-'))) return null;
+  // In `leave node 2`, the two words name one node.
+  if (['join', 'leave', 'get', 'del'].includes(command) && first !== 'node') {
+    const steps = args.flatMap((word) => [' && ', dsys`${command} ${word} ${flags}`]);
+    return ['use one command for each: ', ...steps.slice(1)];
+  }
+  const asFlag = (flag: string, value: string) =>
+    args.length > 1 || flags.includes(flag) ? null : askIfMeant(command, flag, value, ...flags);
+  if (command === 'scan') return asFlag('--prefix', first.replace(/\*$/, ''));
+  if (command !== 'up') return null;
+  if (/^node\d+$/.test(first)) return askIfMeant('start', ...args);
+  if (/\.ya?ml$/.test(first)) return asFlag('--config', first);
+  return asFlag(/^\d+$/.test(first) ? '--nodes' : '--name', first);
 }
 
 /** The commands and flags that delete data, take nodes out of service, or skip a safety check. */

@@ -2,10 +2,23 @@
 // the error as text or JSON, and sets the exit code.
 
 import { didYouMean } from '../../foundation/did-you-mean.ts';
-import { type Advice, advice, DsysError, dsys, piecesOf } from '../../foundation/errors.ts';
+import {
+  type Advice,
+  advice,
+  adviceForFlags,
+  adviceText,
+  DsysError,
+  dsys,
+  piecesOf,
+} from '../../foundation/errors.ts';
 import { clusterNames } from '../../foundation/home/home.ts';
 import { asDsysError, failureJson, failureText } from '../terminal/error-text.ts';
-import { askIfMeant, suggestByMeaning, suggestBySpelling } from './suggestions.ts';
+import {
+  askIfMeant,
+  suggestByMeaning,
+  suggestBySpelling,
+  suggestForArguments,
+} from './suggestions.ts';
 
 /** What suggestions need to know about a command. */
 interface CommandFacts {
@@ -19,10 +32,19 @@ export function reportFailure(
   cause: unknown,
   context: { readonly argv: readonly string[]; readonly command: CommandFacts },
 ): void {
-  const error = expectedError(cause, context.command, context.argv);
+  const error = withUsableHint(
+    expectedError(cause, context.command, context.argv),
+    context.command,
+  );
   if (wantsJson(context.argv)) process.stdout.write(`${JSON.stringify(failureJson(error))}\n`);
   else process.stderr.write(failureText(error));
   process.exitCode = error.exitCode;
+}
+
+/** Leaves the flags that the command does not have out of the hint. */
+export function withUsableHint(error: DsysError, { flags }: CommandFacts): DsysError {
+  const hint = adviceForFlags(error.advice, Object.keys(flags ?? {}));
+  return adviceText(hint) === error.hint ? error : error.with({ hint });
 }
 
 export function unknownCommand(words: readonly string[], commands: readonly string[]): DsysError {
@@ -52,6 +74,13 @@ export function wantsJson(argv: readonly string[]): boolean {
 interface ParseError extends Error {
   readonly flags?: readonly string[];
   readonly args?: readonly { readonly name?: string }[] | readonly string[];
+  readonly parse?: {
+    readonly input?: { readonly flags: Readonly<Record<string, { readonly type: string }>> };
+    /** The words in their order. An argument has no `flag`. */
+    readonly output?: {
+      readonly raw: readonly { readonly flag?: string; readonly input: string }[];
+    };
+  };
 }
 
 /** oclif marks its errors with an `oclif` property. */
@@ -64,7 +93,7 @@ export function expectedError(
   command: CommandFacts,
   argv: readonly string[],
 ): DsysError {
-  if (isParseError(cause)) return explainParseError(cause, command);
+  if (isParseError(cause)) return explainParseError(cause, command, argv);
   const error = asDsysError(cause);
   if (error.code === 'usage') return withPlainMessage(error);
   const hint = suggestForName(error, command.id ?? '', argv);
@@ -100,20 +129,41 @@ function withPlainMessage(error: DsysError): DsysError {
   return new DsysError({ code, message: rephrased(error.message), hint, details });
 }
 
-function explainParseError(cause: ParseError, command: CommandFacts): DsysError {
+function explainParseError(
+  cause: ParseError,
+  command: CommandFacts,
+  argv: readonly string[],
+): DsysError {
   const id = command.id ?? '';
   const flag = Array.isArray(cause.flags) ? cause.flags[0] : undefined;
-  if (flag !== undefined) return unknownFlag(flag, command);
+  if (flag !== undefined) return unknownFlag(flag, command, argv);
   const message = rephrased(cause.message);
   const suggestion = nearestValue(cause.message);
   const [, argument = ''] = wrongArgument.exec(cause.message) ?? [];
-  const help = suggestByMeaning(id, argument) ?? advice`see ${dsys`${id} --help`}`;
+  const help =
+    suggestForExtraArguments(id, cause) ??
+    suggestByMeaning(id, argument) ??
+    advice`see ${dsys`${id} --help`}`;
   return new DsysError({
     code: 'usage',
     message,
     hint: suggestion === null ? help : `did you mean ${suggestion}?`,
     details: suggestion === null ? { verb: id } : { verb: id, suggestion },
   });
+}
+
+/** oclif lists unexpected arguments as strings, and missing ones as objects. */
+function suggestForExtraArguments(id: string, { args, parse }: ParseError): Advice | null {
+  if (typeof args?.[0] !== 'string') return null;
+  const words = parse?.output?.raw ?? [];
+  const flags = words.flatMap(({ flag, input }) => {
+    if (flag === undefined) return [];
+    if (parse?.input?.flags[flag]?.type === 'boolean') return [`--${flag}`];
+    // `withLiteralValues` puts a null character before a value that looks like a flag.
+    return input.startsWith('\0') ? [`--${flag}=${input.slice(1)}`] : [`--${flag}`, input];
+  });
+  const given = words.filter(({ flag }) => flag === undefined).map(({ input }) => input);
+  return suggestForArguments(id, given, flags);
 }
 
 /** Suggests the closest valid value of an option, such as `--consistency quorum`. */
@@ -124,10 +174,16 @@ function nearestValue(message: string): string | null {
   return similar === null ? null : `--${flag} ${similar}`;
 }
 
-function unknownFlag(flag: string, command: CommandFacts): DsysError {
+function unknownFlag(flag: string, command: CommandFacts, argv: readonly string[]): DsysError {
   const id = command.id ?? '';
   const names = [...Object.keys({ ...command.baseFlags, ...command.flags }), 'help'];
-  const meant = suggestByMeaning(id, flag);
+  const next = argv[argv.indexOf(flag) + 1] ?? '';
+  const withYes = argv.map((word) => (word === flag ? '--yes' : word));
+  const meant =
+    flag === '-f' && id === 'rm'
+      ? askIfMeant(id, ...withYes)
+      : (suggestByMeaning(id, flag.includes('=') ? flag : `${flag}=${next}`) ??
+        suggestByMeaning(id, flag));
   const name = flag.replace(/^-+/, '').replace(/=.*$/, '');
   const similar = meant === null ? suggestBySpelling(name, names) : null;
   const help = String(command.usage).includes(' -- ')

@@ -10,6 +10,7 @@ import {
   type DsysErrorOptions,
   dsys,
   type ErrorCode,
+  ifFlag,
 } from '../../../foundation/errors.ts';
 import type { ReplyQuorum } from '../pbft/reply-quorum.ts';
 import type { ConnectionFault } from '../platform/platform.ts';
@@ -85,7 +86,7 @@ export function unavailable(call: Call, refusal: Refusal): DsysError {
       `replicas of ${partitionOf(call)}, but ${found}`,
     hint: [
       advice`start a node (${dsys`start ${missing}`})${notation === flags ? '' : orHeal}`,
-      alternativeTo(call, refusal, notation),
+      ifFlag('consistency', alternativeTo(call, refusal, notation)),
     ],
     details: { needed, replicas, reachable, partition: call.group },
   }));
@@ -147,10 +148,7 @@ export function expired(call: Call, faults: NodeFaults): DsysError {
   return failureIn(call, (notation) => ({
     code: 'timeout',
     message: `${verbOf(call)}: no response${nodeOf(call, 'from')} within ${timeoutOf(call)}`,
-    hint: [
-      advice`see ${dsys`status`}, `,
-      advice`or allow more time: ${notation.timeout(Math.ceil(call.timeoutMs / 500))}`,
-    ],
+    hint: [advice`see ${dsys`status`}`, orMoreTime(call, notation)],
     details: { timeoutMs: call.timeoutMs },
   }));
 }
@@ -178,9 +176,13 @@ export function undecided(
   return failureIn(call, (notation) => ({
     code: 'timeout',
     message: `${verbOf(call)}: ${reason}`,
-    hint: advice`${start}, or allow more time: ${notation.timeout(Math.ceil(call.timeoutMs / 500))}`,
+    hint: [start, orMoreTime(call, notation)],
     details,
   }));
+}
+
+function orMoreTime({ timeoutMs }: Call, notation: Notation): Advice {
+  return ifFlag('timeout', `, or allow more time: ${notation.timeout(Math.ceil(timeoutMs / 500))}`);
 }
 
 /** The request was sent, and no node can say whether it was executed. */
