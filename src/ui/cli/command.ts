@@ -97,14 +97,17 @@ export abstract class DsysCommand<Class extends typeof Command> extends Command 
     const { flags, args } = await this.#parseWith(this.ctor.args);
     const output = standardOutput(flags as { json: boolean; quiet: boolean });
     const input = { flags, args, output } as unknown as Input<Class>;
-    const result = await this.execute(input);
-    const failure = result.failure && withUsableHint(result.failure, this.ctor);
-    await output.finish(failure ? { ...result, failure } : result);
+    await output.finish(this.withUsableHint(await this.execute(input)));
   }
 
   /** Replaces oclif's own error output. */
   override async catch(cause: unknown): Promise<void> {
     reportFailure(cause, { argv: this.argv, command: this.ctor });
+  }
+
+  withUsableHint(result: CommandResult): CommandResult {
+    const failure = result.failure && withUsableHint(result.failure, this.ctor);
+    return failure ? { ...result, failure } : result;
   }
 
   /** Parses a command line that has only flags. Rejects with the error that `run` would print. */
@@ -156,13 +159,16 @@ function withLiteralValues(own: Interfaces.FlagInput, words: readonly string[]) 
   const flags = { ...own };
   const end = words.includes('--') ? words.indexOf('--') : words.length;
   const argv = words.map((word, at) => {
-    const [, name = '', value] = /^--([^=]+)=(-.*)$/s.exec(word) ?? [];
+    // After a flag that needs a value, `-cache` is that value, and not `-c ache`.
+    const isSeparate = /^-c./.test(word) && /^--[^=]+$/.test(words[at - 1] ?? '');
+    const whole = isSeparate ? `${words[at - 1]}=${word}` : word;
+    const [, name = '', value] = /^--([^=]+)=(-.*)$/s.exec(whole) ?? [];
     const flag = own?.[name];
     if (at >= end || flag?.type !== 'option' || flag.options !== undefined) return word;
     const parse: typeof flag.parse = (text, ...rest) =>
       flag.parse(text.replace(/^\0/, ''), ...rest);
     flags[name] = { ...flag, parse };
-    return `--${name}=\0${value}`;
+    return isSeparate ? `\0${value}` : `--${name}=\0${value}`;
   });
   return { flags, argv };
 }

@@ -14,7 +14,7 @@ import { DsysError, exitCodes } from '../../foundation/errors.ts';
 import { keepDefaultVariable } from '../../foundation/home/home.ts';
 import { ownEnvironment, packageRoot } from '../../foundation/package.ts';
 import type { AnyCommand, CommandFactory, ResponseStream } from '../cli/command.ts';
-import { type CommandResult, resultJson, standardOutput } from '../cli/output.ts';
+import { type CommandResult, noOutput, resultJson, standardOutput } from '../cli/output.ts';
 import { asDsysError } from '../terminal/error-text.ts';
 import type { CommandLine } from './endpoints.ts';
 
@@ -34,7 +34,7 @@ const runningMax = { commands: 64, scans: 64, streams: 256, operations: 1024 };
 
 /** A larger scan runs again in a process of its own, where it cannot exhaust the server's heap. */
 const resultBytesMax = 8 << 20;
-const tooLarge = new DsysError({ code: 'overloaded', message: 'the result is too large' });
+const tooLarge = new Error('the result is too large');
 
 /** Parsing flags takes longer than a read, and most requests repeat the same few. */
 const cachedFlags = { entriesMax: 256, lengthMax: 200 };
@@ -56,6 +56,8 @@ export class Gateway {
   #reaper: ReturnType<typeof spawnReaper> | undefined;
 
   constructor(cluster: string, createCommand: CommandFactory) {
+    // A caller cannot see the environment of the server, so that must not weaken its requests.
+    delete process.env.DSYS_CONSISTENCY;
     this.#name = cluster;
     this.#cluster = new ServedCluster(cluster);
     this.#createCommand = createCommand;
@@ -67,7 +69,7 @@ export class Gateway {
    */
   async run(line: CommandLine): Promise<Outcome> {
     const result = isData(line) ? await this.execute(line) : null;
-    if (result !== null && result.failure !== tooLarge) return outcomeOf(result);
+    if (result !== null && result.failure?.cause !== tooLarge) return outcomeOf(result);
     return this.#admit('commands', () => this.#collect(line));
   }
 
@@ -117,9 +119,10 @@ export class Gateway {
       const { command, flags } = await this.#parse(line);
       const served = { cluster: await this.#cluster.open(), value: line.value, stream, checkSize };
       const output = standardOutput({ json: true, quiet: false }, (text) => stream?.write(text));
-      return await command.execute({ args: line.args, flags, output, served });
+      const input = { args: line.args, flags, output, served };
+      return command.withUsableHint(await command.execute(input).catch(failed));
     } catch (cause) {
-      return { json: {}, failure: asDsysError(cause) };
+      return failed(cause);
     }
   }
 
@@ -179,6 +182,10 @@ export class Gateway {
 function isData({ verb, flags }: CommandLine): boolean {
   const isBulk = verb === 'del' && flags.some((flag) => flag.startsWith('--prefix='));
   return dataVerbs.includes(verb) && !isBulk;
+}
+
+function failed(cause: unknown): CommandResult {
+  return { ...noOutput, failure: asDsysError(cause) };
 }
 
 export function outcomeOf(result: DataResult): Outcome {

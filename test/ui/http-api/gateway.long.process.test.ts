@@ -91,9 +91,12 @@ test('the server stops and starts with the cluster, and keeps its token until an
   await lab.up();
   expect((await send('PUT kv/a', 'x')).status).toBe(200);
   expect((await lab.run(['up', '--http', `${port + 1}`])).stderr).toContain('serve --stop');
-  await lab.shell('DSYS_TOKEN=chosen dsys up');
+  await lab.shell('DSYS_TOKEN=chosen DSYS_CONSISTENCY=one dsys up');
   expect((await send('GET kv/a')).status).toBe(401);
-  expect((await clientOf(client.url, 'chosen').send('GET kv/a')).text).toBe('x');
+  expect(await clientOf(client.url, 'chosen').call('get', { key: 'a', timeout })).toMatchObject({
+    value: 'x',
+    consistency: 'quorum',
+  });
   await dsys('serve --stop');
   await lab.up();
   await expect(send('GET kv/a')).rejects.toMatchObject({ code: 'ECONNREFUSED' });

@@ -382,6 +382,7 @@ function alternativeTo(call: Call, { replicas, reachable }: Refusal, notation: N
   if (call.consistency === 'all' && reachable.length >= majority(replicas.length))
     return `, or use ${notation.consistency('quorum')}`;
   const worksAtOne = ['put', 'get', 'delete', 'scan'].includes(call.operation.kind);
-  if (reachable.length === 0 || !worksAtOne) return '';
+  const needsOrder = call.fence !== undefined || 'ttlMs' in call.operation;
+  if (reachable.length === 0 || !worksAtOne || needsOrder) return '';
   return `, or ${isWrite(call) ? 'write' : 'read'} with ${notation.consistency('one')}`;
 }
