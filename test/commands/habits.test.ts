@@ -23,6 +23,7 @@ async function parse(line: string, execute = async () => noOutput) {
 it.each([
   ['put ALL One --consistency QUORUM', { consistency: 'quorum' }, { key: 'ALL', value: 'One' }],
   ['get k -c all', { consistency: 'all' }, {}],
+  ['scan --prefix -cache --json -call', { prefix: '-cache', consistency: 'all' }, {}],
   ['get k -cONE', { consistency: 'one' }, {}],
   ['up --consensus=PBFT --conflicts LWW', { consensus: 'pbft', conflicts: { '': 'lww' } }, {}],
   ['kill 1 --signal sigterm', { signal: 'SIGTERM' }, {}],

@@ -15,6 +15,9 @@ export interface LocalServer {
   close(): Promise<void>;
 }
 
+/** Every response must have these headers. */
+export const commonHeaders = { 'cache-control': 'no-store', 'x-content-type-options': 'nosniff' };
+
 /**
  * A request must arrive in time, because its body takes memory. An idle connection may stay for long, because
  * not every client reconnects by itself.
@@ -30,11 +33,7 @@ export async function listenLocally(
   port: number | null,
   answer: RequestListener,
 ): Promise<LocalServer> {
-  const server = createServer(timeouts, (request, response) => {
-    response.setHeader('cache-control', 'no-store');
-    response.setHeader('x-content-type-options', 'nosniff');
-    answer(request, response);
-  });
+  const server = createServer(timeouts, answer);
   server.listen({ port: port ?? 0, host: '127.0.0.1' });
   await once(server, 'listening').catch((cause) => {
     throw portBusy(port, cause);
@@ -67,6 +66,8 @@ export function isToken(token: string, given: string | null): boolean {
   return expected.length === found.length && timingSafeEqual(expected, found);
 }
 
+const noBody = Buffer.alloc(0);
+
 /**
  * Reads the body. Returns null as soon as it is known to be too large. `reserve` is told the size of each
  * part, and may throw to refuse it.
@@ -76,7 +77,9 @@ export async function readBody(
   bytesMax: number,
   reserve: (bytes: number) => void = () => undefined,
 ): Promise<Buffer | null> {
-  if (Number(request.headers['content-length']) > bytesMax) return null;
+  const { 'content-length': length = 0, 'transfer-encoding': encoding } = request.headers;
+  if (Number(length) > bytesMax) return null;
+  if (Number(length) === 0 && encoding === undefined) return noBody;
   const parts: Buffer[] = [];
   let bytes = 0;
   // Events cost much less than `for await`, which would also destroy the connection before a refusal is sent.

@@ -6,6 +6,7 @@ import type { OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import { type DsysError, exitCodes } from '../../foundation/errors.ts';
 import type { ResponseStream } from '../cli/command.ts';
 import { type Outcome, outcomeOf } from './gateway.ts';
+import { commonHeaders } from './local-server.ts';
 
 export interface Reply {
   readonly status: number;
@@ -51,7 +52,7 @@ export async function send(
 ): Promise<void> {
   const { req: request } = response;
   headers['content-length'] = Buffer.byteLength(body);
-  response.writeHead(status, headers);
+  response.writeHead(status, Object.assign(headers, commonHeaders));
   if (request.complete && body.length <= pieceBytes) return void response.end(body);
   const bytes = typeof body === 'string' ? Buffer.from(body) : body;
   using stream = openStream(response);
@@ -74,7 +75,9 @@ export function openStream(response: ServerResponse): ResponseStream & Disposabl
   if (socket.setMaxListeners(0).once('close', abort).destroyed) abort();
   const begin = (): void => {
     if (!response.headersSent)
-      response.writeHead(200, { 'content-type': 'application/x-ndjson' }).flushHeaders();
+      response
+        .writeHead(200, { ...commonHeaders, 'content-type': 'application/x-ndjson' })
+        .flushHeaders();
   };
   return {
     signal,

@@ -21,7 +21,13 @@ import {
   readEndpoints,
 } from '../http-api/endpoints.ts';
 import type { Outcome } from '../http-api/gateway.ts';
-import { isLocal, isToken, listenLocally, readJson } from '../http-api/local-server.ts';
+import {
+  commonHeaders,
+  isLocal,
+  isToken,
+  listenLocally,
+  readJson,
+} from '../http-api/local-server.ts';
 import { type Chunk, History } from './history.ts';
 
 export interface ViewerSource {
@@ -69,6 +75,7 @@ export async function openViewer(options: {
   const token = newToken();
   let context = { source, history: new History(), token, signal: ending.signal };
   const server = await listenLocally(port, (request, response) => {
+    response.setHeaders(new Map(Object.entries(commonHeaders)));
     answer(request, response, context).catch((cause) => fail(response, cause));
   });
   void readSource(context);

@@ -17,7 +17,7 @@ export interface Simulated {
   /** Opens another client. */
   readonly open: (name?: string) => Db;
   /** Opens a client with the methods that only commands use. */
-  readonly openDatabase: () => Database;
+  readonly openDatabase: (options?: { isShared: boolean }) => Database;
   readonly sleep: (ms: number) => Promise<void>;
   /** The virtual time. */
   readonly now: () => number;
@@ -46,7 +46,12 @@ export async function inCluster(
       adapt: (platform) => ({ ...platform, afterMicrotasks }),
     });
   };
-  const openDatabase = () => world.clients.openDatabase({ name: `command${++clients}` });
+  const openDatabase = (options = {}) =>
+    world.clients.openDatabase({
+      ...options,
+      name: `command${++clients}`,
+      adapt: (platform) => ({ ...platform, uniqueId: () => `command${++clients}` }),
+    });
   let unfinished: readonly string[] = ['the test'];
   let failure: { readonly error: unknown } | null = null;
   const start = async (): Promise<void> => {

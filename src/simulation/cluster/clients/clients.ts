@@ -95,7 +95,8 @@ export class SimulatedClients {
     clockOffMs = 0,
     knowsPartitions = true,
     adapt = (same) => same,
-  }: ClientOptions): Database {
+    isShared = false,
+  }: ClientOptions & { readonly isShared?: boolean }): Database {
     const { file, limits, partitions, pbft, wallMs } = this.#options;
     const readNodes = (): readonly NodeAddress[] =>
       file.members.map(({ node, addresses, publicKey }) => {
@@ -112,6 +113,7 @@ export class SimulatedClients {
       },
       platform: adapt(this.#platform(name, () => wallMs() + clockOffMs)),
       bounds: limits,
+      isShared,
     });
   }
 

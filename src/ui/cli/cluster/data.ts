@@ -110,8 +110,7 @@ export async function presentWrite<Result extends Written>(
   try {
     const cluster = served?.cluster ?? (await openForWriting(flags.name, output));
     const measured = await runOperation(flags, operation, cluster);
-    const { durationMs } = measured;
-    const result = Object.fromEntries(Object.entries(measured.result));
+    const { result, durationMs }: Measured<Written> = measured;
     return {
       json: { outcome: 'ok', ...facts, ...result, durationMs },
       text: () => [writtenLine(facts, measured)],

@@ -74,13 +74,16 @@ test('too few replicas are reported before the deadline, with a hint', async () 
   });
 });
 
-test.each(['lock-ask', 'transact'])('the hint for %s does not suggest consistency one', (kind) => {
-  const call = { operation: { kind }, consistency: 'quorum', group: 0 } as unknown as Call;
-  const refusal = { replicas: ['node1', 'node2', 'node3'], reachable: ['node3'] };
-  expect(unavailable(call, refusal as unknown as Refusal).hint).toBe(
-    'start a node (dsys start node1)',
-  );
-});
+test.each([{ kind: 'lock-ask' }, { kind: 'transact' }, { kind: 'put', ttlMs: 1 }])(
+  'the hint for %j does not suggest consistency one',
+  (operation) => {
+    const call = { operation, consistency: 'quorum', group: 0 } as unknown as Call;
+    const refusal = { replicas: ['node1', 'node2', 'node3'], reachable: ['node3'] };
+    expect(unavailable(call, refusal as unknown as Refusal).hint).toBe(
+      'start a node (dsys start node1)',
+    );
+  },
+);
 
 test('the hint names only consistency levels that can be reached', async () => {
   await cluster.db.get('to learn the partitions');
