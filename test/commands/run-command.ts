@@ -11,16 +11,12 @@ export interface VerbRun {
 }
 
 interface CommandClass {
-  new (argv: string[], config: Config): { _run(): Promise<unknown> };
+  new (argv: string[], config: Config): { start(): Promise<unknown> };
   id: string;
 }
 
 const config = {
   bin: 'dsys',
-  topicSeparator: ' ',
-  scopedEnvVar: () => undefined,
-  scopedEnvVarKey: (name: string) => `DSYS_${name}`,
-  scopedEnvVarKeys: (name: string) => [`DSYS_${name}`],
   runHook: async () => ({ successes: [], failures: [] }),
 } as unknown as Config;
 
@@ -32,7 +28,7 @@ export async function runCommand(command: string, argv: readonly string[]): Prom
   const before = process.exitCode;
   process.exitCode = 0;
   try {
-    await new module.default([...argv], config)._run();
+    await new module.default([...argv], config).start();
     return { stdout: stdout.text(), stderr: stderr.text(), exitCode: Number(process.exitCode) };
   } finally {
     process.exitCode = before;

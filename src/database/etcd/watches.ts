@@ -22,8 +22,9 @@ import { bytesOf, endOfPrefix, isReserved, keyText, revisionIn, versionOf } from
 
 /** A stream is closed when nobody has read from it for this long. */
 const idleMsMax = 30_000;
-/** The stream is paused when more changes than this are buffered. */
+/** The stream is paused when more changes or more bytes than this are buffered. */
 const bufferedMax = 4096;
+const bufferedBytesMax = 4 << 20;
 /** Wait for only this share of the timeout, so that the response arrives before the caller gives up. */
 const responseShare = 0.8;
 /** How often an idle watch asks for its progress. */
@@ -82,7 +83,9 @@ export class EtcdWatches {
   }
 
   #keep(name: string, feed: Feed): void {
-    this.#idle.get(name)?.close();
+    const other = this.#idle.get(name);
+    other?.close();
+    if (other !== undefined) this.#open.delete(other);
     this.#idle.set(name, feed);
     feed.closeAfter(idleMsMax, () => {
       this.#idle.delete(name);
@@ -105,6 +108,7 @@ class Feed {
   isRefused = false;
   #stream: Stream<WatchRequest> | null = null;
   #changes: Change[] = [];
+  #bytes = 0;
   #incomplete: Change[] = [];
   #wake: () => void = () => undefined;
   #timer: NodeJS.Timeout | undefined;
@@ -162,6 +166,7 @@ class Feed {
   take(): readonly Change[] {
     const changes = this.#changes;
     this.#changes = [];
+    this.#bytes = 0;
     this.position = changes.at(-1)?.version.index ?? this.position;
     this.#stream?.resume();
     return changes.filter(({ key }) => !isReserved(key));
@@ -200,9 +205,12 @@ class Feed {
     for (const event of events) this.#add(event);
     // The changes of one revision may come in several answers.
     if (response.fragment && this.failure === null) return;
-    for (const change of this.#incomplete) this.#changes.push(change);
+    for (const change of this.#incomplete) {
+      this.#changes.push(change);
+      this.#bytes += change.value?.length ?? 0;
+    }
     this.#incomplete = [];
-    if (this.#changes.length > bufferedMax) this.#stream?.pause();
+    if (this.#changes.length > bufferedMax || this.#bytes > bufferedBytesMax) this.#stream?.pause();
     // A response without events only reports etcd's current revision. Advance to it, so that the watch can
     // still resume after etcd has compacted older revisions.
     const isProgress = events.length === 0 && !created && !canceled;
