@@ -75,6 +75,6 @@ function printAccess(
 
 async function stop(paths: ClusterPaths): Promise<CommandResult> {
   const wasRunning = await stopGateway(paths, 'http');
-  const text = wasRunning ? 'stopped the HTTP gateway' : 'the HTTP gateway was not running';
+  const text = wasRunning ? 'stopped the HTTP gateway' : 'no server was running in the background';
   return { json: { http: null, wasRunning }, text: () => [text], names: [] };
 }

@@ -50,6 +50,10 @@ it.each([
   ['join node5 node6', ['join node5', 'join node6']],
   ['leave a b --name lab', ['leave a --name lab', 'leave b --name lab']],
   ['rm -f lab', ['rm --yes lab']],
+  ['get a quorum', ['get a --consistency quorum']],
+  ['serve 8080', ['serve --port 8080']],
+  ['serve --http 8080', ['serve --port 8080']],
+  ['up --port 8000', ['up --http 8000']],
   ['del a b', ['del a', 'del b']],
 ])('dsys %s suggests %j', async (line, suggested) => {
   expect((await parse(line)).hint).toContain(suggested.map((each) => `dsys ${each}`).join(' && '));

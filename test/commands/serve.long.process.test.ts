@@ -58,6 +58,7 @@ test.each([
   ['put', { key: 'a', value: { b: 1 } }, 400, /must be one text/],
   ['put', { key: 'a', value: 'b', ttl: 'soon' }, 400, /not a valid duration/],
   ['put', { key: 'a', value: 'b'.repeat(9 << 20) }, 400, /more than/],
+  ['put', { key: 'a', value: '\ud800' }, 400, /half a Unicode/],
   ['get', { key: '\0' }, 400, /null character/],
   ['kill', { node: 'node1' }, 400, /the fields of kill are: target, /],
   ['isolate', {}, 400, /node is missing.*the fields of isolate are: node, /],

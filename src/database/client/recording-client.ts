@@ -58,6 +58,16 @@ export interface RecordedCall {
   readonly node?: string | undefined;
   /** For `advance`: how far the time has jumped. */
   readonly byMs?: number;
+  /** Set in the last line of a scan. Its entries are the lines with the same `client` and `call`. */
+  readonly scanned?: ScannedRange;
+}
+
+/** A scan has returned all keys in this range. */
+export interface ScannedRange {
+  readonly prefix: string;
+  readonly after: string | null;
+  /** The last key, if the scan did not reach its end. */
+  readonly upTo: string | null;
 }
 
 /** The files in the directory of a recording. */
@@ -150,6 +160,7 @@ export class CallRecord {
   #accesses: () => readonly KeyAccess[] = () => [];
   #call = nowMicros();
   #node: string | undefined;
+  #scanned: Pick<RecordedCall, 'scanned'> | undefined;
 
   constructor(given: CallFacts) {
     this.#given = given;
@@ -170,6 +181,11 @@ export class CallRecord {
 
   end(outcome: RecordedCall['outcome'], accesses = this.#accesses): void {
     if (this.#isOn()) this.#record(this.#number, nowMicros(), outcome, accesses());
+  }
+
+  endScan(scanned: ScannedRange): void {
+    this.#scanned = { scanned };
+    this.end('ok');
   }
 
   /** Runs the call and records its outcome. `accessesOf` derives the accessed keys from the result. */
@@ -203,7 +219,17 @@ export class CallRecord {
     const via = options?.via;
     const consistency = options?.consistency;
     const times = { call: this.#call, return: end };
-    write({ ...fields, id, via, consistency, accesses, ...times, outcome, node: this.#node });
+    write({
+      ...fields,
+      ...this.#scanned,
+      id,
+      via,
+      consistency,
+      accesses,
+      ...times,
+      outcome,
+      node: this.#node,
+    });
   }
 }
 
@@ -268,9 +294,19 @@ async function* recordedScan(
   begin: Begin,
 ): AsyncGenerator<Entry> {
   const scan = begin('read', options);
-  for await (const entry of db.scan(options)) {
-    scan.addResult([readOf(entry.key, entry)]);
-    yield entry;
+  const { prefix = '', after = null, limit = Number.POSITIVE_INFINITY } = options ?? {};
+  let upTo: string | null = '';
+  let count = 0;
+  try {
+    for await (const entry of db.scan(options)) {
+      scan.addResult([readOf(entry.key, entry)]);
+      upTo = entry.key;
+      count += 1;
+      yield entry;
+    }
+    if (count < limit) upTo = null;
+  } finally {
+    if (upTo !== '' && options?.consistency !== 'one') scan.endScan({ prefix, after, upTo });
   }
 }
 

@@ -93,5 +93,6 @@ export function wrongArgument(name: string, expected: string, found: unknown): D
 /** An object is shown without its content, which may be a password or a secret key. */
 function shown(value: unknown): string {
   if (Array.isArray(value)) return 'an array';
+  if (value instanceof Date) return 'a Date';
   return isObject(value) ? 'an object' : inspect(value, { maxStringLength: 32 });
 }

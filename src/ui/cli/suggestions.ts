@@ -60,6 +60,12 @@ const meanings: readonly (readonly [RegExp, Advice | ((word: string) => Advice)]
     /^(?:shell|repl|console|cli) /,
     advice`there is no interactive shell; use single commands, such as ${dsys`scan`}`,
   ],
+  [/^serve (?:--http=)?(\d+)$/, (port) => askIfMeant('serve', '--port', port)],
+  [/^serve stop$/, askIfMeant('serve', '--stop')],
+  [
+    /^(?:http |up --port=)(\d*)/,
+    (port) => advice`serve HTTP clients: ${dsys`up --http ${port || 8080}`}`,
+  ],
   [/^-[vV] $/, askIfMeant('--version')],
   [/^(?:set|write) /, askIfMeant('put')],
   [/^read /, askIfMeant('get')],
@@ -88,6 +94,8 @@ export function suggestForArguments(
 ): Advice | null {
   const [first = ''] = args;
   if (args.some((word) => word.startsWith('-'))) return null;
+  const level = /^(?:get|del) (one|quorum|all)$/i.exec(`${command} ${args.slice(1)}`)?.[1];
+  if (level) return askIfMeant(command, first, '--consistency', level, ...flags);
   // In `leave node 2`, the two words name one node.
   if (['join', 'leave', 'get', 'del'].includes(command) && first !== 'node') {
     const steps = args.flatMap((word) => [' && ', dsys`${command} ${word} ${flags}`]);

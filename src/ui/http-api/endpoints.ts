@@ -98,6 +98,8 @@ export function commandLineOf(endpoint: Endpoint, given: unknown = {}): CommandL
     const texts = textsOf(field, found.get(field) ?? (isArgument ? field.default : undefined));
     if (field.required && texts.length === 0)
       throw usage(`the field ${field.name} is missing`, listFields(endpoint));
+    if (texts.some((text) => /\p{Surrogate}/u.test(text)))
+      throw usage(`${field.name} contains half a Unicode character`, 'send valid text');
     if (field === value) continue;
     for (const text of texts) {
       bytes += Buffer.byteLength(text) + (isArgument ? 0 : field.name.length);

@@ -34,7 +34,7 @@ interface KeyJson {
 
 const parameters = ['key', 'consistency', 'via', 'timeout', 'ttl', 'fence', 'context'];
 /** How often a condition is evaluated, if the key changes each time before it can be written. */
-const attemptsMax = 16;
+const attemptsMax = 128;
 
 /** The command behind each method, with only the fields that a query may have. */
 export function keyEndpoint(endpoints: ReadonlyMap<string, Endpoint>, method: KeyMethod): Endpoint {
@@ -58,6 +58,8 @@ export class KeyRoutes {
     const line = commandLineOf(this.#endpoints[method], fields);
     const condition = parseCondition(headers);
     if (line.verb === 'get') return readReply(await this.#gateway.execute(line), condition);
+    if ('content-range' in headers)
+      throw usage('a part of a value cannot be written', 'send the whole value');
     const write = (...flags: readonly string[]) =>
       this.#gateway.execute({ ...line, flags: [...line.flags, ...flags], value: body });
     if (condition === null) return resultReply(await write());

@@ -3,6 +3,7 @@
 //   POST /v1/kill {"target":"leader"} ─► endpoints.ts ──┬─► gateway.ts ─► responses.ts
 //   PUT /v1/kv/user:1001 ──────────────► key-routes.ts ─┘
 
+import { isUtf8 } from 'node:buffer';
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import { parse } from 'node:querystring';
 import { limits } from '../../core/model/limits.ts';
@@ -152,7 +153,11 @@ class Router {
   }
 }
 
+/** The parser would replace bytes that are not UTF-8, and so make different keys equal. */
 function parseQuery(query: string): KeyRequest['query'] {
+  for (const escapes of query.match(/(?:%[\da-f]{2})+/gi) ?? [])
+    if (!isUtf8(Buffer.from(escapes.replaceAll('%', ''), 'hex')))
+      throw usage('the query is not percent-encoded UTF-8', 'write % as %25');
   return parse(query, '&', '=', { maxKeys: 0 });
 }
 

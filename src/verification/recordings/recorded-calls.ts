@@ -12,6 +12,7 @@ import type { Expiry } from '../checkers/history/history.ts';
 import type { Json } from '../checkers/history/json.ts';
 import type { WrittenOperation } from '../checkers/history/write-history.ts';
 import { type ClockFacts, expiryWindows } from './expiry-windows.ts';
+import { withMissingKeys } from './missing-keys.ts';
 
 export interface RecordedOperations {
   readonly operations: readonly WrittenOperation[];
@@ -21,10 +22,10 @@ export interface RecordedOperations {
   readonly excluded: readonly string[];
 }
 
-/** Keeps only the last recorded line of each call, in call order. */
+/** Keeps only the last recorded line of each call, in call order, and adds the keys that scans missed. */
 export function latestCalls(lines: readonly RecordedCall[]): readonly RecordedCall[] {
   const calls = new Map(lines.map((line) => [`${line.client} ${line.id}`, line]));
-  return [...calls.values()].sort((a, b) => a.call - b.call);
+  return withMissingKeys([...calls.values()].sort((a, b) => a.call - b.call));
 }
 
 /**

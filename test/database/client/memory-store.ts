@@ -54,7 +54,7 @@ export class MemoryStore {
         const value = Number(this.#read(key).text ?? 0) + delta;
         return { value, ...this.set(key, String(value), 'keep') };
       }),
-    scan: () => this.#scan(),
+    scan: (range: object) => this.#scan(range),
     batch: (operations: readonly BatchOperation[]) => this.#request(() => this.#batch(operations)),
     transaction: (callback: (tx: Transaction) => unknown) => this.#transaction(callback),
   } as unknown as Db;
@@ -86,9 +86,13 @@ export class MemoryStore {
     });
   }
 
-  async *#scan() {
-    const all = await this.#request(() => [...this.#rows.keys()].map((key) => this.#read(key)));
-    yield* all.filter(({ found }) => found);
+  async *#scan({ prefix = '', after = '', limit = Number.POSITIVE_INFINITY } = {}) {
+    const all = await this.#request(() =>
+      [...this.#rows.keys()].sort().map((key) => this.#read(key)),
+    );
+    yield* all
+      .filter(({ found, key }) => found && key.startsWith(prefix) && key > after)
+      .slice(0, limit);
   }
 
   #batch(operations: readonly BatchOperation[]) {

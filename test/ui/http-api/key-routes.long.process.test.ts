@@ -88,10 +88,13 @@ test.each(['', '"1", '])(
   'of concurrent writes with the same ETag, one succeeds (%#)',
   async (others) => {
     const headers = { 'if-match': others + (await send('PUT kv/race', '')).headers.etag };
-    const all = await Promise.all(
-      Array.from({ length: 20 }, () => send('PUT kv/race', 'x', headers)),
-    );
-    expect(all.map(({ status }) => status).sort()).toEqual([200, ...Array(19).fill(412)]);
+    await call('pause', { target: 'all' });
+    const all = Array.from({ length: 20 }, () => send('PUT kv/race', 'x', headers));
+    await call('resume', { target: 'all' });
+    expect((await Promise.all(all)).map(({ status }) => status).sort()).toEqual([
+      200,
+      ...Array(19).fill(412),
+    ]);
   },
 );
 
@@ -111,6 +114,8 @@ test.each([
   ['GET kv/100%', {}, 400, /%25/],
   ['GET kv/a?consistancy=all', {}, 400, /did you mean consistency/],
   ['GET kv/a?consistency=most', {}, 400, /one, quorum or all/],
+  ['GET kv/?key=caf%E9', {}, 400, /UTF-8/],
+  ['PUT kv/a', { 'content-range': 'bytes 0-0/5' }, 400, /whole value/],
   ['GET kv/a?via=node9', {}, 400, /node-not-found/],
   ['DELETE kv/a?prefix=a', {}, 400, /no field/],
   ['PUT kv/a?consistency=one', { 'if-match': '*' }, 400, /quorum or all/],

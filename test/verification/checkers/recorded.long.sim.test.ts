@@ -37,8 +37,9 @@ const actions: Readonly<Record<string, Action>> = {
     db.put(key, value, { ifVersion: (await db.get(key)).version?.index ?? 0 }),
   del: (db, key) => db.del(key),
   incr: (db, key, _, random) => db.incr(key, pick(random, [1, 1, 2, -1])),
-  async scan(db) {
-    for await (const _ of db.scan());
+  async scan(db, key, _, random) {
+    const range = pick(random, [{}, {}, { prefix: key }, { after: key }, { limit: 2 }]);
+    for await (const _entry of db.scan(range)) if (random.chance(0.1)) break;
   },
   batch: (db, key, value) => db.batch([{ get: key }, { put: key === 'a' ? 'b' : 'a', value }]),
   transfer: (db, key) =>
@@ -186,6 +187,11 @@ describe('after a random history', () => {
     'a lost increment': lost((db) => db.incr('x')),
     'a lost transaction': lost((db) => db.transaction((tx) => tx.put('x', '6'))),
     'a lost batch': lost((db) => db.batch([{ del: 'x' }])),
+    async 'a scan that misses a key'({ db, store }, isBroken) {
+      await db.put('x', '5');
+      if (isBroken) await store.db.del('x');
+      for await (const _ of db.scan());
+    },
     async 'a second put for the same version'({ db, store }, isBroken) {
       const { version } = await db.put('x', '5');
       await db.put('x', '6', { ifVersion: version.index });
