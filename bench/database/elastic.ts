@@ -3,10 +3,10 @@
 // After each step the replicas are balanced with max/mean ≤ 1.30. Goal: for 99 % of the partitions,
 // the longest unavailability in a step is at most 500 ms.
 
-import { groupViews } from '../../src/cluster/membership/pending-moves.ts';
 import { type Balance, balanceOf, sharesOf } from '../../src/cluster/status/balance.ts';
 import { waitUntil } from '../../src/cluster/wait-until.ts';
 import type { Db } from '../../src/database/client/api.ts';
+import { groupViews } from '../../src/database/status/group-views.ts';
 import { BenchCluster } from '../lib/cluster.ts';
 import { divergences, isSettled, type ReplicaState } from '../lib/load-checks.ts';
 import { PartitionLoad, percentile } from '../lib/partition-load.ts';

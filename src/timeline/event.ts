@@ -10,6 +10,7 @@
 import type { ConsensusName } from '../core/model/configuration.ts';
 import type { NodeId } from '../core/model/ids.ts';
 import type { AtNode, Moment, NodeRecord, OperationEvent } from '../database/events/node-events.ts';
+import type { NodeState } from '../database/status/reachability.ts';
 import { describeEffect } from '../foundation/faults/description.ts';
 import type { Effect } from '../foundation/faults/fault.ts';
 import { isNetworkEffect } from '../foundation/faults/kinds.ts';
@@ -41,16 +42,7 @@ export interface TimelineHeader extends Moment {
   readonly isUntimed?: true;
 }
 
-export type NodeCondition =
-  | 'starting'
-  | 'up'
-  | 'paused'
-  | 'suspect'
-  | 'unreachable'
-  | 'stopped'
-  | 'killed'
-  | 'crashed'
-  | 'removed';
+export type NodeCondition = NodeState | 'removed';
 
 /** A change in the state of a node's process, as seen from outside. */
 export interface ConditionEvent extends AtNode {

@@ -58,14 +58,6 @@ function streamMarks(
   return effect.delayMs > 0 ? [] : ['slow'];
 }
 
-/** Is the link between the two nodes cut in at least one direction? */
-export function areCut(active: readonly LiveEffect[], one: string, other: string): boolean {
-  const effects = active.filter(isNetworkEffect);
-  const isCut = (from: string, to: string): boolean =>
-    linkState(effects, { from: nodeId(from), to: nodeId(to) }).isCut;
-  return one !== other && (isCut(one, other) || isCut(other, one));
-}
-
 function cutMark(cut: readonly { readonly peer: string }[], links: number): readonly string[] {
   if (cut.length === 0) return [];
   return [cut.length === links ? 'isolated' : `cut from ${cut.map(({ peer }) => peer).join(',')}`];

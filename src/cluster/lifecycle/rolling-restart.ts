@@ -3,6 +3,7 @@
 // failure, so at most one node is down.
 
 import type { Db } from '../../database/client/api.ts';
+import { groupViews } from '../../database/status/group-views.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { count } from '../../foundation/phrases.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
@@ -10,7 +11,6 @@ import type { Cluster } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
 import { recordEvent } from '../events.ts';
 import { diagnosed } from '../faults/cluster-facts.ts';
-import { groupViews } from '../membership/pending-moves.ts';
 import { storeManagerOf } from '../nodes/store-nodes.ts';
 import { liveProcess, stopNode } from '../processes/node-process.ts';
 import { probeCluster } from '../status/probe.ts';

@@ -4,8 +4,7 @@
 import { majority } from '../../core/model/configuration.ts';
 import type { ControlRow, Member } from '../../core/model/control-row.ts';
 import { planPlacement } from '../../core/placement/planner.ts';
-import type { LiveEffect } from '../../foundation/faults/kinds.ts';
-import { hashText as hash } from '../../foundation/wire/key-hash.ts';
+import type { GroupView } from '../../database/status/group-views.ts';
 import {
   canReplicate,
   diskProblem,
@@ -13,8 +12,10 @@ import {
   isHidden,
   nextWriter,
   type ReachabilityFacts,
-} from '../status/reachability.ts';
-import type { GroupView, Need } from './pending-moves.ts';
+} from '../../database/status/reachability.ts';
+import type { LiveEffect } from '../../foundation/faults/kinds.ts';
+import { hashText as hash } from '../../foundation/wire/key-hash.ts';
+import type { Need } from './pending-moves.ts';
 
 export interface Blocker {
   readonly node: string;

@@ -9,6 +9,7 @@ import { limits } from '../../core/model/limits.ts';
 import { expectCapability } from '../../database/client/capabilities.ts';
 import { healAdvice } from '../../database/faults/diagnosis.ts';
 import { readDiskLoss } from '../../database/faults/lost-disks.ts';
+import { canReplicate, diskProblem } from '../../database/status/reachability.ts';
 import {
   advice,
   type Command,
@@ -37,7 +38,6 @@ import {
 } from '../processes/node-process.ts';
 import { recordedProcess } from '../processes/processes.ts';
 import { assertRepairable } from '../status/probe.ts';
-import { canReplicate, diskProblem } from '../status/reachability.ts';
 import type { WaitLimit, WaitProgress } from '../wait-until.ts';
 import { findBlockers, otherMembers, predictPlacement } from './blockers.ts';
 import {

@@ -3,6 +3,7 @@
 
 import type { NodeStatus } from '../../core/model/status.ts';
 import type { Db } from '../../database/client/api.ts';
+import { type GroupView, groupViews } from '../../database/status/group-views.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import { count } from '../../foundation/phrases.ts';
@@ -14,7 +15,6 @@ import {
   limitDuringFaults,
   nodesWithoutClients,
 } from '../faults/start-limits.ts';
-import { type GroupView, groupViews } from '../membership/pending-moves.ts';
 import { isAnswered } from '../ports/port-blocks.ts';
 import { lastLines } from '../processes/logs.ts';
 import { type ExitRecord, readExitRecord, recordedProcess } from '../processes/processes.ts';

@@ -3,6 +3,7 @@
 // until the other nodes trust the node again. The action is recorded in the event history.
 
 import { can, expectCapability, unsupported } from '../../database/client/capabilities.ts';
+import type { NodeState } from '../../database/status/reachability.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import { wallMs } from '../../foundation/real-time.ts';
@@ -17,7 +18,6 @@ import { refuseRemoved, removedNodes, tryToRecoverWrites, type Warn } from '../m
 import type { Loss, NodeManager } from '../nodes/node-manager.ts';
 import { upstreamOf } from '../services/layout.ts';
 import { probeCluster } from '../status/probe.ts';
-import type { NodeState } from '../status/report.ts';
 import { waitUntil } from '../wait-until.ts';
 import { effectOf, killNode, pauseNode, resumeNode, type SignalName } from './node-process.ts';
 import { type ProcessCondition, readPidRecord, recordedProcess } from './processes.ts';

@@ -1,6 +1,6 @@
 // How evenly replicas, leaders and keys are distributed over the nodes.
 
-import type { GroupView } from '../membership/pending-moves.ts';
+import type { GroupView } from '../../database/status/group-views.ts';
 
 export interface NodeShare {
   readonly name: string;

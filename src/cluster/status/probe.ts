@@ -6,6 +6,8 @@ import type { ControlState, Db, NodeAnswer } from '../../database/client/api.ts'
 import { can } from '../../database/client/capabilities.ts';
 import type { EtcdStatus } from '../../database/etcd/statuses.ts';
 import { readDiskLoss, readRefusal, rescueAdvice } from '../../database/faults/lost-disks.ts';
+import { groupViews } from '../../database/status/group-views.ts';
+import { areCut, isDoubted, isHidden, type NodeState } from '../../database/status/reachability.ts';
 import { readTextIfAny } from '../../foundation/atomic-files.ts';
 import {
   type Advice,
@@ -23,12 +25,12 @@ import { nodePaths } from '../../foundation/home/home.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { allClusters, type Cluster, consensusOf, kindOf } from '../cluster.ts';
 import { withRunningNodes } from '../connection.ts';
-import { areCut, networkMark } from '../faults/fault-effects.ts';
+import { networkMark } from '../faults/fault-effects.ts';
 import { faultWarnings, warningMark } from '../faults/fault-warnings.ts';
 import { activeFaults, faultReport, faultsIfReadable } from '../faults/faults.ts';
 import { clientDelayMs } from '../faults/start-limits.ts';
 import type { BlockerFacts } from '../membership/blockers.ts';
-import { groupViews, isOutdated } from '../membership/pending-moves.ts';
+import { isOutdated } from '../membership/pending-moves.ts';
 import { bugOf } from '../processes/known-bugs.ts';
 import { lastLines } from '../processes/logs.ts';
 import { liveProcess } from '../processes/node-process.ts';
@@ -44,14 +46,12 @@ import { gatewayReport } from '../processes/redis-gateway.ts';
 import { errorLines, exitOf, outputOf } from '../processes/server-exit.ts';
 import { upstreamOf } from '../services/layout.ts';
 import { exitReason, readableLines, reasonLines } from './failed-operations.ts';
-import { isDoubted, isHidden } from './reachability.ts';
 import { withDiskLoss } from './recovery.ts';
 import {
   type ClusterReport,
   type CrashReport,
   clusterReport,
   type NodeReport,
-  type NodeState,
   nodeState,
   type StateFacts,
   totalBytes,

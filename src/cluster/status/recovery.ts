@@ -13,8 +13,8 @@ import {
   replacementSteps,
   rescueAdvice,
 } from '../../database/faults/lost-disks.ts';
+import { groupViews } from '../../database/status/group-views.ts';
 import { type Advice, advice, dsys } from '../../foundation/errors.ts';
-import { groupViews } from '../membership/pending-moves.ts';
 import type { ClusterReport, NodeReport } from './report.ts';
 
 /** Returns the steps, or none for a healthy cluster. A crash that a restart cannot fix has its own hint. */

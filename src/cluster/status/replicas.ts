@@ -4,13 +4,13 @@
 import type { ReplicaState } from '../../core/model/replica-view.ts';
 import type { Db, NodeAnswer } from '../../database/client/api.ts';
 import { expectCapability } from '../../database/client/capabilities.ts';
+import type { NodeState } from '../../database/status/reachability.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { groupOfKey } from '../../foundation/wire/key-hash.ts';
 import { scanVisible } from '../../redis/storage/effect-log.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
 import { probeCluster } from './probe.ts';
-import type { NodeState } from './report.ts';
 
 export type ReplicaReport = { readonly node: string; readonly state: NodeState } & (
   | ({ readonly responded: true } & ReplicaState)

@@ -13,18 +13,22 @@ import type {
 } from '../../core/model/status.ts';
 import type { LockInfo } from '../../database/client/api.ts';
 import type { DiskLoss } from '../../database/faults/lost-disks.ts';
+import { type GroupView, groupViews, reached } from '../../database/status/group-views.ts';
+import {
+  cutOffFrom,
+  type NodeState,
+  type ReachabilityFacts,
+  usableVoters,
+  withSilentLeader,
+} from '../../database/status/reachability.ts';
 import { sum } from '../../foundation/arrays.ts';
-import type { NodeCondition } from '../../timeline/event.ts';
 import type { FaultReport } from '../faults/faults.ts';
 import type { FaultWarning } from '../faults/warning.ts';
 import {
   type Departing,
-  type GroupView,
-  groupViews,
   type Moves,
   movesOf,
   type NodeMoves,
-  reached,
 } from '../membership/pending-moves.ts';
 import type {
   ExitRecord,
@@ -33,12 +37,6 @@ import type {
   ProcessCondition,
 } from '../processes/processes.ts';
 import { type Balance, balanceOf, type NodeShare, sharesOf } from './balance.ts';
-import {
-  cutOffFrom,
-  type ReachabilityFacts,
-  usableVoters,
-  withSilentLeader,
-} from './reachability.ts';
 
 export interface NodeReport {
   readonly name: string;
@@ -411,8 +409,6 @@ function replicasOf(view: GroupView): string[] {
 
 // Derives the state of a node. Separates "stopped by a command", "crashed" and "suspected by the
 // other nodes".
-
-export type NodeState = Exclude<NodeCondition, 'removed'>;
 
 export interface StateFacts {
   /** `gone` if there is no recorded process. */

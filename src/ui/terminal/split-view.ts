@@ -9,7 +9,8 @@ import {
   type Voters,
 } from '../../cluster/faults/sides.ts';
 import { nodesOfService } from '../../cluster/services/layout.ts';
-import type { ClusterReport, NodeState } from '../../cluster/status/report.ts';
+import type { ClusterReport } from '../../cluster/status/report.ts';
+import type { NodeState } from '../../database/status/reachability.ts';
 import { advice, dsys } from '../../foundation/errors.ts';
 import type { NetworkEffect } from '../../foundation/faults/kinds.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';

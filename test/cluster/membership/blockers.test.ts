@@ -2,9 +2,10 @@
 
 import { expect, it } from 'vitest';
 import { findBlockers } from '../../../src/cluster/membership/blockers.ts';
-import { groupViews, type Need } from '../../../src/cluster/membership/pending-moves.ts';
-import type { NodeState } from '../../../src/cluster/status/report.ts';
+import type { Need } from '../../../src/cluster/membership/pending-moves.ts';
 import { nodeId } from '../../../src/core/model/ids.ts';
+import { groupViews } from '../../../src/database/status/group-views.ts';
+import type { NodeState } from '../../../src/database/status/reachability.ts';
 import type { LiveEffect } from '../../../src/foundation/faults/kinds.ts';
 import { controlRow, names, nodeReport, status } from '../status/report-facts.ts';
 

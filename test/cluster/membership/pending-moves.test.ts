@@ -3,7 +3,6 @@
 
 import { describe, expect, it } from 'vitest';
 import {
-  type GroupView,
   groupsToJoin,
   movesOf,
   nodeMoves,
@@ -11,6 +10,7 @@ import {
 } from '../../../src/cluster/membership/pending-moves.ts';
 import { balanceOf, sharesOf } from '../../../src/cluster/status/balance.ts';
 import { groupId } from '../../../src/core/model/ids.ts';
+import type { GroupView } from '../../../src/database/status/group-views.ts';
 import { controlRow } from '../status/report-facts.ts';
 
 function view(voters: readonly string[], changes: Partial<GroupView> = {}): GroupView {

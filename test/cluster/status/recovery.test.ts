@@ -4,8 +4,9 @@ import { describe, expect, it } from 'vitest';
 import { faultReport } from '../../../src/cluster/faults/faults.ts';
 import { isOutdated } from '../../../src/cluster/membership/pending-moves.ts';
 import { recoverySteps } from '../../../src/cluster/status/recovery.ts';
-import { clusterReport, type NodeState } from '../../../src/cluster/status/report.ts';
+import { clusterReport } from '../../../src/cluster/status/report.ts';
 import { nodeId } from '../../../src/core/model/ids.ts';
+import type { NodeState } from '../../../src/database/status/reachability.ts';
 import { adviceText } from '../../../src/foundation/errors.ts';
 import { cluster, controlRow, names, nodeReport, status } from './report-facts.ts';
 

@@ -2,9 +2,10 @@
 
 import { describe, expect, it } from 'vitest';
 import { Readiness } from '../../../src/cluster/nodes/store-readiness.ts';
-import { clusterReport, type NodeState } from '../../../src/cluster/status/report.ts';
+import { clusterReport } from '../../../src/cluster/status/report.ts';
 import { groupId, logIndex, nodeId, term } from '../../../src/core/model/ids.ts';
 import type { NodeStatus, PeerStatus } from '../../../src/core/model/status.ts';
+import type { NodeState } from '../../../src/database/status/reachability.ts';
 import { statusLines } from '../../../src/ui/terminal/status-view.ts';
 import { plain } from '../../../src/ui/terminal/text.ts';
 import {

@@ -2,11 +2,11 @@
 // cluster. Nothing is cached.
 
 import type { Cluster } from '../../../cluster/cluster.ts';
-import { areCut } from '../../../cluster/faults/fault-effects.ts';
 import { faultsIfReadable } from '../../../cluster/faults/faults.ts';
 import { isServing } from '../../../cluster/processes/proxy-process.ts';
 import { lagOfLeaderAddress } from '../../../cluster/services/leader-address.ts';
 import { type WaitLimit, waitUntil } from '../../../cluster/wait-until.ts';
+import { areCut } from '../../../database/status/reachability.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { serversOf } from '../endpoints.ts';
 import { type LoadedAdapter, withAdapter, withRoleAdapter } from './adapter-thread.ts';

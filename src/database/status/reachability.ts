@@ -9,11 +9,20 @@ import type { NodeStatus, PeerStatus } from '../../core/model/status.ts';
 import { isStreamEffect, type MessageKind } from '../../foundation/faults/fault.ts';
 import { isNetworkEffect, type LiveEffect } from '../../foundation/faults/kinds.ts';
 import { linkState } from '../../foundation/faults/links.ts';
-import type { NodeCondition } from '../../timeline/event.ts';
-import { type GroupView, withNamedLeader } from '../membership/pending-moves.ts';
+import { type GroupView, withNamedLeader } from './group-views.ts';
+
+export type NodeState =
+  | 'starting'
+  | 'up'
+  | 'paused'
+  | 'suspect'
+  | 'unreachable'
+  | 'stopped'
+  | 'killed'
+  | 'crashed';
 
 export interface ReachabilityFacts {
-  readonly nodes: readonly { readonly name: string; readonly state: NodeCondition }[];
+  readonly nodes: readonly { readonly name: string; readonly state: NodeState }[];
   /** The statuses of the nodes that responded. */
   readonly answers: readonly NodeStatus[];
   /**
@@ -30,7 +39,7 @@ const silenceMs = limits.silenceTicks * limits.tickMs;
 /** With this delay, a disk cannot complete a write within the default timeout. */
 const stalledDiskMs = 2000;
 
-export function isDown(state: NodeCondition): boolean {
+export function isDown(state: NodeState): boolean {
   return ['paused', 'stopped', 'killed', 'crashed'].includes(state);
 }
 
@@ -170,4 +179,12 @@ export function canReplicate(
   return what === 'entries'
     ? arrives('append', leader, node) && arrives('appended', node, leader)
     : arrives('install-snapshot', leader, node) && arrives('snapshot-ack', node, leader);
+}
+
+/** Is the link between the two nodes cut in at least one direction? */
+export function areCut(active: readonly LiveEffect[], one: string, other: string): boolean {
+  const effects = active.filter(isNetworkEffect);
+  const isCut = (from: string, to: string): boolean =>
+    linkState(effects, { from: nodeId(from), to: nodeId(to) }).isCut;
+  return one !== other && (isCut(one, other) || isCut(other, one));
 }
