@@ -140,7 +140,7 @@ main_job() {
   step 'put user:1001 Alice --consistency all' 'all acks 3/3'
   step 'kill leader' 'killed node[1-3] .*leader'
   step 'get user:1001' '^Alice$'
-  step 'status' 'quorum OK 2/3.*node[1-3] +killed'
+  step 'status' 'degraded: node[1-3] is down.*node[1-3] +killed.*quorum OK 2/3'
   step 'start all' 'started node[1-3]'
   step 'join' 'node4 joined'
   expect_nodes 'node1=up node2=up node3=up node4=up'

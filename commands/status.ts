@@ -25,7 +25,7 @@ export default class Status extends DsysCommand<typeof Status> {
       description: 'view to show',
     }),
     verbose: Flags.boolean({ char: 'v', description: 'add the raft and links views' }),
-    'exit-code': Flags.boolean({ description: 'exit with 1 if the cluster is degraded' }),
+    'exit-code': Flags.boolean({ description: 'exit with 1 unless the cluster is healthy' }),
   };
   static override completions = { node: 'nodes' } as const;
   static override examples = [

@@ -8,6 +8,7 @@ import type {
   ConditionEvent,
   FaultEvent,
   GatewayEvent,
+  HealthEvent,
   NodeCondition,
   TimelineEvent,
   TimelineHeader,
@@ -41,6 +42,8 @@ export class ClusterState {
   readonly faults = new Map<string, FaultEvent>();
   /** The Redis gateway, or null if there is none or it was stopped. */
   gateway: Pick<GatewayEvent, 'address' | 'condition'> | null = null;
+  /** Null if it was not determined since the last change of a node's condition or of the faults. */
+  health: HealthEvent | null = null;
   /** null: all nodes talk to each other. */
   topology: Topology | null = null;
   /** The most recently elected leader of each group, even if it no longer leads. */
@@ -74,6 +77,10 @@ export class ClusterState {
   /** True if the state already shows what the event says. */
   shows(event: TimelineEvent): boolean {
     if (event.kind === 'gateway') return this.#showsGateway(event);
+    if (event.kind === 'health')
+      return (
+        this.health?.health === event.health && this.health.healthReason === event.healthReason
+      );
     if (!('node' in event) || event.node === null) return false;
     const node = this.nodes.get(event.node);
     switch (event.kind) {
@@ -99,7 +106,11 @@ export class ClusterState {
 
   apply(event: TimelineEvent): void {
     this.t = event.t;
+    if (event.kind === 'condition' || event.kind === 'fault') this.health = null;
     switch (event.kind) {
+      case 'health':
+        this.health = event;
+        return;
       case 'opening':
         this.opening = event;
         return;
@@ -151,6 +162,7 @@ export class ClusterState {
     copy.opening = this.opening;
     copy.t = this.t;
     copy.gateway = this.gateway;
+    copy.health = this.health;
     copy.topology = this.topology;
     for (const [id, fault] of this.faults) copy.faults.set(id, fault);
     for (const [group, leader] of this.elected) copy.elected.set(group, leader);
@@ -247,6 +259,7 @@ export function eventsOfState({
   nodes,
   faults,
   gateway,
+  health,
   topology,
 }: ClusterState): readonly TimelineEvent[] {
   if (opening === null) return [];
@@ -255,6 +268,7 @@ export function eventsOfState({
     ...[...nodes.values()].flatMap((node) => eventsOfNode(node, t)),
     ...[...faults.values()].map((fault) => ({ ...fault, t })),
     ...(gateway === null ? [] : [{ t, kind: 'gateway', ...gateway } as const]),
+    ...(health === null ? [] : [{ ...health, t }]),
     ...(topology === null ? [] : [{ ...topology, t, kind: 'topology' } as const]),
   ];
 }

@@ -10,6 +10,7 @@
 import type { ConsensusName } from '../core/model/configuration.ts';
 import type { NodeId } from '../core/model/ids.ts';
 import type { AtNode, Moment, NodeRecord, OperationEvent } from '../database/events/node-events.ts';
+import type { HealthReport } from '../database/status/health.ts';
 import type { NodeState } from '../database/status/reachability.ts';
 import { describeEffect } from '../foundation/faults/description.ts';
 import type { Effect } from '../foundation/faults/fault.ts';
@@ -76,6 +77,11 @@ export interface GatewayEvent extends Moment {
   readonly condition: NodeCondition;
 }
 
+/** What `dsys status` says about the data. Only a live cluster that is being watched has these events. */
+export interface HealthEvent extends Moment, HealthReport {
+  readonly kind: 'health';
+}
+
 /** A scenario or lesson shows a piece of text. */
 export interface PassageEvent extends Moment {
   readonly kind: 'passage';
@@ -134,6 +140,7 @@ export type TimelineEvent =
   | TimelineHeader
   | ConditionEvent
   | GatewayEvent
+  | HealthEvent
   | NodeRecord
   | FaultEvent
   | PassageEvent
@@ -145,6 +152,7 @@ const kinds: Readonly<Record<TimelineEvent['kind'], true>> = {
   opening: true,
   condition: true,
   gateway: true,
+  health: true,
   role: true,
   election: true,
   link: true,

@@ -7,7 +7,7 @@ import { can } from '../../database/client/capabilities.ts';
 import type { EtcdStatus } from '../../database/etcd/statuses.ts';
 import { readDiskLoss, readRefusal, rescueAdvice } from '../../database/faults/lost-disks.ts';
 import { groupViews } from '../../database/status/group-views.ts';
-import { areCut, isDoubted, isHidden, type NodeState } from '../../database/status/reachability.ts';
+import { isDoubted, isHidden, type NodeState } from '../../database/status/reachability.ts';
 import { readTextIfAny } from '../../foundation/atomic-files.ts';
 import {
   type Advice,
@@ -247,7 +247,6 @@ function reportFrom(
     }),
     ...(etcd && { endpoints: members.map(({ addresses }) => endpointOf(addresses.client)) }),
   };
-  const raftEffects = consensusOf(cluster) === 'raft' ? effects : [];
   const report = clusterReport({
     cluster: facts,
     algorithm: consensusOf(cluster),
@@ -261,8 +260,8 @@ function reportFrom(
     aheadMs: followJumps(cluster.paths.root, wallMs)(),
     // For etcd, `control` comes from a read that needs a quorum, so having it proves that there is one.
     hasQuorum: etcd !== undefined && control !== null,
-    areCut: etcd && ((one, other) => areCut(effects, one, other)),
-    raftEffects: etcd ? undefined : raftEffects,
+    isEtcd: etcd !== undefined,
+    effects,
     redis: gatewayReport(cluster.paths),
   });
   return withDiskLoss(report, readDiskLoss(cluster.paths, cluster.file), [...answers.values()]);

@@ -13,15 +13,15 @@ import type {
 } from '../../core/model/status.ts';
 import type { LockInfo } from '../../database/client/api.ts';
 import type { DiskLoss } from '../../database/faults/lost-disks.ts';
-import { type GroupView, groupViews, reached } from '../../database/status/group-views.ts';
+import { type GroupView, reached } from '../../database/status/group-views.ts';
+import { assessHealth, type GroupHealth, type HealthReport } from '../../database/status/health.ts';
 import {
   cutOffFrom,
   type NodeState,
   type ReachabilityFacts,
-  usableVoters,
-  withSilentLeader,
 } from '../../database/status/reachability.ts';
 import { sum } from '../../foundation/arrays.ts';
+import { warningFor } from '../faults/fault-effects.ts';
 import type { FaultReport } from '../faults/faults.ts';
 import type { FaultWarning } from '../faults/warning.ts';
 import {
@@ -124,7 +124,7 @@ interface PbftReport {
   readonly tolerates: number;
 }
 
-export interface ClusterReport {
+export interface ClusterReport extends HealthReport {
   readonly cluster: {
     readonly name: string;
     readonly id: string;
@@ -164,6 +164,7 @@ export interface ClusterReport {
       readonly cutOff: readonly string[];
       /** The voters that can store the leader's entries. */
       readonly usable: readonly string[];
+      readonly available: boolean;
       readonly nodes: readonly ControlNodeReport[];
     };
     readonly partitions: readonly PartitionReport[];
@@ -213,8 +214,6 @@ interface MembershipChanges {
 
 interface ReportInput extends ReachabilityFacts {
   readonly cluster: Omit<ClusterReport['cluster'], 'epoch'>;
-  /** Default: raft. */
-  readonly algorithm?: ConsensusName;
   readonly nodes: readonly NodeReport[];
   /** State of the control group, if a node reported it. */
   readonly control?: ControlRow | null;
@@ -226,26 +225,23 @@ interface ReportInput extends ReachabilityFacts {
   readonly redis?: GatewayReport | null;
 }
 
-/** A replica that is more than this many log entries behind does not count as a copy. */
-const behindMax = 1000;
-
 export function clusterReport(input: ReportInput): ClusterReport {
-  const { nodes, answers, control: row = null, algorithm = 'raft', hasQuorum = false } = input;
+  const { nodes, answers, control: row = null, algorithm = 'raft', effects = [] } = input;
   const cluster = withSettings(input.cluster, row);
   const names = nodes.map((node) => node.name);
-  const reported = groupViews(answers, cluster.partitions + 1);
-  const views = reported.map((view) => withSilentLeader(view, input));
-  const control = views[0];
-  const partitions = views.slice(1);
+  const staying = cluster.nodes - (row?.departures.length ?? 0);
+  const corrupt = effects.flatMap((effect) => (effect.kind === 'corrupt' ? effect.how : []));
+  const { groups, ...health } = assessHealth({
+    ...input,
+    partitions: cluster.partitions,
+    replicas: Math.max(1, Math.min(cluster.replicationFactor, staying)),
+    warning: warningFor({ consensus: algorithm, nodes: cluster.nodes, corrupt }),
+  });
+  const [control, ...partitions] = groups;
   assert(control !== undefined, 'every cluster has a control group');
-  const copies = (view: GroupView): number =>
-    usableVoters(view, input).filter((node) => isUpToDate(view, node)).length;
-  const moves = row === null ? null : movesOf(row, views);
-  /** A group is available if it has a leader and a quorum of its voters can store entries. */
-  const isAvailable = (view: GroupView): boolean =>
-    view.leader !== null &&
-    (hasQuorum || usableVoters(view, input).length >= quorumOf(algorithm, view.voters.length));
+  const moves = row === null ? null : movesOf(row, groups);
   return {
+    ...health,
     cluster,
     nodes,
     consensus: {
@@ -254,13 +250,11 @@ export function clusterReport(input: ReportInput): ClusterReport {
       quorum: quorumOf(algorithm, control.voters.length || names.length),
       control: controlReport(control, names, input),
       partitions: partitions.map((view, index) => ({
-        ...partitionReport(view, index + 1, isAvailable(view), copies(view)),
-        unseen: usableVoters(view, input).filter(
-          (voter) => !answers.some(({ node }) => node === voter),
-        ).length,
+        ...partitionReport(view, index + 1),
+        unseen: view.usable.filter((voter) => !answers.some(({ node }) => node === voter)).length,
       })),
     },
-    data: dataReport({ partitions, answers, copies, cluster, names, moves, isAvailable }),
+    data: dataReport({ partitions, answers, names, moves }),
     membership: { ...membershipReport(answers), ...membershipChanges(names, row, moves) },
     locks: input.locks ?? [],
     transactions: answers.flatMap(({ transactions }) => transactions),
@@ -316,16 +310,15 @@ function membershipChanges(
 }
 
 function controlReport(
-  view: GroupView,
+  view: GroupHealth,
   names: readonly string[],
   facts: ReachabilityFacts,
 ): ClusterReport['consensus']['control'] {
-  const { leader, term, commitIndex, learners } = view;
+  const { leader, term, commitIndex, learners, usable, isAvailable: available } = view;
   const voters = view.voters.length > 0 ? view.voters : names;
   const nodes = names.map((name) => controlNode(name, view));
   const cutOff = cutOffFrom(leader, facts);
-  const usable = usableVoters(view, facts);
-  return { leader, term, commitIndex, voters, learners, cutOff, usable, nodes };
+  return { leader, term, commitIndex, voters, learners, cutOff, usable, available, nodes };
 }
 
 function controlNode(name: string, view: GroupView): ControlNodeReport {
@@ -338,13 +331,9 @@ function controlNode(name: string, view: GroupView): ControlNodeReport {
   return { name, role, term, commitIndex, appliedIndex, lag };
 }
 
-function partitionReport(
-  view: GroupView,
-  id: number,
-  available: boolean,
-  copies: number,
-): Omit<PartitionReport, 'unseen'> {
-  const { leader, term, commitIndex } = view;
+function partitionReport(view: GroupHealth, id: number): Omit<PartitionReport, 'unseen'> {
+  const { leader, term, commitIndex, isAvailable: available } = view;
+  const copies = view.copies.length;
   const replicas = replicasOf(view);
   const [last] = replicas
     .map((name) => controlNode(name, view))
@@ -355,25 +344,20 @@ function partitionReport(
 }
 
 function dataReport(options: {
-  readonly partitions: readonly GroupView[];
+  readonly partitions: readonly GroupHealth[];
   readonly answers: readonly NodeStatus[];
-  readonly copies: (view: GroupView) => number;
-  readonly cluster: ClusterReport['cluster'];
   readonly names: readonly string[];
   readonly moves: Moves | null;
-  readonly isAvailable: (view: GroupView) => boolean;
 }): ClusterReport['data'] {
-  const { partitions, answers, copies, cluster, names, moves, isAvailable } = options;
-  const staying = cluster.nodes - (moves?.departures.length ?? 0);
-  const wanted = Math.max(1, Math.min(cluster.replicationFactor, staying));
+  const { partitions, answers, names, moves } = options;
   const shares = sharesOf(names, partitions);
   const newest = partitions.map(newestFirst).filter((reports) => reports.length > 0);
   const sized = newest.map((reports) => reports.find(({ bytes }) => bytes !== undefined));
   return {
     keys: sum(partitions.map((view) => view.keys)),
     bytes: sized.length === 0 ? null : totalBytes(sized),
-    underReplicated: partitions.filter((view) => copies(view) < wanted).length,
-    unavailable: partitions.filter((view) => !isAvailable(view)).length,
+    underReplicated: partitions.filter((view) => view.isUnderReplicated).length,
+    unavailable: partitions.filter((view) => !view.isAvailable).length,
     pendingOneWrites: sum(answers.map((answer) => answer.pendingOneWrites)),
     // Older nodes report only their own total, which is a lower bound.
     conflicts: Math.max(
@@ -395,12 +379,6 @@ function newestFirst({ reports }: GroupView): GroupStatus[] {
 export function totalBytes(groups: readonly (GroupStatus | undefined)[]): number | null {
   const known = groups.flatMap((group) => group?.bytes ?? []);
   return known.length < groups.length ? null : sum(known);
-}
-
-/** True if the replica's log is almost up to date. */
-function isUpToDate(view: GroupView, node: string): boolean {
-  const report = view.reports.get(node);
-  return report !== undefined && report.lastIndex + behindMax >= view.commitIndex;
 }
 
 function replicasOf(view: GroupView): string[] {

@@ -8,6 +8,7 @@ import type { Consistency, Records, TentativeWrite, Topology } from '../../core/
 import type { ReplicaState } from '../../core/model/replica-view.ts';
 import type { NodeStatus, ReplicaHash } from '../../core/model/status.ts';
 import type { DsysError } from '../../foundation/errors.ts';
+import type { HealthReport } from '../status/health.ts';
 
 export interface KeyPair {
   /** Both keys are encoded in Z85 and have 40 characters. */
@@ -366,8 +367,8 @@ export interface Db extends AsyncDisposable {
   watch(options?: WatchOptions): Changes;
   /** The latest conflicts between writes, oldest first within each partition. */
   conflicts(options?: ConflictOptions): Promise<Conflict[]>;
-  /** Asks every node for its status. */
-  status(options?: QueryOptions): Promise<NodeAnswer<NodeStatus>[]>;
+  /** Asks every node for its status. The array also has the property `health`, as in `dsys status`. */
+  status(options?: QueryOptions): Promise<NodeAnswer<NodeStatus>[] & HealthReport>;
   /** State hashes of every replica of every node. */
   hashes(options?: QueryOptions): Promise<NodeAnswer<readonly ReplicaHash[]>[]>;
   /** Returns each node's local state of the key, or null for a node that has no replica of it. */

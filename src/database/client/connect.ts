@@ -22,6 +22,7 @@ export type { ReplicaState } from '../../core/model/replica-view.ts';
 export type { GroupStatus, NodeStatus, PeerStatus, ReplicaHash } from '../../core/model/status.ts';
 export type { ErrorCode, FailureOutcome } from '../../foundation/errors.ts';
 export { DsysError } from '../../foundation/errors.ts';
+export type { Health, HealthReport } from '../status/health.ts';
 export type {
   AdministerOptions,
   BatchOperation,

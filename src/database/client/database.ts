@@ -25,7 +25,8 @@ import type {
 } from '../../core/model/operation.ts';
 import { excerptBytes, type ReplicaState } from '../../core/model/replica-view.ts';
 import type { NodeStatus, ReplicaHash } from '../../core/model/status.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { DsysError, ignoreFailure } from '../../foundation/errors.ts';
+import { assessHealth, type HealthFacts, type HealthReport } from '../status/health.ts';
 import type {
   AdministerOptions,
   BatchOperation,
@@ -102,6 +103,8 @@ export interface DatabaseOptions {
   /** The unique id of this client. */
   readonly id: string;
   readonly scanEntriesMax: number;
+  /** What is known about the cluster without asking its nodes. */
+  readonly readFacts: () => Partial<HealthFacts>;
 }
 
 export class Database implements Db {
@@ -111,9 +114,11 @@ export class Database implements Db {
   readonly #engine: Engine;
   readonly #reads: MonotonicReads;
   readonly #scanEntriesMax: number;
+  readonly #readFacts: DatabaseOptions['readFacts'];
   #snapshots = 0;
 
-  constructor({ engine, platform, routing, id, scanEntriesMax }: DatabaseOptions) {
+  constructor({ engine, platform, routing, id, scanEntriesMax, readFacts }: DatabaseOptions) {
+    this.#readFacts = readFacts;
     this.#engine = engine;
     this.#requests = new Requests(platform, engine, routing);
     this.#reads = new MonotonicReads(this.#requests);
@@ -237,12 +242,41 @@ export class Database implements Db {
     return found.flat().filter((conflict) => key === undefined || conflict.key === key);
   }
 
-  status(options: QueryOptions = {}): Promise<NodeAnswer<NodeStatus>[]> {
-    return this.#askAll(
+  async status(options: QueryOptions = {}): Promise<NodeAnswer<NodeStatus>[] & HealthReport> {
+    const responses = await this.#askAll(
       { kind: 'status' },
       options,
       (result) => expectKind(result, 'status').status,
     );
+    const { health, healthReason } = assessHealth(await this.#healthFacts(responses, options));
+    return Object.assign(responses, { health, healthReason });
+  }
+
+  async #healthFacts(
+    responses: readonly NodeAnswer<NodeStatus>[],
+    options: QueryOptions,
+  ): Promise<HealthFacts> {
+    const known = this.#readFacts();
+    const answers = responses.flatMap((each) => (each.ok ? each.answer : []));
+    const nodes = responses.map(
+      ({ node, ok }) => ({ name: node, state: ok ? 'up' : 'unreachable' }) as const,
+    );
+    const ids = answers.flatMap(({ groups }) => groups.map(({ group }) => group));
+    const facts = { partitions: Math.max(1, ...new Set(ids)), ...known, nodes, answers };
+    const via = responses.find(
+      (each) => each.ok && (!known.isEtcd || each.answer.groups[0]?.leader),
+    );
+    if (!via || answers.length === nodes.length || known.partitions !== undefined) return facts;
+    // The nodes that did not respond may hold further partitions. With etcd, they may be part of a quorum,
+    // which this query proves because it needs one.
+    const call = queryCall({ kind: 'control' }, nodeId(via.node), checkTimeout(options, queryMs));
+    const result = await this.#engine.submit(call).catch(ignoreFailure);
+    if (result?.kind !== 'control') return facts;
+    return {
+      ...facts,
+      partitions: result.row.settings.partitions,
+      hasQuorum: known.isEtcd === true,
+    };
   }
 
   hashes(options: QueryOptions = {}): Promise<NodeAnswer<readonly ReplicaHash[]>[]> {

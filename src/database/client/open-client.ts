@@ -23,7 +23,12 @@ async function openCluster(
   const members = access.nodes.map(({ node, address }) => {
     return { node, server: address.replace('tcp://', ''), others: etcd.others?.[node] ?? [] };
   });
-  return openEtcd(parseEtcdUrl(etcd.url), { members, clusterId: etcd.id ?? null }, options);
+  return openEtcd(
+    parseEtcdUrl(etcd.url),
+    { members, clusterId: etcd.id ?? null },
+    options,
+    access.readFacts,
+  );
 }
 
 /** Opens a cluster in DSYS_HOME for a snapshot, which a recording does not include. */

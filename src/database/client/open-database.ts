@@ -2,6 +2,7 @@
 
 import { clientId, logIndex, nodeId } from '../../core/model/ids.ts';
 import { type Bounds, limits } from '../../core/model/limits.ts';
+import type { HealthFacts } from '../status/health.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import { Database } from './database.ts';
 import { Dispatcher } from './dispatch/dispatcher.ts';
@@ -37,7 +38,14 @@ export function openDatabase({
     openMax: bounds.sessionResultsMax,
   });
   const engine = new Dispatcher({ ...access, platform, routing, session });
-  return new Database({ engine, platform, routing, id, scanEntriesMax: bounds.scanEntriesMax });
+  return new Database({
+    engine,
+    platform,
+    routing,
+    id,
+    scanEntriesMax: bounds.scanEntriesMax,
+    readFacts: () => knownFacts(access),
+  });
 }
 
 /** Opens a PBFT cluster. Only the nodes in `access` count as members, because a node may lie about them. */
@@ -56,5 +64,20 @@ function openVoting({
   const engine = new VotingEngine({ ...access, platform, queries, openMax });
   const routing = new RoutingTable({ nodes: names, partitions: 1 });
   const { scanEntriesMax } = bounds;
-  return new Database({ engine, platform, routing, id: engine.id, scanEntriesMax });
+  return new Database({
+    engine,
+    platform,
+    routing,
+    id: engine.id,
+    scanEntriesMax,
+    readFacts: () => knownFacts(access),
+  });
+}
+
+function knownFacts({ pbft, partitions, readFacts }: ClusterAccess): Partial<HealthFacts> {
+  return {
+    algorithm: pbft ? 'pbft' : 'raft',
+    effects: readFacts?.().faults.map(({ effect }) => effect) ?? [],
+    ...(partitions !== null && { partitions }),
+  };
 }

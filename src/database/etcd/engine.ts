@@ -7,6 +7,7 @@ import { limits } from '../../core/model/limits.ts';
 import type { DsysError } from '../../foundation/errors.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { expectOperation } from '../client/capabilities.ts';
+import type { ClusterAccess } from '../client/cluster-access.ts';
 import { Database } from '../client/database.ts';
 import {
   type CallOptions,
@@ -147,6 +148,7 @@ export function openEtcd(
   address: Pick<EtcdAddress, 'tls' | 'login'>,
   { members, clusterId }: EtcdCluster,
   { platform, name }: EtcdOptions,
+  readFacts?: ClusterAccess['readFacts'],
 ): Database {
   const unique = platform.uniqueId();
   const engine = new EtcdEngine(new Servers(address, members, clusterId));
@@ -156,6 +158,10 @@ export function openEtcd(
     routing: new RoutingTable({ nodes: engine.nodes, partitions: 1 }),
     id: name === undefined ? unique : `${name}/${unique}`,
     scanEntriesMax: limits.scanEntriesMax,
+    readFacts: () => ({
+      isEtcd: true,
+      effects: readFacts?.().faults.map(({ effect }) => effect) ?? [],
+    }),
   });
 }
 

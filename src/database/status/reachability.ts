@@ -2,7 +2,7 @@
 // also covers a node that does not respond to clients. The active faults count too, because an idle group
 // does not notice that it can no longer store or send log entries.
 
-import { majority } from '../../core/model/configuration.ts';
+import { type ConsensusName, majority } from '../../core/model/configuration.ts';
 import { nodeId } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
 import type { NodeStatus, PeerStatus } from '../../core/model/status.ts';
@@ -29,10 +29,12 @@ export interface ReachabilityFacts {
    * True if a quorum is known to have just responded, even if this machine cannot reach all of its members.
    */
   readonly hasQuorum?: boolean;
-  /** For nodes that do not report their connections: whether a fault separates the two. */
-  readonly areCut?: ((one: string, other: string) => boolean) | undefined;
-  /** The active faults. Absent for etcd, which reports no peers, and empty for PBFT, which has no appends. */
-  readonly raftEffects?: readonly LiveEffect[] | undefined;
+  /** Default: raft. */
+  readonly algorithm?: ConsensusName;
+  /** The servers of etcd do not report whom they hear from. */
+  readonly isEtcd?: boolean;
+  /** The active faults. */
+  readonly effects?: readonly LiveEffect[];
 }
 
 const silenceMs = limits.silenceTicks * limits.tickMs;
@@ -64,11 +66,12 @@ export function withSilentLeader(view: GroupView, facts: ReachabilityFacts): Gro
 /** The voters that can store the leader's entries. */
 export function usableVoters({ voters, leader }: GroupView, facts: ReachabilityFacts): string[] {
   const cutOff = cutOffFrom(leader, facts);
-  const { raftEffects: effects = [] } = facts;
-  const writer = leader === null ? null : nextWriter(effects, leader, voters);
+  const { effects = [], isEtcd, algorithm } = facts;
+  const hasAppends = !isEtcd && algorithm !== 'pbft';
+  const writer = leader === null || !hasAppends ? null : nextWriter(effects, leader, voters);
   const isAlive = (voter: string): boolean =>
     statusOf(voter, facts) !== undefined ||
-    (voter === leader && facts.raftEffects !== undefined) ||
+    (voter === leader && !isEtcd) ||
     vouchesFor(leader, voter, facts);
   return voters.filter(
     (voter) =>
@@ -101,7 +104,7 @@ function vouchesFor(
   node: string | null,
   facts: ReachabilityFacts,
 ): boolean {
-  if (facts.raftEffects === undefined || statusOf(node, facts) !== undefined) return false;
+  if (facts.isEtcd || statusOf(node, facts) !== undefined) return false;
   const peer = statusOf(observer, facts)?.peers.find((each) => each.node === node);
   const runs = facts.nodes.some(({ name, state }) => name === node && !isDown(state));
   return runs && peer?.connected === true && peer.silentMs < silenceMs;
@@ -116,7 +119,9 @@ export function cutOffFrom(node: string | null, facts: ReachabilityFacts): reado
   if (node === null) return [];
   const own = statusOf(node, facts);
   const isCutOff = (other: NodeStatus) =>
-    misses(other, node) || (own && (misses(own, other.node) || facts.areCut?.(node, other.node)));
+    misses(other, node) ||
+    (own && misses(own, other.node)) ||
+    areCut(facts.effects ?? [], node, other.node);
   return facts.answers.filter(isCutOff).map((other) => other.node);
 }
 
@@ -186,5 +191,5 @@ export function areCut(active: readonly LiveEffect[], one: string, other: string
   const effects = active.filter(isNetworkEffect);
   const isCut = (from: string, to: string): boolean =>
     linkState(effects, { from: nodeId(from), to: nodeId(to) }).isCut;
-  return one !== other && (isCut(one, other) || isCut(other, one));
+  return one !== other && effects.length > 0 && (isCut(one, other) || isCut(other, one));
 }

@@ -327,7 +327,7 @@ class Follower {
     isFirst: boolean,
   ): Promise<readonly TimelineEvent[]> {
     const answers = statuses.flatMap((each) => (each.ok ? [each.answer] : []));
-    const { nodes, redis } =
+    const { nodes, redis, health, healthReason } =
       this.#db === null
         ? await readStatus(this.#cluster)
         : await reportOfResponses(this.#cluster, this.#db, answers);
@@ -345,6 +345,8 @@ class Follower {
     const lasting = events.filter(
       (event) => isFirst || before.has(nameOf(event)) || (!hasRecords && event.kind === 'role'),
     );
+    // For a user's servers, the health would only repeat the conditions of the nodes.
+    if (hasRecords) lasting.push({ t, kind: 'health', health, healthReason });
     const news = lasting.filter((event) => this.#isNews(event));
     return isFirst ? news.map(asInitial) : news;
   }

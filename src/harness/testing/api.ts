@@ -3,6 +3,7 @@
 
 import type { FaultWarning } from '../../cluster/faults/warning.ts';
 import type { ConnectOptions, Db } from '../../database/client/api.ts';
+import type { HealthReport } from '../../database/status/health.ts';
 import type { Evidence } from '../../verification/checkers/evidence.ts';
 
 export interface TestCluster extends AsyncDisposable {
@@ -152,7 +153,7 @@ export interface SplitOptions {
 }
 
 /** The main fields of `dsys status --json`. The value has all the others too. */
-export interface ClusterStatus {
+export interface ClusterStatus extends HealthReport {
   readonly nodes: readonly {
     readonly name: string;
     readonly state:

@@ -20,6 +20,7 @@ import { warningText } from './error-text.ts';
 import {
   bar,
   durationText,
+  healthText,
   oneLine,
   type Paint,
   type Palette,
@@ -34,7 +35,7 @@ export async function statusLines(report: ClusterReport, palette: Palette): Prom
   return [
     headLine(report, palette),
     ...(await columns(nodeRows(report), Object.values(nodeColumns(report, palette)))),
-    ...cutOffLines(report, palette),
+    ...controlLines(report, palette),
     ...dataLines(report),
     ...(report.cluster.endpoints ? [`ETCD   ${report.cluster.endpoints.join(',')}`] : []),
     ...coordinationLines(report),
@@ -53,14 +54,14 @@ export async function statusLines(report: ClusterReport, palette: Palette): Prom
  * are known.
  */
 async function serverLines(report: ClusterReport, palette: Palette): Promise<string[]> {
-  const { name, nodes, command = [], services = [], url, rolesProblem } = report.cluster;
+  const { command = [], services = [], url, rolesProblem } = report.cluster;
   const hasRoles = report.nodes.some(({ role }) => role !== undefined);
   const upstreams = report.nodes.flatMap(({ upstream }) => upstream ?? []);
   const single =
     upstreams.length > 0 ? `upstream ${upstreams.join(', ')}` : `program ${command[0]}`;
   const what = services.length > 1 ? `services ${services.join(', ')}` : single;
   return [
-    `CLUSTER ${palette.bold(name)}  ${count(nodes, 'node')}  ${what}`,
+    headLine(report, palette),
     ...(await columns(report.nodes, [
       { title: 'NODE', cell: (row) => row.name },
       { title: 'STATE', cell: (row) => statePaint(row.state, palette)(row.state) },
@@ -78,6 +79,7 @@ async function serverLines(report: ClusterReport, palette: Palette): Promise<str
       { title: 'PID', align: 'right', dropOrder: 1, cell: (row) => cell(row.pid) },
       { title: 'UPTIME', align: 'right', dropOrder: 2, cell: (row) => uptimeText(row.uptimeMs) },
     ])),
+    `RUNS   ${what}`,
     ...(url ? [`URL    ${url}`] : []),
     ...(rolesProblem ? [palette.yellow(`ROLES  ${printable(rolesProblem)}`)] : []),
     ...faultLines(report, palette),
@@ -85,27 +87,37 @@ async function serverLines(report: ClusterReport, palette: Palette): Promise<str
   ];
 }
 
-/** For example `CLUSTER lab  3 nodes  leader node2 (term 4)  quorum OK 2/3`. */
+/** For example `CLUSTER lab  3 nodes  degraded: node3 is down, all data is available`. */
 export function headLine(report: ClusterReport, palette: Palette): string {
-  const { bold, red } = palette;
-  const words = vocabularyOf(report.consensus.algorithm);
-  const { leader, term, voters, nodes } = report.consensus.control;
-  // The quorum counts only voters, so their number is shown if some nodes do not vote.
-  const voting = voters.length < nodes.length ? ` (${count(voters.length, 'voter')})` : '';
+  const { name, nodes, bug } = report.cluster;
+  const facts = [
+    `CLUSTER ${palette.bold(name)}`,
+    count(nodes, 'node'),
+    healthText(report, palette),
+    ...(bug === null ? [] : [palette.red(`bug ${bug}`)]),
+  ];
+  return wrapWords(facts.join('  '), { indent: '        ' });
+}
+
+/** For example `CONTROL leader node2 (term 4)  quorum OK 2/3`. PBFT and etcd have only this one group. */
+export function controlLines(report: ClusterReport, palette: Palette): string[] {
+  const { algorithm, control } = report.consensus;
+  const words = vocabularyOf(algorithm);
+  const { leader, term, voters, nodes, cutOff } = control;
+  const hasOneGroup = algorithm === 'pbft' || report.cluster.endpoints !== undefined;
+  const label = hasOneGroup ? algorithm.toUpperCase().padEnd(6) : 'CONTROL';
   const leading =
     leader === null
-      ? red(`no ${words.leader}`)
+      ? palette.red(`no ${words.leader}`)
       : `${words.leader} ${leader} (${words.term} ${term})`;
-  const facts = [
-    `CLUSTER ${bold(report.cluster.name)}`,
-    count(report.cluster.nodes, 'node') + voting,
-    ...(report.consensus.algorithm === 'pbft' ? ['PBFT'] : []),
-    leading,
-    quorumText(report, palette),
-    ...(report.faults.length === 0 ? [] : [`faults ${report.faults.length}`]),
-    ...(report.cluster.bug === null ? [] : [red(`bug ${report.cluster.bug}`)]),
+  // The quorum counts only voters, so their number is shown if some nodes do not vote.
+  const voting =
+    voters.length < nodes.length ? `  ${voters.length} of ${nodes.length} nodes vote` : '';
+  const separated = `CUT OFF from the ${words.leader} ${leader}: ${cutOff.join(' ')}`;
+  return [
+    `${label} ${leading}  ${quorumText(report, palette)}${voting}`,
+    ...(cutOff.length === 0 ? [] : [palette.yellow(separated)]),
   ];
-  return wrapWords(facts, { indent: '        ', between: '  ' });
 }
 
 /** Describes the quorum. It may be unknown if running nodes do not respond. */
@@ -193,13 +205,6 @@ function networkCell(row: Row): string {
   if (row.disturbances !== '') return row.disturbances;
   if (row.keys === null) return '-';
   return row.silentPeers.length === 0 ? 'ok' : `lost ${row.silentPeers.join(',')}`;
-}
-
-export function cutOffLines({ consensus }: ClusterReport, { yellow }: Palette): string[] {
-  const { cutOff, leader } = consensus.control;
-  const { leader: role } = vocabularyOf(consensus.algorithm);
-  if (cutOff.length === 0) return [];
-  return [yellow(`CUT OFF from the ${role} ${leader}: ${cutOff.join(' ')}`)];
 }
 
 export function dataLines(report: ClusterReport): string[] {
@@ -315,7 +320,6 @@ export const raftLines: View = async (report, palette) => {
     ...control,
     id: 0,
     replicas: control.voters,
-    available: control.leader !== null,
   };
   const rows = [controlRow, ...partitions];
   const words = vocabularyOf(report.consensus.algorithm);

@@ -1,20 +1,16 @@
 // The cluster, consensus and data views of `dsys status`. Their length depends on the number of nodes and not
 // on the number of partitions, so each fits a terminal of 80 by 24 for five nodes.
 
-import { warningFor } from '../../cluster/faults/fault-effects.ts';
-import type { FaultReport } from '../../cluster/faults/faults.ts';
 import type { ClusterReport, NodeReport } from '../../cluster/status/report.ts';
 import { byNumber } from '../../core/model/ids.ts';
 import { advice, dsys } from '../../foundation/errors.ts';
-import type { Corrupt } from '../../foundation/faults/fault.ts';
 import { commandWords, formatAdvice } from '../../foundation/invocation.ts';
 import { count } from '../../foundation/phrases.ts';
 import { wrapWords } from '../../foundation/wrapping.ts';
-import { vocabularyOf } from '../../timeline/cluster-state.ts';
 import { type Column, columns } from './columns.ts';
 import {
   cell,
-  cutOffLines,
+  controlLines,
   dataLines,
   faultLines,
   gatewayLines,
@@ -54,9 +50,8 @@ export const clusterLines: View = async (report, palette) => {
       { ...uptime, dropOrder: 2 },
       { ...network, wraps: true },
     ])),
-    ...labeled('HEALTH', healthText(report).split(' ')),
+    ...controlLines(report, palette),
     ...labeled('QUORUM', quorumText(report).split(' ')),
-    ...cutOffLines(report, palette),
     ...membershipLines(report),
     ...gatewayLines(report, palette),
     ...faults.slice(0, faultLinesMax).flatMap((line) => wrap(line.split(' '))),
@@ -71,33 +66,6 @@ function membershipOf({ name }: NodeReport, { membership, consensus }: ClusterRe
   return departure?.how ?? (consensus.control.voters.includes(name) ? 'voter' : 'learner');
 }
 
-/** The status only asks the nodes about themselves, so it cannot tell whether requests succeed. */
-function healthText(report: ClusterReport): string {
-  const { faults, cluster, consensus } = report;
-  if (faults.length === 0) return replicasText(report);
-  const corrupt = faults.filter(isCorruption).map(({ how }) => how);
-  const warning =
-    warningFor({ consensus: consensus.algorithm, nodes: cluster.nodes, corrupt }) ??
-    `${count(faults.length, 'active fault')} may affect requests`;
-  return `${warning}; ${replicasText(report)}`;
-}
-
-/** A report has all the fields of its fault. */
-function isCorruption(fault: FaultReport): fault is FaultReport & Corrupt {
-  return fault.kind === 'corrupt';
-}
-
-function replicasText({ data, cluster, consensus }: ClusterReport): string {
-  const some = (number: number): string =>
-    cluster.partitions === 1 ? 'data' : `${number} of ${cluster.partitions} partitions`;
-  const problems = [
-    ...(data.unavailable > 0 ? [`${some(data.unavailable)} unavailable`] : []),
-    ...(data.underReplicated > 0 ? [`${some(data.underReplicated)} under-replicated`] : []),
-  ];
-  const { leader } = vocabularyOf(consensus.algorithm);
-  return problems.join(', ') || `all replicas are up and have a ${leader}`;
-}
-
 function quorumText({ consensus: { quorum, control } }: ClusterReport): string {
   const needed = `needs ${quorum} of ${count(control.voters.length, 'voter')}`;
   if (control.learners.length === 0) return needed;
@@ -110,7 +78,7 @@ export const consensusLines: View = async (report, palette) => {
   const head = headLine(report, palette);
   const control = [
     ...(await columns(nodeRows(report), [name, state, role, term, commit, applied, lag])),
-    ...cutOffLines(report, palette),
+    ...controlLines(report, palette),
   ];
   if (report.consensus.algorithm === 'pbft') return [head, ...control, ...dataLines(report)];
   if (report.cluster.endpoints !== undefined) return [head, ...control];
@@ -174,7 +142,6 @@ export const dataSummaryLines: View = async (report, palette) => {
     ])),
     '',
     ...labeled('DATA', totals.join('  ').split(' ')),
-    ...labeled('HEALTH', healthText(report).split(' ')),
     ...unknownSizeLines(report),
     ...(isKnown ? conflictLines(report) : []),
     ...membershipLines(report),

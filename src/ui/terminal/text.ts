@@ -1,5 +1,7 @@
 // Pieces of text for terminals: safe keys and values, durations, colors and small bars.
 
+import type { HealthReport } from '../../database/status/health.ts';
+
 const unsafe = /[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/u;
 const unsafeEach = new RegExp(unsafe, 'gu');
 
@@ -118,4 +120,10 @@ export function sparkline(values: readonly number[], max: number): string {
       return bars[Math.min(bars.length, height) - 1] ?? '·';
     })
     .join('');
+}
+
+/** For example `degraded: node3 is down, all data is available`. */
+export function healthText({ health, healthReason }: HealthReport, palette: Palette): string {
+  const paint = { healthy: palette.green, degraded: palette.yellow, unavailable: palette.red };
+  return `${paint[health](health)}: ${healthReason}`;
 }

@@ -1,11 +1,13 @@
 // The screen of `dsys top`: nodes with their throughput, active faults, and the latest events.
 
 import type { RateEvent, Role } from '../../database/events/node-events.ts';
-import { count } from '../../foundation/phrases.ts';
+import type { Health } from '../../database/status/health.ts';
+import { count, cutToWidth } from '../../foundation/phrases.ts';
+import { wrapWords } from '../../foundation/wrapping.ts';
 import { ClusterState, type ObservedNode } from '../../timeline/cluster-state.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
 import { EventFormatter, type EventLine } from '../../timeline/format-event.ts';
-import { type Palette, sparkline } from './text.ts';
+import { healthText, type Palette, sparkline } from './text.ts';
 
 export interface TopScreen {
   readonly columns: number;
@@ -54,6 +56,10 @@ export class TopView {
     this.#rates = this.#rates.filter(({ t }) => t >= this.#clusterState.t - keptMs);
   }
 
+  get health(): Health | null {
+    return this.#clusterState.health?.health ?? null;
+  }
+
   nodes(now: number): readonly NodeSummary[] {
     return this.#clusterState.sortedNodes.map((node) => this.#summaryOf(node, now));
   }
@@ -65,7 +71,7 @@ export class TopView {
     const more = faults.length - faultsShown;
     const shown = more > 0 ? [...faults.slice(0, faultsShown - 1), `… ${more + 1} more`] : faults;
     const above = [
-      this.#headLine(palette),
+      ...this.#headLines(screen),
       ...this.#nodeLines(screen),
       ...this.#gatewayLines(),
       ...shown.map((text, at) => `${at === 0 ? 'FAULTS' : '      '} ${text}`.slice(0, columns)),
@@ -80,8 +86,9 @@ export class TopView {
     ];
   }
 
-  #headLine({ bold, red }: Palette): string {
-    const { opening, nodes, words, isForeign, leaders } = this.#clusterState;
+  #headLines({ palette, columns: width }: TopScreen): readonly string[] {
+    const { bold, red } = palette;
+    const { opening, nodes, words, isForeign, leaders, health } = this.#clusterState;
     const leader = this.#clusterState.leaderOf(0);
     const leading =
       leader === null
@@ -89,14 +96,18 @@ export class TopView {
         : `${words.leader} ${leader.node} (${words.term} ${leader.term})`;
     const claims = leaders.length === 0 ? '' : `leader ${leaders.join(', ')}`;
     const title = `${bold(opening?.cluster ?? '')}  ${count(nodes.size, 'node')}`;
-    return `${title}  ${isForeign ? claims : leading}`.trimEnd();
+    const data = health === null ? '' : healthText(health, palette);
+    const lines = isForeign ? [`${title}  ${claims}`] : [`${title}  ${data}`, leading];
+    return lines.flatMap((line) => wrapWords(line.trimEnd(), { width }).split('\n'));
   }
 
-  #nodeLines({ now, columns, rows, palette }: TopScreen): readonly string[] {
-    const others = 8 + this.#gatewayLines().length;
+  #nodeLines(screen: TopScreen): readonly string[] {
+    const { now, columns, rows, palette } = screen;
+    const others = 7 + this.#headLines(screen).length + this.#gatewayLines().length;
     const nodes = this.nodes(now).slice(0, Math.max(1, rows - others));
     const hidden = this.#clusterState.nodes.size - nodes.length;
-    const name = Math.max(4, ...nodes.map((node) => node.name.length)) + 2;
+    const longest = Math.max(...nodes.map((node) => node.name.length));
+    const name = Math.max(4, Math.min(longest, Math.max(8, columns - 53))) + 2;
     const seconds = Math.max(0, Math.min(60, columns - name - 56));
     const histories = nodes.map((node) => this.#history(node.name, seconds, now));
     const max = Math.max(...histories.flat(), 1);
@@ -109,7 +120,7 @@ export class TopView {
         const role = node.role === null ? '-' : words[node.role];
         const paint = state === 'up' ? palette.green : palette.red;
         const facts = [
-          node.name.padEnd(name) + paint(state.padEnd(13)) + role.padEnd(9),
+          cutToWidth(node.name, name - 2).padEnd(name) + paint(state.padEnd(13)) + role.padEnd(9),
           String(term ?? '-').padStart(6),
           String(leads).padStart(7),
           Math.round(operationsPerSecond).toLocaleString('en').padStart(8),

@@ -27,7 +27,7 @@ function mapStrings<Data>(
 /** Fields that are not masked, because their values come from a fixed list. */
 const wordFields =
   `kind source consensus condition role belief outcome level phase verdict shape of verb
-  encoding reason rule how operation`.split(/\s+/);
+  encoding reason rule how operation health`.split(/\s+/);
 /**
  * Fields that are not masked, because they name the nodes, programs, clients and faults that events refer
  * to.

@@ -29,11 +29,9 @@ it.each<[string, number, LiveEffect[]]>([
   ],
   ['dropped entries', 2, [{ kind: 'drop', message: 'append', ...allLinks }]],
   ['dropped acknowledgments', 2, [{ kind: 'drop', message: 'appended', ...allLinks }]],
-])('with %s, %i idle partitions are unavailable', (_, unavailable, raftEffects) => {
+])('with %s, %i idle partitions are unavailable', (_, unavailable, effects) => {
   const answers = [status('node1', [0, 1, 2]), status('node2', []), status('node3', [])];
-  expect(clusterReport({ cluster, nodes, answers, raftEffects }).data.unavailable).toBe(
-    unavailable,
-  );
+  expect(clusterReport({ cluster, nodes, answers, effects }).data.unavailable).toBe(unavailable);
 });
 
 it('a leader that does not respond to clients counts only while its followers hear from it', () => {
@@ -41,7 +39,7 @@ it('a leader that does not respond to clients counts only while its followers he
   const partitionAfter = (silentMs: number) => {
     const peers = [peerStatus('node1', { silentMs })];
     const answers = ['node2', 'node3'].map((name) => status(name, [], { groups, peers }));
-    return clusterReport({ cluster, nodes, answers, raftEffects: [] }).consensus.partitions[0];
+    return clusterReport({ cluster, nodes, answers, effects: [] }).consensus.partitions[0];
   };
   expect(partitionAfter(5)).toMatchObject({
     leader: 'node1',

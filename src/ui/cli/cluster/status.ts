@@ -52,7 +52,6 @@ async function presentReport(
 ): Promise<CommandResult> {
   const shown = await onlyNode(report, request.node);
   const { paletteFor } = await import('../../terminal/text.ts');
-  const degraded = report.data.unavailable > 0 || report.nodes.some((node) => node.state !== 'up');
   const { recoverySteps } = await import('../../../cluster/status/recovery.ts');
   const { hintLine } = await import('../../terminal/status-view.ts');
   const steps = recoverySteps(report);
@@ -68,7 +67,7 @@ async function presentReport(
       ),
     ],
     names: shown.nodes.map((node) => node.name),
-    exitCode: request.exitCode && degraded ? 1 : 0,
+    exitCode: request.exitCode && report.health !== 'healthy' ? 1 : 0,
   };
 }
 

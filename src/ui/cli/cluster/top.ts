@@ -35,7 +35,11 @@ export async function showTop(cluster: Cluster, output: Output): Promise<Command
         shownAt = now;
         const { columns = 80, rows = 24 } = process.stdout;
         if (isScreen) draw(view, { columns, rows, now, palette });
-        else output.item({ nodes: view.nodes(now) }, plainLines(view, now, palette).join('\n'));
+        else
+          output.item(
+            { health: view.health, nodes: view.nodes(now) },
+            plainLines(view, now, palette).join('\n'),
+          );
       }
     } finally {
       restore();

@@ -13,12 +13,12 @@ import { controlGroup, hasPartialCopies, type ShownGroup } from './state/shown-g
 /** The conditions that count as running. A suspected node responds to dsys, though not to the other nodes. */
 const running: readonly NodeCondition[] = ['up', 'suspect'];
 
-/** For example `All 3 nodes are up. node1 leads in term 3. node2 is cut off from it.` */
+/** For example `Cluster healthy: all data is available. All 3 nodes are up. node1 leads in term 3.` */
 export function summaryOf(clusterState: ClusterState): string {
   const nodes = clusterState.sortedNodes;
   if (nodes.length === 0) return '';
   const up = nodes.filter(({ condition }) => running.includes(condition)).length;
-  const { words, isForeign, leaders } = clusterState;
+  const { words, isForeign, leaders, health } = clusterState;
   const leader = isForeign && leaders.length > 1 ? null : clusterState.leaderOf(0);
   const claims = leaders.length === 0 ? '' : leadersText(leaders);
   const names = leadershipWords(clusterState, controlGroup);
@@ -28,13 +28,15 @@ export function summaryOf(clusterState: ClusterState): string {
       : `${leader.node} ${names.leads} in ${words.term} ${leader.term}`;
   const all = up === 1 ? 'The node is up' : `All ${up} nodes are up`;
   const count = up === nodes.length ? all : `${up} of ${nodes.length} nodes are up`;
-  const cutOff = leader === null ? [] : cutOffFrom(leader.node, clusterState);
+  const data = health && `Cluster ${health.health}: ${health.healthReason}`;
+  // The health already names the nodes that are cut off.
+  const cutOff = leader === null || health !== null ? [] : cutOffFrom(leader.node, clusterState);
   const others =
     cutOff.length === 0
       ? ''
       : `${listOf(cutOff)} ${cutOff.length === 1 ? 'is' : 'are'} cut off from it`;
   const redis = clusterState.gateway === null ? '' : gatewayText(clusterState.gateway);
-  return [count, isForeign ? claims : leads, others, redis]
+  return [data, count, isForeign ? claims : leads, others, redis]
     .filter(Boolean)
     .map((text) => `${text}.`)
     .join(' ');

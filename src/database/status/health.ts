@@ -1,0 +1,174 @@
+// Decides whether the data of a cluster is healthy, degraded or unavailable, and says why. `dsys status`,
+// `dsys top`, the web UI and `db.status()` all show this result. It follows from the nodes' statuses and the
+// active faults, without a test request.
+
+import { quorumOf } from '../../core/model/configuration.ts';
+import { byNumber } from '../../core/model/ids.ts';
+import { count } from '../../foundation/phrases.ts';
+import { type GroupView, groupViews } from './group-views.ts';
+import {
+  areCut,
+  cutOffFrom,
+  diskProblem,
+  isDown,
+  isHidden,
+  type ReachabilityFacts,
+  usableVoters,
+  withSilentLeader,
+} from './reachability.ts';
+
+/**
+ * `unavailable`: some partition cannot commit a write. `degraded`: all of them can, but a node, a replica or
+ * the control group does not work.
+ */
+export type Health = 'healthy' | 'degraded' | 'unavailable';
+
+export interface HealthReport {
+  readonly health: Health;
+  /** How much data is affected and why, such as `node3 is down, all data is available`. Do not parse it. */
+  readonly healthReason: string;
+}
+
+export interface HealthFacts extends ReachabilityFacts {
+  /** 0 for a user's servers, about whose data nothing is known. */
+  readonly partitions: number;
+  /** How many replicas a partition should have. Default: as many as it has voters. */
+  readonly replicas?: number;
+  /** What corrupt nodes can do, if the cluster does not tolerate them. */
+  readonly warning?: string | null;
+}
+
+export interface GroupHealth extends GroupView {
+  /** The voters that can store the leader's entries. */
+  readonly usable: readonly string[];
+  /** The usable voters that respond and are up to date. */
+  readonly copies: readonly string[];
+  readonly isAvailable: boolean;
+  readonly isUnderReplicated: boolean;
+}
+
+/** A replica that is more than this many log entries behind does not count as a copy. */
+const behindMax = 1000;
+
+/** `groups` begins with the control group. */
+export function assessHealth(facts: HealthFacts): HealthReport & { groups: GroupHealth[] } {
+  const groups = groupViews(facts.answers, facts.partitions + 1).map((view) =>
+    assessGroup(withSilentLeader(view, facts), facts),
+  );
+  const causes = describeNodes(facts, groups);
+  const report =
+    facts.partitions === 0 ? assessServers(facts, causes) : assessData(facts, groups, causes);
+  return { ...report, groups };
+}
+
+function assessGroup(view: GroupView, facts: HealthFacts): GroupHealth {
+  const { algorithm = 'raft', hasQuorum = false, replicas = view.voters.length } = facts;
+  const usable = usableVoters(view, facts);
+  const copies = usable.filter((node) => {
+    const report = view.reports.get(node);
+    return report !== undefined && report.lastIndex + behindMax >= view.commitIndex;
+  });
+  const isAvailable =
+    view.leader !== null && (hasQuorum || usable.length >= quorumOf(algorithm, view.voters.length));
+  return { ...view, usable, copies, isAvailable, isUnderReplicated: copies.length < replicas };
+}
+
+function assessData(
+  facts: HealthFacts,
+  [control, ...partitions]: readonly GroupHealth[],
+  causes: readonly string[],
+): HealthReport {
+  const share = ({ length }: readonly GroupHealth[]): string =>
+    length === partitions.length && (length === 1 || facts.answers.length === 0)
+      ? 'all data'
+      : `${length} of ${partitions.length} partitions`;
+  const unavailable = partitions.filter(({ isAvailable }) => !isAvailable);
+  if (unavailable.length > 0) {
+    const what = unavailable.every((group) => mayServeReads(group, facts)) ? 'writes to ' : '';
+    const why = causes.join(', ') || `no ${facts.algorithm === 'pbft' ? 'primary' : 'leader'} yet`;
+    return { health: 'unavailable', healthReason: `${what}${share(unavailable)}; ${why}` };
+  }
+  const problems = [...causes];
+  const lacking = partitions.filter(({ isUnderReplicated }) => isUnderReplicated);
+  if (causes.length === 0 && lacking.length > 0)
+    problems.push(`too few replicas of ${share(lacking)}`);
+  if (!control?.isAvailable) problems.push('locks and changes of members fail');
+  if (problems.length === 0)
+    return { health: 'healthy', healthReason: withFaults('all data is available', facts) };
+  const healthReason = [...problems, facts.warning ?? 'all data is available'].join(', ');
+  return { health: 'degraded', healthReason };
+}
+
+/** A Raft leader confirms a read with heartbeats, for which no replica has to store an entry. */
+function mayServeReads(group: GroupView, facts: HealthFacts): boolean {
+  if (facts.algorithm === 'pbft') return false;
+  const effects = (facts.effects ?? []).filter(
+    ({ kind }) => kind !== 'disk-full' && kind !== 'disk-slow' && kind !== 'drop',
+  );
+  return assessGroup(group, { ...facts, effects }).isAvailable;
+}
+
+function assessServers(facts: HealthFacts, causes: readonly string[]): HealthReport {
+  if (causes.length === 0)
+    return { health: 'healthy', healthReason: withFaults('all nodes are up', facts) };
+  const isAnyUp = facts.nodes.some(({ state }) => state === 'up');
+  return { health: isAnyUp ? 'degraded' : 'unavailable', healthReason: causes.join(', ') };
+}
+
+/** A fault such as a slow network leaves every replica usable, but requests can still time out. */
+function withFaults(text: string, { effects = [] }: HealthFacts): string {
+  if (effects.length === 0) return text;
+  return `${text}, but ${count(effects.length, 'fault is', 'faults are')} active`;
+}
+
+/** For example `node3 is down` and `4 nodes are cut off`. A node is named only for its first problem. */
+function describeNodes(facts: HealthFacts, groups: readonly GroupHealth[]): string[] {
+  const cutOff = findCutOff(facts, groups);
+  const byProblem = new Map<string, string[]>();
+  for (const node of facts.nodes.toSorted((a, b) => byNumber(a.name, b.name))) {
+    const problem =
+      ownProblem(node, facts) ?? (cutOff.has(node.name) ? 'cut off' : replicaProblem(node, groups));
+    if (problem !== null) byProblem.set(problem, [...(byProblem.get(problem) ?? []), node.name]);
+  }
+  return [...byProblem].map(([problem, names]) => {
+    if (names.length === 1) return `${names[0]} is ${problem}`;
+    if (names.length === facts.nodes.length) return `all nodes are ${problem}`;
+    return `${names.length === 2 ? names.join(' and ') : `${names.length} nodes`} are ${problem}`;
+  });
+}
+
+type Node = HealthFacts['nodes'][number];
+
+function ownProblem({ name, state }: Node, { effects = [] }: HealthFacts): string | null {
+  if (isDown(state)) return state === 'paused' ? state : 'down';
+  if (effects.some((each) => each.kind === 'corrupt' && each.node === name)) return 'corrupt';
+  if (state === 'unreachable' || isHidden(effects, name)) return 'unreachable';
+  if (state === 'starting') return state;
+  const disk = diskProblem(effects, name);
+  if (disk === null) return null;
+  return disk === 'full' ? 'out of disk space' : 'stalled on disk writes';
+}
+
+/**
+ * Finds the nodes that are separated from the best-connected node. The leader is no good reference, because
+ * it may be the one that is cut off, or there may be none.
+ */
+function findCutOff(facts: HealthFacts, [control]: readonly GroupHealth[]): Set<string> {
+  const { effects = [], nodes, partitions } = facts;
+  const running = nodes.filter((node) => ownProblem(node, facts) === null).map(({ name }) => name);
+  const separated = running
+    .sort((a, b) => Number(b === control?.leader) - Number(a === control?.leader))
+    .map((one) =>
+      partitions === 0
+        ? running.filter((other) => areCut(effects, one, other))
+        : cutOffFrom(one, facts),
+    );
+  return new Set(separated.sort((a, b) => a.length - b.length)[0]);
+}
+
+function replicaProblem({ name, state }: Node, groups: readonly GroupHealth[]): string | null {
+  if (state === 'suspect') return state;
+  const own = groups.filter(({ voters, leader }) => leader !== null && voters.includes(name));
+  if (own.some(({ usable }) => !usable.includes(name))) return 'not replicating';
+  return own.some(({ copies }) => !copies.includes(name)) ? 'behind' : null;
+}
