@@ -1,8 +1,9 @@
 // `dsys join [NAME]`: adds a node and moves its share of the data to it.
 
 import { openCluster } from '../src/cluster/cluster.ts';
+import { checkLabels, splitLabels } from '../src/foundation/home/labels.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, timeFlag, zoneOfLabel } from '../src/ui/cli/flags.ts';
+import { clusterFlag, labelFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { durationText } from '../src/ui/terminal/text.ts';
@@ -17,11 +18,7 @@ export default class Join extends DsysCommand<typeof Join> {
   };
   static override flags = {
     ...clusterFlag,
-    label: Flags.string({
-      description: 'zone of the node; copies are spread over zones',
-      helpValue: 'zone=ZONE',
-      parse: async (text) => zoneOfLabel(text),
-    }),
+    label: labelFlag('label of the node; copies are spread over the values of zone'),
     wait: Flags.option({ options: ['ready', 'none'] as const })({
       default: 'ready' as const,
       description: 'ready: return once the node has all its replicas',
@@ -30,17 +27,18 @@ export default class Join extends DsysCommand<typeof Join> {
   };
   static override examples = [
     '<%= config.bin %> join',
-    '<%= config.bin %> join node4 --label zone=b',
+    '<%= config.bin %> join node4 --label zone=b --label role=worker',
   ];
 
   async execute({ args, flags, output }: Input<typeof Join>): Promise<CommandResult> {
+    const labels = checkLabels(splitLabels(flags.label ?? []));
     const cluster = await openCluster(flags.name);
     const { joinNode } = await import('../src/cluster/membership/join.ts');
     const { forgetOldRemovals } = await import('../src/cluster/membership/leave.ts');
-    const { label: zone = '', wait, timeout = defaultTimeoutMs } = flags;
+    const { wait, timeout = defaultTimeoutMs } = flags;
     const joined = await withProgress(output, timeout, async (limit, progress) => {
       const name = args.name ?? null;
-      const result = await joinNode(cluster, { name, zone, wait, limit }, progress);
+      const result = await joinNode(cluster, { name, labels, wait, limit }, progress);
       await forgetOldRemovals(cluster, progress.warn);
       return result;
     });

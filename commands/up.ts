@@ -7,6 +7,7 @@ import { readBug } from '../src/cluster/processes/known-bugs.ts';
 import { consensusNames } from '../src/core/model/configuration.ts';
 import type { ConflictRules } from '../src/core/model/control-row.ts';
 import { advice, dsys, exitCodes } from '../src/foundation/errors.ts';
+import { checkLabelLists, splitLabels } from '../src/foundation/home/labels.ts';
 import {
   engineNames,
   leaderChoices,
@@ -19,7 +20,7 @@ import { wrapWords } from '../src/foundation/wrapping.ts';
 import { type FaultNotice, faultNotice } from '../src/ui/cli/cluster/active-faults.ts';
 import { presentStatus } from '../src/ui/cli/cluster/status.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, labelFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
 import { removedLine } from '../src/ui/terminal/status-view.ts';
@@ -48,6 +49,7 @@ export default class Up extends DsysCommand<typeof Up> {
       description: 'zones to assign to the nodes in turn',
       helpValue: 'a,b,c',
     })(),
+    label: labelFlag('label for the nodes; the values of role=a,b are assigned in turn'),
     'dead-node-timeout': timeFlag({
       description: 'treat a node as lost after this long (default 10m)',
     }),
@@ -103,6 +105,7 @@ export default class Up extends DsysCommand<typeof Up> {
     return interruptible((signal) => {
       const options: UpOptions = {
         ...rest,
+        labels: flags.label && checkLabelLists(splitLabels(flags.label)),
         basePort: flags['base-port'],
         deadNodeTimeout: flags['dead-node-timeout'],
         limit: { timeoutMs: timeout, signal },

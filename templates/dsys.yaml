@@ -31,6 +31,9 @@ nodes: 3
 # Zones, assigned to the nodes in turn. Copies are placed in different zones.
 # zones: a,b,c
 
+# Labels for the nodes of a new cluster, which `dsys status` shows. Several values are assigned in turn.
+# labels: { team: shop, role: "worker,cache" }
+
 # A node that is down for longer than this is treated as lost and replaced by the others.
 # deadNodeTimeout: 10m
 

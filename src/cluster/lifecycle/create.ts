@@ -18,6 +18,7 @@ import {
   clusterPaths,
   scratchDirectories,
 } from '../../foundation/home/home.ts';
+import { type Labels, labelsAt } from '../../foundation/home/labels.ts';
 import { removeAtomically } from '../../foundation/home/scratch.ts';
 import type { EngineName } from '../../foundation/home/settings.ts';
 import { wallMs } from '../../foundation/real-time.ts';
@@ -49,6 +50,8 @@ export interface NewCluster {
   readonly leaders: Leaders;
   /** Assigned to the nodes in turn; may be empty. */
   readonly zones: readonly string[];
+  /** All labels except the zone. The values of a list are assigned in turn. */
+  readonly labels?: Labels;
   readonly conflicts?: ConflictRules;
   /** With `etcd`, the nodes are etcd servers. Default: dsys. */
   readonly engine?: EngineName;
@@ -147,17 +150,29 @@ async function fillDirectory(plan: NewCluster): Promise<Cluster> {
     const zone = plan.zones[index % plan.zones.length] ?? '';
     members.push(await makeMember(paths, id, { name, port, zone }));
   }
-  const { replication: replicationFactor, partitions, deadNodeTimeoutMs, leaders } = plan;
+  const {
+    replication: replicationFactor,
+    partitions,
+    deadNodeTimeoutMs,
+    leaders,
+    labels = {},
+  } = plan;
+  const createdAt = new Date(wallMs()).toISOString();
+  const details = members.map(
+    (member, index) =>
+      [member.storageId, { labels: labelsAt(labels, index), joinedAt: createdAt }] as const,
+  );
   const facts = {
     name: paths.name,
     clusterId: id,
-    createdAt: new Date(wallMs()).toISOString(),
+    createdAt,
     seed: plan.seed,
     basePort,
     ...metricsPorts(basePort, plan.nodes),
     settings: { replicationFactor, partitions, resolver: 'lww', deadNodeTimeoutMs, leaders },
     clientPublicKey: client,
     members,
+    ...(Object.keys(labels).length > 0 && { details: Object.fromEntries(details) }),
   } as const;
   if (plan.isTemporary) writeFileSync(paths.temporary, '');
   if (plan.bug !== undefined) writeBrokenProgram(paths, plan.bug);

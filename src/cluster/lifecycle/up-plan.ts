@@ -21,7 +21,9 @@ import {
   defaultName,
   nameToStart,
 } from '../../foundation/home/home.ts';
+import { checkLabelLists, type Labels } from '../../foundation/home/labels.ts';
 import { type ClusterConfig, ranges, readConfigFile } from '../../foundation/home/settings.ts';
+import { labelsOf } from '../../foundation/wire/cluster-file.ts';
 import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
 import { type Cluster, consensusOf, kindOf, knownBlocks, readCluster } from '../cluster.ts';
 import { freshSeed } from '../faults/target.ts';
@@ -211,7 +213,11 @@ export async function planCreate(
   const store = consensus === 'raft' && engine === 'etcd' ? engine : consensus;
   const kind = options.servers === undefined ? store : 'servers';
   const hasOneLog = kind !== 'raft';
-  if (hasOneLog) assertFitsOneLog(kind, wanted, options);
+  const { zone, ...labels } = checkLabelLists(wanted.labels ?? {});
+  if (zone !== undefined && wanted.zones !== undefined)
+    throw argumentError('both zones and the label zone are given', 'leave one of them out');
+  const zones = wanted.zones ?? zone?.split(',');
+  if (hasOneLog) assertFitsOneLog(kind, { ...wanted, ...(zones && { zones }) }, options);
   if (consensus === 'pbft') assertPbftSize(nodes);
   if (engine === 'etcd') await assertEtcdInstalled();
   const partitions = hasOneLog ? 1 : defaults.partitions;
@@ -232,7 +238,8 @@ export async function planCreate(
     partitions: wanted.partitions ?? partitions,
     deadNodeTimeoutMs: wanted.deadNodeTimeout ?? defaults.deadNodeTimeout,
     leaders: wanted.leaders ?? defaults.leaders,
-    zones: wanted.zones ?? [],
+    zones: zones ?? [],
+    labels,
     conflicts: wanted.conflicts ?? {},
     seed: options.seed ?? String(freshSeed()),
     bug: options.bug,
@@ -296,7 +303,7 @@ async function freeBlock(nodes: number, wanted: number | undefined): Promise<num
 }
 
 function given(options: UpOptions): ClusterConfig {
-  const { nodes, basePort, replication, partitions, leaders, zones } = options;
+  const { nodes, basePort, replication, partitions, leaders, zones, labels } = options;
   const { deadNodeTimeout, conflicts, redis, engine, consensus } = options;
   const entries = Object.entries({
     conflicts,
@@ -306,6 +313,7 @@ function given(options: UpOptions): ClusterConfig {
     partitions,
     leaders,
     zones,
+    labels,
     deadNodeTimeout,
     redis,
     engine,
@@ -332,6 +340,7 @@ function assertSameShape(cluster: Cluster, asked: UpOptions, config: ClusterConf
   const nodes = asked.nodes ?? unlessInitial(config.nodes, birth.members.length);
   if (nodes !== undefined && nodes !== cluster.nodes.length)
     throw wrongSize(cluster, { nodes, isFlag: asked.nodes !== undefined });
+  assertHasLabels(cluster, asked.labels ?? {});
   const initial = birth.settings;
   const { replication = unlessInitial(config.replication, initial.replicationFactor) } = asked;
   const pairs = [
@@ -348,6 +357,16 @@ function assertSameShape(cluster: Cluster, asked: UpOptions, config: ClusterConf
   for (const [flag, value, has] of pairs) {
     if (value === undefined || value === has) continue;
     throw otherSetting(name, { flag, value, has, isFlag: asked[flag] !== undefined });
+  }
+}
+
+/** Only new nodes get labels, so a flag with a label that no node has would be lost unnoticed. */
+function assertHasLabels({ file }: Cluster, wanted: Labels): void {
+  for (const [name, list] of Object.entries(wanted)) {
+    const found = new Set(file.members.flatMap((member) => labelsOf(file, member)[name] ?? []));
+    if (list.split(',', file.members.length).every((value) => found.has(value))) continue;
+    const has = found.size === 0 ? `${name} unset` : `${name}=${[...found].join()}`;
+    throw otherSetting(file.name, { flag: 'label', value: `${name}=${list}`, has, isFlag: true });
   }
 }
 

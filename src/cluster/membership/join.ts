@@ -24,8 +24,9 @@ import {
 } from '../../foundation/atomic-files.ts';
 import { advice, argumentError, type Command, DsysError, dsys } from '../../foundation/errors.ts';
 import { type ClusterPaths, nodePaths } from '../../foundation/home/home.ts';
+import type { Labels } from '../../foundation/home/labels.ts';
 import { monotonicMs, wallMs } from '../../foundation/real-time.ts';
-import { type ClusterFile, withMember } from '../../foundation/wire/cluster-file.ts';
+import { type ClusterFile, withDetails, withMember } from '../../foundation/wire/cluster-file.ts';
 import {
   formatIdentityFile,
   formatKeyFile,
@@ -69,7 +70,7 @@ import { groupsToJoin, type NodeMoves, nodeMoves } from './pending-moves.ts';
 
 interface JoinOptions {
   readonly name: string | null;
-  readonly zone: string;
+  readonly labels: Labels;
   readonly wait: 'ready' | 'none';
   readonly limit: WaitLimit;
 }
@@ -104,7 +105,8 @@ export async function joinNode(
   const startedAt = monotonicMs();
   expectCapability(kindOf(cluster), 'members');
   await assertRepairable(cluster, 'add a node');
-  const draft = await draftJoin(cluster.paths, options.name, options.zone);
+  const { zone = '', ...labels } = options.labels;
+  const draft = await draftJoin(cluster.paths, options.name, zone, labels);
   try {
     const joined = await withConnection(cluster, (db) =>
       admit({ cluster, db, draft, ...options, progress, again: dsys`join ${draft.name}` }),
@@ -137,8 +139,13 @@ export async function admit(
   const { name, member, kept } = draft;
   progress.begin(`adding ${name} to the cluster`);
   await requestJoin(admission);
+  const joining = readJsonObjectIfAny(joiningPath(admission.cluster.paths, name));
+  const details = {
+    labels: (joining?.labels ?? {}) as Labels,
+    joinedAt: new Date(wallMs()).toISOString(),
+  };
   const cluster = await changeCluster(admission.cluster.paths, (file) =>
-    isListed(file, member) ? file : change(file, member),
+    isListed(file, member) ? file : withDetails(change(file, member), member, details),
   );
   recordEvent(cluster.paths, { kind: 'join', node: name, detail: { storageId: member.storageId } });
   progress.done(`${name} is a member (${member.addresses.client})`);
@@ -287,6 +294,8 @@ interface NodePlacement {
   /** First of three consecutive ports. */
   readonly port: number;
   readonly zone: string;
+  /** The other labels. joining.json keeps them until the node is in cluster.json. */
+  readonly labels?: Labels;
 }
 
 /** Creates directory, identity and keys of a node. */
@@ -312,10 +321,10 @@ export async function makeMember(
  */
 async function markJoining(
   paths: ClusterPaths,
-  { name, port, zone }: NodePlacement,
+  { name, port, zone, labels }: NodePlacement,
 ): Promise<void> {
   await syncAll([nodePaths(paths, name).identity, keyPath(paths, name), paths.keys, paths.root]);
-  const text = `${JSON.stringify({ schema: 1, port, zone })}\n`;
+  const text = `${JSON.stringify({ schema: 1, port, zone, labels })}\n`;
   await writeFileDurably(joiningPath(paths, name), text);
 }
 
@@ -441,6 +450,7 @@ export async function draftJoin(
   paths: ClusterPaths,
   word: string | null,
   zone: string,
+  labels: Labels = {},
 ): Promise<Draft> {
   return withMembersLock(paths, async () => {
     const cluster = readCluster(paths);
@@ -450,7 +460,7 @@ export async function draftJoin(
       const begun = joiningMember(paths, name);
       if (begun !== null) return { name, member: begun, isNew: false, kept: null, release };
       const port = await findPlace(cluster);
-      return await fresh(cluster, { name, port, zone }, { why: 'old', release });
+      return await fresh(cluster, { name, port, zone, labels }, { why: 'old', release });
     } catch (cause) {
       release();
       throw cause;
@@ -459,7 +469,7 @@ export async function draftJoin(
 }
 
 /**
- * Prepares a replacement with the same name, ports and zone, but new storage. The old directory is renamed
+ * Prepares a replacement with the same name, ports and labels, but new storage. The old directory is renamed
  * and kept.
  */
 export async function draftReplacement(
@@ -473,13 +483,14 @@ export async function draftReplacement(
     const begun = joiningMember(paths, name);
     if (begun !== null) return { name, member: begun, isNew: false, kept: null, release };
     const [port = 0] = portsOfAddresses(old.addresses);
-    return fresh(cluster, { name, port, zone: old.zone }, { why: 'replaced', release });
+    const labels = cluster.file.details?.[old.storageId]?.labels ?? {};
+    return fresh(cluster, { name, port, zone: old.zone, labels }, { why: 'replaced', release });
   });
 }
 
 async function fresh(
   { paths, file }: Cluster,
-  place: { readonly name: string; readonly port: number; readonly zone: string },
+  place: NodePlacement,
   { why, release }: { readonly why: string; readonly release: () => void },
 ): Promise<Draft> {
   const { name } = place;

@@ -23,6 +23,7 @@ import type { ActiveFault } from '../../foundation/faults/file.ts';
 import { followJumps } from '../../foundation/home/clock-file.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import { wallMs } from '../../foundation/real-time.ts';
+import { labelsOf } from '../../foundation/wire/cluster-file.ts';
 import { allClusters, type Cluster, consensusOf, kindOf } from '../cluster.ts';
 import { withRunningNodes } from '../connection.ts';
 import { networkMark } from '../faults/fault-effects.ts';
@@ -321,6 +322,7 @@ function nodeReport(
     address: member?.addresses.client ?? '',
     metrics: gone || metrics === null ? null : `http://${metrics}`,
     zone: member?.zone ?? '',
+    labels: member ? labelsOf(cluster.file, member) : {},
     uptimeMs: gone || facts.record === null ? null : facts.ageMs,
     keys: (answer as EtcdStatus | undefined)?.hidesKeys ? null : (answer?.keys ?? null),
     bytes: answer ? totalBytes(answer.groups.filter(({ group }) => group > 0)) : null,

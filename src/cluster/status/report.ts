@@ -21,6 +21,7 @@ import {
   type ReachabilityFacts,
 } from '../../database/status/reachability.ts';
 import { sum } from '../../foundation/arrays.ts';
+import type { Labels } from '../../foundation/home/labels.ts';
 import { warningFor } from '../faults/fault-effects.ts';
 import type { FaultReport } from '../faults/faults.ts';
 import type { FaultWarning } from '../faults/warning.ts';
@@ -47,6 +48,8 @@ export interface NodeReport {
   readonly metrics: string | null;
   /** The node's zone, or empty if it has none. */
   readonly zone: string;
+  /** All labels, including the zone. */
+  readonly labels: Labels;
   readonly uptimeMs: number | null;
   readonly keys: number | null;
   /** The approximate size of the keys and values in its replicas, or null if it is unknown. */

@@ -17,6 +17,7 @@ import {
 } from '../errors.ts';
 import { decodeText } from '../input/text-file.ts';
 import { packageRoot } from '../package.ts';
+import { checkLabelLists, parseLabelValue } from './labels.ts';
 import { isExtension, parseYaml } from './yaml.ts';
 
 interface Range {
@@ -91,14 +92,6 @@ export function parseDurationUpTo(text: string, msMax: number): number {
   );
 }
 
-export function parseZone(text: string): string {
-  if (/^[\p{L}\p{N}._:/-]{1,64}$/u.test(text)) return text;
-  throw usageError(
-    `${JSON.stringify(text)} is not a valid zone name`,
-    'use up to 64 letters, digits or . _ : / -',
-  );
-}
-
 export const leaderChoices = ['together', 'spread'] as const;
 
 export const engineNames = ['dsys', 'etcd'] as const;
@@ -134,7 +127,7 @@ export function parseConflicts(text: string): ConflictRules {
 
 /** Parses a comma-separated list such as `a,b,c`. */
 export function parseZones(text: string): readonly string[] {
-  return text.split(',').map((zone) => parseZone(zone.trim()));
+  return text.split(',').map((zone) => parseLabelValue(zone.trim(), 'zone'));
 }
 
 /** Every setting is parsed like the flag of the same name. */
@@ -149,6 +142,7 @@ const parsers = {
   engine: parseEngine,
   consensus: parseConsensus,
   zones: parseZones,
+  labels: (text: string) => checkLabelLists(JSON.parse(text)),
   deadNodeTimeout: parseDuration,
   conflicts: parseConflicts,
 };
@@ -220,7 +214,9 @@ export function parseSetting(file: string, name: string, found: unknown): unknow
         : `did you mean ${similar}?`;
     throw invalidFile(file, `unknown setting ${JSON.stringify(name)}`, hint);
   }
-  const isTable = name === 'conflicts' && typeof found === 'object';
+  const isTable = ['conflicts', 'labels'].includes(name) && typeof found === 'object';
+  if (name === 'labels' && (!isTable || found === null || Array.isArray(found)))
+    throw invalidFile(file, 'labels must be names with values', 'use `labels: { role: worker }`');
   if (!['string', 'number', 'boolean'].includes(typeof found) && !isTable)
     throw invalidFile(file, `${name} must be text or a number`, advice`see ${dsys`up --help`}`);
   try {

@@ -25,6 +25,7 @@ import {
 } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
 import { advice, dsys } from '../errors.ts';
+import type { Labels } from '../home/labels.ts';
 import { assertIntact, formatCheckedFile, type JsonField, parseJsonFile } from './json-file.ts';
 import {
   featureLevelMax,
@@ -53,6 +54,8 @@ export interface ClusterFile {
   readonly clientPublicKey: string;
   /** Invariant: at least one member; names are unique. */
   readonly members: readonly Member[];
+  /** By storage id. Members without labels may be missing, and older versions drop this field. */
+  readonly details?: Readonly<Record<string, MemberDetails>>;
   /** The initial configuration that every node starts from. It never changes. Absent in older files. */
   readonly birth: InitialConfiguration;
   /** Only if the nodes are etcd servers. */
@@ -61,6 +64,14 @@ export interface ClusterFile {
   readonly servers?: ServerFacts;
   /** The most recently removed members, oldest first, for error messages. */
   readonly removed: readonly RemovedMember[];
+}
+
+/** What only commands need to know about a member, so it is not in the log of the control group. */
+interface MemberDetails {
+  /** All labels except the zone. */
+  readonly labels: Labels;
+  /** ISO 8601, UTC. */
+  readonly joinedAt: string;
 }
 
 export interface EtcdFacts {
@@ -106,6 +117,19 @@ export function withMember(file: ClusterFile, member: Member): ClusterFile {
   assert(!isRemoved, () => `storage ${member.storageId} was removed and cannot be added again`);
   const others = file.members.filter(({ node }) => node !== member.node);
   return { ...file, members: [...others, member] };
+}
+
+/** Sets the details of a member, and drops those of former members. */
+export function withDetails(file: ClusterFile, member: Member, own: MemberDetails): ClusterFile {
+  const kept = Object.entries(file.details ?? {}).filter(([id]) =>
+    file.members.some((each) => each.storageId === id),
+  );
+  return { ...file, details: { ...Object.fromEntries(kept), [member.storageId]: own } };
+}
+
+/** All labels of a member, including its zone. */
+export function labelsOf({ details }: ClusterFile, { zone, storageId: id }: Member): Labels {
+  return { ...(zone !== '' && { zone }), ...details?.[id]?.labels };
 }
 
 /** Moves a member to `removed`. Returns `file` itself if there is no such member. */
@@ -161,8 +185,10 @@ export function parseClusterFile(text: string, path: string): ClusterFile {
   const servers = root.at('servers').ifPresent((field) => readServerFacts(field, members.length));
   const metricsPort = root.at('metricsPort').ifPresent((field) => field.whole(1, 65_535));
   const removed = root.at('removed').ifPresent(readRemoved) ?? [];
+  const details = root.at('details').ifPresent((field) => readRecord(field, readDetails));
   return {
     ...file,
+    ...(details === null ? {} : { details }),
     ...(metricsPort === null ? {} : { metricsPort }),
     birth,
     removed,
@@ -199,6 +225,21 @@ function readSettings(field: JsonField): Settings {
   };
 }
 
+function readRecord<Value>(
+  field: JsonField,
+  read: (field: JsonField) => Value,
+): Record<string, Value> {
+  const names = Object.keys((field.value ?? {}) as object);
+  return Object.fromEntries(names.map((name) => [name, read(field.at(name))]));
+}
+
+function readDetails(field: JsonField): MemberDetails {
+  return {
+    labels: readRecord(field.at('labels'), (label) => label.text('text', isAny)),
+    joinedAt: field.at('joinedAt').text('a time in ISO 8601', isTime),
+  };
+}
+
 function readEtcd(field: JsonField): EtcdFacts {
   const id = field.at('id').ifPresent((each) => each.text('a hexadecimal number', isHexadecimal));
   const others = field.at('others').ifPresent(readOthers);
@@ -211,14 +252,10 @@ function readEtcd(field: JsonField): EtcdFacts {
 }
 
 function readOthers(field: JsonField): NonNullable<EtcdFacts['others']> {
-  const nodes = Object.keys((field.value ?? {}) as object);
   const isAddress = (text: string) => isEndpoint(`tcp://${text}`);
-  const addressesOf = (node: string) =>
-    field
-      .at(node)
-      .list()
-      .map((each) => each.text('HOST:PORT', isAddress));
-  return Object.fromEntries(nodes.map((node) => [node, addressesOf(node)]));
+  return readRecord(field, (addresses) =>
+    addresses.list().map((each) => each.text('HOST:PORT', isAddress)),
+  );
 }
 
 function readInitialConfiguration(field: JsonField): InitialConfiguration {
@@ -249,12 +286,10 @@ function readSigningKeys(
 
 function readRules(field: JsonField): ConflictRules {
   const isPolicy = (text: string) => (conflictPolicies as readonly string[]).includes(text);
-  const prefixes = Object.keys((field.value ?? {}) as object);
-  const rules = prefixes.map((prefix) => {
-    const policy = field.at(prefix).text(conflictPolicies.join(', '), isPolicy);
-    return [prefix, policy as ConflictPolicy] as const;
-  });
-  return Object.fromEntries(rules);
+  return readRecord(
+    field,
+    (policy) => policy.text(conflictPolicies.join(', '), isPolicy) as ConflictPolicy,
+  );
 }
 
 function readRemoved(field: JsonField): readonly RemovedMember[] {

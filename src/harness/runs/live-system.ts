@@ -121,7 +121,7 @@ class LiveSystem extends ProcessSystem implements StoreUnderTest {
 
   async join(name: string): Promise<void> {
     const limit = { timeoutMs: this.actionTimeoutMs, signal: this.#signal };
-    await joinNode(this.cluster, { name, zone: '', wait: 'ready', limit }, noProgress);
+    await joinNode(this.cluster, { name, labels: {}, wait: 'ready', limit }, noProgress);
     this.cluster = readCluster(this.cluster.paths);
   }
 

@@ -89,7 +89,11 @@ export interface TestCluster extends AsyncDisposable {
   warnings(): Promise<readonly FaultWarning[]>;
 
   /** Adds a node and moves its share of the data to it. Returns its name. */
-  join(options?: { readonly name?: string; readonly zone?: string }): Promise<string>;
+  join(options?: {
+    readonly name?: string;
+    readonly zone?: string;
+    readonly labels?: Readonly<Record<string, string>>;
+  }): Promise<string>;
   /** Removes a node after moving its data. With `force`, even if it is down. */
   leave(node: string, options?: { readonly force?: boolean }): Promise<void>;
   /** Starts a node that is down with an empty disk, and copies its data back to it. */
@@ -168,6 +172,7 @@ export interface ClusterStatus extends HealthReport {
     readonly pid: number | null;
     readonly address: string;
     readonly keys: number | null;
+    readonly labels: Readonly<Record<string, string>>;
     /** The node's role, for servers with an adapter. Null if the node does not report one. */
     readonly role?: 'leader' | 'follower' | null;
   }[];

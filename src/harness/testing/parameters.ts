@@ -6,6 +6,7 @@ import { millisecondsIn } from '../../foundation/home/settings.ts';
 import {
   aBoolean,
   aNumber,
+  anObject,
   anything,
   aString,
   milliseconds,
@@ -43,7 +44,7 @@ export const checks = {
   killOptions: optionsOf({ loseUnsynced: aBoolean }),
   splitOptions: optionsOf<SplitOptions>({ oneWay: aBoolean, reset: aBoolean }),
   isolateOptions: optionsOf({ reset: aBoolean }),
-  joinOptions: optionsOf({ name: aString, zone: aString }),
+  joinOptions: optionsOf({ name: aString, zone: aString, labels: anObject }),
   leaveOptions: optionsOf({ force: aBoolean }),
   messageKind: oneOf(messageKinds),
   diskFault: oneOf(['slow', 'full']),

@@ -33,7 +33,7 @@ import type { Corruption, LossRule, MessageKind } from '../../foundation/faults/
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import { flakyLinks, onLinks, slowLinks } from '../../foundation/faults/proxy/settings.ts';
 import { clusterPaths } from '../../foundation/home/home.ts';
-import { parseZone } from '../../foundation/home/settings.ts';
+import { checkLabels, type Labels } from '../../foundation/home/labels.ts';
 import { anObject, aString, isObject, wrongArgument } from '../../foundation/input/arguments.ts';
 import { withVerdict } from '../../timeline/verdict.ts';
 import { writeArtifacts } from '../../verification/artifacts/artifacts.ts';
@@ -339,10 +339,10 @@ export class LiveTestCluster implements TestCluster {
     return crashes;
   }
 
-  async join(options: { name?: string; zone?: string } = {}): Promise<string> {
+  async join(options: { name?: string; zone?: string; labels?: Labels } = {}): Promise<string> {
     checks.joinOptions(options, 'options', 'join');
-    const zone = options.zone ? parseZone(options.zone) : '';
-    const wanted = { name: options.name ?? null, zone, wait: 'ready', limit: moveLimit } as const;
+    const labels = checkLabels({ ...options.labels, ...(options.zone && { zone: options.zone }) });
+    const wanted = { name: options.name ?? null, labels, wait: 'ready', limit: moveLimit } as const;
     return (await forCaller(joinNode(this.#cluster, wanted, noProgress))).node;
   }
 

@@ -95,6 +95,8 @@ export interface StartOptions {
   readonly replication?: number;
   /** What happens to concurrent writes at `one`, by key prefix. Default: the latest wins. */
   readonly conflicts?: ConflictRules;
+  /** Labels for the nodes. The values of `{ role: 'worker,cache' }` are assigned in turn. */
+  readonly labels?: Readonly<Record<string, string>>;
   /** Also serve Redis clients, at `redisUrl`. */
   readonly redis?: boolean;
   /** A deliberate bug in all nodes, as in `dsys up --bug`. */
@@ -131,6 +133,7 @@ const checkOptions = optionsOf<StartOptions>({
   consensus: oneOf(consensusNames),
   replication: aNumber,
   conflicts: anObject,
+  labels: anObject,
   redis: aBoolean,
   bug: aString,
   timeoutMs: milliseconds,

@@ -3,7 +3,7 @@
 
 import type { Fence } from '../../database/client/api.ts';
 import { advice, dsys, usageError } from '../../foundation/errors.ts';
-import { parseDuration, parseWhole, parseZone } from '../../foundation/home/settings.ts';
+import { parseDuration, parseWhole } from '../../foundation/home/settings.ts';
 import { recipeNames } from '../../foundation/package.ts';
 import { Args, Flags } from './command.ts';
 
@@ -115,10 +115,13 @@ export const targetFlags = {
   }),
 };
 
-/** Parses `zone=a`; zone is the only supported label. */
-export function zoneOfLabel(text: string): string {
-  if (text.startsWith('zone=')) return parseZone(text.slice('zone='.length));
-  throw usageError(`${JSON.stringify(text)} is not a valid label`, 'use zone=NAME, such as zone=a');
+export function labelFlag(description: string) {
+  return Flags.string({
+    description,
+    helpValue: 'NAME=VALUE',
+    multiple: true,
+    multipleNonGreedy: true,
+  });
 }
 
 /** The --verbose flag of commands that give a verdict. */

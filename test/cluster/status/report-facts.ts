@@ -82,6 +82,7 @@ export function nodeReport(name: string, changes: Partial<NodeReport> = {}): Nod
     bytes: 4000,
     leads: 1,
     zone: '',
+    labels: {},
     incarnation: 2,
     silentPeers: [],
     disturbances: '',
