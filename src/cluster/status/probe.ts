@@ -47,6 +47,7 @@ import { gatewayReport } from '../processes/redis-gateway.ts';
 import { errorLines, exitOf, outputOf } from '../processes/server-exit.ts';
 import { upstreamOf } from '../services/layout.ts';
 import { exitReason, readableLines, reasonLines } from './failed-operations.ts';
+import { findJoinTime, findSilentMs, isNewcomer } from './member-history.ts';
 import { withDiskLoss } from './recovery.ts';
 import {
   type ClusterReport,
@@ -254,6 +255,7 @@ function reportFrom(
     nodes,
     answers: [...answers.values()],
     control: currentRow(cluster, control),
+    isNewcomer: (node) => isNewcomer(cluster, node),
     locks: control?.locks ?? [],
     faults: faults.map(faultReport),
     faultsProblem: problem,
@@ -312,6 +314,7 @@ function nodeReport(
   const facts = { ...stateFacts(cluster, name, answers), ...(isReady && { answered: true }) };
   const state = nodeState(facts);
   const answer = answers.get(name);
+  const silentMs = facts.answered ? 0 : findSilentMs(name, [...answers.values()]);
   const gone = facts.condition === 'gone';
   const metrics = metricsAddress(cluster, name);
   const member = cluster.file.members.find((one) => one.node === name);
@@ -323,6 +326,8 @@ function nodeReport(
     metrics: gone || metrics === null ? null : `http://${metrics}`,
     zone: member?.zone ?? '',
     labels: member ? labelsOf(cluster.file, member) : {},
+    joinedAt: member ? findJoinTime(cluster.file, member) : null,
+    lastSeen: silentMs === null ? null : new Date(wallMs() - silentMs).toISOString(),
     uptimeMs: gone || facts.record === null ? null : facts.ageMs,
     keys: (answer as EtcdStatus | undefined)?.hidesKeys ? null : (answer?.keys ?? null),
     bytes: answer ? totalBytes(answer.groups.filter(({ group }) => group > 0)) : null,

@@ -50,6 +50,10 @@ export interface NodeReport {
   readonly zone: string;
   /** All labels, including the zone. */
   readonly labels: Labels;
+  /** When the node became a member or was replaced, in ISO 8601. Null if that is unknown. */
+  readonly joinedAt: string | null;
+  /** When the node last responded to this probe or was heard by a peer, in ISO 8601. Null if unknown. */
+  readonly lastSeen: string | null;
   readonly uptimeMs: number | null;
   readonly keys: number | null;
   /** The approximate size of the keys and values in its replicas, or null if it is unknown. */
@@ -95,6 +99,19 @@ export interface ControlNodeReport {
   readonly appliedIndex: number | null;
   /** Committed entries that the node has not applied. */
   readonly lag: number | null;
+  /** The node's vote in this term, or null if it has not voted or does not report it. */
+  readonly votedFor: string | null;
+  /** The entries in the log, without those that were compacted. */
+  readonly logLength: number | null;
+}
+
+/** Numbers of log entries, summed over the partitions of a node. They are null if it does not respond. */
+interface NodeProgress {
+  readonly name: string;
+  readonly committed: number | null;
+  readonly applied: number | null;
+  readonly lag: number | null;
+  readonly logLength: number | null;
 }
 
 interface PartitionReport {
@@ -171,6 +188,7 @@ export interface ClusterReport extends HealthReport {
       readonly nodes: readonly ControlNodeReport[];
     };
     readonly partitions: readonly PartitionReport[];
+    readonly nodes: readonly NodeProgress[];
   };
   readonly data: {
     readonly keys: number;
@@ -220,6 +238,8 @@ interface ReportInput extends ReachabilityFacts {
   readonly nodes: readonly NodeReport[];
   /** State of the control group, if a node reported it. */
   readonly control?: ControlRow | null;
+  /** Has the node begun a join that is not known to have finished? Default: any node may have. */
+  readonly isNewcomer?: (node: string) => boolean;
   readonly locks?: readonly LockInfo[];
   readonly faults?: readonly FaultReport[];
   readonly aheadMs?: number;
@@ -256,9 +276,10 @@ export function clusterReport(input: ReportInput): ClusterReport {
         ...partitionReport(view, index + 1),
         unseen: view.usable.filter((voter) => !answers.some(({ node }) => node === voter)).length,
       })),
+      nodes: names.map((name) => nodeProgress(name, partitions, answers)),
     },
     data: dataReport({ partitions, answers, names, moves }),
-    membership: { ...membershipReport(answers), ...membershipChanges(names, row, moves) },
+    membership: { ...membershipReport(answers), ...membershipChanges(names, row, moves, input) },
     locks: input.locks ?? [],
     transactions: answers.flatMap(({ transactions }) => transactions),
     faults: input.faults ?? [],
@@ -302,10 +323,12 @@ function membershipChanges(
   names: readonly string[],
   row: ControlRow | null,
   moves: Moves | null,
+  { isNewcomer = () => true }: ReportInput,
 ): MembershipChanges {
   const members = row?.members.map((member) => member.node as string) ?? names;
   return {
-    joining: moves?.joining ?? [],
+    // An old member also waits for replicas if the placement changed while it was cut off or behind.
+    joining: moves?.joining.filter(({ node }) => isNewcomer(node)) ?? [],
     departures: moves?.departures ?? [],
     unlisted: members.filter((member) => !names.includes(member)),
     removed: names.filter((name) => !members.includes(name)),
@@ -327,11 +350,41 @@ function controlReport(
 function controlNode(name: string, view: GroupView): ControlNodeReport {
   const status = view.reports.get(name);
   if (status === undefined) {
-    return { name, role: null, term: null, commitIndex: null, appliedIndex: null, lag: null };
+    return {
+      name,
+      role: null,
+      term: null,
+      commitIndex: null,
+      appliedIndex: null,
+      lag: null,
+      votedFor: null,
+      logLength: null,
+    };
   }
-  const { role, term, commitIndex, appliedIndex } = status;
+  const { role, term, commitIndex, appliedIndex, votedFor = null, logLength = null } = status;
   const lag = Math.max(0, view.commitIndex - appliedIndex);
-  return { name, role, term, commitIndex, appliedIndex, lag };
+  return { name, role, term, commitIndex, appliedIndex, lag, votedFor, logLength };
+}
+
+function nodeProgress(
+  name: string,
+  partitions: readonly GroupView[],
+  answers: readonly NodeStatus[],
+): NodeProgress {
+  const answer = answers.find(({ node }) => node === name);
+  if (answer === undefined)
+    return { name, committed: null, applied: null, lag: null, logLength: null };
+  const own = partitions.filter((view) => replicasOf(view).includes(name));
+  const total = (field: 'commitIndex' | 'appliedIndex' | 'logLength'): number =>
+    sum(own.map(({ reports }) => reports.get(name)?.[field] ?? 0));
+  return {
+    name,
+    committed: total('commitIndex'),
+    applied: total('appliedIndex'),
+    // A node that has not created its replica yet lacks all entries of that partition.
+    lag: sum(own.map((view) => controlNode(name, view).lag ?? view.commitIndex)),
+    logLength: answer.groups[0]?.logLength === undefined ? null : total('logLength'),
+  };
 }
 
 function partitionReport(view: GroupHealth, id: number): Omit<PartitionReport, 'unseen'> {

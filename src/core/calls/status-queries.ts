@@ -171,6 +171,8 @@ function statusOf(replica: Replica): GroupStatus {
     keys: replica.machine.kind === 'data' ? replica.machine.partition.keys : 0,
     conflicts: conflictsOf(replica),
     ...(replica.machine.kind === 'data' && replica.machine.partition.knownSize),
+    logLength: view.lastIndex - view.start.index,
+    ...(view.votedFor !== null && { votedFor: view.votedFor }),
   };
 }
 

@@ -24,6 +24,10 @@ export interface GroupStatus {
   readonly conflicts?: number;
   /** The approximate size of the keys and values. After a restart, it is absent until they are loaded. */
   readonly bytes?: number;
+  /** The entries in the log, without those that were compacted. PBFT, etcd and older nodes omit it. */
+  readonly logLength?: number;
+  /** The vote in the current term. Absent if there is none, or if `logLength` is absent. */
+  readonly votedFor?: NodeId;
 }
 
 /**

@@ -216,6 +216,8 @@ const groupStatus = struct<GroupStatus>({
   keys: count,
   conflicts: optional(count),
   bytes: optional(count),
+  logLength: optional(count),
+  votedFor: optional(node),
 });
 
 const peerStatus = struct<PeerStatus>({

@@ -10,7 +10,7 @@ export interface Column<Row> {
   readonly align?: 'left' | 'right';
   /** On a narrow terminal, columns with a `dropOrder` are omitted, highest number first. */
   readonly dropOrder?: number;
-  /** Wraps long cells; only for the last column. */
+  /** Wraps long cells if the table does not fit. */
   readonly wraps?: boolean;
 }
 
@@ -44,10 +44,10 @@ function fitted<Row>(
   wanted: readonly Column<Row>[],
   width: number,
 ): readonly Column<Row>[] {
+  const fullWidth = (column: Column<Row>): number =>
+    Math.max(...[column.title, ...rows.map(column.cell)].map(visibleLength));
   const widthOf = (column: Column<Row>): number =>
-    column.wraps
-      ? wrappedMin
-      : Math.max(...[column.title, ...rows.map(column.cell)].map(visibleLength));
+    column.wraps ? Math.min(wrappedMin, fullWidth(column)) : fullWidth(column);
   const total = (all: readonly Column<Row>[]): number =>
     all.reduce((sum, column) => sum + widthOf(column) + gap, -gap);
   let shape = wanted;
@@ -57,12 +57,22 @@ function fitted<Row>(
     if (total(shape) <= width) break;
     shape = shape.filter((one) => one !== column);
   }
-  const room = Math.max(wrappedMin, width - total(shape) + wrappedMin);
-  return shape.map((column) =>
-    column.wraps
-      ? { ...column, cell: (row) => wrapWords(column.cell(row), { width: room }) }
-      : column,
-  );
+  let spare = Math.max(0, width - total(shape));
+  return shape.map((column) => {
+    const room = Math.min(fullWidth(column), widthOf(column) + spare);
+    spare -= room - widthOf(column);
+    return column.wraps ? { ...column, cell: (row) => wrapCell(column.cell(row), room) } : column;
+  });
+}
+
+/** A word that is wider than the column is broken, after a comma if it has one. */
+export function wrapCell(text: string, width: number): string {
+  if (visibleLength(text) <= width) return text;
+  const piece = new RegExp(`.{1,${width}}(?:$|(?<=,))|.{${width}}`, 'gu');
+  return wrapWords(text, { width })
+    .split('\n')
+    .flatMap((line) => (visibleLength(line) > width ? (line.match(piece) ?? []) : line))
+    .join('\n');
 }
 
 /** Escapes and wraps one line of the result of a run. */

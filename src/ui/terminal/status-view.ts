@@ -10,12 +10,13 @@ import type {
   NodeReport,
 } from '../../cluster/status/report.ts';
 import type { LockInfo } from '../../database/client/api.ts';
+import { formatLabels } from '../../foundation/home/labels.ts';
 import { exactDuration } from '../../foundation/home/settings.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
-import { count } from '../../foundation/phrases.ts';
-import { wrapWords } from '../../foundation/wrapping.ts';
+import { count, cutToWidth } from '../../foundation/phrases.ts';
+import { terminalWidth, visibleLength, wrapWords } from '../../foundation/wrapping.ts';
 import { vocabularyOf } from '../../timeline/cluster-state.ts';
-import { type Column, columns } from './columns.ts';
+import { type Column, columns, wrapCell } from './columns.ts';
 import { warningText } from './error-text.ts';
 import {
   bar,
@@ -28,13 +29,19 @@ import {
   uptimeText,
 } from './text.ts';
 
-type Row = NodeReport & { readonly control: ControlNodeReport | undefined };
+type Row = NodeReport & {
+  readonly control: ControlNodeReport | undefined;
+  readonly progress: ClusterReport['consensus']['nodes'][number] | undefined;
+};
 
 export async function statusLines(report: ClusterReport, palette: Palette): Promise<string[]> {
   if (report.cluster.command !== undefined) return serverLines(report, palette);
   return [
     headLine(report, palette),
-    ...(await columns(nodeRows(report), Object.values(nodeColumns(report, palette)))),
+    ...(await columns(nodeRows(report), [
+      ...Object.values(nodeColumns(report, palette)),
+      ...labelColumns(report),
+    ])),
     ...controlLines(report, palette),
     ...dataLines(report),
     ...(report.cluster.endpoints ? [`ETCD   ${report.cluster.endpoints.join(',')}`] : []),
@@ -63,12 +70,13 @@ async function serverLines(report: ClusterReport, palette: Palette): Promise<str
   return [
     headLine(report, palette),
     ...(await columns(report.nodes, [
-      { title: 'NODE', cell: (row) => row.name },
+      { title: 'NODE', wraps: true, cell: (row) => row.name },
       { title: 'STATE', cell: (row) => statePaint(row.state, palette)(row.state) },
       ...(hasRoles ? [{ title: 'ROLE', cell: (row: NodeReport) => row.role ?? '-' }] : []),
       { title: 'ADDRESS', cell: (row) => row.address.replace('tcp://', '') || '-' },
       {
         title: 'NETWORK',
+        wraps: true,
         cell: (row) =>
           row.disturbances ||
           ((row.pid === null && !(row.upstream && row.state === 'up')) ||
@@ -78,6 +86,7 @@ async function serverLines(report: ClusterReport, palette: Palette): Promise<str
       },
       { title: 'PID', align: 'right', dropOrder: 1, cell: (row) => cell(row.pid) },
       { title: 'UPTIME', align: 'right', dropOrder: 2, cell: (row) => uptimeText(row.uptimeMs) },
+      ...labelColumns(report),
     ])),
     `RUNS   ${what}`,
     ...(url ? [`URL    ${url}`] : []),
@@ -167,38 +176,58 @@ function connectedVoters({ consensus, membership }: ClusterReport): number {
 
 export function nodeRows({ nodes, consensus }: ClusterReport): Row[] {
   const control = new Map(consensus.control.nodes.map((node) => [node.name, node]));
-  return nodes.map((node) => ({ ...node, control: control.get(node.name) }));
+  const progress = new Map(consensus.nodes.map((node) => [node.name, node]));
+  return nodes.map((node) => ({
+    ...node,
+    control: control.get(node.name),
+    progress: progress.get(node.name),
+  }));
 }
 
 /** The columns of the default view, in order. Other views pick some of them. */
 export function nodeColumns(report: ClusterReport, palette: Palette) {
-  const right = 'right' as const;
   const words = vocabularyOf(report.consensus.algorithm);
   const roleOf = (role: string) => (role in words ? words[role as keyof typeof words] : role);
   return {
-    name: { title: 'NODE', cell: (row) => row.name },
+    name: { title: 'NODE', wraps: true, cell: (row) => row.name },
     state: { title: 'STATE', cell: (row) => statePaint(row.state, palette)(row.state) },
-    role: { title: 'ROLE', cell: (row) => roleOf(row.control?.role ?? '-') },
-    term: { title: words.term.toUpperCase(), align: right, cell: (row) => cell(row.control?.term) },
-    commit: {
-      title: 'COMMIT',
-      align: right,
-      dropOrder: 2,
-      cell: (row) => cell(row.control?.commitIndex),
+    role: { title: 'ROLE', dropOrder: 1, cell: (row) => roleOf(row.control?.role ?? '-') },
+    term: numberColumn(words.term.toUpperCase(), (row) => row.control?.term, 3),
+    commit: numberColumn('COMMIT', (row) => row.progress?.committed, 4),
+    applied: numberColumn('APPLIED', (row) => row.progress?.applied, 8),
+    lag: numberColumn('LAG', (row) => row.progress?.lag),
+    leads: numberColumn('LEADS', (row) => row.leads, 5),
+    keys: numberColumn('KEYS', (row) => row.keys, 2),
+    network: {
+      title: 'NETWORK',
+      wraps: true,
+      // In a large cluster, a list of peers would add many lines to every row.
+      cell: (row) => cutToWidth(networkCell(row), Math.ceil(terminalWidth() / 2)),
     },
-    applied: {
-      title: 'APPLIED',
-      align: right,
-      dropOrder: 3,
-      cell: (row) => cell(row.control?.appliedIndex),
+    pid: numberColumn('PID', (row) => row.pid, 7),
+    uptime: {
+      title: 'UPTIME',
+      align: 'right',
+      dropOrder: 6,
+      cell: (row) => uptimeText(row.uptimeMs),
     },
-    lag: { title: 'LAG', align: right, cell: (row) => cell(row.control?.lag) },
-    leads: { title: 'LEADS', align: right, cell: (row) => cell(row.leads) },
-    keys: { title: 'KEYS', align: right, cell: (row) => cell(row.keys) },
-    network: { title: 'NETWORK', cell: networkCell },
-    pid: { title: 'PID', align: right, dropOrder: 1, cell: (row) => cell(row.pid) },
-    uptime: { title: 'UPTIME', align: right, cell: (row) => uptimeText(row.uptimeMs) },
   } satisfies Record<string, Column<Row>>;
+}
+
+export function numberColumn(
+  title: string,
+  of: (row: Row) => number | null | undefined,
+  dropOrder?: number,
+): Column<Row> {
+  return { title, align: 'right', cell: (row) => cell(of(row)), ...(dropOrder && { dropOrder }) };
+}
+
+/** Returns the LABELS column, or none if no node has a label. */
+export function labelColumns({ nodes }: ClusterReport): Column<NodeReport>[] {
+  if (nodes.every(({ labels }) => Object.keys(labels).length === 0)) return [];
+  return [
+    { title: 'LABELS', wraps: true, cell: (row) => oneLine(formatLabels(row.labels)) || '-' },
+  ];
 }
 
 function networkCell(row: Row): string {
@@ -282,7 +311,10 @@ export function faultLines(
   const problem = faultsProblem === null ? [] : [yellow(`FAULTS unknown: ${faultsProblem}`)];
   return [
     ...problem,
-    ...faults.map((fault, at) => `${at === 0 ? 'FAULTS ' : '       '}${faultLine(fault)}`),
+    ...faults.map((fault, at) => {
+      const text = wrapCell(faultLine(fault), Math.max(16, terminalWidth() - 7));
+      return `${at === 0 ? 'FAULTS ' : '       '}${text.replaceAll('\n', '\n       ')}`;
+    }),
     ...warnings.map((warning) => yellow(`WARNING ${warningText(warning)}`)),
   ];
 }
@@ -329,14 +361,18 @@ export const raftLines: View = async (report, palette) => {
     headLine(report, palette),
     ...(await columns(rows, [
       { title: 'GROUP', cell: (row) => (row.id === 0 ? 'control' : `p${row.id}`) },
-      { title: words.leader.toUpperCase(), cell: (row) => row.leader ?? palette.red('none') },
+      {
+        title: words.leader.toUpperCase(),
+        wraps: true,
+        cell: (row) => row.leader ?? palette.red('none'),
+      },
       {
         title: words.term.toUpperCase(),
         align: 'right',
         cell: (row) => (hasViews ? String(row.term) : knownCount(row.term)),
       },
       { title: 'COMMIT', align: 'right', cell: (row) => knownCount(row.commitIndex) },
-      { title: 'REPLICAS', cell: (row) => row.replicas.join(' ') },
+      { title: 'REPLICAS', wraps: true, cell: (row) => row.replicas.join(' ') },
       { title: 'AVAILABLE', cell: (row) => (row.available ? 'yes' : palette.red('no')) },
     ])),
   ];
@@ -363,7 +399,7 @@ export const ringLines: View = async (report, palette) => {
   return [
     headLine(report, palette),
     ...(await columns(rows, [
-      { title: 'NODE', cell: (row) => row.name },
+      { title: 'NODE', wraps: true, cell: (row) => row.name },
       ...zoneColumns(report),
       ...shareColumns(shares, 'HOLDS', ({ replicas }) => replicas),
       ...shareColumns(shares, 'LEADS', ({ leads }) => leads),
@@ -379,10 +415,10 @@ type Share = ClusterReport['data']['shares'][number];
 const barWidth = 8;
 
 /** Returns the ZONE column, or none if no node has a zone. */
-export function zoneColumns({ nodes }: ClusterReport): Column<{ readonly name: string }>[] {
+function zoneColumns({ nodes }: ClusterReport): Column<{ readonly name: string }>[] {
   const zones = new Map(nodes.map(({ name, zone }) => [name, zone]));
   if ([...zones.values()].every((zone) => zone === '')) return [];
-  return [{ title: 'ZONE', cell: ({ name }) => oneLine(zones.get(name) || '-') }];
+  return [{ title: 'ZONE', wraps: true, cell: ({ name }) => oneLine(zones.get(name) || '-') }];
 }
 
 function shareColumns(
@@ -395,7 +431,7 @@ function shareColumns(
   if (shares.every(({ replicas }) => replicas === 0)) return [{ title, cell: () => '-' }];
   return [
     { title, align: 'right', cell: (row) => String(of(row)) },
-    { title: '', cell: (row) => bar(of(row), most, barWidth) },
+    { title: '', dropOrder: 1, cell: (row) => bar(of(row), most, barWidth) },
   ];
 }
 
@@ -406,7 +442,7 @@ export const linksLines: View = async (report, palette) => {
     const link = cellOf(links, observer, peer) ?? '-';
     return link === 'silent' ? palette.red(link) : link;
   };
-  return [headLine(report, palette), ...(await matrix(report, (peer) => peer, cell))];
+  return [headLine(report, palette), ...(await matrix(report, links, (peer) => peer, cell))];
 };
 
 /**
@@ -424,7 +460,7 @@ export const beliefsLines: View = async (report, palette) => {
   const title = (peer: string): string => (disputed.includes(peer) ? `${peer} ≠` : peer);
   return [
     headLine(report, palette),
-    ...(await matrix(report, title, cell)),
+    ...(await matrix(report, beliefs, title, cell)),
     ...disputed.map((peer) => palette.yellow(disputeLine(report, peer))),
     ...doubtLines(report).map(palette.yellow),
     palette.dim('number after the state: phi, the suspicion level of the failure detector'),
@@ -446,15 +482,17 @@ function phiText(phi: number): string {
 
 /** For example `≠ node3: up says node1; dead say node2 node4`. */
 function disputeLine({ membership }: ClusterReport, peer: string): string {
-  const observers = new Map<string, string[]>();
-  for (const observer of Object.keys(membership.beliefs)) {
-    const belief = cellOf(membership.beliefs, observer, peer);
-    if (belief !== undefined) observers.set(belief, [...(observers.get(belief) ?? []), observer]);
-  }
-  const sides = [...observers].sort().map(([belief, names]) => {
-    return `${belief} according to ${names.join(', ')}`;
-  });
+  const { beliefs } = membership;
+  const sides = groupNames(Object.keys(beliefs), (observer) => cellOf(beliefs, observer, peer)).map(
+    ([belief, names]) => `${belief} according to ${names.join(', ')}`,
+  );
   return `≠ ${peer}: ${sides.join('; ')}`;
+}
+
+/** Groups the names by their state, and leaves out those that have none. */
+function groupNames(names: readonly string[], stateOf: (name: string) => string | undefined) {
+  const states = [...new Set(names.flatMap((name) => stateOf(name) ?? []))].sort();
+  return states.map((state) => [state, names.filter((name) => stateOf(name) === state)] as const);
 }
 
 function doubtLines({ membership }: ClusterReport): string[] {
@@ -465,15 +503,30 @@ function doubtLines({ membership }: ClusterReport): string[] {
     );
 }
 
+/** If the matrix is too wide for the terminal, each row lists the peers by their state instead. */
 async function matrix(
   { nodes }: ClusterReport,
+  states: Matrix<string>,
   title: (peer: string) => string,
   cell: (observer: string, peer: string) => string,
 ): Promise<string[]> {
   const names = nodes.map((node) => node.name);
-  return columns(names, [
+  const lines = await columns(names, [
     { title: 'FROM \\ TO', cell: (name: string) => name },
     ...names.map((peer) => ({ title: title(peer), cell: (name: string) => cell(name, peer) })),
+  ]);
+  if (lines.every((line) => visibleLength(line) <= terminalWidth())) return lines;
+  const peersText = (name: string): string =>
+    groupNames(names, (peer) => cellOf(states, name, peer))
+      .map(([state, peers]) =>
+        ['up', 'connected'].includes(state)
+          ? `${peers.length} ${state}`
+          : `${state}: ${peers.join(' ')}`,
+      )
+      .join('; ');
+  return columns(names, [
+    { title: 'FROM', cell: (name) => name },
+    { title: 'TO', wraps: true, cell: (name) => peersText(name) || '-' },
   ]);
 }
 

@@ -15,15 +15,16 @@ import {
   faultLines,
   gatewayLines,
   headLine,
+  labelColumns,
   membershipLines,
   nodeColumns,
   nodeRows,
+  numberColumn,
   ranges,
   statusLines,
   type View,
-  zoneColumns,
 } from './status-view.ts';
-import { sizeText } from './text.ts';
+import { sizeText, uptimeText } from './text.ts';
 
 type Partition = ClusterReport['consensus']['partitions'][number];
 
@@ -44,20 +45,30 @@ export const clusterLines: View = async (report, palette) => {
       name,
       state,
       { title: 'MEMBER', cell: (row) => membershipOf(row, report) },
-      ...zoneColumns(report),
-      { title: 'ADDRESS', dropOrder: 1, cell: (row) => row.address.replace('tcp://', '') },
-      { ...pid, dropOrder: 3 },
-      { ...uptime, dropOrder: 2 },
-      { ...network, wraps: true },
+      { title: 'ADDRESS', dropOrder: 3, cell: (row) => row.address.replace('tcp://', '') },
+      pid,
+      uptime,
+      { title: 'JOINED', dropOrder: 2, cell: (row) => agoText(row.joinedAt) },
+      {
+        title: 'SEEN',
+        dropOrder: 1,
+        cell: (row) => (row.state === 'up' ? 'now' : agoText(row.lastSeen)),
+      },
+      network,
+      ...labelColumns(report),
     ])),
     ...controlLines(report, palette),
     ...labeled('QUORUM', quorumText(report).split(' ')),
     ...membershipLines(report),
     ...gatewayLines(report, palette),
-    ...faults.slice(0, faultLinesMax).flatMap((line) => wrap(line.split(' '))),
+    ...faults.slice(0, faultLinesMax),
     ...(isShortened ? labeled('MORE', commandWords(details)) : []),
   ];
 };
+
+function agoText(time: string | null): string {
+  return time === null ? '-' : `${uptimeText(Math.max(0, Date.now() - Date.parse(time)))} ago`;
+}
 
 function membershipOf({ name }: NodeReport, { membership, consensus }: ClusterReport): string {
   if (membership.removed.includes(name)) return 'removed';
@@ -74,10 +85,20 @@ function quorumText({ consensus: { quorum, control } }: ClusterReport): string {
 
 /** The control group by node, and the partitions by leader. PBFT and etcd have only one group. */
 export const consensusLines: View = async (report, palette) => {
-  const { name, state, role, term, commit, applied, lag } = nodeColumns(report, palette);
+  const { name, state, role, term } = nodeColumns(report, palette);
   const head = headLine(report, palette);
   const control = [
-    ...(await columns(nodeRows(report), [name, state, role, term, commit, applied, lag])),
+    ...(await columns(nodeRows(report), [
+      name,
+      state,
+      role,
+      term,
+      { title: 'VOTE', wraps: true, cell: (row) => row.control?.votedFor ?? '-' },
+      numberColumn('LOG', (row) => row.control?.logLength, 5),
+      numberColumn('COMMIT', (row) => row.control?.commitIndex, 4),
+      numberColumn('APPLIED', (row) => row.control?.appliedIndex, 6),
+      numberColumn('LAG', (row) => row.control?.lag),
+    ])),
     ...controlLines(report, palette),
   ];
   if (report.consensus.algorithm === 'pbft') return [head, ...control, ...dataLines(report)];
@@ -91,11 +112,11 @@ export const consensusLines: View = async (report, palette) => {
     palette.bold('Partitions by leader') +
       formatAdvice(advice` (all rows: ${dsys`status --view raft`})`),
     ...(await columns(byLeader, [
-      { title: 'LEADER', cell: ({ label }) => label },
+      { title: 'LEADER', wraps: true, cell: ({ label }) => label },
       { title: 'AVAILABLE', align: 'right', cell: availableText },
       { title: 'TERM', align: 'right', cell: (row) => spanText(row, 'term') },
       { title: 'COMMIT', align: 'right', cell: (row) => spanText(row, 'commitIndex') },
-      { title: 'MAX LAG', cell: lagText },
+      { title: 'MAX LAG', wraps: true, cell: lagText },
       idsColumn,
     ])),
   ];
@@ -133,6 +154,7 @@ export const dataSummaryLines: View = async (report, palette) => {
         align: 'right',
         cell: ({ bytes }) => bytesText(bytes),
       },
+      numberColumn('LOG', (row) => row.progress?.logLength),
     ])),
     '',
     ...(await columns(byCopies, [
@@ -210,9 +232,5 @@ function lagText({ partitions }: Folded): string {
 }
 
 function labeled(label: string, words: readonly string[]): string[] {
-  return wrap([label.padEnd(6), ...words]);
-}
-
-function wrap(words: readonly string[]): string[] {
-  return wrapWords(words, { indent: '       ' }).split('\n');
+  return wrapWords([label.padEnd(6), ...words], { indent: '       ' }).split('\n');
 }

@@ -83,6 +83,8 @@ export function nodeReport(name: string, changes: Partial<NodeReport> = {}): Nod
     leads: 1,
     zone: '',
     labels: {},
+    joinedAt: null,
+    lastSeen: null,
     incarnation: 2,
     silentPeers: [],
     disturbances: '',

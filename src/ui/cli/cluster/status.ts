@@ -81,7 +81,11 @@ async function chosenLines(
   return blocks.flatMap((lines, index) => (index === 0 ? lines : ['', ...lines]));
 }
 
-async function viewLines(report: ClusterReport, view: View, palette: Palette): Promise<string[]> {
+export async function viewLines(
+  report: ClusterReport,
+  view: View,
+  palette: Palette,
+): Promise<string[]> {
   const others = await import('../../terminal/status-view.ts');
   const summaries = await import('../../terminal/summary-views.ts');
   const lines = {
@@ -94,7 +98,9 @@ async function viewLines(report: ClusterReport, view: View, palette: Palette): P
     links: others.linksLines,
     beliefs: others.beliefsLines,
   }[view];
-  return lines(report, palette);
+  // The tables already fit, but a line below them can name any number of nodes.
+  const printed = (await lines(report, palette)).flatMap((line) => line.split('\n'));
+  return printed.map((line) => wrapWords(line, { indent: '       ' }));
 }
 
 async function onlyNode(report: ClusterReport, word: string | undefined): Promise<ClusterReport> {
