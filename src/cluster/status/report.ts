@@ -257,6 +257,7 @@ export function clusterReport(input: ReportInput): ClusterReport {
   const { groups, ...health } = assessHealth({
     ...input,
     partitions: cluster.partitions,
+    placement: row?.placement,
     replicas: Math.max(1, Math.min(cluster.replicationFactor, staying)),
     warning: warningFor({ consensus: algorithm, nodes: cluster.nodes, corrupt }),
   });

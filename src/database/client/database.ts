@@ -27,6 +27,7 @@ import { excerptBytes, type ReplicaState } from '../../core/model/replica-view.t
 import type { NodeStatus, ReplicaHash } from '../../core/model/status.ts';
 import { DsysError, ignoreFailure } from '../../foundation/errors.ts';
 import { assessHealth, type HealthFacts, type HealthReport } from '../status/health.ts';
+import { isHidden } from '../status/reachability.ts';
 import type {
   AdministerOptions,
   BatchOperation,
@@ -266,7 +267,10 @@ export class Database implements Db {
     const via = responses.find(
       (each) => each.ok && (!known.isEtcd || each.answer.groups[0]?.leader),
     );
-    if (!via || answers.length === nodes.length || known.partitions !== undefined) return facts;
+    const knowsEnough =
+      known.partitions !== undefined &&
+      !nodes.some(({ name }) => isHidden(known.effects ?? [], name));
+    if (!via || answers.length === nodes.length || knowsEnough) return facts;
     // The nodes that did not respond may hold further partitions. With etcd, they may be part of a quorum,
     // which this query proves because it needs one.
     const call = queryCall({ kind: 'control' }, nodeId(via.node), checkTimeout(options, queryMs));
@@ -274,6 +278,7 @@ export class Database implements Db {
     if (result?.kind !== 'control') return facts;
     return {
       ...facts,
+      placement: result.row.placement,
       partitions: result.row.settings.partitions,
       hasQuorum: known.isEtcd === true,
     };

@@ -8,6 +8,7 @@ import { count } from '../../foundation/phrases.ts';
 import { type GroupView, groupViews } from './group-views.ts';
 import {
   areCut,
+  canConfirmReads,
   cutOffFrom,
   diskProblem,
   isDown,
@@ -15,11 +16,12 @@ import {
   type ReachabilityFacts,
   usableVoters,
   withSilentLeader,
+  worksUnseen,
 } from './reachability.ts';
 
 /**
- * `unavailable`: some partition cannot commit a write. `degraded`: all of them can, but a node, a replica or
- * the control group does not work.
+ * `unavailable`: some partition cannot be written or read at `quorum`. `degraded`: all of them can, but a
+ * node, a replica or the control group does not work.
  */
 export type Health = 'healthy' | 'degraded' | 'unavailable';
 
@@ -34,6 +36,8 @@ export interface HealthFacts extends ReachabilityFacts {
   readonly partitions: number;
   /** How many replicas a partition should have. Default: as many as it has voters. */
   readonly replicas?: number;
+  /** The nodes that should hold each group. */
+  readonly placement?: readonly (readonly string[])[] | undefined;
   /** What corrupt nodes can do, if the cluster does not tolerate them. */
   readonly warning?: string | null;
 }
@@ -52,9 +56,11 @@ const behindMax = 1000;
 
 /** `groups` begins with the control group. */
 export function assessHealth(facts: HealthFacts): HealthReport & { groups: GroupHealth[] } {
-  const groups = groupViews(facts.answers, facts.partitions + 1).map((view) =>
-    assessGroup(withSilentLeader(view, facts), facts),
-  );
+  const groups = groupViews(facts.answers, facts.partitions + 1).map((view, id) => {
+    const group = assessGroup(withSilentLeader(view, facts), facts);
+    if (view.reports.size > 0) return group;
+    return { ...group, isAvailable: worksUnseen(facts.placement?.[id] ?? [], facts) };
+  });
   const causes = describeNodes(facts, groups);
   const report =
     facts.partitions === 0 ? assessServers(facts, causes) : assessData(facts, groups, causes);
@@ -69,7 +75,9 @@ function assessGroup(view: GroupView, facts: HealthFacts): GroupHealth {
     return report !== undefined && report.lastIndex + behindMax >= view.commitIndex;
   });
   const isAvailable =
-    view.leader !== null && (hasQuorum || usable.length >= quorumOf(algorithm, view.voters.length));
+    view.leader !== null &&
+    canConfirmReads(view, facts) &&
+    (hasQuorum || usable.length >= quorumOf(algorithm, view.voters.length));
   return { ...view, usable, copies, isAvailable, isUnderReplicated: copies.length < replicas };
 }
 
@@ -85,7 +93,8 @@ function assessData(
   const unavailable = partitions.filter(({ isAvailable }) => !isAvailable);
   if (unavailable.length > 0) {
     const what = unavailable.every((group) => mayServeReads(group, facts)) ? 'writes to ' : '';
-    const why = causes.join(', ') || `no ${facts.algorithm === 'pbft' ? 'primary' : 'leader'} yet`;
+    const leader = facts.algorithm === 'pbft' ? 'primary' : 'leader';
+    const why = causes.join(', ') || `no ${leader} has a quorum`;
     return { health: 'unavailable', healthReason: `${what}${share(unavailable)}; ${why}` };
   }
   const problems = [...causes];
@@ -103,7 +112,7 @@ function assessData(
 function mayServeReads(group: GroupView, facts: HealthFacts): boolean {
   if (facts.algorithm === 'pbft') return false;
   const effects = (facts.effects ?? []).filter(
-    ({ kind }) => kind !== 'disk-full' && kind !== 'disk-slow' && kind !== 'drop',
+    ({ kind }) => kind !== 'disk-full' && kind !== 'disk-slow',
   );
   return assessGroup(group, { ...facts, effects }).isAvailable;
 }
@@ -124,10 +133,12 @@ function withFaults(text: string, { effects = [] }: HealthFacts): string {
 /** For example `node3 is down` and `4 nodes are cut off`. A node is named only for its first problem. */
 function describeNodes(facts: HealthFacts, groups: readonly GroupHealth[]): string[] {
   const cutOff = findCutOff(facts, groups);
+  // It is not a replica's own problem if its leader is cut off.
+  const led = groups.filter(({ leader }) => leader !== null && !cutOff.has(leader));
   const byProblem = new Map<string, string[]>();
   for (const node of facts.nodes.toSorted((a, b) => byNumber(a.name, b.name))) {
     const problem =
-      ownProblem(node, facts) ?? (cutOff.has(node.name) ? 'cut off' : replicaProblem(node, groups));
+      ownProblem(node, facts) ?? (cutOff.has(node.name) ? 'cut off' : replicaProblem(node, led));
     if (problem !== null) byProblem.set(problem, [...(byProblem.get(problem) ?? []), node.name]);
   }
   return [...byProblem].map(([problem, names]) => {
@@ -168,7 +179,7 @@ function findCutOff(facts: HealthFacts, [control]: readonly GroupHealth[]): Set<
 
 function replicaProblem({ name, state }: Node, groups: readonly GroupHealth[]): string | null {
   if (state === 'suspect') return state;
-  const own = groups.filter(({ voters, leader }) => leader !== null && voters.includes(name));
-  if (own.some(({ usable }) => !usable.includes(name))) return 'not replicating';
+  const own = groups.filter(({ voters }) => voters.includes(name));
+  if (own.some(({ usable }) => !usable.includes(name))) return 'unable to replicate';
   return own.some(({ copies }) => !copies.includes(name)) ? 'behind' : null;
 }

@@ -2,7 +2,7 @@
 // also covers a node that does not respond to clients. The active faults count too, because an idle group
 // does not notice that it can no longer store or send log entries.
 
-import { type ConsensusName, majority } from '../../core/model/configuration.ts';
+import { type ConsensusName, majority, quorumOf } from '../../core/model/configuration.ts';
 import { nodeId } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
 import type { NodeStatus, PeerStatus } from '../../core/model/status.ts';
@@ -78,6 +78,7 @@ export function usableVoters({ voters, leader }: GroupView, facts: ReachabilityF
       isAlive(voter) &&
       !cutOff.includes(voter) &&
       diskProblem(effects, voter) === null &&
+      (algorithm !== 'pbft' || canExecute(effects, voter, voters)) &&
       (writer === null || canReplicate(effects, writer, voter)),
   );
 }
@@ -96,6 +97,25 @@ export function nextWriter(
   const others = effects.filter(({ kind }) => kind !== 'drop');
   if (others.length === effects.length || !reachesMajority(others, leader)) return leader;
   return [leader, ...voters].find((node) => reachesMajority(effects, node)) ?? leader;
+}
+
+/**
+ * If faults hide all replicas of a group from clients, no node reports on that group. It still works if a
+ * majority of them can replicate, and another node hears from them and so can forward requests.
+ */
+export function worksUnseen(replicas: readonly string[], facts: ReachabilityFacts): boolean {
+  const { effects = [], answers } = facts;
+  const alive = replicas.filter(
+    (replica) =>
+      isHidden(effects, replica) &&
+      diskProblem(effects, replica) === null &&
+      answers.some(({ node }) => vouchesFor(node, replica, facts)),
+  );
+  return alive.some(
+    (leader) =>
+      alive.filter((node) => canReplicate(effects, leader, node)).length >=
+      majority(replicas.length),
+  );
 }
 
 /** Does the observer hear from a running node that did not respond to us? */
@@ -173,17 +193,49 @@ export function canReplicate(
   node: string,
   what: 'entries' | 'snapshots' = 'entries',
 ): boolean {
-  const arrives = (kind: MessageKind, from: string, to: string): boolean => {
-    const link = linkState(effects.filter(isNetworkEffect), { from: nodeId(from), to: nodeId(to) });
-    const isRejected = effects.some(
-      (each) => each.kind === 'corrupt' && each.how === 'bad-signature' && each.node === from,
-    );
-    return !link.isCut && link.loss < 1 && !link.dropped.has(kind) && !isRejected;
-  };
   if (leader === node || effects.length === 0) return true;
   return what === 'entries'
-    ? arrives('append', leader, node) && arrives('appended', node, leader)
-    : arrives('install-snapshot', leader, node) && arrives('snapshot-ack', node, leader);
+    ? arrives(effects, 'append', leader, node) && arrives(effects, 'appended', node, leader)
+    : arrives(effects, 'install-snapshot', leader, node) &&
+        arrives(effects, 'snapshot-ack', node, leader);
+}
+
+/** A Raft leader serves a read only after a majority has acknowledged a heartbeat. */
+export function canConfirmReads({ voters }: GroupView, facts: ReachabilityFacts): boolean {
+  const drops = facts.effects?.filter(({ kind }) => kind === 'drop') ?? [];
+  if (drops.length === 0 || facts.algorithm === 'pbft') return true;
+  const confirms = (leader: string, node: string): boolean =>
+    arrives(drops, 'heartbeat', leader, node) && arrives(drops, 'heartbeat-ack', node, leader);
+  return voters.some(
+    (leader) => voters.filter((node) => confirms(leader, node)).length >= majority(voters.length),
+  );
+}
+
+/** A PBFT node executes a batch after it has received it, and two rounds of votes from a quorum. */
+function canExecute(
+  effects: readonly LiveEffect[],
+  node: string,
+  voters: readonly string[],
+): boolean {
+  const drops = effects.filter(({ kind }) => kind === 'drop');
+  const senders = (kind: MessageKind): number =>
+    voters.filter((voter) => arrives(drops, kind, voter, node)).length;
+  const votes = Math.min(senders('prepare'), senders('commit'));
+  return senders('pre-prepare') > 1 && votes >= quorumOf('pbft', voters.length);
+}
+
+function arrives(
+  effects: readonly LiveEffect[],
+  kind: MessageKind,
+  from: string,
+  to: string,
+): boolean {
+  if (from === to) return true;
+  const link = linkState(effects.filter(isNetworkEffect), { from: nodeId(from), to: nodeId(to) });
+  const isRejected = effects.some(
+    (each) => each.kind === 'corrupt' && each.how === 'bad-signature' && each.node === from,
+  );
+  return !link.isCut && link.loss < 1 && !link.dropped.has(kind) && !isRejected;
 }
 
 /** Is the link between the two nodes cut in at least one direction? */
