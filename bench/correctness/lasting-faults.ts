@@ -1,6 +1,7 @@
 // Checks that a cluster keeps working while a fault lasts. Each row of the table starts a cluster, injects
 // one fault, never heals it, and runs every verb. Rows have names like `isolate/leader/3`, and `--only`
-// selects them by parts of their names, as in `--only isolate,follower/5`.
+// selects them by parts of their names, as in `--only isolate,follower/5`. The word `status` among them
+// selects that column. It is the only column of the rows in which a majority has the fault.
 
 import assert from 'node:assert/strict';
 import { tmpdir } from 'node:os';
@@ -11,6 +12,7 @@ import { groupOfKey } from '../../src/foundation/wire/key-hash.ts';
 import { BenchCluster, loadBuild, thisBuild } from '../lib/cluster.ts';
 import { runProgram } from '../lib/runner.ts';
 import { type LastingFault, lastingFaults } from './lasting-faults/faults.ts';
+import { expectTrueHealth } from './lasting-faults/health.ts';
 import {
   changesOfMembers,
   operations,
@@ -40,7 +42,7 @@ interface Cell {
 
 const rows = [3, 5].flatMap((nodes) =>
   lastingFaults.flatMap((fault) =>
-    ['leader', 'follower', ...(fault.harm === 'none' ? ['all'] : [])].map(
+    ['leader', 'follower', fault.harm === 'none' ? 'all' : 'majority'].map(
       (target): Row => ({ name: `${fault.name}/${target}/${nodes}`, fault, target, nodes }),
     ),
   ),
@@ -55,10 +57,9 @@ async function prepare(cluster: BenchCluster, db: Db, { fault, target }: Row): P
   );
   const pid = nodes.find(({ name }) => name === node)?.pid;
   assert(partition && node && pid, 'the new cluster has no leader');
-  const keyFor = (prefix: string): string => {
+  const keyFor = (prefix: string, id = partition.id): string => {
     for (let number = 0; ; number++)
-      if (groupOfKey(`${prefix}:${number}`, partitions) === partition.id)
-        return `${prefix}:${number}`;
+      if (groupOfKey(`${prefix}:${number}`, partitions) === id) return `${prefix}:${number}`;
   };
   const keys = [...storedKeys, keyFor('read'), keyFor('deleted')];
   await Promise.all(
@@ -66,7 +67,20 @@ async function prepare(cluster: BenchCluster, db: Db, { fault, target }: Row): P
   );
   const changes = db.watch({ prefix: 'watched' });
   await changes.ready;
-  return { cluster, db, fault, node, pid, key: keyFor('probe'), keyFor, changes };
+  const partitionKeys = consensus.partitions.map(({ id }) => keyFor('health', id));
+  const peer = partition.replicas.find((each) => each !== node) ?? '';
+  return {
+    cluster,
+    db,
+    fault,
+    node,
+    peer,
+    partitionKeys,
+    pid,
+    key: keyFor('probe'),
+    keyFor,
+    changes,
+  };
 }
 
 async function runCell(
@@ -83,22 +97,26 @@ async function runCell(
   return { verb, ...result, ms: Math.round(performance.now() - begin) };
 }
 
-async function runRow(cluster: BenchCluster, row: Row): Promise<Cell[]> {
+async function runRow(cluster: BenchCluster, row: Row, isStatusOnly: boolean): Promise<Cell[]> {
   await cluster.up('--partitions', `${partitions}`);
   await using db = await cluster.connect();
   const context = await prepare(cluster, db, row);
-  const target = row.target === 'all' ? 'all' : context.node;
+  const { node, peer } = context;
+  const target = { all: 'all', majority: `${node},${peer}` }[row.target] ?? node;
   const [command = '', ...rest] = row.fault.command.replace('NODE', target).split(' ');
   await cluster.dsys(command, ...rest);
   const runAll = (verbs: Readonly<Record<string, Verb>>, msMax: number) =>
     Promise.all(Object.entries(verbs).map((verb) => runCell(context, verb, msMax)));
   const effect = async () => assert(await row.fault.isInEffect(context), 'the fault has no effect');
+  const checkStatus = () => runAll({ status: expectTrueHealth }, commandMsMax);
+  if (isStatusOnly || row.target === 'majority') return await checkStatus();
   // A write at `one` is never sent twice, so the client must first notice a node that has gone silent.
   const failover = () => db.put(context.key, 'x', { timeoutMs: operationMsMax });
   const cells = [
     ...(await runAll({ effect }, operationMsMax)),
     ...(await runAll({ failover }, operationMsMax)),
     ...(await runAll(operations, operationMsMax)),
+    ...(await checkStatus()),
     ...(await runAll(queries, commandMsMax)),
   ];
   for (const verb of Object.entries(changesOfMembers)) {
@@ -126,8 +144,10 @@ await runProgram({
   defaults: { seconds: 1, rounds: 1, seed: 'lasting-faults', nodes: 3 },
   async run({ only = '', jobs, program }, { cleanup, say }) {
     const build = program === undefined ? thisBuild : await loadBuild(program);
-    const queue = rows.filter(({ name }) =>
-      only.split(',').some((word) => `/${name}`.includes(`/${word}`)),
+    const isStatusOnly = only.split(',').includes('status');
+    const queue = rows.filter(
+      ({ name }) =>
+        only === 'status' || only.split(',').some((word) => `/${name}`.includes(`/${word}`)),
     );
     assert(queue.length > 0, `no row matches ${only}`);
     const results: Record<string, readonly Cell[]> = {};
@@ -135,7 +155,7 @@ await runProgram({
       for (let row = queue.shift(); row !== undefined; row = queue.shift()) {
         const cluster = await BenchCluster.prepare(row.nodes, tmpdir(), build);
         cleanup(() => cluster.close());
-        const cells = await runRow(cluster, row).catch((error: unknown): Cell[] => [
+        const cells = await runRow(cluster, row, isStatusOnly).catch((error: unknown): Cell[] => [
           { verb: 'setup', outcome: 'failed', ms: 0, why: String(error) },
         ]);
         results[row.name] = cells;

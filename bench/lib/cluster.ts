@@ -8,6 +8,7 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join, resolve } from 'node:path';
 import { pathToFileURL } from 'node:url';
+import { promisify } from 'node:util';
 import { blockSize, randomBlock } from '../../src/cluster/ports/port-blocks.ts';
 import { releasePorts } from '../../src/cluster/ports/reservations.ts';
 import type { Db } from '../../src/database/client/api.ts';
@@ -130,6 +131,13 @@ export class BenchCluster {
     if (exitCode === 0) return output;
     const shown = `${JSON.stringify(output)}${errors}`;
     throw new Error(`dsys ${command} ${rest.join(' ')} failed:\n${shown}`);
+  }
+
+  /** Runs a command, and returns what it prints for a person. */
+  async text(command: string): Promise<string> {
+    const argv = [this.#build.program, command, '--name', name];
+    const env = { ...process.env, DSYS_HOME: this.home, NO_COLOR: '1' };
+    return (await promisify(execFile)(process.execPath, argv, { env })).stdout;
   }
 
   /** Runs a command with --json, and returns its output and exit code. */

@@ -14,6 +14,10 @@ export interface RowContext extends Victim {
   readonly fault: LastingFault;
   /** Returns a key with this prefix, in the partition of `key`. */
   readonly keyFor: (prefix: string) => string;
+  /** Another node with a replica of `key`. */
+  readonly peer: string;
+  /** One key of each partition. */
+  readonly partitionKeys: readonly string[];
   /** A watch of the prefix `watched`, which began before the fault. */
   readonly changes: Changes;
 }
