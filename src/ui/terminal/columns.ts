@@ -31,7 +31,12 @@ export async function columns<Row>(
     colAligns: shape.map((column) => column.align ?? 'left'),
   });
   table.push(shape.map((column) => column.title));
-  for (const row of rows) table.push(shape.map((column) => column.cell(row)));
+  for (const row of rows) {
+    // Each line becomes a row, because cli-table3 takes seconds for a cell with many lines.
+    const cells = shape.map((column) => column.cell(row).split('\n'));
+    const height = Math.max(...cells.map(({ length }) => length));
+    for (let at = 0; at < height; at++) table.push(cells.map((lines) => lines[at] ?? ''));
+  }
   return table
     .toString()
     .split('\n')
