@@ -79,7 +79,7 @@ describe('join', () => {
       expect(json.at('error', 'code')).toBe('already-exists');
     }
     expect((await lab.json(['join', 'leader'])).code).toBe(64);
-    expect((await lab.json(['join', '--label', 'rack=1'])).code).toBe(64);
+    expect((await lab.json(['join', '--label', 'zoen=1'])).code).toBe(64);
   });
 });
 

@@ -87,7 +87,7 @@ describe('the report of a PBFT cluster', () => {
 
   it('uses the words of PBFT', async () => {
     const lines = await statusLines(reportOf(four.map((name) => answer(name, 0))), plain);
-    expect(lines[0]).toBe('CLUSTER lab  4 nodes  PBFT  primary node1 (view 0)  quorum OK 4/4');
+    expect(lines).toContain('PBFT   primary node1 (view 0)  quorum OK 4/4');
     expect(lines[2]).toMatch(/^node1 +up +primary +0/);
     expect(lines.at(-1)).toBe(
       'DATA   20 keys  checkpoint after 128 of 130 batches  1 of 4 nodes may lie',
@@ -107,6 +107,7 @@ describe('the report of an etcd cluster of which only a follower can be reached'
       ],
       answers: [status('node1', [], { groups })],
       hasQuorum,
+      isEtcd: true,
     });
 
   it.each(['killed', 'paused'] as const)('does not name a leader that is %s', (state) => {
@@ -118,8 +119,8 @@ describe('the report of an etcd cluster of which only a follower can be reached'
     expect(report.consensus.control.leader).toBe('node2');
     expect(report.data.unavailable).toBe(0);
     const lines = await statusLines(report, plain);
-    expect(lines[0]).toBe(
-      'CLUSTER lab  3 nodes  leader node2 (term 4)  quorum OK, 2 nodes not reachable from here',
+    expect(lines).toContain(
+      'RAFT   leader node2 (term 4)  quorum OK, 2 nodes not reachable from here',
     );
     expect(lines.join('\n')).toContain('keys unknown');
     expect(lines).toContain('ETCD   a:2379,b:2379,c:2379');
@@ -206,6 +207,8 @@ describe('the report after a node was killed', () => {
       commitIndex: null,
       appliedIndex: null,
       lag: null,
+      votedFor: null,
+      logLength: null,
     });
     expect(report.data.underReplicated).toBe(2);
     expect(report.data.unavailable).toBe(0);
@@ -222,7 +225,10 @@ describe('the report after a node was killed', () => {
   });
 
   it('shows partitions without a majority as unavailable', () => {
-    const report = clusterReport({ cluster, nodes: allUp, answers: [status('node1', [1])] });
+    const nodes = allUp.map((node, at) =>
+      at === 0 ? node : nodeReport(node.name, { state: 'killed' }),
+    );
+    const report = clusterReport({ cluster, nodes, answers: [status('node1', [1])] });
     expect(report.data).toMatchObject({ underReplicated: 2, unavailable: 2 });
   });
 

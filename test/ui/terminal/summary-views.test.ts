@@ -1,7 +1,6 @@
 // Tests the cluster, consensus and data views with five nodes, 64 partitions and spread leaders.
 
 import { expect, it } from 'vitest';
-import { faultReport } from '../../../src/cluster/faults/faults.ts';
 import { type ClusterReport, clusterReport } from '../../../src/cluster/status/report.ts';
 import { logIndex, nodeId, term } from '../../../src/core/model/ids.ts';
 import type { View } from '../../../src/ui/terminal/status-view.ts';
@@ -67,7 +66,7 @@ it('the cluster view explains a quorum of 3 among more nodes', async () => {
     clusterLines,
     clusterReport({ cluster: { ...cluster, nodes: 4 }, nodes, answers }),
   );
-  expect(text).toContain('4 nodes (3 voters)  leader node1 (term 4)  quorum OK 3/3');
+  expect(text).toContain('leader node1 (term 4)  quorum OK 3/3  3 of 4 nodes vote');
   expect(text).toMatch(/node4 +up +learner/);
   expect(text).toContain('QUORUM needs 2 of 3 voters');
 });
@@ -96,22 +95,4 @@ it('the data view says what it does not know', async () => {
   const restarted = await textOf(dataSummaryLines, { ...reportWith([], names), nodes });
   expect(restarted).toContain('unknown until a restarted node loads its keys');
   expect(restarted).not.toMatch(/\d k?B/);
-});
-
-it.each([clusterLines, dataSummaryLines])('HEALTH promises nothing under faults', async (view) => {
-  const report = reportWith();
-  const healthWith = (liars: number) => {
-    const faults = names.slice(0, liars).map((node) => {
-      const effect = { kind: 'corrupt', node, how: 'wrong-value' } as const;
-      return faultReport({ id: 'f1', since: 0, expires: null, effect });
-    });
-    return textOf(view, {
-      ...report,
-      faults,
-      consensus: { ...report.consensus, algorithm: 'pbft' },
-    });
-  };
-  expect(await healthWith(0)).toMatch(/^HEALTH all replicas are up and have a primary$/m);
-  expect(await healthWith(1)).toMatch(/^HEALTH 1 active fault may affect requests; all replicas/m);
-  expect(await healthWith(2)).toMatch(/^HEALTH clients can get wrong values.* PBFT survives 1/m);
 });

@@ -22,6 +22,7 @@ import { durationText, paletteFor, plain, uptimeText } from '../../../src/ui/ter
 import {
   cluster,
   controlRow,
+  group,
   names,
   nodeReport,
   peerStatus,
@@ -70,7 +71,7 @@ describe('a table on a narrow terminal', () => {
 
 describe('the quorum without a leader', () => {
   /** Every node answers. `doubt` is what a node says about the peers that it does not hear. */
-  const headWith = async (
+  const textWith = async (
     hears: (one: string, peer: string) => boolean,
     doubt: Partial<PeerStatus>,
   ) => {
@@ -80,11 +81,11 @@ describe('the quorum without a leader', () => {
       return status(name, [], { peers });
     });
     const nodes = names.map((name) => nodeReport(name));
-    return (await statusLines(clusterReport({ cluster, nodes, answers }), plain))[0];
+    return (await statusLines(clusterReport({ cluster, nodes, answers }), plain)).join('\n');
   };
 
   it('is OK during an election', async () => {
-    expect(await headWith(() => true, {})).toContain('no leader  quorum OK 3/3');
+    expect(await textWith(() => true, {})).toContain('no leader  quorum OK 3/3');
   });
 
   it.each<Partial<PeerStatus>>([
@@ -93,32 +94,34 @@ describe('the quorum without a leader', () => {
     { belief: 'unknown' },
     { phi: 29 },
   ])('is lost if every node says %j of the others', async (doubt) => {
-    expect(await headWith(() => false, doubt)).toContain('no leader  quorum LOST 1/3');
+    expect(await textWith(() => false, doubt)).toContain('no leader  quorum LOST 1/3');
   });
 
   it('counts only nodes that hear each other', async () => {
     const doubt = { belief: 'dead' } as const;
-    expect(await headWith((_, peer) => peer !== 'node1', doubt)).toContain('quorum OK 2/3');
-    expect(await headWith((_, peer) => peer === 'node1', doubt)).toContain('quorum LOST 1/3');
+    expect(await textWith((_, peer) => peer !== 'node1', doubt)).toContain('quorum OK 2/3');
+    expect(await textWith((_, peer) => peer === 'node1', doubt)).toContain('quorum LOST 1/3');
   });
 });
 
 describe('the status', () => {
   it('has one line per node, also for dead ones', async () => {
     expect(await statusLines(report, plain)).toEqual([
-      'CLUSTER lab  3 nodes  leader node2 (term 4)  quorum OK 2/3',
+      'CLUSTER lab  3 nodes  degraded: node3 is down, all data is available',
       'NODE   STATE   ROLE      TERM  COMMIT  APPLIED  LAG  LEADS  KEYS  NETWORK   PID  UPTIME',
-      'node1  up      follower     4     118      118    0      1    40  ok       4101   2m10s',
-      'node2  up      leader       4     118      118    0      2    40  ok       4102   2m10s',
+      'node1  up      follower     4     236      236    0      1    40  ok       4101   2m10s',
+      'node2  up      leader       4     236      236    0      2    40  ok       4102   2m10s',
       'node3  killed  -            -       -        -    -      -     -  -           -       -',
+      'CONTROL leader node2 (term 4)  quorum OK 2/3',
       'DATA   2 partitions  RF 3  40 keys  under-replicated 2  unavailable 0  pending one-writes 0',
     ]);
   });
 
   it('of one node still shows the quorum of the whole cluster', async () => {
     const one = { ...report, nodes: report.nodes.filter(({ name }) => name === 'node3') };
-    const [head, , row] = await statusLines(one, plain);
-    expect(head).toBe('CLUSTER lab  3 nodes  leader node2 (term 4)  quorum OK 2/3');
+    const [head, , row, control] = await statusLines(one, plain);
+    expect(head).toBe('CLUSTER lab  3 nodes  degraded: node3 is down, all data is available');
+    expect(control).toBe('CONTROL leader node2 (term 4)  quorum OK 2/3');
     expect(row).toContain('node3  killed');
   });
 
@@ -132,6 +135,33 @@ describe('the status', () => {
     expect((await statusLines(moving, plain)).slice(-1)).toEqual([
       'MOVES  1 of 6 replicas, node4 joining, node2 leaving (2 groups remaining)',
     ]);
+  });
+
+  it('does not call an old member joining while it waits for replicas', async () => {
+    const control = controlRow({
+      members: [...names, 'node4'],
+      placement: [names, ['node1', 'node2', 'node4'], names],
+    });
+    const moving = clusterReport({
+      cluster,
+      nodes: report.nodes,
+      answers,
+      control,
+      isNewcomer: () => false,
+    });
+    expect((await statusLines(moving, plain)).at(-1)).toBe('MOVES  1 of 6 replicas');
+  });
+
+  it('sums the lag over the partitions of a node, including one that it has not created', async () => {
+    const groups = [group(0), group(1, { commitIndex: logIndex(20), appliedIndex: logIndex(18) })];
+    const nodes = names.map((name) => nodeReport(name));
+    const behind = clusterReport({
+      cluster,
+      nodes,
+      answers: [...answers, status('node3', [], { groups })],
+    });
+    expect((await statusLines(behind, plain))[4]).toMatch(/^node3 +up +follower +4 +20 +18 +218 /);
+    expect(behind.consensus.control.nodes[2]?.lag).toBe(0);
   });
 
   it('shows an unknown number of keys if no node answers', async () => {
@@ -158,7 +188,7 @@ describe('the status', () => {
       '  │ a line',
       '  log: /x/node.log',
     ]);
-    expect(lines[0]).toBe('CLUSTER lab  3 nodes  no leader  quorum LOST 0/1');
+    expect(lines).toContain('CONTROL no leader  quorum LOST 0/1');
   });
 
   it('does not say of an ended fault when it will end', () => {
@@ -168,8 +198,8 @@ describe('the status', () => {
 
   it('shows an unknown quorum, not a lost one, if running nodes do not answer', async () => {
     const nodes = names.map((name) => nodeReport(name, { state: 'unreachable' }));
-    const [head] = await statusLines(clusterReport({ cluster, nodes, answers: [] }), plain);
-    expect(head).toContain('quorum UNKNOWN 0/3, 3 nodes not answering');
+    const lines = await statusLines(clusterReport({ cluster, nodes, answers: [] }), plain);
+    expect(lines.join('\n')).toContain('quorum UNKNOWN 0/3, 3 nodes not answering');
   });
 
   it('can show groups, shares of the ring, and what the nodes think of each other', async () => {

@@ -1,0 +1,118 @@
+// Tests the word and the reason with which `dsys status`, `dsys top` and the web UI begin.
+
+import { expect, it } from 'vitest';
+import { clusterReport } from '../../../src/cluster/status/report.ts';
+import { nodeId } from '../../../src/core/model/ids.ts';
+import { assessHealth, type HealthFacts } from '../../../src/database/status/health.ts';
+import type { NodeState } from '../../../src/database/status/reachability.ts';
+import type { MessageKind } from '../../../src/foundation/faults/fault.ts';
+import type { LiveEffect } from '../../../src/foundation/faults/kinds.ts';
+import { clusterStateAt, eventsOfState } from '../../../src/timeline/cluster-state.ts';
+import type { TimelineEvent } from '../../../src/timeline/event.ts';
+import { plain } from '../../../src/ui/terminal/text.ts';
+import { TopView } from '../../../src/ui/terminal/top-view.ts';
+import { summaryOf } from '../../../src/ui/viewer/page/descriptions.ts';
+import { cluster, group, names, nodeReport, status } from '../../cluster/status/report-facts.ts';
+
+const four = [...names, 'node4'].map(nodeId);
+const states = (...all: NodeState[]) =>
+  all.map((state, at) => nodeReport(`node${at + 1}`, { state }));
+const leading = (groups: number[]) => names.map((name, at) => status(name, at === 0 ? groups : []));
+const raft = { partitions: 2, nodes: states('up', 'up', 'up'), answers: leading([0, 1, 2]) };
+const pbft = {
+  algorithm: 'pbft',
+  partitions: 1,
+  nodes: states('up', 'up', 'up', 'up'),
+  answers: four.map((name, at) => {
+    const role = at === 0 ? 'leader' : 'follower';
+    return status(name, [], { groups: [0, 1].map((id) => group(id, { voters: four, role })) });
+  }),
+} as const;
+const servers = { partitions: 0, answers: [] };
+
+const drop = (message: MessageKind): LiveEffect[] => [
+  { kind: 'drop', message, from: four, to: [], oneWay: false },
+];
+const slowDisks = (delayMs: number) =>
+  four.slice(1, 3).map((node): LiveEffect => ({ kind: 'disk-slow', node, delayMs }));
+const isolated: LiveEffect[] = [{ kind: 'isolate', node: nodeId('node1'), breaks: false }];
+
+it.each<[string, Partial<HealthFacts>]>([
+  ['healthy: all data is available', {}],
+  ['healthy: all data is available, but 2 faults are active', { effects: slowDisks(100) }],
+  [
+    'degraded: node3 is paused, all data is available',
+    { nodes: states('up', 'up', 'paused'), answers: raft.answers.slice(0, 2) },
+  ],
+  ['degraded: too few replicas of 2 of 2 partitions, all data is available', { replicas: 4 }],
+  [
+    'degraded: locks and changes of members fail, all data is available',
+    { answers: leading([1, 2]) },
+  ],
+  ['unavailable: 1 of 2 partitions; no leader has a quorum', { answers: leading([0, 1]) }],
+  ['unavailable: 2 of 2 partitions; node1 is cut off', { effects: isolated }],
+  ['unavailable: 2 of 2 partitions; no leader has a quorum', { effects: drop('heartbeat') }],
+  [
+    'unavailable: writes to 2 of 2 partitions; node2 and node3 are stalled on disk writes',
+    { effects: slowDisks(10_000) },
+  ],
+  [
+    'unavailable: all data; all nodes are down',
+    { nodes: states('stopped', 'killed', 'crashed'), answers: [] },
+  ],
+  [
+    'unavailable: all data; node2 and node3 are stalled on disk writes',
+    { ...pbft, effects: slowDisks(10_000) },
+  ],
+  [
+    'unavailable: all data; all nodes are unable to replicate',
+    { ...pbft, effects: drop('commit') },
+  ],
+  ['healthy: all nodes are up', servers],
+  ['degraded: node1 is cut off', { ...servers, effects: isolated }],
+  ['unavailable: node1 is down', { ...servers, nodes: states('killed') }],
+])('%s', (expected, facts) => {
+  const { health, healthReason } = assessHealth({ ...raft, ...facts });
+  expect(`${health}: ${healthReason}`).toBe(expected);
+});
+
+it('a partition whose replicas all refuse clients is available through another node', () => {
+  const facts = {
+    partitions: 1,
+    nodes: states('unreachable', 'unreachable', 'unreachable', 'up'),
+    answers: [status('node4', [], { groups: [] })],
+    placement: [names, names],
+  };
+  const effects = names.map(
+    (node) => ({ kind: 'clients', how: 'refuse', node, first: null }) as LiveEffect,
+  );
+  expect(assessHealth({ ...facts, effects }).health).toBe('degraded');
+  expect(assessHealth(facts).health).toBe('unavailable');
+});
+
+it('promises nothing if more nodes lie than the cluster tolerates', () => {
+  const reasonWith = (liars: number) => {
+    const effects = four
+      .slice(0, liars)
+      .map((node): LiveEffect => ({ kind: 'corrupt', node, how: 'wrong-value' }));
+    return clusterReport({ ...pbft, cluster: { ...cluster, nodes: 4, partitions: 1 }, effects })
+      .healthReason;
+  };
+  expect(reasonWith(1)).toBe('node1 is corrupt, all data is available');
+  expect(reasonWith(2)).toMatch(/clients can get wrong values.* PBFT survives 1$/);
+});
+
+it('the page and top show the health until a node changes', () => {
+  const events: TimelineEvent[] = [
+    { t: 0, kind: 'opening', source: 'live', cluster: 'lab', epochMs: 0, partitions: 2 },
+    { t: 0, kind: 'condition', node: 'node1', condition: 'up' },
+    { t: 1, kind: 'health', health: 'healthy', healthReason: 'all data is available' },
+    { t: 2, kind: 'condition', node: 'node1', condition: 'killed' },
+  ];
+  expect(summaryOf(clusterStateAt(events, 1).clone())).toMatch(/^Cluster healthy: all data/);
+  expect(summaryOf(clusterStateAt(events, 2))).not.toContain('healthy');
+  const top = new TopView();
+  top.apply(eventsOfState(clusterStateAt(events, 1)));
+  const [head] = top.draw({ columns: 80, rows: 24, now: 1, palette: plain });
+  expect(head).toBe('lab  1 node  healthy: all data is available');
+});
