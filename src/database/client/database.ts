@@ -250,7 +250,9 @@ export class Database implements Db {
       (result) => expectKind(result, 'status').status,
     );
     const { health, healthReason } = assessHealth(await this.#healthFacts(responses, options));
-    return Object.assign(responses, { health, healthReason });
+    // The properties are not enumerable, so that the result still equals a plain array of the responses.
+    const properties = { health: { value: health }, healthReason: { value: healthReason } };
+    return Object.defineProperties(responses, properties) as typeof responses & HealthReport;
   }
 
   async #healthFacts(
