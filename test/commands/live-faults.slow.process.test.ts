@@ -42,7 +42,7 @@ describe('a partition', () => {
     expect((await put(String(alone), '--consistency', 'one')).code).toBe(0);
     expect((await put(other, '--consistency', 'one')).code).toBe(0);
     const status = await lab.run(['status']);
-    expect(status.stdout).toContain('faults 1');
+    expect(status.stdout).toMatch(/^CLUSTER .* is cut off.*^FAULTS f\d+ /ms);
     expect(status.stdout).toContain('isolated');
     const healed = await lab.json(['heal']);
     expect(healed.json.at('ended', 0, 'kind')).toBe('partition');

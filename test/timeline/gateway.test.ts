@@ -48,7 +48,7 @@ it('has a line of its own in dsys top', () => {
   const screen = { columns: 80, rows: 24, now: 2, palette: paletteFor({}) };
   view.apply([...cluster, gateway('up')]);
   const lines = view.draw(screen);
-  expect(lines[0]).toContain('1 node ');
+  expect(lines[0]).toMatch(/ 1 node\b/);
   expect(lines).toContain(`REDIS  ${address}  up`);
   view.apply([gateway('stopped')]);
   expect(view.draw(screen).filter((line) => line.startsWith('REDIS'))).toEqual([]);

@@ -158,7 +158,7 @@ test('dsys run takes ./dsys.yaml, which selects its cluster; down and up keep th
   await eventually(async () => (await inProject('dsys wait --for all-up')).code === 0);
   expect(await inProject('dsys down && dsys up && dsys status && cat steps')).toMatchObject({
     code: 0,
-    stdout: expect.stringMatching(/CLUSTER shop.*db1 +up.*\d\S*\ninit\n$/s),
+    stdout: expect.stringMatching(/CLUSTER shop.*db1 +up.*\d\S*\nRUNS +program \S+\ninit\n$/s),
   });
   await inProject('dsys down && dsys rm shop --yes');
   expect((await running).code).toBe(0);
