@@ -2,8 +2,9 @@
 // `dsys top`, the web UI and `db.status()` all show this result. It follows from the nodes' statuses and the
 // active faults, without a test request.
 
-import { quorumOf } from '../../core/model/configuration.ts';
+import { liarsMax, quorumOf } from '../../core/model/configuration.ts';
 import { byNumber } from '../../core/model/ids.ts';
+import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import { count } from '../../foundation/phrases.ts';
 import { type GroupView, groupViews } from './group-views.ts';
 import {
@@ -62,9 +63,16 @@ export function assessHealth(facts: HealthFacts): HealthReport & { groups: Group
     return { ...group, isAvailable: worksUnseen(facts.placement?.[id] ?? [], facts) };
   });
   const causes = describeNodes(facts, groups);
+  if (facts.algorithm !== 'pbft' && facts.effects?.some(dropsHeartbeats))
+    causes.push('heartbeats are dropped');
   const report =
     facts.partitions === 0 ? assessServers(facts, causes) : assessData(facts, groups, causes);
   return { ...report, groups };
+}
+
+/** Reads fail at a leader whose heartbeats are dropped, until another node takes over. */
+function dropsHeartbeats(effect: LiveEffect): boolean {
+  return effect.kind === 'drop' && ['heartbeat', 'heartbeat-ack'].includes(effect.message);
 }
 
 function assessGroup(view: GroupView, facts: HealthFacts): GroupHealth {
@@ -74,11 +82,23 @@ function assessGroup(view: GroupView, facts: HealthFacts): GroupHealth {
     const report = view.reports.get(node);
     return report !== undefined && report.lastIndex + behindMax >= view.commitIndex;
   });
+  const isLed =
+    view.leader !== null && (hasQuorum || usable.length >= quorumOf(algorithm, view.voters.length));
+  // A PBFT client trusts only a result that more nodes send than may lie.
   const isAvailable =
-    view.leader !== null &&
-    canConfirmReads(view, facts) &&
-    (hasQuorum || usable.length >= quorumOf(algorithm, view.voters.length));
+    algorithm === 'pbft'
+      ? view.reports.size > liarsMax(view.voters.length) && (isLed || canChangeView(view, facts))
+      : isLed && canConfirmReads(view, facts);
   return { ...view, usable, copies, isAvailable, isUnderReplicated: copies.length < replicas };
+}
+
+/** Idle PBFT backups keep a primary that has failed. If they form a quorum, the next request replaces it. */
+function canChangeView(view: GroupView, facts: HealthFacts): boolean {
+  const backups = view.voters.filter((voter) => view.reports.get(voter)?.role === 'follower');
+  return backups.some(
+    (leader) =>
+      usableVoters({ ...view, leader }, facts).length >= quorumOf('pbft', view.voters.length),
+  );
 }
 
 function assessData(

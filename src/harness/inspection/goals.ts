@@ -116,6 +116,9 @@ function nodesNotUp(nodes: readonly NodeReport[]): Lack {
 
 function missingLeaders({ report: { consensus, data } }: Observation): Lack {
   if (consensus.control.leader === null) return { missing: 'the control group has no leader' };
+  // The data is available with a primary that is cut off, because the next request replaces it.
+  if (consensus.algorithm === 'pbft' && consensus.control.usable.length < consensus.quorum)
+    return { missing: 'the primary has no quorum' };
   return {
     missing:
       data.unavailable === 0

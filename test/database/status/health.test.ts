@@ -51,7 +51,7 @@ it.each<[string, Partial<HealthFacts>]>([
   ],
   ['unavailable: 1 of 2 partitions; no leader has a quorum', { answers: leading([0, 1]) }],
   ['unavailable: 2 of 2 partitions; node1 is cut off', { effects: isolated }],
-  ['unavailable: 2 of 2 partitions; no leader has a quorum', { effects: drop('heartbeat') }],
+  ['unavailable: 2 of 2 partitions; heartbeats are dropped', { effects: drop('heartbeat') }],
   [
     'unavailable: writes to 2 of 2 partitions; node2 and node3 are stalled on disk writes',
     { effects: slowDisks(10_000) },
@@ -67,6 +67,15 @@ it.each<[string, Partial<HealthFacts>]>([
   [
     'unavailable: all data; all nodes are unable to replicate',
     { ...pbft, effects: drop('commit') },
+  ],
+  ['degraded: node1 is cut off, all data is available', { ...pbft, effects: isolated }],
+  [
+    'unavailable: all data; 3 nodes are unreachable',
+    {
+      ...pbft,
+      nodes: states('up', 'unreachable', 'unreachable', 'unreachable'),
+      answers: pbft.answers.slice(0, 1),
+    },
   ],
   ['healthy: all nodes are up', servers],
   ['degraded: node1 is cut off', { ...servers, effects: isolated }],
