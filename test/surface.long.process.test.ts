@@ -36,7 +36,9 @@ const dataKeys = [
 
 async function shape(...argv: readonly string[]): Promise<string> {
   const { json } = await lab.json([...argv]);
-  const lines = shapeOf(json.value, dataKeys).map((line) => `  ${line}`);
+  const lines = shapeOf(json.value, dataKeys)
+    // A node has not voted if it heard of the leader before the request for its vote.
+    .map((line) => `  ${line.replace('votedFor: null | ', 'votedFor: ')}`);
   const words = argv.map((word) => word.replace(lab.home, '.'));
   return [words.join(' '), ...lines, ''].join('\n');
 }
