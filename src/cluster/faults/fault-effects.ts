@@ -60,7 +60,12 @@ function streamMarks(
 
 function cutMark(cut: readonly { readonly peer: string }[], links: number): readonly string[] {
   if (cut.length === 0) return [];
-  return [cut.length === links ? 'isolated' : `cut from ${cut.map(({ peer }) => peer).join(',')}`];
+  return [cut.length === links ? 'isolated' : `cut from ${peersText(cut.map(({ peer }) => peer))}`];
+}
+
+/** In a large cluster, the names would add many lines to every row of the status. */
+export function peersText(peers: readonly string[]): string {
+  return peers.length > 4 ? `${peers.length} nodes` : peers.join(',');
 }
 
 function marksOf(states: readonly LinkState[]): readonly string[] {

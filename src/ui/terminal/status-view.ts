@@ -1,6 +1,7 @@
 // Text output of `dsys status` with its additional views: raft (all groups), ring (distribution of replicas,
 // leaders and keys), links (connections between nodes) and beliefs (results of the failure detectors).
 
+import { peersText } from '../../cluster/faults/fault-effects.ts';
 import type { FaultReport } from '../../cluster/faults/faults.ts';
 import { removedAdvice } from '../../cluster/status/recovery.ts';
 import type {
@@ -13,7 +14,7 @@ import type { LockInfo } from '../../database/client/api.ts';
 import { formatLabels } from '../../foundation/home/labels.ts';
 import { exactDuration } from '../../foundation/home/settings.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
-import { count, cutToWidth } from '../../foundation/phrases.ts';
+import { count } from '../../foundation/phrases.ts';
 import { terminalWidth, visibleLength, wrapWords } from '../../foundation/wrapping.ts';
 import { vocabularyOf } from '../../timeline/cluster-state.ts';
 import { type Column, columns, wrapCell } from './columns.ts';
@@ -198,12 +199,7 @@ export function nodeColumns(report: ClusterReport, palette: Palette) {
     lag: numberColumn('LAG', (row) => row.progress?.lag),
     leads: numberColumn('LEADS', (row) => row.leads, 5),
     keys: numberColumn('KEYS', (row) => row.keys, 2),
-    network: {
-      title: 'NETWORK',
-      wraps: true,
-      // In a large cluster, a list of peers would add many lines to every row.
-      cell: (row) => cutToWidth(networkCell(row), Math.ceil(terminalWidth() / 2)),
-    },
+    network: { title: 'NETWORK', wraps: true, cell: networkCell },
     pid: numberColumn('PID', (row) => row.pid, 7),
     uptime: {
       title: 'UPTIME',
@@ -233,7 +229,7 @@ export function labelColumns({ nodes }: ClusterReport): Column<NodeReport>[] {
 function networkCell(row: Row): string {
   if (row.disturbances !== '') return row.disturbances;
   if (row.keys === null) return '-';
-  return row.silentPeers.length === 0 ? 'ok' : `lost ${row.silentPeers.join(',')}`;
+  return row.silentPeers.length === 0 ? 'ok' : `lost ${peersText(row.silentPeers)}`;
 }
 
 export function dataLines(report: ClusterReport): string[] {
@@ -516,7 +512,7 @@ async function matrix(
     ...names.map((peer) => ({ title: title(peer), cell: (name: string) => cell(name, peer) })),
   ]);
   if (lines.every((line) => visibleLength(line) <= terminalWidth())) return lines;
-  const peersText = (name: string): string =>
+  const statesText = (name: string): string =>
     groupNames(names, (peer) => cellOf(states, name, peer))
       .map(([state, peers]) =>
         ['up', 'connected'].includes(state)
@@ -526,7 +522,7 @@ async function matrix(
       .join('; ');
   return columns(names, [
     { title: 'FROM', cell: (name) => name },
-    { title: 'TO', wraps: true, cell: (name) => peersText(name) || '-' },
+    { title: 'TO', wraps: true, cell: (name) => statesText(name) || '-' },
   ]);
 }
 

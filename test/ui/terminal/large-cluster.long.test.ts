@@ -39,7 +39,7 @@ function reportWith(prefix: string, down: number) {
       keys: 1_000_000,
       joinedAt: '2020-01-01T00:00:00Z',
       lastSeen: '2020-01-01T00:00:00Z',
-      disturbances: `cut from ${names.slice(15).join()}, slow +100ms`,
+      disturbances: `cut from ${names.slice(-4).join()}, slow +100ms`,
     }),
   );
   const effect = { kind: 'drop', message: 'vote', from: names, to: [], oneWay: false } as const;
