@@ -8,6 +8,7 @@ import type { ClusterReport } from '../src/cluster/status/report.ts';
 import { consensusNames } from '../src/core/model/configuration.ts';
 import type { ConflictRules } from '../src/core/model/control-row.ts';
 import { advice, dsys, exitCodes, quoted } from '../src/foundation/errors.ts';
+import { checkLabelLists, splitLabels } from '../src/foundation/home/labels.ts';
 import {
   engineNames,
   leaderChoices,
@@ -20,7 +21,7 @@ import { wrapWords } from '../src/foundation/wrapping.ts';
 import { type FaultNotice, faultNotice } from '../src/ui/cli/cluster/active-faults.ts';
 import { presentStatus } from '../src/ui/cli/cluster/status.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, labelFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
 import { removedLine } from '../src/ui/terminal/status-view.ts';
@@ -49,6 +50,7 @@ export default class Up extends DsysCommand<typeof Up> {
       description: 'zones to assign to the nodes in turn',
       helpValue: 'a,b,c',
     })(),
+    label: labelFlag('label for the nodes; the values of role=a,b are assigned in turn'),
     'dead-node-timeout': timeFlag({
       description: 'treat a node as lost after this long (default 10m)',
     }),
@@ -109,6 +111,7 @@ export default class Up extends DsysCommand<typeof Up> {
     return interruptible((signal) => {
       const options: UpOptions = {
         ...rest,
+        labels: flags.label && checkLabelLists(splitLabels(flags.label)),
         basePort: flags['base-port'],
         deadNodeTimeout: flags['dead-node-timeout'],
         limit: { timeoutMs: timeout, signal },

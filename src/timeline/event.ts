@@ -10,6 +10,8 @@
 import type { ConsensusName } from '../core/model/configuration.ts';
 import type { NodeId } from '../core/model/ids.ts';
 import type { AtNode, Moment, NodeRecord, OperationEvent } from '../database/events/node-events.ts';
+import type { HealthReport } from '../database/status/health.ts';
+import type { NodeState } from '../database/status/reachability.ts';
 import { describeEffect } from '../foundation/faults/description.ts';
 import type { Effect } from '../foundation/faults/fault.ts';
 import { isNetworkEffect } from '../foundation/faults/kinds.ts';
@@ -41,16 +43,7 @@ export interface TimelineHeader extends Moment {
   readonly isUntimed?: true;
 }
 
-export type NodeCondition =
-  | 'starting'
-  | 'up'
-  | 'paused'
-  | 'suspect'
-  | 'unreachable'
-  | 'stopped'
-  | 'killed'
-  | 'crashed'
-  | 'removed';
+export type NodeCondition = NodeState | 'removed';
 
 /** A change in the state of a node's process, as seen from outside. */
 export interface ConditionEvent extends AtNode {
@@ -82,6 +75,11 @@ export interface GatewayEvent extends Moment {
   /** Such as `127.0.0.1:6379`. */
   readonly address: string;
   readonly condition: NodeCondition;
+}
+
+/** What `dsys status` says about the data. Only a live cluster that is being watched has these events. */
+export interface HealthEvent extends Moment, HealthReport {
+  readonly kind: 'health';
 }
 
 /** A scenario or lesson shows a piece of text. */
@@ -142,6 +140,7 @@ export type TimelineEvent =
   | TimelineHeader
   | ConditionEvent
   | GatewayEvent
+  | HealthEvent
   | NodeRecord
   | FaultEvent
   | PassageEvent
@@ -153,6 +152,7 @@ const kinds: Readonly<Record<TimelineEvent['kind'], true>> = {
   opening: true,
   condition: true,
   gateway: true,
+  health: true,
   role: true,
   election: true,
   link: true,

@@ -6,6 +6,8 @@ import type { ControlState, Db, NodeAnswer } from '../../database/client/api.ts'
 import { can } from '../../database/client/capabilities.ts';
 import type { EtcdStatus } from '../../database/etcd/statuses.ts';
 import { readDiskLoss, readRefusal, rescueAdvice } from '../../database/faults/lost-disks.ts';
+import { groupViews } from '../../database/status/group-views.ts';
+import { isDoubted, isHidden, type NodeState } from '../../database/status/reachability.ts';
 import { readTextIfAny } from '../../foundation/atomic-files.ts';
 import {
   type Advice,
@@ -21,14 +23,15 @@ import type { ActiveFault } from '../../foundation/faults/file.ts';
 import { followJumps } from '../../foundation/home/clock-file.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import { wallMs } from '../../foundation/real-time.ts';
+import { labelsOf } from '../../foundation/wire/cluster-file.ts';
 import { allClusters, type Cluster, consensusOf, kindOf } from '../cluster.ts';
 import { withRunningNodes } from '../connection.ts';
-import { areCut, networkMark } from '../faults/fault-effects.ts';
+import { networkMark } from '../faults/fault-effects.ts';
 import { faultWarnings, warningMark } from '../faults/fault-warnings.ts';
 import { activeFaults, faultReport, faultsIfReadable } from '../faults/faults.ts';
 import { clientDelayMs } from '../faults/start-limits.ts';
 import type { BlockerFacts } from '../membership/blockers.ts';
-import { groupViews, isOutdated } from '../membership/pending-moves.ts';
+import { isOutdated } from '../membership/pending-moves.ts';
 import { gatewayReports } from '../processes/gateways.ts';
 import { bugOf } from '../processes/known-bugs.ts';
 import { lastLines } from '../processes/logs.ts';
@@ -44,14 +47,13 @@ import { hasLostProxy, isServing, processOf } from '../processes/proxy-process.t
 import { errorLines, exitOf, outputOf } from '../processes/server-exit.ts';
 import { upstreamOf } from '../services/layout.ts';
 import { exitReason, readableLines, reasonLines } from './failed-operations.ts';
-import { isDoubted, isHidden } from './reachability.ts';
+import { findJoinTime, findSilentMs, isNewcomer } from './member-history.ts';
 import { withDiskLoss } from './recovery.ts';
 import {
   type ClusterReport,
   type CrashReport,
   clusterReport,
   type NodeReport,
-  type NodeState,
   nodeState,
   type StateFacts,
   totalBytes,
@@ -247,13 +249,13 @@ function reportFrom(
     }),
     ...(etcd && { endpoints: members.map(({ addresses }) => endpointOf(addresses.client)) }),
   };
-  const raftEffects = consensusOf(cluster) === 'raft' ? effects : [];
   const report = clusterReport({
     cluster: facts,
     algorithm: consensusOf(cluster),
     nodes,
     answers: [...answers.values()],
     control: currentRow(cluster, control),
+    isNewcomer: (node) => isNewcomer(cluster, node),
     locks: control?.locks ?? [],
     faults: faults.map(faultReport),
     faultsProblem: problem,
@@ -261,8 +263,8 @@ function reportFrom(
     aheadMs: followJumps(cluster.paths.root, wallMs)(),
     // For etcd, `control` comes from a read that needs a quorum, so having it proves that there is one.
     hasQuorum: etcd !== undefined && control !== null,
-    areCut: etcd && ((one, other) => areCut(effects, one, other)),
-    raftEffects: etcd ? undefined : raftEffects,
+    isEtcd: etcd !== undefined,
+    effects,
     ...gatewayReports(cluster.paths),
   });
   return withDiskLoss(report, readDiskLoss(cluster.paths, cluster.file), [...answers.values()]);
@@ -312,6 +314,7 @@ function nodeReport(
   const facts = { ...stateFacts(cluster, name, answers), ...(isReady && { answered: true }) };
   const state = nodeState(facts);
   const answer = answers.get(name);
+  const silentMs = facts.answered ? 0 : findSilentMs(name, [...answers.values()]);
   const gone = facts.condition === 'gone';
   const metrics = metricsAddress(cluster, name);
   const member = cluster.file.members.find((one) => one.node === name);
@@ -322,6 +325,9 @@ function nodeReport(
     address: member?.addresses.client ?? '',
     metrics: gone || metrics === null ? null : `http://${metrics}`,
     zone: member?.zone ?? '',
+    labels: member ? labelsOf(cluster.file, member) : {},
+    joinedAt: member ? findJoinTime(cluster.file, member) : null,
+    lastSeen: silentMs === null ? null : new Date(wallMs() - silentMs).toISOString(),
     uptimeMs: gone || facts.record === null ? null : facts.ageMs,
     keys: (answer as EtcdStatus | undefined)?.hidesKeys ? null : (answer?.keys ?? null),
     bytes: answer ? totalBytes(answer.groups.filter(({ group }) => group > 0)) : null,

@@ -13,8 +13,8 @@ import {
   replacementSteps,
   rescueAdvice,
 } from '../../database/faults/lost-disks.ts';
+import { groupViews } from '../../database/status/group-views.ts';
 import { type Advice, advice, dsys } from '../../foundation/errors.ts';
-import { groupViews } from '../membership/pending-moves.ts';
 import { protocols, protocolTitles } from '../processes/sidecar.ts';
 import type { ClusterReport, NodeReport } from './report.ts';
 

@@ -13,18 +13,23 @@ import type {
 } from '../../core/model/status.ts';
 import type { LockInfo } from '../../database/client/api.ts';
 import type { DiskLoss } from '../../database/faults/lost-disks.ts';
+import { type GroupView, reached } from '../../database/status/group-views.ts';
+import { assessHealth, type GroupHealth, type HealthReport } from '../../database/status/health.ts';
+import {
+  cutOffFrom,
+  type NodeState,
+  type ReachabilityFacts,
+} from '../../database/status/reachability.ts';
 import { sum } from '../../foundation/arrays.ts';
-import type { NodeCondition } from '../../timeline/event.ts';
+import type { Labels } from '../../foundation/home/labels.ts';
+import { warningFor } from '../faults/fault-effects.ts';
 import type { FaultReport } from '../faults/faults.ts';
 import type { FaultWarning } from '../faults/warning.ts';
 import {
   type Departing,
-  type GroupView,
-  groupViews,
   type Moves,
   movesOf,
   type NodeMoves,
-  reached,
 } from '../membership/pending-moves.ts';
 import type {
   ExitRecord,
@@ -33,12 +38,6 @@ import type {
   ProcessCondition,
 } from '../processes/processes.ts';
 import { type Balance, balanceOf, type NodeShare, sharesOf } from './balance.ts';
-import {
-  cutOffFrom,
-  type ReachabilityFacts,
-  usableVoters,
-  withSilentLeader,
-} from './reachability.ts';
 
 export interface NodeReport {
   readonly name: string;
@@ -49,6 +48,12 @@ export interface NodeReport {
   readonly metrics: string | null;
   /** The node's zone, or empty if it has none. */
   readonly zone: string;
+  /** All labels, including the zone. */
+  readonly labels: Labels;
+  /** When the node became a member or was replaced, in ISO 8601. Null if that is unknown. */
+  readonly joinedAt: string | null;
+  /** When the node last responded to this probe or was heard by a peer, in ISO 8601. Null if unknown. */
+  readonly lastSeen: string | null;
   readonly uptimeMs: number | null;
   readonly keys: number | null;
   /** The approximate size of the keys and values in its replicas, or null if it is unknown. */
@@ -94,6 +99,19 @@ export interface ControlNodeReport {
   readonly appliedIndex: number | null;
   /** Committed entries that the node has not applied. */
   readonly lag: number | null;
+  /** The node's vote in this term, or null if it has not voted or does not report it. */
+  readonly votedFor: string | null;
+  /** The entries in the log, without those that were compacted. */
+  readonly logLength: number | null;
+}
+
+/** Numbers of log entries, summed over the partitions of a node. They are null if it does not respond. */
+interface NodeProgress {
+  readonly name: string;
+  readonly committed: number | null;
+  readonly applied: number | null;
+  readonly lag: number | null;
+  readonly logLength: number | null;
 }
 
 interface PartitionReport {
@@ -126,7 +144,7 @@ interface PbftReport {
   readonly tolerates: number;
 }
 
-export interface ClusterReport {
+export interface ClusterReport extends HealthReport {
   readonly cluster: {
     readonly name: string;
     readonly id: string;
@@ -166,9 +184,11 @@ export interface ClusterReport {
       readonly cutOff: readonly string[];
       /** The voters that can store the leader's entries. */
       readonly usable: readonly string[];
+      readonly available: boolean;
       readonly nodes: readonly ControlNodeReport[];
     };
     readonly partitions: readonly PartitionReport[];
+    readonly nodes: readonly NodeProgress[];
   };
   readonly data: {
     readonly keys: number;
@@ -217,11 +237,11 @@ interface MembershipChanges {
 
 interface ReportInput extends ReachabilityFacts {
   readonly cluster: Omit<ClusterReport['cluster'], 'epoch'>;
-  /** Default: raft. */
-  readonly algorithm?: ConsensusName;
   readonly nodes: readonly NodeReport[];
   /** State of the control group, if a node reported it. */
   readonly control?: ControlRow | null;
+  /** Has the node begun a join that is not known to have finished? Default: any node may have. */
+  readonly isNewcomer?: (node: string) => boolean;
   readonly locks?: readonly LockInfo[];
   readonly faults?: readonly FaultReport[];
   readonly aheadMs?: number;
@@ -231,26 +251,24 @@ interface ReportInput extends ReachabilityFacts {
   readonly http?: ClusterReport['http'];
 }
 
-/** A replica that is more than this many log entries behind does not count as a copy. */
-const behindMax = 1000;
-
 export function clusterReport(input: ReportInput): ClusterReport {
-  const { nodes, answers, control: row = null, algorithm = 'raft', hasQuorum = false } = input;
+  const { nodes, answers, control: row = null, algorithm = 'raft', effects = [] } = input;
   const cluster = withSettings(input.cluster, row);
   const names = nodes.map((node) => node.name);
-  const reported = groupViews(answers, cluster.partitions + 1);
-  const views = reported.map((view) => withSilentLeader(view, input));
-  const control = views[0];
-  const partitions = views.slice(1);
+  const staying = cluster.nodes - (row?.departures.length ?? 0);
+  const corrupt = effects.flatMap((effect) => (effect.kind === 'corrupt' ? effect.how : []));
+  const { groups, ...health } = assessHealth({
+    ...input,
+    partitions: cluster.partitions,
+    placement: row?.placement,
+    replicas: Math.max(1, Math.min(cluster.replicationFactor, staying)),
+    warning: warningFor({ consensus: algorithm, nodes: cluster.nodes, corrupt }),
+  });
+  const [control, ...partitions] = groups;
   assert(control !== undefined, 'every cluster has a control group');
-  const copies = (view: GroupView): number =>
-    usableVoters(view, input).filter((node) => isUpToDate(view, node)).length;
-  const moves = row === null ? null : movesOf(row, views);
-  /** A group is available if it has a leader and a quorum of its voters can store entries. */
-  const isAvailable = (view: GroupView): boolean =>
-    view.leader !== null &&
-    (hasQuorum || usableVoters(view, input).length >= quorumOf(algorithm, view.voters.length));
+  const moves = row === null ? null : movesOf(row, groups);
   return {
+    ...health,
     cluster,
     nodes,
     consensus: {
@@ -259,14 +277,13 @@ export function clusterReport(input: ReportInput): ClusterReport {
       quorum: quorumOf(algorithm, control.voters.length || names.length),
       control: controlReport(control, names, input),
       partitions: partitions.map((view, index) => ({
-        ...partitionReport(view, index + 1, isAvailable(view), copies(view)),
-        unseen: usableVoters(view, input).filter(
-          (voter) => !answers.some(({ node }) => node === voter),
-        ).length,
+        ...partitionReport(view, index + 1),
+        unseen: view.usable.filter((voter) => !answers.some(({ node }) => node === voter)).length,
       })),
+      nodes: names.map((name) => nodeProgress(name, partitions, answers)),
     },
-    data: dataReport({ partitions, answers, copies, cluster, names, moves, isAvailable }),
-    membership: { ...membershipReport(answers), ...membershipChanges(names, row, moves) },
+    data: dataReport({ partitions, answers, names, moves }),
+    membership: { ...membershipReport(answers), ...membershipChanges(names, row, moves, input) },
     locks: input.locks ?? [],
     transactions: answers.flatMap(({ transactions }) => transactions),
     faults: input.faults ?? [],
@@ -311,10 +328,12 @@ function membershipChanges(
   names: readonly string[],
   row: ControlRow | null,
   moves: Moves | null,
+  { isNewcomer = () => true }: ReportInput,
 ): MembershipChanges {
   const members = row?.members.map((member) => member.node as string) ?? names;
   return {
-    joining: moves?.joining ?? [],
+    // An old member also waits for replicas if the placement changed while it was cut off or behind.
+    joining: moves?.joining.filter(({ node }) => isNewcomer(node)) ?? [],
     departures: moves?.departures ?? [],
     unlisted: members.filter((member) => !names.includes(member)),
     removed: names.filter((name) => !members.includes(name)),
@@ -322,35 +341,60 @@ function membershipChanges(
 }
 
 function controlReport(
-  view: GroupView,
+  view: GroupHealth,
   names: readonly string[],
   facts: ReachabilityFacts,
 ): ClusterReport['consensus']['control'] {
-  const { leader, term, commitIndex, learners } = view;
+  const { leader, term, commitIndex, learners, usable, isAvailable: available } = view;
   const voters = view.voters.length > 0 ? view.voters : names;
   const nodes = names.map((name) => controlNode(name, view));
   const cutOff = cutOffFrom(leader, facts);
-  const usable = usableVoters(view, facts);
-  return { leader, term, commitIndex, voters, learners, cutOff, usable, nodes };
+  return { leader, term, commitIndex, voters, learners, cutOff, usable, available, nodes };
 }
 
 function controlNode(name: string, view: GroupView): ControlNodeReport {
   const status = view.reports.get(name);
   if (status === undefined) {
-    return { name, role: null, term: null, commitIndex: null, appliedIndex: null, lag: null };
+    return {
+      name,
+      role: null,
+      term: null,
+      commitIndex: null,
+      appliedIndex: null,
+      lag: null,
+      votedFor: null,
+      logLength: null,
+    };
   }
-  const { role, term, commitIndex, appliedIndex } = status;
+  const { role, term, commitIndex, appliedIndex, votedFor = null, logLength = null } = status;
   const lag = Math.max(0, view.commitIndex - appliedIndex);
-  return { name, role, term, commitIndex, appliedIndex, lag };
+  return { name, role, term, commitIndex, appliedIndex, lag, votedFor, logLength };
 }
 
-function partitionReport(
-  view: GroupView,
-  id: number,
-  available: boolean,
-  copies: number,
-): Omit<PartitionReport, 'unseen'> {
-  const { leader, term, commitIndex } = view;
+function nodeProgress(
+  name: string,
+  partitions: readonly GroupView[],
+  answers: readonly NodeStatus[],
+): NodeProgress {
+  const answer = answers.find(({ node }) => node === name);
+  if (answer === undefined)
+    return { name, committed: null, applied: null, lag: null, logLength: null };
+  const own = partitions.filter((view) => replicasOf(view).includes(name));
+  const total = (field: 'commitIndex' | 'appliedIndex' | 'logLength'): number =>
+    sum(own.map(({ reports }) => reports.get(name)?.[field] ?? 0));
+  return {
+    name,
+    committed: total('commitIndex'),
+    applied: total('appliedIndex'),
+    // A node that has not created its replica yet lacks all entries of that partition.
+    lag: sum(own.map((view) => controlNode(name, view).lag ?? view.commitIndex)),
+    logLength: answer.groups[0]?.logLength === undefined ? null : total('logLength'),
+  };
+}
+
+function partitionReport(view: GroupHealth, id: number): Omit<PartitionReport, 'unseen'> {
+  const { leader, term, commitIndex, isAvailable: available } = view;
+  const copies = view.copies.length;
   const replicas = replicasOf(view);
   const [last] = replicas
     .map((name) => controlNode(name, view))
@@ -361,25 +405,20 @@ function partitionReport(
 }
 
 function dataReport(options: {
-  readonly partitions: readonly GroupView[];
+  readonly partitions: readonly GroupHealth[];
   readonly answers: readonly NodeStatus[];
-  readonly copies: (view: GroupView) => number;
-  readonly cluster: ClusterReport['cluster'];
   readonly names: readonly string[];
   readonly moves: Moves | null;
-  readonly isAvailable: (view: GroupView) => boolean;
 }): ClusterReport['data'] {
-  const { partitions, answers, copies, cluster, names, moves, isAvailable } = options;
-  const staying = cluster.nodes - (moves?.departures.length ?? 0);
-  const wanted = Math.max(1, Math.min(cluster.replicationFactor, staying));
+  const { partitions, answers, names, moves } = options;
   const shares = sharesOf(names, partitions);
   const newest = partitions.map(newestFirst).filter((reports) => reports.length > 0);
   const sized = newest.map((reports) => reports.find(({ bytes }) => bytes !== undefined));
   return {
     keys: sum(partitions.map((view) => view.keys)),
     bytes: sized.length === 0 ? null : totalBytes(sized),
-    underReplicated: partitions.filter((view) => copies(view) < wanted).length,
-    unavailable: partitions.filter((view) => !isAvailable(view)).length,
+    underReplicated: partitions.filter((view) => view.isUnderReplicated).length,
+    unavailable: partitions.filter((view) => !view.isAvailable).length,
     pendingOneWrites: sum(answers.map((answer) => answer.pendingOneWrites)),
     // Older nodes report only their own total, which is a lower bound.
     conflicts: Math.max(
@@ -403,20 +442,12 @@ export function totalBytes(groups: readonly (GroupStatus | undefined)[]): number
   return known.length < groups.length ? null : sum(known);
 }
 
-/** True if the replica's log is almost up to date. */
-function isUpToDate(view: GroupView, node: string): boolean {
-  const report = view.reports.get(node);
-  return report !== undefined && report.lastIndex + behindMax >= view.commitIndex;
-}
-
 function replicasOf(view: GroupView): string[] {
   return [...view.voters, ...view.learners].sort();
 }
 
 // Derives the state of a node. Separates "stopped by a command", "crashed" and "suspected by the
 // other nodes".
-
-export type NodeState = Exclude<NodeCondition, 'removed'>;
 
 export interface StateFacts {
   /** `gone` if there is no recorded process. */

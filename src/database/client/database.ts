@@ -25,7 +25,9 @@ import type {
 } from '../../core/model/operation.ts';
 import { excerptBytes, type ReplicaState } from '../../core/model/replica-view.ts';
 import type { NodeStatus, ReplicaHash } from '../../core/model/status.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { DsysError, ignoreFailure } from '../../foundation/errors.ts';
+import { assessHealth, type HealthFacts, type HealthReport } from '../status/health.ts';
+import { isHidden } from '../status/reachability.ts';
 import type {
   AdministerOptions,
   BatchOperation,
@@ -104,6 +106,8 @@ export interface DatabaseOptions {
   /** The unique id of this client. */
   readonly id: string;
   readonly scanEntriesMax: number;
+  /** What is known about the cluster without asking its nodes. */
+  readonly readFacts: () => Partial<HealthFacts>;
 }
 
 /** The client whose connections a caller uses. */
@@ -118,13 +122,12 @@ export class Database implements Db {
   readonly #locks: LeasedLocks;
   readonly #engine: Engine;
   readonly #reads: MonotonicReads;
-  readonly #scanEntriesMax: number;
   readonly #options: DatabaseOptions;
   readonly #owner: Owner | undefined;
   #snapshots = 0;
 
   constructor(options: DatabaseOptions, owner?: Owner) {
-    const { engine, platform, routing, id, scanEntriesMax } = options;
+    const { engine, platform, routing, id } = options;
     this.#options = options;
     this.#owner = owner;
     this.#engine = engine;
@@ -132,7 +135,6 @@ export class Database implements Db {
     this.#reads = new MonotonicReads(this.#requests);
     this.#transactions = new OptimisticTransactions(this.#requests);
     this.#locks = new LeasedLocks(this.#requests, id);
-    this.#scanEntriesMax = scanEntriesMax;
   }
 
   /**
@@ -200,7 +202,7 @@ export class Database implements Db {
     const { after = null } = options;
     if (after !== null) checkKey(after);
     const partitions = await this.#requests.partitions();
-    const pageEntriesMax = this.#scanEntriesMax;
+    const pageEntriesMax = this.#options.scanEntriesMax;
     const fetchPage = (query: PageQuery) => fetch(query, options.prefix ?? '');
     const entries = mergePartitions({ partitions, after, limit, pageEntriesMax, fetchPage });
     for await (const entry of entries) {
@@ -242,7 +244,7 @@ export class Database implements Db {
 
   watch(options: WatchOptions = {}): Changes {
     // A watch reads as far ahead of its caller as a scan does.
-    return new Watch(this.#requests, options, this.#scanEntriesMax);
+    return new Watch(this.#requests, options, this.#options.scanEntriesMax);
   }
 
   async conflicts(options: ConflictOptions = {}): Promise<Conflict[]> {
@@ -256,12 +258,47 @@ export class Database implements Db {
     return found.flat().filter((conflict) => key === undefined || conflict.key === key);
   }
 
-  status(options: QueryOptions = {}): Promise<NodeAnswer<NodeStatus>[]> {
-    return this.#askAll(
+  async status(options: QueryOptions = {}): Promise<NodeAnswer<NodeStatus>[] & HealthReport> {
+    const responses = await this.#askAll(
       { kind: 'status' },
       options,
       (result) => expectKind(result, 'status').status,
     );
+    const { health, healthReason } = assessHealth(await this.#healthFacts(responses, options));
+    // The properties are not enumerable, so that the result still equals a plain array of the responses.
+    const properties = { health: { value: health }, healthReason: { value: healthReason } };
+    return Object.defineProperties(responses, properties) as typeof responses & HealthReport;
+  }
+
+  async #healthFacts(
+    responses: readonly NodeAnswer<NodeStatus>[],
+    options: QueryOptions,
+  ): Promise<HealthFacts> {
+    const known = this.#options.readFacts();
+    const answers = responses.flatMap((each) => (each.ok ? each.answer : []));
+    const nodes = responses.map(
+      ({ node, ok }) => ({ name: node, state: ok ? 'up' : 'unreachable' }) as const,
+    );
+    const ids = answers.flatMap(({ groups }) => groups.map(({ group }) => group));
+    const facts = { partitions: Math.max(1, ...new Set(ids)), ...known, nodes, answers };
+    const via = responses.find(
+      (each) => each.ok && (!known.isEtcd || each.answer.groups[0]?.leader),
+    );
+    const knowsEnough =
+      known.partitions !== undefined &&
+      !nodes.some(({ name }) => isHidden(known.effects ?? [], name));
+    if (!via || answers.length === nodes.length || knowsEnough) return facts;
+    // The nodes that did not respond may hold further partitions. With etcd, they may be part of a quorum,
+    // which this query proves because it needs one.
+    const call = queryCall({ kind: 'control' }, nodeId(via.node), checkTimeout(options, queryMs));
+    const result = await this.#engine.submit(call).catch(ignoreFailure);
+    if (result?.kind !== 'control') return facts;
+    return {
+      ...facts,
+      placement: result.row.placement,
+      partitions: result.row.settings.partitions,
+      hasQuorum: known.isEtcd === true,
+    };
   }
 
   hashes(options: QueryOptions = {}): Promise<NodeAnswer<readonly ReplicaHash[]>[]> {

@@ -9,7 +9,6 @@ import { findBlockers } from '../../cluster/membership/blockers.ts';
 import { movesOf, unfinishedMoves } from '../../cluster/membership/pending-moves.ts';
 import { lagOfLeaderAddress } from '../../cluster/services/leader-address.ts';
 import { type Observation, observeCluster } from '../../cluster/status/probe.ts';
-import { isDown } from '../../cluster/status/reachability.ts';
 import type { NodeReport } from '../../cluster/status/report.ts';
 import { growingTimeout, waitUntil } from '../../cluster/wait-until.ts';
 import type { Db } from '../../database/client/api.ts';
@@ -17,6 +16,7 @@ import { can } from '../../database/client/capabilities.ts';
 import { disagreement } from '../../database/client/pbft/reply-quorum.ts';
 import { faultsBehind } from '../../database/faults/blame.ts';
 import { inOrder, nodeSteps } from '../../database/faults/diagnosis.ts';
+import { isDown } from '../../database/status/reachability.ts';
 import { advice, DsysError, dsys, ifFlag } from '../../foundation/errors.ts';
 import { count } from '../../foundation/phrases.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
@@ -116,6 +116,9 @@ function nodesNotUp(nodes: readonly NodeReport[]): Lack {
 
 function missingLeaders({ report: { consensus, data } }: Observation): Lack {
   if (consensus.control.leader === null) return { missing: 'the control group has no leader' };
+  // The data is available with a primary that is cut off, because the next request replaces it.
+  if (consensus.algorithm === 'pbft' && consensus.control.usable.length < consensus.quorum)
+    return { missing: 'the primary has no quorum' };
   return {
     missing:
       data.unavailable === 0

@@ -3,6 +3,7 @@
 
 import type { FaultWarning } from '../../cluster/faults/warning.ts';
 import type { ConnectOptions, Db } from '../../database/client/api.ts';
+import type { HealthReport } from '../../database/status/health.ts';
 import type { Evidence } from '../../verification/checkers/evidence.ts';
 
 export interface TestCluster extends AsyncDisposable {
@@ -88,7 +89,11 @@ export interface TestCluster extends AsyncDisposable {
   warnings(): Promise<readonly FaultWarning[]>;
 
   /** Adds a node and moves its share of the data to it. Returns its name. */
-  join(options?: { readonly name?: string; readonly zone?: string }): Promise<string>;
+  join(options?: {
+    readonly name?: string;
+    readonly zone?: string;
+    readonly labels?: Readonly<Record<string, string>>;
+  }): Promise<string>;
   /** Removes a node after moving its data. With `force`, even if it is down. */
   leave(node: string, options?: { readonly force?: boolean }): Promise<void>;
   /** Starts a node that is down with an empty disk, and copies its data back to it. */
@@ -152,7 +157,7 @@ export interface SplitOptions {
 }
 
 /** The main fields of `dsys status --json`. The value has all the others too. */
-export interface ClusterStatus {
+export interface ClusterStatus extends HealthReport {
   readonly nodes: readonly {
     readonly name: string;
     readonly state:
@@ -167,6 +172,7 @@ export interface ClusterStatus {
     readonly pid: number | null;
     readonly address: string;
     readonly keys: number | null;
+    readonly labels: Readonly<Record<string, string>>;
     /** The node's role, for servers with an adapter. Null if the node does not report one. */
     readonly role?: 'leader' | 'follower' | null;
   }[];

@@ -1,6 +1,7 @@
 // Text output of `dsys status` with its additional views: raft (all groups), ring (distribution of replicas,
 // leaders and keys), links (connections between nodes) and beliefs (results of the failure detectors).
 
+import { peersText } from '../../cluster/faults/fault-effects.ts';
 import type { FaultReport } from '../../cluster/faults/faults.ts';
 import { removedAdvice } from '../../cluster/status/recovery.ts';
 import type {
@@ -10,16 +11,18 @@ import type {
   NodeReport,
 } from '../../cluster/status/report.ts';
 import type { LockInfo } from '../../database/client/api.ts';
+import { formatLabels } from '../../foundation/home/labels.ts';
 import { exactDuration } from '../../foundation/home/settings.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import { count } from '../../foundation/phrases.ts';
-import { wrapWords } from '../../foundation/wrapping.ts';
+import { terminalWidth, visibleLength, wrapWords } from '../../foundation/wrapping.ts';
 import { vocabularyOf } from '../../timeline/cluster-state.ts';
-import { type Column, columns } from './columns.ts';
+import { type Column, columns, wrapCell } from './columns.ts';
 import { warningText } from './error-text.ts';
 import {
   bar,
   durationText,
+  healthText,
   oneLine,
   type Paint,
   type Palette,
@@ -27,14 +30,20 @@ import {
   uptimeText,
 } from './text.ts';
 
-type Row = NodeReport & { readonly control: ControlNodeReport | undefined };
+type Row = NodeReport & {
+  readonly control: ControlNodeReport | undefined;
+  readonly progress: ClusterReport['consensus']['nodes'][number] | undefined;
+};
 
 export async function statusLines(report: ClusterReport, palette: Palette): Promise<string[]> {
   if (report.cluster.command !== undefined) return serverLines(report, palette);
   return [
     headLine(report, palette),
-    ...(await columns(nodeRows(report), Object.values(nodeColumns(report, palette)))),
-    ...cutOffLines(report, palette),
+    ...(await columns(nodeRows(report), [
+      ...Object.values(nodeColumns(report, palette)),
+      ...labelColumns(report),
+    ])),
+    ...controlLines(report, palette),
     ...dataLines(report),
     ...(report.cluster.endpoints ? [`ETCD   ${report.cluster.endpoints.join(',')}`] : []),
     ...coordinationLines(report),
@@ -53,21 +62,22 @@ export async function statusLines(report: ClusterReport, palette: Palette): Prom
  * are known.
  */
 async function serverLines(report: ClusterReport, palette: Palette): Promise<string[]> {
-  const { name, nodes, command = [], services = [], url, rolesProblem } = report.cluster;
+  const { command = [], services = [], url, rolesProblem } = report.cluster;
   const hasRoles = report.nodes.some(({ role }) => role !== undefined);
   const upstreams = report.nodes.flatMap(({ upstream }) => upstream ?? []);
   const single =
     upstreams.length > 0 ? `upstream ${upstreams.join(', ')}` : `program ${command[0]}`;
   const what = services.length > 1 ? `services ${services.join(', ')}` : single;
   return [
-    `CLUSTER ${palette.bold(name)}  ${count(nodes, 'node')}  ${what}`,
+    headLine(report, palette),
     ...(await columns(report.nodes, [
-      { title: 'NODE', cell: (row) => row.name },
+      { title: 'NODE', wraps: true, cell: (row) => row.name },
       { title: 'STATE', cell: (row) => statePaint(row.state, palette)(row.state) },
       ...(hasRoles ? [{ title: 'ROLE', cell: (row: NodeReport) => row.role ?? '-' }] : []),
       { title: 'ADDRESS', cell: (row) => row.address.replace('tcp://', '') || '-' },
       {
         title: 'NETWORK',
+        wraps: true,
         cell: (row) =>
           row.disturbances ||
           ((row.pid === null && !(row.upstream && row.state === 'up')) ||
@@ -77,7 +87,9 @@ async function serverLines(report: ClusterReport, palette: Palette): Promise<str
       },
       { title: 'PID', align: 'right', dropOrder: 1, cell: (row) => cell(row.pid) },
       { title: 'UPTIME', align: 'right', dropOrder: 2, cell: (row) => uptimeText(row.uptimeMs) },
+      ...labelColumns(report),
     ])),
+    `RUNS   ${what}`,
     ...(url ? [`URL    ${url}`] : []),
     ...(rolesProblem ? [palette.yellow(`ROLES  ${printable(rolesProblem)}`)] : []),
     ...faultLines(report, palette),
@@ -85,27 +97,37 @@ async function serverLines(report: ClusterReport, palette: Palette): Promise<str
   ];
 }
 
-/** For example `CLUSTER lab  3 nodes  leader node2 (term 4)  quorum OK 2/3`. */
+/** For example `CLUSTER lab  3 nodes  degraded: node3 is down, all data is available`. */
 export function headLine(report: ClusterReport, palette: Palette): string {
-  const { bold, red } = palette;
-  const words = vocabularyOf(report.consensus.algorithm);
-  const { leader, term, voters, nodes } = report.consensus.control;
-  // The quorum counts only voters, so their number is shown if some nodes do not vote.
-  const voting = voters.length < nodes.length ? ` (${count(voters.length, 'voter')})` : '';
+  const { name, nodes, bug } = report.cluster;
+  const facts = [
+    `CLUSTER ${palette.bold(name)}`,
+    count(nodes, 'node'),
+    healthText(report, palette),
+    ...(bug === null ? [] : [palette.red(`bug ${bug}`)]),
+  ];
+  return wrapWords(facts.join('  '), { indent: '        ' });
+}
+
+/** For example `CONTROL leader node2 (term 4)  quorum OK 2/3`. PBFT and etcd have only this one group. */
+export function controlLines(report: ClusterReport, palette: Palette): string[] {
+  const { algorithm, control } = report.consensus;
+  const words = vocabularyOf(algorithm);
+  const { leader, term, voters, nodes, cutOff } = control;
+  const hasOneGroup = algorithm === 'pbft' || report.cluster.endpoints !== undefined;
+  const label = hasOneGroup ? algorithm.toUpperCase().padEnd(6) : 'CONTROL';
   const leading =
     leader === null
-      ? red(`no ${words.leader}`)
+      ? palette.red(`no ${words.leader}`)
       : `${words.leader} ${leader} (${words.term} ${term})`;
-  const facts = [
-    `CLUSTER ${bold(report.cluster.name)}`,
-    count(report.cluster.nodes, 'node') + voting,
-    ...(report.consensus.algorithm === 'pbft' ? ['PBFT'] : []),
-    leading,
-    quorumText(report, palette),
-    ...(report.faults.length === 0 ? [] : [`faults ${report.faults.length}`]),
-    ...(report.cluster.bug === null ? [] : [red(`bug ${report.cluster.bug}`)]),
+  // The quorum counts only voters, so their number is shown if some nodes do not vote.
+  const voting =
+    voters.length < nodes.length ? `  ${voters.length} of ${nodes.length} nodes vote` : '';
+  const separated = `CUT OFF from the ${words.leader} ${leader}: ${cutOff.join(' ')}`;
+  return [
+    `${label} ${leading}  ${quorumText(report, palette)}${voting}`,
+    ...(cutOff.length === 0 ? [] : [palette.yellow(separated)]),
   ];
-  return wrapWords(facts, { indent: '        ', between: '  ' });
 }
 
 /** Describes the quorum. It may be unknown if running nodes do not respond. */
@@ -155,51 +177,59 @@ function connectedVoters({ consensus, membership }: ClusterReport): number {
 
 export function nodeRows({ nodes, consensus }: ClusterReport): Row[] {
   const control = new Map(consensus.control.nodes.map((node) => [node.name, node]));
-  return nodes.map((node) => ({ ...node, control: control.get(node.name) }));
+  const progress = new Map(consensus.nodes.map((node) => [node.name, node]));
+  return nodes.map((node) => ({
+    ...node,
+    control: control.get(node.name),
+    progress: progress.get(node.name),
+  }));
 }
 
 /** The columns of the default view, in order. Other views pick some of them. */
 export function nodeColumns(report: ClusterReport, palette: Palette) {
-  const right = 'right' as const;
   const words = vocabularyOf(report.consensus.algorithm);
   const roleOf = (role: string) => (role in words ? words[role as keyof typeof words] : role);
   return {
-    name: { title: 'NODE', cell: (row) => row.name },
+    name: { title: 'NODE', wraps: true, cell: (row) => row.name },
     state: { title: 'STATE', cell: (row) => statePaint(row.state, palette)(row.state) },
-    role: { title: 'ROLE', cell: (row) => roleOf(row.control?.role ?? '-') },
-    term: { title: words.term.toUpperCase(), align: right, cell: (row) => cell(row.control?.term) },
-    commit: {
-      title: 'COMMIT',
-      align: right,
-      dropOrder: 2,
-      cell: (row) => cell(row.control?.commitIndex),
+    role: { title: 'ROLE', dropOrder: 1, cell: (row) => roleOf(row.control?.role ?? '-') },
+    term: numberColumn(words.term.toUpperCase(), (row) => row.control?.term, 3),
+    commit: numberColumn('COMMIT', (row) => row.progress?.committed, 4),
+    applied: numberColumn('APPLIED', (row) => row.progress?.applied, 8),
+    lag: numberColumn('LAG', (row) => row.progress?.lag),
+    leads: numberColumn('LEADS', (row) => row.leads, 5),
+    keys: numberColumn('KEYS', (row) => row.keys, 2),
+    network: { title: 'NETWORK', wraps: true, cell: networkCell },
+    pid: numberColumn('PID', (row) => row.pid, 7),
+    uptime: {
+      title: 'UPTIME',
+      align: 'right',
+      dropOrder: 6,
+      cell: (row) => uptimeText(row.uptimeMs),
     },
-    applied: {
-      title: 'APPLIED',
-      align: right,
-      dropOrder: 3,
-      cell: (row) => cell(row.control?.appliedIndex),
-    },
-    lag: { title: 'LAG', align: right, cell: (row) => cell(row.control?.lag) },
-    leads: { title: 'LEADS', align: right, cell: (row) => cell(row.leads) },
-    keys: { title: 'KEYS', align: right, cell: (row) => cell(row.keys) },
-    network: { title: 'NETWORK', cell: networkCell },
-    pid: { title: 'PID', align: right, dropOrder: 1, cell: (row) => cell(row.pid) },
-    uptime: { title: 'UPTIME', align: right, cell: (row) => uptimeText(row.uptimeMs) },
   } satisfies Record<string, Column<Row>>;
+}
+
+export function numberColumn(
+  title: string,
+  of: (row: Row) => number | null | undefined,
+  dropOrder?: number,
+): Column<Row> {
+  return { title, align: 'right', cell: (row) => cell(of(row)), ...(dropOrder && { dropOrder }) };
+}
+
+/** Returns the LABELS column, or none if no node has a label. */
+export function labelColumns({ nodes }: ClusterReport): Column<NodeReport>[] {
+  if (nodes.every(({ labels }) => Object.keys(labels).length === 0)) return [];
+  return [
+    { title: 'LABELS', wraps: true, cell: (row) => oneLine(formatLabels(row.labels)) || '-' },
+  ];
 }
 
 function networkCell(row: Row): string {
   if (row.disturbances !== '') return row.disturbances;
   if (row.keys === null) return '-';
-  return row.silentPeers.length === 0 ? 'ok' : `lost ${row.silentPeers.join(',')}`;
-}
-
-export function cutOffLines({ consensus }: ClusterReport, { yellow }: Palette): string[] {
-  const { cutOff, leader } = consensus.control;
-  const { leader: role } = vocabularyOf(consensus.algorithm);
-  if (cutOff.length === 0) return [];
-  return [yellow(`CUT OFF from the ${role} ${leader}: ${cutOff.join(' ')}`)];
+  return row.silentPeers.length === 0 ? 'ok' : `lost ${peersText(row.silentPeers)}`;
 }
 
 export function dataLines(report: ClusterReport): string[] {
@@ -279,7 +309,10 @@ export function faultLines(
   const problem = faultsProblem === null ? [] : [yellow(`FAULTS unknown: ${faultsProblem}`)];
   return [
     ...problem,
-    ...faults.map((fault, at) => `${at === 0 ? 'FAULTS ' : '       '}${faultLine(fault)}`),
+    ...faults.map((fault, at) => {
+      const text = wrapCell(faultLine(fault), Math.max(16, terminalWidth() - 7));
+      return `${at === 0 ? 'FAULTS ' : '       '}${text.replaceAll('\n', '\n       ')}`;
+    }),
     ...warnings.map((warning) => yellow(`WARNING ${warningText(warning)}`)),
   ];
 }
@@ -317,7 +350,6 @@ export const raftLines: View = async (report, palette) => {
     ...control,
     id: 0,
     replicas: control.voters,
-    available: control.leader !== null,
   };
   const rows = [controlRow, ...partitions];
   const words = vocabularyOf(report.consensus.algorithm);
@@ -327,14 +359,18 @@ export const raftLines: View = async (report, palette) => {
     headLine(report, palette),
     ...(await columns(rows, [
       { title: 'GROUP', cell: (row) => (row.id === 0 ? 'control' : `p${row.id}`) },
-      { title: words.leader.toUpperCase(), cell: (row) => row.leader ?? palette.red('none') },
+      {
+        title: words.leader.toUpperCase(),
+        wraps: true,
+        cell: (row) => row.leader ?? palette.red('none'),
+      },
       {
         title: words.term.toUpperCase(),
         align: 'right',
         cell: (row) => (hasViews ? String(row.term) : knownCount(row.term)),
       },
       { title: 'COMMIT', align: 'right', cell: (row) => knownCount(row.commitIndex) },
-      { title: 'REPLICAS', cell: (row) => row.replicas.join(' ') },
+      { title: 'REPLICAS', wraps: true, cell: (row) => row.replicas.join(' ') },
       { title: 'AVAILABLE', cell: (row) => (row.available ? 'yes' : palette.red('no')) },
     ])),
   ];
@@ -361,7 +397,7 @@ export const ringLines: View = async (report, palette) => {
   return [
     headLine(report, palette),
     ...(await columns(rows, [
-      { title: 'NODE', cell: (row) => row.name },
+      { title: 'NODE', wraps: true, cell: (row) => row.name },
       ...zoneColumns(report),
       ...shareColumns(shares, 'HOLDS', ({ replicas }) => replicas),
       ...shareColumns(shares, 'LEADS', ({ leads }) => leads),
@@ -377,10 +413,10 @@ type Share = ClusterReport['data']['shares'][number];
 const barWidth = 8;
 
 /** Returns the ZONE column, or none if no node has a zone. */
-export function zoneColumns({ nodes }: ClusterReport): Column<{ readonly name: string }>[] {
+function zoneColumns({ nodes }: ClusterReport): Column<{ readonly name: string }>[] {
   const zones = new Map(nodes.map(({ name, zone }) => [name, zone]));
   if ([...zones.values()].every((zone) => zone === '')) return [];
-  return [{ title: 'ZONE', cell: ({ name }) => oneLine(zones.get(name) || '-') }];
+  return [{ title: 'ZONE', wraps: true, cell: ({ name }) => oneLine(zones.get(name) || '-') }];
 }
 
 function shareColumns(
@@ -393,7 +429,7 @@ function shareColumns(
   if (shares.every(({ replicas }) => replicas === 0)) return [{ title, cell: () => '-' }];
   return [
     { title, align: 'right', cell: (row) => String(of(row)) },
-    { title: '', cell: (row) => bar(of(row), most, barWidth) },
+    { title: '', dropOrder: 1, cell: (row) => bar(of(row), most, barWidth) },
   ];
 }
 
@@ -404,7 +440,7 @@ export const linksLines: View = async (report, palette) => {
     const link = cellOf(links, observer, peer) ?? '-';
     return link === 'silent' ? palette.red(link) : link;
   };
-  return [headLine(report, palette), ...(await matrix(report, (peer) => peer, cell))];
+  return [headLine(report, palette), ...(await matrix(report, links, (peer) => peer, cell))];
 };
 
 /**
@@ -422,7 +458,7 @@ export const beliefsLines: View = async (report, palette) => {
   const title = (peer: string): string => (disputed.includes(peer) ? `${peer} ≠` : peer);
   return [
     headLine(report, palette),
-    ...(await matrix(report, title, cell)),
+    ...(await matrix(report, beliefs, title, cell)),
     ...disputed.map((peer) => palette.yellow(disputeLine(report, peer))),
     ...doubtLines(report).map(palette.yellow),
     palette.dim('number after the state: phi, the suspicion level of the failure detector'),
@@ -444,15 +480,17 @@ function phiText(phi: number): string {
 
 /** For example `≠ node3: up says node1; dead say node2 node4`. */
 function disputeLine({ membership }: ClusterReport, peer: string): string {
-  const observers = new Map<string, string[]>();
-  for (const observer of Object.keys(membership.beliefs)) {
-    const belief = cellOf(membership.beliefs, observer, peer);
-    if (belief !== undefined) observers.set(belief, [...(observers.get(belief) ?? []), observer]);
-  }
-  const sides = [...observers].sort().map(([belief, names]) => {
-    return `${belief} according to ${names.join(', ')}`;
-  });
+  const { beliefs } = membership;
+  const sides = groupNames(Object.keys(beliefs), (observer) => cellOf(beliefs, observer, peer)).map(
+    ([belief, names]) => `${belief} according to ${names.join(', ')}`,
+  );
   return `≠ ${peer}: ${sides.join('; ')}`;
+}
+
+/** Groups the names by their state, and leaves out those that have none. */
+function groupNames(names: readonly string[], stateOf: (name: string) => string | undefined) {
+  const states = [...new Set(names.flatMap((name) => stateOf(name) ?? []))].sort();
+  return states.map((state) => [state, names.filter((name) => stateOf(name) === state)] as const);
 }
 
 function doubtLines({ membership }: ClusterReport): string[] {
@@ -463,15 +501,30 @@ function doubtLines({ membership }: ClusterReport): string[] {
     );
 }
 
+/** If the matrix is too wide for the terminal, each row lists the peers by their state instead. */
 async function matrix(
   { nodes }: ClusterReport,
+  states: Matrix<string>,
   title: (peer: string) => string,
   cell: (observer: string, peer: string) => string,
 ): Promise<string[]> {
   const names = nodes.map((node) => node.name);
-  return columns(names, [
+  const lines = await columns(names, [
     { title: 'FROM \\ TO', cell: (name: string) => name },
     ...names.map((peer) => ({ title: title(peer), cell: (name: string) => cell(name, peer) })),
+  ]);
+  if (lines.every((line) => visibleLength(line) <= terminalWidth())) return lines;
+  const statesText = (name: string): string =>
+    groupNames(names, (peer) => cellOf(states, name, peer))
+      .map(([state, peers]) =>
+        ['up', 'connected'].includes(state)
+          ? `${peers.length} ${state}`
+          : `${state}: ${peers.join(' ')}`,
+      )
+      .join('; ');
+  return columns(names, [
+    { title: 'FROM', cell: (name) => name },
+    { title: 'TO', wraps: true, cell: (name) => statesText(name) || '-' },
   ]);
 }
 

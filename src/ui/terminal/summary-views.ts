@@ -1,33 +1,30 @@
 // The cluster, consensus and data views of `dsys status`. Their length depends on the number of nodes and not
 // on the number of partitions, so each fits a terminal of 80 by 24 for five nodes.
 
-import { warningFor } from '../../cluster/faults/fault-effects.ts';
-import type { FaultReport } from '../../cluster/faults/faults.ts';
 import type { ClusterReport, NodeReport } from '../../cluster/status/report.ts';
 import { byNumber } from '../../core/model/ids.ts';
 import { advice, dsys } from '../../foundation/errors.ts';
-import type { Corrupt } from '../../foundation/faults/fault.ts';
 import { commandWords, formatAdvice } from '../../foundation/invocation.ts';
 import { count } from '../../foundation/phrases.ts';
 import { wrapWords } from '../../foundation/wrapping.ts';
-import { vocabularyOf } from '../../timeline/cluster-state.ts';
 import { type Column, columns } from './columns.ts';
 import {
   cell,
-  cutOffLines,
+  controlLines,
   dataLines,
   faultLines,
   gatewayLines,
   headLine,
+  labelColumns,
   membershipLines,
   nodeColumns,
   nodeRows,
+  numberColumn,
   ranges,
   statusLines,
   type View,
-  zoneColumns,
 } from './status-view.ts';
-import { sizeText } from './text.ts';
+import { sizeText, uptimeText } from './text.ts';
 
 type Partition = ClusterReport['consensus']['partitions'][number];
 
@@ -48,54 +45,36 @@ export const clusterLines: View = async (report, palette) => {
       name,
       state,
       { title: 'MEMBER', cell: (row) => membershipOf(row, report) },
-      ...zoneColumns(report),
-      { title: 'ADDRESS', dropOrder: 1, cell: (row) => row.address.replace('tcp://', '') },
-      { ...pid, dropOrder: 3 },
-      { ...uptime, dropOrder: 2 },
-      { ...network, wraps: true },
+      { title: 'ADDRESS', dropOrder: 3, cell: (row) => row.address.replace('tcp://', '') },
+      pid,
+      uptime,
+      { title: 'JOINED', dropOrder: 2, cell: (row) => agoText(row.joinedAt) },
+      {
+        title: 'SEEN',
+        dropOrder: 1,
+        cell: (row) => (row.state === 'up' ? 'now' : agoText(row.lastSeen)),
+      },
+      network,
+      ...labelColumns(report),
     ])),
-    ...labeled('HEALTH', healthText(report).split(' ')),
+    ...controlLines(report, palette),
     ...labeled('QUORUM', quorumText(report).split(' ')),
-    ...cutOffLines(report, palette),
     ...membershipLines(report),
     ...gatewayLines(report, palette),
-    ...faults.slice(0, faultLinesMax).flatMap((line) => wrap(line.split(' '))),
+    ...faults.slice(0, faultLinesMax),
     ...(isShortened ? labeled('MORE', commandWords(details)) : []),
   ];
 };
+
+function agoText(time: string | null): string {
+  return time === null ? '-' : `${uptimeText(Math.max(0, Date.now() - Date.parse(time)))} ago`;
+}
 
 function membershipOf({ name }: NodeReport, { membership, consensus }: ClusterReport): string {
   if (membership.removed.includes(name)) return 'removed';
   if (membership.joining.some(({ node }) => node === name)) return 'joining';
   const departure = membership.departures.find(({ node }) => node === name);
   return departure?.how ?? (consensus.control.voters.includes(name) ? 'voter' : 'learner');
-}
-
-/** The status only asks the nodes about themselves, so it cannot tell whether requests succeed. */
-function healthText(report: ClusterReport): string {
-  const { faults, cluster, consensus } = report;
-  if (faults.length === 0) return replicasText(report);
-  const corrupt = faults.filter(isCorruption).map(({ how }) => how);
-  const warning =
-    warningFor({ consensus: consensus.algorithm, nodes: cluster.nodes, corrupt }) ??
-    `${count(faults.length, 'active fault')} may affect requests`;
-  return `${warning}; ${replicasText(report)}`;
-}
-
-/** A report has all the fields of its fault. */
-function isCorruption(fault: FaultReport): fault is FaultReport & Corrupt {
-  return fault.kind === 'corrupt';
-}
-
-function replicasText({ data, cluster, consensus }: ClusterReport): string {
-  const some = (number: number): string =>
-    cluster.partitions === 1 ? 'data' : `${number} of ${cluster.partitions} partitions`;
-  const problems = [
-    ...(data.unavailable > 0 ? [`${some(data.unavailable)} unavailable`] : []),
-    ...(data.underReplicated > 0 ? [`${some(data.underReplicated)} under-replicated`] : []),
-  ];
-  const { leader } = vocabularyOf(consensus.algorithm);
-  return problems.join(', ') || `all replicas are up and have a ${leader}`;
 }
 
 function quorumText({ consensus: { quorum, control } }: ClusterReport): string {
@@ -106,11 +85,21 @@ function quorumText({ consensus: { quorum, control } }: ClusterReport): string {
 
 /** The control group by node, and the partitions by leader. PBFT and etcd have only one group. */
 export const consensusLines: View = async (report, palette) => {
-  const { name, state, role, term, commit, applied, lag } = nodeColumns(report, palette);
+  const { name, state, role, term } = nodeColumns(report, palette);
   const head = headLine(report, palette);
   const control = [
-    ...(await columns(nodeRows(report), [name, state, role, term, commit, applied, lag])),
-    ...cutOffLines(report, palette),
+    ...(await columns(nodeRows(report), [
+      name,
+      state,
+      role,
+      term,
+      { title: 'VOTE', wraps: true, cell: (row) => row.control?.votedFor ?? '-' },
+      numberColumn('LOG', (row) => row.control?.logLength, 5),
+      numberColumn('COMMIT', (row) => row.control?.commitIndex, 4),
+      numberColumn('APPLIED', (row) => row.control?.appliedIndex, 6),
+      numberColumn('LAG', (row) => row.control?.lag),
+    ])),
+    ...controlLines(report, palette),
   ];
   if (report.consensus.algorithm === 'pbft') return [head, ...control, ...dataLines(report)];
   if (report.cluster.endpoints !== undefined) return [head, ...control];
@@ -123,11 +112,11 @@ export const consensusLines: View = async (report, palette) => {
     palette.bold('Partitions by leader') +
       formatAdvice(advice` (all rows: ${dsys`status --view raft`})`),
     ...(await columns(byLeader, [
-      { title: 'LEADER', cell: ({ label }) => label },
+      { title: 'LEADER', wraps: true, cell: ({ label }) => label },
       { title: 'AVAILABLE', align: 'right', cell: availableText },
       { title: 'TERM', align: 'right', cell: (row) => spanText(row, 'term') },
       { title: 'COMMIT', align: 'right', cell: (row) => spanText(row, 'commitIndex') },
-      { title: 'MAX LAG', cell: lagText },
+      { title: 'MAX LAG', wraps: true, cell: lagText },
       idsColumn,
     ])),
   ];
@@ -165,6 +154,7 @@ export const dataSummaryLines: View = async (report, palette) => {
         align: 'right',
         cell: ({ bytes }) => bytesText(bytes),
       },
+      numberColumn('LOG', (row) => row.progress?.logLength),
     ])),
     '',
     ...(await columns(byCopies, [
@@ -174,7 +164,6 @@ export const dataSummaryLines: View = async (report, palette) => {
     ])),
     '',
     ...labeled('DATA', totals.join('  ').split(' ')),
-    ...labeled('HEALTH', healthText(report).split(' ')),
     ...unknownSizeLines(report),
     ...(isKnown ? conflictLines(report) : []),
     ...membershipLines(report),
@@ -243,9 +232,5 @@ function lagText({ partitions }: Folded): string {
 }
 
 function labeled(label: string, words: readonly string[]): string[] {
-  return wrap([label.padEnd(6), ...words]);
-}
-
-function wrap(words: readonly string[]): string[] {
-  return wrapWords(words, { indent: '       ' }).split('\n');
+  return wrapWords([label.padEnd(6), ...words], { indent: '       ' }).split('\n');
 }

@@ -2,35 +2,46 @@
 // also covers a node that does not respond to clients. The active faults count too, because an idle group
 // does not notice that it can no longer store or send log entries.
 
-import { majority } from '../../core/model/configuration.ts';
+import { type ConsensusName, majority, quorumOf } from '../../core/model/configuration.ts';
 import { nodeId } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
 import type { NodeStatus, PeerStatus } from '../../core/model/status.ts';
 import { isStreamEffect, type MessageKind } from '../../foundation/faults/fault.ts';
 import { isNetworkEffect, type LiveEffect } from '../../foundation/faults/kinds.ts';
 import { linkState } from '../../foundation/faults/links.ts';
-import type { NodeCondition } from '../../timeline/event.ts';
-import { type GroupView, withNamedLeader } from '../membership/pending-moves.ts';
+import { type GroupView, withNamedLeader } from './group-views.ts';
+
+export type NodeState =
+  | 'starting'
+  | 'up'
+  | 'paused'
+  | 'suspect'
+  | 'unreachable'
+  | 'stopped'
+  | 'killed'
+  | 'crashed';
 
 export interface ReachabilityFacts {
-  readonly nodes: readonly { readonly name: string; readonly state: NodeCondition }[];
+  readonly nodes: readonly { readonly name: string; readonly state: NodeState }[];
   /** The statuses of the nodes that responded. */
   readonly answers: readonly NodeStatus[];
   /**
    * True if a quorum is known to have just responded, even if this machine cannot reach all of its members.
    */
   readonly hasQuorum?: boolean;
-  /** For nodes that do not report their connections: whether a fault separates the two. */
-  readonly areCut?: ((one: string, other: string) => boolean) | undefined;
-  /** The active faults. Absent for etcd, which reports no peers, and empty for PBFT, which has no appends. */
-  readonly raftEffects?: readonly LiveEffect[] | undefined;
+  /** Default: raft. */
+  readonly algorithm?: ConsensusName;
+  /** The servers of etcd do not report whom they hear from. */
+  readonly isEtcd?: boolean;
+  /** The active faults. */
+  readonly effects?: readonly LiveEffect[];
 }
 
 const silenceMs = limits.silenceTicks * limits.tickMs;
 /** With this delay, a disk cannot complete a write within the default timeout. */
 const stalledDiskMs = 2000;
 
-export function isDown(state: NodeCondition): boolean {
+export function isDown(state: NodeState): boolean {
   return ['paused', 'stopped', 'killed', 'crashed'].includes(state);
 }
 
@@ -55,17 +66,19 @@ export function withSilentLeader(view: GroupView, facts: ReachabilityFacts): Gro
 /** The voters that can store the leader's entries. */
 export function usableVoters({ voters, leader }: GroupView, facts: ReachabilityFacts): string[] {
   const cutOff = cutOffFrom(leader, facts);
-  const { raftEffects: effects = [] } = facts;
-  const writer = leader === null ? null : nextWriter(effects, leader, voters);
+  const { effects = [], isEtcd, algorithm } = facts;
+  const hasAppends = !isEtcd && algorithm !== 'pbft';
+  const writer = leader === null || !hasAppends ? null : nextWriter(effects, leader, voters);
   const isAlive = (voter: string): boolean =>
     statusOf(voter, facts) !== undefined ||
-    (voter === leader && facts.raftEffects !== undefined) ||
+    (voter === leader && !isEtcd) ||
     vouchesFor(leader, voter, facts);
   return voters.filter(
     (voter) =>
       isAlive(voter) &&
       !cutOff.includes(voter) &&
       diskProblem(effects, voter) === null &&
+      (algorithm !== 'pbft' || canExecute(effects, voter, voters)) &&
       (writer === null || canReplicate(effects, writer, voter)),
   );
 }
@@ -86,13 +99,32 @@ export function nextWriter(
   return [leader, ...voters].find((node) => reachesMajority(effects, node)) ?? leader;
 }
 
+/**
+ * If faults hide all replicas of a group from clients, no node reports on that group. It still works if a
+ * majority of them can replicate, and another node hears from them and so can forward requests.
+ */
+export function worksUnseen(replicas: readonly string[], facts: ReachabilityFacts): boolean {
+  const { effects = [], answers } = facts;
+  const alive = replicas.filter(
+    (replica) =>
+      isHidden(effects, replica) &&
+      diskProblem(effects, replica) === null &&
+      answers.some(({ node }) => vouchesFor(node, replica, facts)),
+  );
+  return alive.some(
+    (leader) =>
+      alive.filter((node) => canReplicate(effects, leader, node)).length >=
+      majority(replicas.length),
+  );
+}
+
 /** Does the observer hear from a running node that did not respond to us? */
 function vouchesFor(
   observer: string | null,
   node: string | null,
   facts: ReachabilityFacts,
 ): boolean {
-  if (facts.raftEffects === undefined || statusOf(node, facts) !== undefined) return false;
+  if (facts.isEtcd || statusOf(node, facts) !== undefined) return false;
   const peer = statusOf(observer, facts)?.peers.find((each) => each.node === node);
   const runs = facts.nodes.some(({ name, state }) => name === node && !isDown(state));
   return runs && peer?.connected === true && peer.silentMs < silenceMs;
@@ -107,7 +139,9 @@ export function cutOffFrom(node: string | null, facts: ReachabilityFacts): reado
   if (node === null) return [];
   const own = statusOf(node, facts);
   const isCutOff = (other: NodeStatus) =>
-    misses(other, node) || (own && (misses(own, other.node) || facts.areCut?.(node, other.node)));
+    misses(other, node) ||
+    (own && misses(own, other.node)) ||
+    areCut(facts.effects ?? [], node, other.node);
   return facts.answers.filter(isCutOff).map((other) => other.node);
 }
 
@@ -159,15 +193,55 @@ export function canReplicate(
   node: string,
   what: 'entries' | 'snapshots' = 'entries',
 ): boolean {
-  const arrives = (kind: MessageKind, from: string, to: string): boolean => {
-    const link = linkState(effects.filter(isNetworkEffect), { from: nodeId(from), to: nodeId(to) });
-    const isRejected = effects.some(
-      (each) => each.kind === 'corrupt' && each.how === 'bad-signature' && each.node === from,
-    );
-    return !link.isCut && link.loss < 1 && !link.dropped.has(kind) && !isRejected;
-  };
   if (leader === node || effects.length === 0) return true;
   return what === 'entries'
-    ? arrives('append', leader, node) && arrives('appended', node, leader)
-    : arrives('install-snapshot', leader, node) && arrives('snapshot-ack', node, leader);
+    ? arrives(effects, 'append', leader, node) && arrives(effects, 'appended', node, leader)
+    : arrives(effects, 'install-snapshot', leader, node) &&
+        arrives(effects, 'snapshot-ack', node, leader);
+}
+
+/** A Raft leader serves a read only after a majority has acknowledged a heartbeat. */
+export function canConfirmReads({ voters }: GroupView, facts: ReachabilityFacts): boolean {
+  const drops = facts.effects?.filter(({ kind }) => kind === 'drop') ?? [];
+  if (drops.length === 0 || facts.algorithm === 'pbft') return true;
+  const confirms = (leader: string, node: string): boolean =>
+    arrives(drops, 'heartbeat', leader, node) && arrives(drops, 'heartbeat-ack', node, leader);
+  return voters.some(
+    (leader) => voters.filter((node) => confirms(leader, node)).length >= majority(voters.length),
+  );
+}
+
+/** A PBFT node executes a batch after it has received it, and two rounds of votes from a quorum. */
+function canExecute(
+  effects: readonly LiveEffect[],
+  node: string,
+  voters: readonly string[],
+): boolean {
+  const drops = effects.filter(({ kind }) => kind === 'drop');
+  const senders = (kind: MessageKind): number =>
+    voters.filter((voter) => arrives(drops, kind, voter, node)).length;
+  const votes = Math.min(senders('prepare'), senders('commit'));
+  return senders('pre-prepare') > 1 && votes >= quorumOf('pbft', voters.length);
+}
+
+function arrives(
+  effects: readonly LiveEffect[],
+  kind: MessageKind,
+  from: string,
+  to: string,
+): boolean {
+  if (from === to) return true;
+  const link = linkState(effects.filter(isNetworkEffect), { from: nodeId(from), to: nodeId(to) });
+  const isRejected = effects.some(
+    (each) => each.kind === 'corrupt' && each.how === 'bad-signature' && each.node === from,
+  );
+  return !link.isCut && link.loss < 1 && !link.dropped.has(kind) && !isRejected;
+}
+
+/** Is the link between the two nodes cut in at least one direction? */
+export function areCut(active: readonly LiveEffect[], one: string, other: string): boolean {
+  const effects = active.filter(isNetworkEffect);
+  const isCut = (from: string, to: string): boolean =>
+    linkState(effects, { from: nodeId(from), to: nodeId(to) }).isCut;
+  return one !== other && effects.length > 0 && (isCut(one, other) || isCut(other, one));
 }
