@@ -48,6 +48,7 @@ export default class Get extends DsysCommand<typeof Get> {
     const json = jsonOf(result, { key, consistency: flags.consistency, durationMs });
     const { value, text, version, via, siblings } = result;
     if (value === null) return { json, text: () => [], names: [], failure: keyNotFound(key) };
+    if (output.json) return { json, text: () => [], names: [] };
     const evident = `${flags.consistency} ${evidence(durationMs, via)}`;
     output.note(`OK ${printable(key)} version ${version?.index ?? 0} ${evident}`);
     if (result.expiresAt) output.note(expiryText(result.expiresAt));
@@ -71,14 +72,15 @@ async function presentReplicas(key: string, { name, timeout }: DataFlags): Promi
 }
 
 function jsonOf(
-  { found, version, via, ...held }: ReadResult,
+  result: ReadResult,
   facts: { readonly key: string; readonly consistency: string; readonly durationMs: number },
 ): CommandResult['json'] {
   const { key, consistency, durationMs } = facts;
+  const { found, version, via } = result;
   return {
     found,
     key,
-    ...jsonFields(held),
+    ...jsonFields(result),
     context: version?.vector ?? {},
     version,
     consistency,

@@ -119,7 +119,7 @@ async function measureMemory(client: HttpClient, pid: number, requests: number):
 }
 
 await runProgram({
-  defaults: { seconds: 8, rounds: 1_000_000, seed: '1', nodes: 3 },
+  defaults: { seconds: 16, rounds: 1_000_000, seed: '1', nodes: 3 },
   async run({ seconds, rounds, nodes, only }, { cleanup }): Promise<Outcome> {
     const cluster = await BenchCluster.prepare(nodes);
     cleanup(() => cluster.close());

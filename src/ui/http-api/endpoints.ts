@@ -1,6 +1,7 @@
 // The commands that the HTTP API and the web UI offer, and how the fields of a request become a command line.
 // Both follow from the description that also makes the help, so they cannot differ from it.
 
+import { loneSurrogate } from '../../database/client/dispatch/requests.ts';
 import { didYouMean } from '../../foundation/did-you-mean.ts';
 import { type DsysError, usageError } from '../../foundation/errors.ts';
 import { type Field, readManifest } from '../terminal/manifest.ts';
@@ -98,7 +99,7 @@ export function commandLineOf(endpoint: Endpoint, given: unknown = {}): CommandL
     const texts = textsOf(field, found.get(field) ?? (isArgument ? field.default : undefined));
     if (field.required && texts.length === 0)
       throw usage(`the field ${field.name} is missing`, listFields(endpoint));
-    if (texts.some((text) => /\p{Surrogate}/u.test(text)))
+    if (texts.some((text) => loneSurrogate.test(text)))
       throw usage(`${field.name} contains half a Unicode character`, 'send valid text');
     if (field === value) continue;
     for (const text of texts) {

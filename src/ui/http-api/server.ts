@@ -66,7 +66,10 @@ class Router {
   }
 
   async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const [path = '', query = ''] = (request.url ?? '').split(/\?(.*)/s);
+    const { url = '' } = request;
+    const queryAt = url.includes('?') ? url.indexOf('?') : url.length;
+    const path = url.slice(0, queryAt);
+    const query = url.slice(queryAt + 1);
     let reserved = 0;
     const reserve = (bytes: number): void => {
       reserved += bytes;
@@ -155,6 +158,7 @@ class Router {
 
 /** The parser would replace bytes that are not UTF-8, and so make different keys equal. */
 function parseQuery(query: string): KeyRequest['query'] {
+  if (query === '') return {};
   for (const escapes of query.match(/(?:%[\da-f]{2})+/gi) ?? [])
     if (!isUtf8(Buffer.from(escapes.replaceAll('%', ''), 'hex')))
       throw usage('the query is not percent-encoded UTF-8', 'write % as %25');

@@ -245,7 +245,7 @@ export function expectKind<Kind extends Success['kind']>(
 }
 
 /** A lone surrogate has no UTF-8 encoding, so the node would receive a different key. */
-const loneSurrogate = /\p{Surrogate}/u;
+export const loneSurrogate = /\p{Surrogate}/u;
 /** 30 days. Longer timeouts, including "no limit", are cut to this, because nodes need a finite number. */
 const timeoutMsMax = 30 * 24 * 60 * 60 * 1000;
 const encoder = new TextEncoder();
