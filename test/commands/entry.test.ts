@@ -4,21 +4,10 @@ import { PassThrough } from 'node:stream';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { main, type ProcessContext } from '../../commands/entry/main.ts';
 
-vi.mock('../../commands/entry/commands.ts', () => ({
-  commands: {
-    stuck: command(() => new Promise(() => undefined)),
-    quick: command(() => Promise.resolve()),
-  },
-}));
-
-/** What a module of commands/ exports. */
-function command(start: () => Promise<void>): () => Promise<object> {
-  return async () => ({
-    default: class {
-      readonly start = start;
-    },
-  });
-}
+vi.mock('../../commands/entry/commands.ts', () => {
+  const commands = { stuck: () => new Promise(() => undefined), quick: () => Promise.resolve() };
+  return { commands, createCommand: (verb: 'stuck' | 'quick') => ({ start: commands[verb] }) };
+});
 
 let said: string;
 let listeners: Map<string, () => void>;

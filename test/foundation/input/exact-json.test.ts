@@ -41,6 +41,7 @@ describe('JSON', () => {
 
   it('is exact in the body of an HTTP request', async () => {
     const request = Readable.from([Buffer.from(`{"value":${odd},"n":1}`)]) as IncomingMessage;
+    request.headers = { 'transfer-encoding': 'chunked' };
     expect(await readJson(request, 100)).toEqual({ value: odd, n: 1 });
   });
 });
