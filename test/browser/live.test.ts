@@ -70,7 +70,7 @@ it('shows the Redis gateway until it is stopped, and not as a node', async () =>
   await summary(page).getByText('The Redis gateway was paused').waitFor();
   await lab.run(['redis', '--stop']);
   await summary(page)
-    .getByText(/^All 3 nodes are up\. node\d leads in term \d+\.$/)
+    .getByText(/^Cluster healthy: [^.]+\. All 3 nodes are up\. node\d leads in term \d+\.$/)
     .waitFor();
   expect(errors).toEqual([]);
   ui.kill('SIGINT');

@@ -96,7 +96,7 @@ import type { ClientPlatform } from './platform/platform.ts';
 import { replicaStateOf } from './replica-text.ts';
 
 export const writeMs = 2000;
-const queryMs = 250;
+export const queryMs = 250;
 const administerMs = 5000;
 
 export interface DatabaseOptions {
@@ -265,6 +265,13 @@ export class Database implements Db {
       (result) => expectKind(result, 'status').status,
     );
     const { health, healthReason } = assessHealth(await this.#healthFacts(responses, options));
+    // The default timeout is too short to tell a slow cluster from one that is unavailable.
+    if (
+      health === 'unavailable' &&
+      options.timeoutMs === undefined &&
+      responses.some(({ ok }) => !ok)
+    )
+      return this.status({ timeoutMs: writeMs });
     // The properties are not enumerable, so that the result still equals a plain array of the responses.
     const properties = { health: { value: health }, healthReason: { value: healthReason } };
     return Object.defineProperties(responses, properties) as typeof responses & HealthReport;

@@ -10,8 +10,10 @@ import { type GroupView, groupViews } from './group-views.ts';
 import {
   areCut,
   canConfirmReads,
+  canEnterView,
   cutOffFrom,
   diskProblem,
+  getsRequests,
   isDown,
   isHidden,
   type ReachabilityFacts,
@@ -84,21 +86,37 @@ function assessGroup(view: GroupView, facts: HealthFacts): GroupHealth {
   });
   const isLed =
     view.leader !== null && (hasQuorum || usable.length >= quorumOf(algorithm, view.voters.length));
-  // A PBFT client trusts only a result that more nodes send than may lie.
   const isAvailable =
     algorithm === 'pbft'
-      ? view.reports.size > liarsMax(view.voters.length) && (isLed || canChangeView(view, facts))
-      : isLed && canConfirmReads(view, facts);
+      ? hasMatchingReplies(view, facts) && hasPrimary(view, facts)
+      : isLed && canConfirmReads(view, facts) && getsRequests(view, facts);
   return { ...view, usable, copies, isAvailable, isUnderReplicated: copies.length < replicas };
 }
 
-/** Idle PBFT backups keep a primary that has failed. If they form a quorum, the next request replaces it. */
-function canChangeView(view: GroupView, facts: HealthFacts): boolean {
-  const backups = view.voters.filter((voter) => view.reports.get(voter)?.role === 'follower');
-  return backups.some(
-    (leader) =>
-      usableVoters({ ...view, leader }, facts).length >= quorumOf('pbft', view.voters.length),
+/** A PBFT client trusts only a result that more nodes send than may lie. */
+function hasMatchingReplies(
+  { reports, voters }: GroupView,
+  { effects = [] }: HealthFacts,
+): boolean {
+  const { length: liars } = [...reports.keys()].filter((node) =>
+    effects.some(
+      (each) => each.kind === 'corrupt' && each.how === 'wrong-value' && each.node === node,
+    ),
   );
+  return Math.max(liars, reports.size - liars) > liarsMax(voters.length);
+}
+
+/** Idle PBFT backups keep a primary that has failed. If they form a quorum, the next request replaces it. */
+function hasPrimary(view: GroupView, facts: HealthFacts): boolean {
+  const roleOf = (node: string) => view.reports.get(node)?.role;
+  const follows = (leader: string, node: string): boolean =>
+    (leader === view.leader && roleOf(node) !== 'candidate') || canEnterView(facts, leader, node);
+  return view.voters
+    .filter((voter) => voter === view.leader || roleOf(voter) === 'follower')
+    .map((leader) =>
+      usableVoters({ ...view, leader }, facts).filter((node) => follows(leader, node)),
+    )
+    .some(({ length }) => length >= quorumOf('pbft', view.voters.length));
 }
 
 function assessData(
@@ -114,7 +132,13 @@ function assessData(
   if (unavailable.length > 0) {
     const what = unavailable.every((group) => mayServeReads(group, facts)) ? 'writes to ' : '';
     const leader = facts.algorithm === 'pbft' ? 'primary' : 'leader';
-    const why = causes.join(', ') || `no ${leader} has a quorum`;
+    const dropped = new Set(
+      facts.effects?.flatMap((each) =>
+        each.kind === 'drop' && !dropsHeartbeats(each) ? each.message : [],
+      ),
+    );
+    const drops = dropped.size === 0 ? [] : [`${[...dropped].join(' and ')} messages are dropped`];
+    const why = [...causes, ...drops].join(', ') || `no ${leader} has a quorum`;
     return { health: 'unavailable', healthReason: `${what}${share(unavailable)}; ${why}` };
   }
   const problems = [...causes];

@@ -85,7 +85,7 @@ export function usableVoters({ voters, leader }: GroupView, facts: ReachabilityF
 
 /**
  * A leader whose entries are dropped still sends heartbeats, so it is replaced only at the next write.
- * Returns a voter that can then take over, or else the leader.
+ * Returns a voter that can then take over, or else the leader. One whose own disk has stalled stays.
  */
 export function nextWriter(
   effects: readonly LiveEffect[],
@@ -96,6 +96,7 @@ export function nextWriter(
     voters.filter((voter) => canReplicate(faults, node, voter)).length >= majority(voters.length);
   const others = effects.filter(({ kind }) => kind !== 'drop');
   if (others.length === effects.length || !reachesMajority(others, leader)) return leader;
+  if (diskProblem(effects, leader) === 'too slow') return leader;
   return [leader, ...voters].find((node) => reachesMajority(effects, node)) ?? leader;
 }
 
@@ -208,6 +209,27 @@ export function canConfirmReads({ voters }: GroupView, facts: ReachabilityFacts)
     arrives(drops, 'heartbeat', leader, node) && arrives(drops, 'heartbeat-ack', node, leader);
   return voters.some(
     (leader) => voters.filter((node) => confirms(leader, node)).length >= majority(voters.length),
+  );
+}
+
+/** A Raft leader that is hidden from clients needs another node to forward their requests. */
+export function getsRequests({ leader }: GroupView, facts: ReachabilityFacts): boolean {
+  const { effects = [], answers } = facts;
+  if (leader === null || !isHidden(effects, leader)) return true;
+  return answers.some(
+    ({ node }) =>
+      arrives(effects, 'forward', node, leader) && arrives(effects, 'forwarded', leader, node),
+  );
+}
+
+/** Can a PBFT node follow this primary into a new view? */
+export function canEnterView(
+  { effects = [] }: ReachabilityFacts,
+  primary: string,
+  node: string,
+): boolean {
+  return (
+    arrives(effects, 'view-change', node, primary) && arrives(effects, 'new-view', primary, node)
   );
 }
 

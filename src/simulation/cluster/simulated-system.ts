@@ -8,6 +8,7 @@ import { nodeId, tick } from '../../core/model/ids.ts';
 import { pbftBounds } from '../../core/pbft/contract.ts';
 import type { Db } from '../../database/client/api.ts';
 import { expectCapability } from '../../database/client/capabilities.ts';
+import { queryMs } from '../../database/client/database.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { type Effect, type Fault, isStreamEffect } from '../../foundation/faults/fault.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
@@ -213,7 +214,9 @@ export class SimulatedSystem implements StoreUnderTest {
     this.nodes = [...this.nodes, node];
     const isInPlace = async (): Promise<boolean> => {
       const wanted = (await placementOf(this)).filter((nodes) => nodes.includes(node));
-      const status = (await this.db.status()).find((answer) => answer.node === node);
+      const status = (await this.db.status({ timeoutMs: queryMs })).find(
+        (answer) => answer.node === node,
+      );
       const groups = status?.ok ? status.answer.groups : [];
       const held = groups.filter(({ group, voters }) => group > 0 && voters.includes(fault.node));
       return wanted.length > 0 && held.length === wanted.length;

@@ -140,6 +140,9 @@ function quorumText(report: ClusterReport, { green, red, yellow }: Palette): str
     ({ name, state }) => voters.includes(name) && ['unreachable', 'starting'].includes(state),
   ).length;
   const share = `${live}/${voters.length}`;
+  // The servers of etcd do not report whom they hear from, so only a leader shows that they have a quorum.
+  if (live >= quorum && cluster.endpoints !== undefined && control.leader === null)
+    return yellow(`quorum UNKNOWN, ${share} responding`);
   if (live >= quorum) return green(`quorum OK ${share}`);
   // Etcd may work although this machine reaches only some of its members.
   if (cluster.endpoints !== undefined && data.unavailable === 0)

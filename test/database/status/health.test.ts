@@ -65,7 +65,7 @@ it.each<[string, Partial<HealthFacts>]>([
     { ...pbft, effects: slowDisks(10_000) },
   ],
   [
-    'unavailable: all data; all nodes are unable to replicate',
+    'unavailable: all data; all nodes are unable to replicate, commit messages are dropped',
     { ...pbft, effects: drop('commit') },
   ],
   ['degraded: node1 is cut off, all data is available', { ...pbft, effects: isolated }],
@@ -83,6 +83,36 @@ it.each<[string, Partial<HealthFacts>]>([
 ])('%s', (expected, facts) => {
   const { health, healthReason } = assessHealth({ ...raft, ...facts });
   expect(`${health}: ${healthReason}`).toBe(expected);
+});
+
+const led = [0, 1, 2].map((id) => group(id, { leader: nodeId('node1') }));
+const refuses = (node: string) => ({ kind: 'clients', how: 'refuse', node, first: null });
+
+it.each([
+  ['a primary that cannot be replaced', pbft, isolated, drop('new-view')[0]],
+  [
+    'a stalled leader that loses appends',
+    raft,
+    [{ ...drop('append')[0], from: ['node1'], oneWay: true }],
+    { kind: 'disk-slow', node: 'node1', delayMs: 9000 },
+  ],
+  [
+    'a leader that no request reaches',
+    { ...raft, answers: names.slice(1).map((name) => status(name, [], { groups: led })) },
+    [refuses('node1')],
+    drop('forward')[0],
+  ],
+  [
+    'one true reply',
+    { ...pbft, answers: pbft.answers.slice(0, 2) },
+    [refuses('node3'), refuses('node4')],
+    { kind: 'corrupt', node: 'node1', how: 'wrong-value' },
+  ],
+])('faults that together leave %s make the data unavailable', (_, facts, first, second) => {
+  const healthWith = (effects: unknown[]) =>
+    assessHealth({ ...facts, effects: effects as LiveEffect[] }).health;
+  expect(healthWith(first)).not.toBe('unavailable');
+  expect(healthWith([...first, second])).toBe('unavailable');
 });
 
 it('a partition whose replicas all refuse clients is available through another node', () => {

@@ -4,6 +4,7 @@
 import { unsettledGroups } from '../../../cluster/faults/time-jump.ts';
 import { limits } from '../../../core/model/limits.ts';
 import { seededRandom } from '../../../core/model/random.ts';
+import { queryMs } from '../../../database/client/database.ts';
 import { type NemesisEvent, TriggerNemesis } from '../../../verification/faults/nemesis.ts';
 import { leaderOf, repeatUntil } from '../../../verification/system-under-test.ts';
 import { Environment } from '../../cluster/environment.ts';
@@ -99,7 +100,11 @@ export class SimulatedCluster {
   async advance(byMs: number): Promise<void> {
     this.#jump(byMs);
     const look = async () =>
-      unsettledGroups(await this.system.db.status(), this.#aheadMs, partitions);
+      unsettledGroups(
+        await this.system.db.status({ timeoutMs: queryMs }),
+        this.#aheadMs,
+        partitions,
+      );
     await this.#ask(() => repeatUntil(this.system, readyMsMax, look, (groups) => groups === 0));
   }
 

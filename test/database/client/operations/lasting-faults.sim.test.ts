@@ -583,3 +583,10 @@ it('a read at all fails early if a replica can receive but not send', () =>
       faults: [{ kind: 'flaky', from: [node3], to: [], oneWay: true, share: 1, ...during(120) }],
     },
   ));
+
+it('the status of a cluster that responds slowly is not unavailable', () =>
+  inCluster(async (db) => expect((await db.status()).health).toBe('healthy'), {
+    faults: [node1, node2, node3].map(
+      (node) => ({ ...refuse(node, 50), how: 'slow', delayMs: 700 }) as Fault,
+    ),
+  }));
