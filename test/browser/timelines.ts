@@ -1,13 +1,14 @@
 // Timelines for the tests of the page: a simulated run with known faults, a live cluster that is played from
 // one, and a very busy cluster.
 
-import { nodeId, tick } from '../../src/core/model/ids.ts';
+import { type NodeId, nodeId, tick } from '../../src/core/model/ids.ts';
 import type { OperationEvent } from '../../src/database/events/node-events.ts';
 import { Quota } from '../../src/database/events/operations.ts';
 import type { Fault } from '../../src/foundation/faults/fault.ts';
 import { TimelineObserver } from '../../src/simulation/cluster/observers/timeline.ts';
 import { generatePlan } from '../../src/simulation/cluster/plans/generate-plan.ts';
 import { simulate } from '../../src/simulation/cluster/simulator.ts';
+import { clusterStateAt } from '../../src/timeline/cluster-state.ts';
 import type { TimelineEvent } from '../../src/timeline/event.ts';
 import { operationText } from '../../src/timeline/format-event.ts';
 import { verdictEvent } from '../../src/timeline/verdict.ts';
@@ -15,11 +16,11 @@ import { verdictEvent } from '../../src/timeline/verdict.ts';
 const nodes = (...numbers: readonly number[]) => numbers.map((id) => nodeId(`node${id}`));
 
 /** Times are in ticks of 10 ms. */
-const faults: readonly Fault[] = [
+const faultsWith = (minority: readonly NodeId[]): readonly Fault[] => [
   { kind: 'kill', node: nodeId('node1'), at: tick(500), for: 400 },
   {
     kind: 'partition',
-    groups: [nodes(2, 5), nodes(1, 3, 4)],
+    groups: [minority, nodes(1, 2, 3, 4, 5).filter((node) => !minority.includes(node))],
     at: tick(1200),
     for: 500,
     oneWay: false,
@@ -40,6 +41,13 @@ const faults: readonly Fault[] = [
 
 /** The leader is killed, and the next one is separated from the majority. */
 export async function simulatedStory(): Promise<readonly TimelineEvent[]> {
+  // The runs are equal until the split, so the first one tells which node has won the election.
+  const first = await simulateWith(faultsWith(nodes(2, 5)));
+  const leader = clusterStateAt(first, 12_000).leaderOf(0)?.node ?? '';
+  return simulateWith(faultsWith([nodeId(leader), ...nodes(leader === 'node5' ? 2 : 5)]));
+}
+
+async function simulateWith(faults: readonly Fault[]): Promise<readonly TimelineEvent[]> {
   const drawn = generatePlan('story', { nodes: 5, ticks: 3000, members: 'fixed' });
   const plan = {
     ...drawn,
