@@ -146,6 +146,8 @@ export async function planGateways(
   });
   for (const [protocol, port] of ports) {
     if (protocol === 'redis') expectCapability(kind, 'redis');
+    // An invalid token is refused before any node starts.
+    if (protocol === 'http') chosenToken();
     await assertGatewayFits(paths, protocol, port);
   }
   return ports;
