@@ -43,6 +43,8 @@ it('the command and the library agree on the health', async () => {
   const both = async () => [(await status()).health, (await db.status()).health];
   await expect.poll(both, patient).toEqual(['healthy', 'healthy']);
   await succeed('kill node1');
+  // The cluster is also degraded while its control group is still electing the leader that is checked below.
+  await succeed('wait --for leader --timeout 3m');
   await expect.poll(both, patient).toEqual(['degraded', 'degraded']);
   const { nodes, consensus } = await status();
   expect(Date.parse(nodes[0]?.lastSeen ?? '')).toBeLessThan(Date.parse(nodes[1]?.lastSeen ?? ''));
