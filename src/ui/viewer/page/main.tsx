@@ -25,6 +25,7 @@ const run: RunCommand = async (words) => {
   showPanel();
   result = await send(`/run?token=${token}`, words, commandOf(words));
   wake();
+  return result;
 };
 
 /** Sends a click. Its outcome appears in the timeline, so only errors are shown here. */

@@ -37,7 +37,11 @@ export function App(props: AppProps) {
   const { verdict, cause, view } = state;
   const { clusterState } = cluster;
   const hasWitness = verdict !== null && cause !== null && verdict.witness.length > 0;
-  const layouts = [cause !== null && 'with-cause', state.story !== null && 'with-story'];
+  const layouts = [
+    cause !== null && 'with-cause',
+    state.story !== null && 'with-story',
+    props.facts.canRun && 'with-commands',
+  ];
   return (
     <>
       <Header state={state} clusterState={clusterState} />

@@ -4,7 +4,7 @@ import { adviceText, dsys } from '../../../../foundation/errors.ts';
 import { shortened } from '../../../../foundation/phrases.ts';
 import { useState } from '../preact.ts';
 
-export type RunCommand = (words: readonly string[]) => Promise<void>;
+export type RunCommand = (words: readonly string[]) => Promise<Result>;
 
 export interface Result {
   readonly command: string;
@@ -21,14 +21,19 @@ export function CommandRow(props: {
   /** Runs a command. Null for a run that cannot be changed, in which case the command is not offered. */
   readonly run: RunCommand | null;
   readonly isReady?: boolean;
+  /** What the user must confirm before the command runs. */
+  readonly question?: string;
 }) {
-  const { label, words, run, isReady = true } = props;
+  const { label, words, run, isReady = true, question } = props;
   const [isCopied, setCopied] = useState(false);
   const command = commandOf(words);
   if (run === null) return null;
+  const onClick = (): void => {
+    if (question === undefined || confirm(`${question}\n\n${command}`)) void run(words);
+  };
   return (
     <div class="command">
-      <button type="button" disabled={!isReady} onClick={() => void run(words)}>
+      <button type="button" disabled={!isReady} onClick={onClick}>
         {label}
       </button>
       <code title={command}>

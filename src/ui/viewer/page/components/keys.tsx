@@ -59,7 +59,7 @@ export function KeysPanel(props: {
         <Requests
           clusterState={clusterState}
           keyText={key}
-          run={(words) => run(words).then(refresh)}
+          run={(words) => run(words).finally(refresh)}
         />
       )}
       {key === '' ? (
