@@ -8,12 +8,12 @@ import type {
   ConditionEvent,
   FaultEvent,
   GatewayEvent,
-  HealthEvent,
   NodeCondition,
   TimelineEvent,
   TimelineHeader,
 } from './event.ts';
 import { fieldOf, type PublishedState, type StateEvent, type Topology } from './program-events.ts';
+import type { HealthEvent, MemberEvent, PartitionEvent } from './status-events.ts';
 
 type Replica = Pick<RoleEvent, 'role' | 'term' | 'leader'>;
 
@@ -44,6 +44,9 @@ export class ClusterState {
   gateway: Pick<GatewayEvent, 'address' | 'condition'> | null = null;
   /** Null if it was not determined since the last change of a node's condition or of the faults. */
   health: HealthEvent | null = null;
+  readonly members = new Map<string, MemberEvent>();
+  /** By id, in ascending order. Empty if the cluster has no hash ring, or if nobody watched it. */
+  readonly partitions = new Map<number, PartitionEvent>();
   /** null: all nodes talk to each other. */
   topology: Topology | null = null;
   /** The most recently elected leader of each group, even if it no longer leads. */
@@ -77,10 +80,9 @@ export class ClusterState {
   /** True if the state already shows what the event says. */
   shows(event: TimelineEvent): boolean {
     if (event.kind === 'gateway') return this.#showsGateway(event);
-    if (event.kind === 'health')
-      return (
-        this.health?.health === event.health && this.health.healthReason === event.healthReason
-      );
+    if (event.kind === 'health') return saysTheSame(this.health, event);
+    if (event.kind === 'member') return saysTheSame(this.members.get(event.name), event);
+    if (event.kind === 'partition') return saysTheSame(this.partitions.get(event.id), event);
     if (!('node' in event) || event.node === null) return false;
     const node = this.nodes.get(event.node);
     switch (event.kind) {
@@ -110,6 +112,12 @@ export class ClusterState {
     switch (event.kind) {
       case 'health':
         this.health = event;
+        return;
+      case 'member':
+        this.members.set(event.name, event);
+        return;
+      case 'partition':
+        this.partitions.set(event.id, event);
         return;
       case 'opening':
         this.opening = event;
@@ -164,6 +172,8 @@ export class ClusterState {
     copy.gateway = this.gateway;
     copy.health = this.health;
     copy.topology = this.topology;
+    for (const [name, member] of this.members) copy.members.set(name, member);
+    for (const [id, partition] of this.partitions) copy.partitions.set(id, partition);
     for (const [id, fault] of this.faults) copy.faults.set(id, fault);
     for (const [group, leader] of this.elected) copy.elected.set(group, leader);
     for (const [name, node] of this.nodes) {
@@ -208,7 +218,10 @@ export class ClusterState {
   #onCondition({ node: name, condition }: ConditionEvent): void {
     const node = this.#nodeOf(name);
     node.condition = condition;
-    if (condition === 'removed') this.nodes.delete(name);
+    if (condition === 'removed') {
+      this.nodes.delete(name);
+      this.members.delete(name);
+    }
     if (!ended.includes(condition)) return;
     node.replicas.clear();
     node.beliefs.clear();
@@ -240,6 +253,10 @@ export class ClusterState {
   }
 }
 
+function saysTheSame(known: TimelineEvent | null | undefined, event: TimelineEvent): boolean {
+  return JSON.stringify({ ...known, t: 0 }) === JSON.stringify({ ...event, t: 0 });
+}
+
 /** The state after all events up to `t`. The events must be sorted by time. */
 export function clusterStateAt(events: readonly TimelineEvent[], t: number): ClusterState {
   const clusterState = new ClusterState();
@@ -260,13 +277,18 @@ export function eventsOfState({
   faults,
   gateway,
   health,
+  members,
+  partitions,
   topology,
 }: ClusterState): readonly TimelineEvent[] {
   if (opening === null) return [];
   return [
     { ...opening, t },
     ...[...nodes.values()].flatMap((node) => eventsOfNode(node, t)),
-    ...[...faults.values()].map((fault) => ({ ...fault, t })),
+    ...[...faults.values(), ...members.values(), ...partitions.values()].map((event) => ({
+      ...event,
+      t,
+    })),
     ...(gateway === null ? [] : [{ t, kind: 'gateway', ...gateway } as const]),
     ...(health === null ? [] : [{ ...health, t }]),
     ...(topology === null ? [] : [{ ...topology, t, kind: 'topology' } as const]),

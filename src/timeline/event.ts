@@ -10,7 +10,6 @@
 import type { ConsensusName } from '../core/model/configuration.ts';
 import type { NodeId } from '../core/model/ids.ts';
 import type { AtNode, Moment, NodeRecord, OperationEvent } from '../database/events/node-events.ts';
-import type { HealthReport } from '../database/status/health.ts';
 import type { NodeState } from '../database/status/reachability.ts';
 import { describeEffect } from '../foundation/faults/description.ts';
 import type { Effect } from '../foundation/faults/fault.ts';
@@ -19,6 +18,7 @@ import { healthyLink, linkState } from '../foundation/faults/links.ts';
 import type { Passage } from './passage.ts';
 import type { ProgramActivity } from './program-events.ts';
 import type { ReplicaEvent } from './replica-event.ts';
+import type { StatusEvent } from './status-events.ts';
 
 /** The header of a timeline, which is its first event. */
 export interface TimelineHeader extends Moment {
@@ -34,6 +34,8 @@ export interface TimelineHeader extends Moment {
   readonly partitions: number;
   /** Default: raft. */
   readonly consensus?: ConsensusName;
+  /** Only if the nodes are etcd servers. `attached`: dsys did not start them, and cannot break them. */
+  readonly etcd?: 'started' | 'attached';
   /** Only in a run of `simulate`: its programs, which are under test instead of the nodes. */
   readonly programs?: readonly string[];
   /**
@@ -75,11 +77,6 @@ export interface GatewayEvent extends Moment {
   /** Such as `127.0.0.1:6379`. */
   readonly address: string;
   readonly condition: NodeCondition;
-}
-
-/** What `dsys status` says about the data. Only a live cluster that is being watched has these events. */
-export interface HealthEvent extends Moment, HealthReport {
-  readonly kind: 'health';
 }
 
 /** A scenario or lesson shows a piece of text. */
@@ -140,7 +137,7 @@ export type TimelineEvent =
   | TimelineHeader
   | ConditionEvent
   | GatewayEvent
-  | HealthEvent
+  | StatusEvent
   | NodeRecord
   | FaultEvent
   | PassageEvent
@@ -153,6 +150,8 @@ const kinds: Readonly<Record<TimelineEvent['kind'], true>> = {
   condition: true,
   gateway: true,
   health: true,
+  member: true,
+  partition: true,
   role: true,
   election: true,
   link: true,

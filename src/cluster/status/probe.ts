@@ -157,14 +157,20 @@ function silentNodes(cluster: Cluster, answers: ReadonlyMap<string, NodeStatus>)
   );
 }
 
-/** Builds the report from statuses that are already known; asks only the control group. */
+/**
+ * Builds the report from statuses that are already known; asks only the control group. `slowMs` is the
+ * timeout of a second attempt.
+ */
 export async function reportOfResponses(
   cluster: Cluster,
   db: Db,
   answers: readonly NodeStatus[],
+  slowMs?: number,
 ): Promise<ClusterReport> {
   const byName = new Map(answers.map((status) => [status.node as string, status]));
-  return reportFrom(cluster, byName, await askControl(cluster, db, firstTryMs));
+  let control = await askControl(cluster, db, firstTryMs);
+  if (slowMs !== undefined && answers.length > 0) control ??= await askControl(cluster, db, slowMs);
+  return reportFrom(cluster, byName, control);
 }
 
 /** Builds the report for nodes that have no status. `ready` are those that count as up. */

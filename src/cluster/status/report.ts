@@ -114,13 +114,20 @@ interface NodeProgress {
   readonly logLength: number | null;
 }
 
-interface PartitionReport {
+export interface PartitionReport {
   readonly id: number;
   readonly leader: string | null;
   readonly term: number;
   readonly commitIndex: number;
+  /** The voters and the learners. Empty if none of them responds. */
   readonly replicas: readonly string[];
+  readonly voters: readonly string[];
+  /** The voters that can store the leader's entries. */
+  readonly usable: readonly string[];
+  /** The voters after all moves, or null if the placement is unknown. */
+  readonly desired: readonly string[] | null;
   readonly available: boolean;
+  readonly underReplicated: boolean;
   /** The number of voters that respond, reach the leader and are up to date. */
   readonly copies: number;
   /** The number of voters that work with the group, but do not respond to clients. */
@@ -276,10 +283,7 @@ export function clusterReport(input: ReportInput): ClusterReport {
       pbft: pbftReport(answers, { view: control.term, nodes: names.length }),
       quorum: quorumOf(algorithm, control.voters.length || names.length),
       control: controlReport(control, names, input),
-      partitions: partitions.map((view, index) => ({
-        ...partitionReport(view, index + 1),
-        unseen: view.usable.filter((voter) => !answers.some(({ node }) => node === voter)).length,
-      })),
+      partitions: partitions.map((view, index) => partitionReport(view, index + 1, input)),
       nodes: names.map((name) => nodeProgress(name, partitions, answers)),
     },
     data: dataReport({ partitions, answers, names, moves }),
@@ -392,16 +396,33 @@ function nodeProgress(
   };
 }
 
-function partitionReport(view: GroupHealth, id: number): Omit<PartitionReport, 'unseen'> {
-  const { leader, term, commitIndex, isAvailable: available } = view;
-  const copies = view.copies.length;
+function partitionReport(
+  view: GroupHealth,
+  id: number,
+  { answers, control }: ReportInput,
+): PartitionReport {
+  const { leader, term, commitIndex, voters, usable } = view;
   const replicas = replicasOf(view);
   const [last] = replicas
     .map((name) => controlNode(name, view))
     .sort((a, b) => (b.lag ?? -1) - (a.lag ?? -1));
   const lag = last?.lag ?? null;
-  const slowest = lag === null ? null : (last?.name ?? null);
-  return { id, leader, term, commitIndex, replicas, available, copies, lag, slowest };
+  return {
+    id,
+    leader,
+    term,
+    commitIndex,
+    replicas,
+    voters,
+    usable,
+    desired: control?.placement[id] ?? null,
+    available: view.isAvailable,
+    underReplicated: view.isUnderReplicated,
+    copies: view.copies.length,
+    unseen: usable.filter((voter) => !answers.some(({ node }) => node === voter)).length,
+    lag,
+    slowest: lag === null ? null : (last?.name ?? null),
+  };
 }
 
 function dataReport(options: {

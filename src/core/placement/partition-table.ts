@@ -11,7 +11,7 @@
 import { type ControlRow, hasFeature } from '../model/control-row.ts';
 import { compareIds, controlGroup, type GroupId, type NodeId } from '../model/ids.ts';
 import { controlVotersMax, electorate } from './planner.ts';
-import { type Hash, type PlacementTable, Ring, type RingMember } from './ring.ts';
+import { type Hash, type PlacementTable, partitionName, Ring, type RingMember } from './ring.ts';
 
 const loadOverMeanMax = 1.25;
 
@@ -35,7 +35,7 @@ export function placeAll(options: PlacementOptions): PlacementTable {
   const leads = new Load<NodeId>(options.partitions / nodes.length, 1);
   const table: NodeId[][] = [votersAtBirth(options, nodes)];
   for (let partition = 1; partition <= options.partitions; partition++) {
-    const chosen = choose(ring.preferenceList(`partition/${partition}`));
+    const chosen = choose(ring.preferenceList(partitionName(partition)));
     const [leader] = leads.choose(chosen, 1);
     table.push(chosen.filter((node) => node !== leader));
     if (leader !== undefined) table[partition]?.unshift(leader);

@@ -25,6 +25,7 @@ import {
   firstBy,
   type Hash,
   type PlacementTable,
+  partitionName,
   Ring,
   type RingMember,
   sharedZoneCount,
@@ -199,7 +200,7 @@ export class Draft {
     this.rows = Array.from({ length: partitions }, (_, at) => {
       const row = current[at + 1] ?? [];
       const [first] = row;
-      const order = ring.preferenceList(`partition/${at + 1}`);
+      const order = ring.preferenceList(partitionName(at + 1));
       return {
         partition: at + 1,
         replicas: row.flatMap((node) => byName.get(node) ?? []),

@@ -22,6 +22,11 @@ interface Position {
   readonly member: RingMember;
 }
 
+/** The text whose hash is the partition's position on the ring. */
+export function partitionName(partition: number): string {
+  return `partition/${partition}`;
+}
+
 let last: { readonly name: string; readonly ring: Ring } | null = null;
 
 export class Ring {
@@ -59,6 +64,11 @@ export class Ring {
       zones.add(zone);
     }
     return [...first, ...rest];
+  }
+
+  /** The positions of the node's virtual nodes. */
+  pointsOf(node: string): readonly number[] {
+    return this.#positions.filter(({ member }) => member.node === node).map(({ point }) => point);
   }
 
   /** The share of the hash space for which each node comes first; the sum is 1. */

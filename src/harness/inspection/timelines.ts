@@ -3,13 +3,14 @@
 // gap. For a page or a recording, it also samples the replicas of some keys.
 
 import { appendFileSync } from 'node:fs';
-import { type Cluster, consensusOf, readCluster } from '../../cluster/cluster.ts';
+import { type Cluster, consensusOf, kindOf, readCluster } from '../../cluster/cluster.ts';
 import { connectIfStore } from '../../cluster/connection.ts';
 import { parseEvent } from '../../cluster/events.ts';
 import { isRunning } from '../../cluster/processes/node-process.ts';
 import { Tail, wholeLine } from '../../cluster/processes/tail.ts';
 import { ClusterEvents, conditionOf, serverRoles } from '../../cluster/status/cluster-events.ts';
 import { reportOfResponses } from '../../cluster/status/probe.ts';
+import { recoverySteps } from '../../cluster/status/recovery.ts';
 import type { ClusterReport } from '../../cluster/status/report.ts';
 import { pause } from '../../cluster/wait-until.ts';
 import type { NodeStatus } from '../../core/model/status.ts';
@@ -25,6 +26,7 @@ import { formatEvents, parseEvents, type TimelineEvent } from '../../timeline/ev
 import type { Passage } from '../../timeline/passage.ts';
 import type { ReplicaEvent } from '../../timeline/replica-event.ts';
 import { ReplicaSampler } from '../../timeline/replica-sampler.ts';
+import { PlacementTracker } from './placement-tracker.ts';
 import { readStatus } from './status.ts';
 
 const roundMs = 250;
@@ -144,6 +146,7 @@ class Follower {
   readonly #sampler: ReplicaSampler | undefined;
   readonly #began = timelineMs();
   readonly #clusterState = new ClusterState();
+  readonly #placement = new PlacementTracker();
   readonly #clusterEvents: ClusterEvents;
   readonly #file: Tail;
   readonly #passages: Tail;
@@ -254,7 +257,7 @@ class Follower {
   }
 
   #openingAt(t: number): TimelineEvent {
-    const { name, settings } = this.#cluster.file;
+    const { name, settings, etcd } = this.#cluster.file;
     const partitions = this.#db === null ? 0 : settings.partitions;
     return {
       t,
@@ -264,6 +267,7 @@ class Follower {
       epochMs: this.#epochMs,
       partitions,
       consensus: consensusOf(this.#cluster),
+      ...(etcd && { etcd: etcd.isAttached ? 'attached' : 'started' }),
     };
   }
 
@@ -327,10 +331,11 @@ class Follower {
     isFirst: boolean,
   ): Promise<readonly TimelineEvent[]> {
     const answers = statuses.flatMap((each) => (each.ok ? [each.answer] : []));
-    const { nodes, redis, health, healthReason } =
+    const report =
       this.#db === null
         ? await readStatus(this.#cluster)
-        : await reportOfResponses(this.#cluster, this.#db, answers);
+        : await reportOfResponses(this.#cluster, this.#db, answers, retryMs);
+    const { nodes, redis } = report;
     const t = Math.max(timelineMs(), this.#lastAt);
     const events = [
       ...nodes.map(({ name, state }) => conditionOf(t, name, state)),
@@ -346,7 +351,8 @@ class Follower {
       (event) => isFirst || before.has(nameOf(event)) || (!hasRecords && event.kind === 'role'),
     );
     // For a user's servers, the health would only repeat the conditions of the nodes.
-    if (hasRecords) lasting.push({ t, kind: 'health', health, healthReason });
+    if (hasRecords) lasting.push(healthEvent(report, t), ...memberEvents(report, t));
+    if (kindOf(this.#cluster) === 'raft') lasting.push(...this.#placement.onReport(report, t));
     const news = lasting.filter((event) => this.#isNews(event));
     return isFirst ? news.map(asInitial) : news;
   }
@@ -362,6 +368,22 @@ class Follower {
     this.#clusterState.apply(event);
     return true;
   }
+}
+
+function healthEvent(report: ClusterReport, t: number): TimelineEvent {
+  const { health, healthReason, nodes } = report;
+  const crashHints = nodes.flatMap(({ name, crash }) =>
+    crash?.hint ? `${name}: ${crash.hint}` : [],
+  );
+  const steps = recoverySteps(report);
+  return { t, kind: 'health', health, healthReason, steps: steps.length > 0 ? steps : crashHints };
+}
+
+function memberEvents({ nodes, consensus }: ClusterReport, t: number): TimelineEvent[] {
+  return nodes.map(({ name, address, labels, keys }) => {
+    const lag = consensus.nodes.find((each) => each.name === name)?.lag ?? null;
+    return { t, kind: 'member', name, address, labels, keys, lag };
+  });
 }
 
 /** Everything that a status says, as events. */

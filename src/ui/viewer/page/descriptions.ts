@@ -1,19 +1,21 @@
 // The state of the cluster and of its nodes in words.
 
-import { shortened } from '../../../foundation/phrases.ts';
+import { listSome, shortened } from '../../../foundation/phrases.ts';
 import type { ClusterState, ObservedNode } from '../../../timeline/cluster-state.ts';
 import type { NodeCondition, TimelineHeader } from '../../../timeline/event.ts';
 import { clientLane } from '../../../timeline/explain/steps.ts';
 import { gatewayText, leadersText, listOf } from '../../../timeline/format-event.ts';
+import { dependsOn } from '../../../timeline/placement.ts';
 import { clusterLane, fieldOf } from '../../../timeline/program-events.ts';
 import { shortText } from '../../../timeline/replica-event.ts';
+import type { PartitionEvent } from '../../../timeline/status-events.ts';
 import { linkStates } from './layout/layout.ts';
 import { controlGroup, hasPartialCopies, type ShownGroup } from './state/shown-group.ts';
 
 /** The conditions that count as running. A suspected node responds to dsys, though not to the other nodes. */
 const running: readonly NodeCondition[] = ['up', 'suspect'];
 
-/** For example `Cluster healthy: all data is available. All 3 nodes are up. node1 leads in term 3.` */
+/** For example `All 3 nodes are up. node1 leads in term 3.` */
 export function summaryOf(clusterState: ClusterState): string {
   const nodes = clusterState.sortedNodes;
   if (nodes.length === 0) return '';
@@ -28,7 +30,6 @@ export function summaryOf(clusterState: ClusterState): string {
       : `${leader.node} ${names.leads} in ${words.term} ${leader.term}`;
   const all = up === 1 ? 'The node is up' : `All ${up} nodes are up`;
   const count = up === nodes.length ? all : `${up} of ${nodes.length} nodes are up`;
-  const data = health && `Cluster ${health.health}: ${health.healthReason}`;
   // The health already names the nodes that are cut off.
   const cutOff = leader === null || health !== null ? [] : cutOffFrom(leader.node, clusterState);
   const others =
@@ -36,7 +37,7 @@ export function summaryOf(clusterState: ClusterState): string {
       ? ''
       : `${listOf(cutOff)} ${cutOff.length === 1 ? 'is' : 'are'} cut off from it`;
   const redis = clusterState.gateway === null ? '' : gatewayText(clusterState.gateway);
-  return [data, count, isForeign ? claims : leads, others, redis]
+  return [count, isForeign ? claims : leads, others, redis]
     .filter(Boolean)
     .map((text) => `${text}.`)
     .join(' ');
@@ -153,6 +154,33 @@ export function sideWords(
   const isNewest = clusterState.leaderOf(shown.id)?.node === leader.name;
   const leads = isNewest ? names.leads : `believes it ${names.leads}`;
   return `${size}: ${leader.name} ${leads} in ${clusterState.words.term} ${leader.term}`;
+}
+
+/** For example `It holds 38 of 64 partitions. Without it, 13 would become unavailable: 2, 5, …`. */
+export function describeHoldings(node: string, partitions: readonly PartitionEvent[]): string {
+  const held = partitions.filter(({ voters }) => voters.includes(node));
+  const holds = `It holds ${held.length} of ${partitions.length} partitions`;
+  if (!held.some(({ usable }) => usable.includes(node))) {
+    const { length } = held.filter(({ state }) => state === 'unavailable');
+    return `${holds}, but serves none. Unavailable among them: ${length}.`;
+  }
+  const ids = held.filter((each) => dependsOn(each, node)).map(({ id }) => id);
+  if (ids.length === 0) return `${holds}. Without it, none would become unavailable.`;
+  return `${holds}. Without it, ${ids.length} would become unavailable: ${listSome(ids, 6)}.`;
+}
+
+/** For example `node1 (leader)`, `node2` and `node3 (killed)`. */
+export function describeReplicas(
+  partition: PartitionEvent,
+  { nodes }: ClusterState,
+): readonly string[] {
+  const { leader, voters, usable, nonVoters } = partition;
+  const voting = voters.map((node) => {
+    if (usable.includes(node)) return node === leader ? `${node} (leader)` : node;
+    const condition = nodes.get(node)?.condition ?? 'removed';
+    return `${node} (${running.includes(condition) ? 'cannot replicate' : condition})`;
+  });
+  return [...voting, ...nonVoters.map((node) => `${node} (not voting)`)];
 }
 
 /** For example `Roles and terms in partition 7, which has user:1001`. */

@@ -22,11 +22,18 @@ let result: Result | null = null;
 
 const run: RunCommand = async (words) => {
   result = { command: commandOf(words), isDone: false, isFailed: false, text: '' };
+  state.playhead.follow();
+  if (state.hasPlacement && ['join', 'leave', 'replace'].includes(words[0] ?? ''))
+    state.show('data');
   showPanel();
   result = await send(`/run?token=${token}`, words, commandOf(words));
   wake();
   return result;
 };
+
+function onDismiss(): void {
+  if (result?.isDone) result = null;
+}
 
 /** Sends a click. Its outcome appears in the timeline, so only errors are shown here. */
 const reply: Reply = async (clicked) => {
@@ -79,7 +86,10 @@ function draw(now: number, elapsed: number): void {
   const cluster = { clusterState, layout, ...picture, places: motion.places, traffic: shown };
   const canRun = facts.canRun && !state.isAsking ? run : null;
   const canReply = facts.canReply && state.isLive ? reply : null;
-  render(<App {...{ state, facts, cluster, slow, result }} run={canRun} reply={canReply} />, root);
+  render(
+    <App {...{ state, facts, cluster, slow, result, onDismiss }} run={canRun} reply={canReply} />,
+    root,
+  );
 }
 
 let known: { readonly key: string; readonly picture: Picture } | null = null;
@@ -99,7 +109,7 @@ function pictureFor(clusterState: ClusterState): Picture {
 }
 
 const resized = new ResizeObserver(([entry]) => {
-  // Ignore a width of zero, which the picture has while the sequence diagram is shown.
+  // Ignore a width of zero, which the picture has while another view is shown.
   if (entry !== undefined && entry.contentRect.width > 0) size = entry.contentRect;
   wake();
 });
@@ -107,6 +117,7 @@ const resized = new ResizeObserver(([entry]) => {
 function onKey(event: KeyboardEvent): void {
   const { target, key } = event;
   if (event.ctrlKey || event.metaKey || event.altKey) return;
+  if (key === 'Escape') onDismiss();
   const type = target instanceof HTMLInputElement ? target.type : null;
   // Enter and the down arrow lead from the search to its results.
   if (type === 'search' && (key === 'Enter' || key === 'ArrowDown')) focus('.rows');
@@ -126,6 +137,7 @@ function onKey(event: KeyboardEvent): void {
     ArrowLeft: () => state.step(-1),
     ArrowRight: () => state.step(1),
     v: () => state.hasNodes && state.show(state.view === 'cluster' ? 'sequence' : 'cluster'),
+    d: () => state.hasPlacement && state.show(state.view === 'data' ? 'cluster' : 'data'),
     '/': () => {
       state.show('sequence');
       draw(before, 0);

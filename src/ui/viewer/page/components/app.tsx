@@ -4,18 +4,20 @@
 import type { PageFacts } from '../../../../timeline/packed-events.ts';
 import { groupCaption, timeText } from '../descriptions.ts';
 import { timeTicks } from '../layout/ticks.ts';
-import { useMemo } from '../preact.ts';
+import { useLayoutEffect, useMemo } from '../preact.ts';
 import type { Range } from '../state/playhead.ts';
 import { groupToShow, hasPartitions } from '../state/shown-group.ts';
 import type { State, Tab } from '../state/shown-state.ts';
 import { CausePanel } from './cause.tsx';
 import { Cluster, type ClusterProps } from './cluster.tsx';
 import { type Result, ResultLine, type RunCommand } from './commands.tsx';
+import { Data } from './data.tsx';
 import { DetailsPanel } from './details.tsx';
 import { Header } from './header.tsx';
 import { KeysPanel } from './keys.tsx';
 import { LessonPanel, type Reply } from './lesson.tsx';
-import { EventsPanel, FaultsPanel, NodesPanel } from './panels.tsx';
+import { NodesPanel } from './nodes.tsx';
+import { EventsPanel, FaultsPanel } from './panels.tsx';
 import { Replicas, shownKey } from './replicas.tsx';
 import { Sequence } from './sequence.tsx';
 import { ChartReadings, PlayButtons, Slider, TimeAxis, Tracks } from './timeline.tsx';
@@ -30,6 +32,7 @@ interface AppProps {
   readonly run: RunCommand | null;
   readonly reply: Reply | null;
   readonly result: Result | null;
+  readonly onDismiss: () => void;
 }
 
 export function App(props: AppProps) {
@@ -44,11 +47,12 @@ export function App(props: AppProps) {
   ];
   return (
     <>
-      <Header state={state} clusterState={clusterState} />
+      <Header run={props.run} state={state} clusterState={clusterState} />
       <main class={layouts.filter(Boolean).join(' ')}>
         <div class="column">
           {hasWitness && <Violation state={state} verdict={verdict} cause={cause} />}
           <ClusterView {...props} />
+          {view === 'data' && <Data state={state} clusterState={clusterState} />}
           {view === 'sequence' && <Sequence state={state} clusterState={clusterState} />}
         </div>
         <div class="column">
@@ -68,10 +72,8 @@ function ClusterView({ state, cluster, run }: AppProps) {
   const isShown = state.view === 'cluster';
   const group = groupToShow(state.tab === 'keys' ? shownKey(state) : '', cluster.clusterState);
   const onSelect = (name: string): void => {
-    state.selected = selected === name ? null : name;
-    if (state.selected === null) return;
-    state.tab = 'nodes';
-    showPanel();
+    state.toggleNode(name);
+    if (state.selected !== null) showPanel();
   };
   return (
     <section class="cluster" hidden={!isShown} aria-label="Cluster">
@@ -112,13 +114,15 @@ function tabsOf({ story, view, hasNodes, eventStore }: State): readonly (readonl
     ['events', 'Events'],
     hasNodes && ['nodes', 'Nodes'],
     !eventStore.latest.isForeign && ['keys', 'Keys'],
-    hasNodes && ['faults', 'Faults'],
+    hasNodes && eventStore.latest.opening?.etcd !== 'attached' && ['faults', 'Faults'],
   ];
   return tabs.filter((tab) => tab !== false);
 }
 
 function Panel(props: AppProps) {
-  const { state, result, run } = props;
+  const { state, result, run, onDismiss } = props;
+  // A result belongs to the tab and the node for which the command was given.
+  useLayoutEffect(onDismiss, [state.tab, state.selected]);
   const tabs = tabsOf(state);
   const hasResult = result !== null || (run !== null && state.tab !== 'story');
   const move = (event: KeyboardEvent): void => {
@@ -160,13 +164,13 @@ function Panel(props: AppProps) {
       >
         <PanelContent {...props} />
       </div>
-      {hasResult && <ResultLine result={result} />}
+      {hasResult && <ResultLine result={result} onDismiss={onDismiss} />}
     </section>
   );
 }
 
 function PanelContent({ state, cluster, run, reply, slow }: AppProps) {
-  const { tab, playhead, selected, lines } = state;
+  const { tab, playhead, lines } = state;
   const { clusterState } = cluster;
   const onSeek = (t: number): void => state.seek(t);
   // Redraw the panel only when the last line before the playhead changes, which happens far less often than
@@ -183,8 +187,7 @@ function PanelContent({ state, cluster, run, reply, slow }: AppProps) {
     const hasMore = told.length < state.passages.length;
     return <LessonPanel passages={told} reply={hasMore ? null : reply} hasMore={hasMore} />;
   }
-  if (tab === 'nodes')
-    return <NodesPanel clusterState={clusterState} selected={selected} run={run} />;
+  if (tab === 'nodes') return <NodesPanel state={state} clusterState={clusterState} run={run} />;
   if (tab === 'faults') return <FaultsPanel clusterState={clusterState} run={run} />;
   return <KeysPanel state={state} clusterState={clusterState} run={run} />;
 }
@@ -194,7 +197,7 @@ function Timeline({ state, slow }: AppProps) {
   const { opening } = eventStore.latest;
   const { window } = slow;
   const all = useMemo(() => rates.series(), [slow.version]);
-  // Hide the charts if the sequence diagram needs the room, or if there are no operations.
+  // Hide the charts if another view needs the room, or if there are no operations.
   const series = state.view === 'cluster' && !rates.isEmpty ? all : null;
   const ticks = useMemo(() => timeTicks(window, opening), [slow, opening]);
   const tracks = useMemo(

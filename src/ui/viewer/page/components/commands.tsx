@@ -15,27 +15,51 @@ export interface Result {
 
 export const commandOf = (words: readonly string[]): string => adviceText(dsys`${words}`);
 
-export function CommandRow(props: {
+interface CommandProps {
   readonly label: string;
   readonly words: readonly string[];
   /** Runs a command. Null for a run that cannot be changed, in which case the command is not offered. */
   readonly run: RunCommand | null;
   readonly isReady?: boolean;
-  /** What the user must confirm before the command runs. */
+  /** What the user must confirm before the command runs. Commands that remove nodes always ask. */
   readonly question?: string;
-}) {
-  const { label, words, run, isReady = true, question } = props;
-  const [isCopied, setCopied] = useState(false);
+}
+
+/** Ignores clicks while its command runs, so that a double click does not add two nodes. */
+export function CommandButton(props: CommandProps) {
+  const { label, words, run, isReady = true, question = questionBefore(words) } = props;
+  const [running, setRunning] = useState('');
   const command = commandOf(words);
-  if (run === null) return null;
+  const isRunning = running === command;
   const onClick = (): void => {
-    if (question === undefined || confirm(`${question}\n\n${command}`)) void run(words);
+    if (isRunning || (question !== null && !confirm(`${question}\n\n${command}`))) return;
+    setRunning(command);
+    void run?.(words).finally(() => setRunning(''));
   };
+  // Unlike `disabled`, `aria-disabled` lets the button keep the focus.
+  return (
+    <button type="button" disabled={!isReady} aria-disabled={isRunning} onClick={onClick}>
+      {label}
+    </button>
+  );
+}
+
+function questionBefore([verb, node, flag]: readonly string[]): string | null {
+  if (verb === 'replace')
+    return `Give ${node} an empty disk? It gets its data from the other nodes.`;
+  if (verb !== 'leave') return null;
+  return flag === '--force'
+    ? `Remove ${node} without moving its data? What only ${node} has may be lost, and fewer replicas may remain.`
+    : `Remove ${node} from the cluster? Its data moves to the other nodes, and its directory is deleted.`;
+}
+
+export function CommandRow(props: CommandProps) {
+  const [isCopied, setCopied] = useState(false);
+  const command = commandOf(props.words);
+  if (props.run === null) return null;
   return (
     <div class="command">
-      <button type="button" disabled={!isReady} onClick={onClick}>
-        {label}
-      </button>
+      <CommandButton {...props} />
       <code title={command}>
         {command
           .split(/(--\S+)/)
@@ -56,15 +80,22 @@ export function CommandRow(props: {
   );
 }
 
-export function ResultLine({ result }: { readonly result: Result | null }) {
+export function ResultLine(props: {
+  readonly result: Result | null;
+  readonly onDismiss: () => void;
+}) {
+  const { result, onDismiss } = props;
   return (
     <output class={result?.isFailed ? 'result failed' : 'result'}>
       {result === null && <span class="hint">A button runs the command beside it.</span>}
       {result !== null && (
         <>
-          <code>{result.command}</code>
+          <code>{shortened(result.command, commandLengthMax)}</code>
           <span>{result.isDone ? result.text : 'running…'}</span>
         </>
+      )}
+      {result?.isDone && (
+        <button type="button" aria-label="Dismiss" title="Dismiss (Esc)" onClick={onDismiss} />
       )}
     </output>
   );
@@ -112,14 +143,17 @@ export function fetchKeys(prefix: string): Promise<StoredKeys> {
 interface CommandResponse {
   readonly error?: { readonly message: string; readonly hint?: string };
   readonly found?: boolean;
+  readonly kept?: string | null;
   readonly value?: string | null;
 }
 
 function textOf(json: unknown): string {
-  const { error, found, value } = (json ?? {}) as CommandResponse;
+  const { error, found, value, kept } = (json ?? {}) as CommandResponse;
   if (error !== undefined) return [error.message, error.hint].filter(Boolean).join('\n');
+  if (typeof kept === 'string') return `done; the old directory was moved to ${kept}`;
   if (found === false) return 'the key does not exist';
   return value === undefined || value === null ? 'done' : shortened(value, valueLengthMax);
 }
 
 const valueLengthMax = 2000;
+const commandLengthMax = 200;

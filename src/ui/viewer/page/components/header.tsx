@@ -1,42 +1,55 @@
-// The top of the page: the name of the cluster or run, its state in one sentence, the verdict with its
-// evidence, and the choice of the view.
+// The top of the page: the name of the cluster or run, its health and what to do about it, the verdict with
+// its evidence, and the choice of the view.
 
 import type { ClusterState } from '../../../../timeline/cluster-state.ts';
 import type { VerdictEvent } from '../../../../timeline/event.ts';
 import { summaryOf, visible } from '../descriptions.ts';
 import type { State, View } from '../state/shown-state.ts';
+import type { RunCommand } from './commands.tsx';
+import { HealthLine, Remedies } from './health.tsx';
 
-const views: readonly (readonly [View, string])[] = [
-  ['cluster', 'Cluster'],
-  ['sequence', 'Sequence'],
+const views: readonly (readonly [View, name: string, title: string])[] = [
+  ['cluster', 'Cluster', 'Show the nodes and their messages (V)'],
+  ['data', 'Data', 'Show where the data is (D)'],
+  ['sequence', 'Sequence', 'Show the sequence diagram (V)'],
 ];
 
-export function Header(props: { readonly state: State; readonly clusterState: ClusterState }) {
-  const { state, clusterState } = props;
+export function Header(props: {
+  readonly state: State;
+  readonly clusterState: ClusterState;
+  readonly run: RunCommand | null;
+}) {
+  const { state, clusterState, run } = props;
+  const { health } = clusterState;
   const source = state.eventStore.latest.opening?.source ?? '';
+  const summary = <p class="summary">{summaryOf(clusterState)}</p>;
+  // In a lesson, the steps could give the solution away.
+  const hasRemedies = run !== null && state.isPresent && state.story !== 'lesson';
   return (
     <header>
       <div class="title">
         <h1>{visible(state.title)}</h1>
         {clusterState.isPbft && <span class="source">PBFT</span>}
         {source !== '' && source !== 'live' && <span class="source">{source}</span>}
-        <p class="summary">{summaryOf(clusterState)}</p>
+        {state.hasHealth ? <HealthLine state={state} health={health} /> : summary}
         <p class={`connection ${state.connection}`} role="status">
           {connectionWords[state.connection]}
         </p>
         {state.hasNodes && (
           <fieldset class="views" aria-label="View">
-            {views.map(([view, name]) => (
-              <button
-                key={view}
-                type="button"
-                title={`Show the ${view === 'cluster' ? view : 'sequence diagram'} (V)`}
-                aria-pressed={state.view === view}
-                onClick={() => state.show(view)}
-              >
-                {name}
-              </button>
-            ))}
+            {views
+              .filter(([view]) => view !== 'data' || state.hasPlacement)
+              .map(([view, name, title]) => (
+                <button
+                  key={view}
+                  type="button"
+                  title={title}
+                  aria-pressed={state.view === view}
+                  onClick={() => state.show(view)}
+                >
+                  {name}
+                </button>
+              ))}
           </fieldset>
         )}
         {state.isLive && (
@@ -51,6 +64,12 @@ export function Header(props: { readonly state: State; readonly clusterState: Cl
           </button>
         )}
       </div>
+      {state.hasHealth && (
+        <div class="status">
+          {hasRemedies && <Remedies steps={health?.steps ?? []} run={run} />}
+          {summary}
+        </div>
+      )}
       {state.verdict !== null && <Verdict {...state.verdict} />}
     </header>
   );

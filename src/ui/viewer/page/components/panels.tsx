@@ -1,13 +1,11 @@
-// The panels beside the picture: what happened, what the nodes believe, and the faults, each with its
-// commands.
+// Two panels beside the picture: what happened, and the faults with their commands.
 
-import type { ClusterState, ObservedNode } from '../../../../timeline/cluster-state.ts';
+import type { ClusterState } from '../../../../timeline/cluster-state.ts';
 import type { TimelineEvent, TimelineHeader } from '../../../../timeline/event.ts';
 import type { EventLine } from '../../../../timeline/format-event.ts';
-import { standingOf, timeText, visible } from '../descriptions.ts';
+import { timeText, visible } from '../descriptions.ts';
 import { useEffect, useRef, useState } from '../preact.ts';
 import { CommandRow, type RunCommand } from './commands.tsx';
-import { PublishedStates } from './details.tsx';
 
 const linesShown = 300;
 
@@ -60,149 +58,6 @@ function toneOf(event: TimelineEvent, opening: TimelineHeader | null): string {
   // In a PBFT cluster, a follower's event can announce a new primary, if that node learns of it first.
   const isNews = opening?.consensus === 'pbft' && event.role === 'follower';
   return event.role === 'leader' || isNews ? 'leader' : 'plain';
-}
-
-/** What the nodes believe about each other, and the commands for the selected node. */
-export function NodesPanel(props: {
-  readonly clusterState: ClusterState;
-  readonly selected: string | null;
-  readonly run: RunCommand | null;
-}) {
-  const { clusterState, selected, run } = props;
-  const node = selected === null ? undefined : clusterState.nodes.get(selected);
-  return (
-    <>
-      {node === undefined ? (
-        <p class="hint">Select a node in the picture to see more.</p>
-      ) : (
-        <NodeFacts node={node} clusterState={clusterState} run={run} />
-      )}
-      <PublishedStates clusterState={clusterState} />
-      {!clusterState.isForeign && (
-        <>
-          <h3>Who believes what</h3>
-          <Beliefs clusterState={clusterState} selected={selected} />
-          <p class="legend">✓ alive · ? may have failed · ✕ dead · – has left</p>
-        </>
-      )}
-    </>
-  );
-}
-
-function NodeFacts(props: {
-  readonly node: ObservedNode;
-  readonly clusterState: ClusterState;
-  readonly run: RunCommand | null;
-}) {
-  const { node, clusterState, run } = props;
-  const { name, condition, replicas } = node;
-  const { words, term, leads, isDown } = standingOf(node, clusterState);
-  const control = replicas.get(0);
-  const partitions = [...replicas.keys()].filter((group) => group > 0).length;
-  const { isPbft, words: names } = clusterState;
-  const standing = `${words}, ${names.term} ${term}`;
-  const known = control?.leader ?? 'none';
-  const facts = [
-    ['State', condition],
-    ...(isPbft
-      ? [
-          ['Role', standing],
-          ['Primary that it knows', known],
-        ]
-      : [
-          ['Control group', term === null ? 'no replica' : standing],
-          ['Leader that it knows', known],
-          ['Partitions', `leads ${leads} of the ${partitions} that it has`],
-        ]),
-  ].slice(0, isDown || clusterState.isForeign ? 1 : undefined);
-  const verbs = isDown ? ['start'] : condition === 'paused' ? ['resume', 'kill'] : upVerbs;
-  return (
-    <>
-      <h3>{name}</h3>
-      {verbs.map((verb) => (
-        <CommandRow
-          key={verb}
-          label={labels[verb] ?? verb}
-          words={[verb, name, ...(verb === 'slow' ? ['200ms'] : [])]}
-          run={run}
-        />
-      ))}
-      <dl>
-        {facts.map(([label, text]) => (
-          <div key={label}>
-            <dt>{label}</dt>
-            <dd>{text}</dd>
-          </div>
-        ))}
-      </dl>
-    </>
-  );
-}
-
-const upVerbs = ['kill', 'pause', 'isolate', 'slow'];
-const labels: Readonly<Record<string, string>> = {
-  kill: 'Kill',
-  pause: 'Pause',
-  resume: 'Resume',
-  start: 'Start',
-  isolate: 'Isolate',
-  slow: 'Slow',
-};
-
-const signs = { alive: '✓', suspect: '?', dead: '✕', left: '–', unknown: '·' } as const;
-
-function Beliefs(props: { readonly clusterState: ClusterState; readonly selected: string | null }) {
-  const { clusterState, selected } = props;
-  const nodes = clusterState.sortedNodes;
-  return (
-    <div class="matrix">
-      <table>
-        <thead>
-          <tr>
-            <td />
-            {nodes.map(({ name }) => (
-              <th key={name} scope="col">
-                {shortName(name)}
-              </th>
-            ))}
-          </tr>
-        </thead>
-        <tbody>
-          {nodes.map((node) => (
-            <tr key={node.name} class={node.name === selected ? 'selected' : ''}>
-              <th scope="row">{node.name}</th>
-              {nodes.map(({ name: peer }) => {
-                const belief = beliefOf(node, peer, clusterState);
-                return (
-                  <td key={peer} class={belief ?? ''} title={titleOf(node.name, peer, belief)}>
-                    {belief === null ? '' : signs[belief]}
-                  </td>
-                );
-              })}
-            </tr>
-          ))}
-        </tbody>
-      </table>
-    </div>
-  );
-}
-
-function shortName(name: string): string {
-  return /\d+$/.exec(name)?.[0] ?? name.slice(0, 3);
-}
-
-/** Returns what the node believes about a peer. Null if the peer is the node itself, or the node is down. */
-function beliefOf(
-  node: ObservedNode,
-  peer: string,
-  clusterState: ClusterState,
-): keyof typeof signs | null {
-  if (node.name === peer || standingOf(node, clusterState).isDown) return null;
-  return node.beliefs.get(peer) ?? 'alive';
-}
-
-function titleOf(name: string, peer: string, belief: string | null): string {
-  return belief === null ? '' : `${name} about ${peer}: ${belief}`;
 }
 
 /** The faults that are active, and the commands that start and end them. */

@@ -2,6 +2,10 @@
 
 import murmurhash from 'murmurhash';
 
+export function hashText(text: string): number {
+  return murmurhash.v3(text, 0);
+}
+
 export function partitionOfKey(key: string, partitions: number): number {
-  return 1 + (murmurhash.v3(key, 0) % Math.max(1, partitions));
+  return 1 + (hashText(key) % Math.max(1, partitions));
 }

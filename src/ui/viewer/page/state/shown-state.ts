@@ -20,7 +20,7 @@ import { Transactions } from './transactions.ts';
 
 type Connection = 'connecting' | 'open' | 'lost' | 'refused' | 'complete';
 export type Tab = 'story' | 'details' | 'events' | 'nodes' | 'keys' | 'faults';
-export type View = 'cluster' | 'sequence';
+export type View = 'cluster' | 'data' | 'sequence';
 
 const liveWindowMs = 120_000;
 const liveWindowMsMin = 20_000;
@@ -51,6 +51,8 @@ export class State {
   verdict: VerdictEvent | null = null;
   /** The cause of a violation or an undecided run. Set once the timeline is complete. */
   cause: Cause | null = null;
+  /** True if the health is known for any moment. */
+  hasHealth = false;
   connection: Connection = 'connecting';
   /** Changes with every batch of events. */
   version = 0;
@@ -122,6 +124,16 @@ export class State {
     return this.connection !== 'complete' || this.eventStore.latest.nodes.size > 0;
   }
 
+  /** Is the placement known? Simulations, PBFT, etcd and users' programs have none to show. */
+  get hasPlacement(): boolean {
+    return this.eventStore.latest.partitions.size > 0;
+  }
+
+  /** True if the page shows what a running cluster is doing now. */
+  get isPresent(): boolean {
+    return this.isLive && this.connection === 'open' && this.playhead.isFollowing;
+  }
+
   /** The cluster at the moment of the playhead. */
   get clusterState(): ClusterState {
     return this.eventStore.clusterStateAt(this.playhead.t);
@@ -154,7 +166,14 @@ export class State {
   show(view: View): void {
     this.view = view;
     if (view === 'sequence' && this.tab !== 'story') this.tab = 'details';
-    if (view === 'cluster' && this.tab === 'details') this.tab = 'events';
+    if (view !== 'sequence' && this.tab === 'details') this.tab = 'events';
+    if (view === 'data' && this.tab === 'events') this.tab = 'nodes';
+  }
+
+  /** Selects the node and opens its commands, or clears the selection if the node has it already. */
+  toggleNode(name: string): void {
+    this.selected = this.selected === name ? null : name;
+    if (this.selected !== null) this.tab = 'nodes';
   }
 
   /** Sets the search text. A search covers the whole run, not only the cause. */
@@ -313,6 +332,7 @@ export class State {
     this.replicas.add(event);
     this.transactions.add(event);
     this.eventStore.add(event);
+    if (event.kind === 'health') this.hasHealth = true;
     if (event.kind === 'source') this.sources.set(event.place, event.code);
     if (event.kind === 'passage') this.passages.push(event);
     if (given.kind === 'verdict') this.verdict = given;

@@ -1,0 +1,59 @@
+// The first sentence of `dsys status`, and the steps that it suggests, with their commands as buttons.
+
+import type { Health } from '../../../../database/status/health.ts';
+import { type Advice, adviceText, type Command, piecesOf } from '../../../../foundation/errors.ts';
+import type { HealthEvent } from '../../../../timeline/status-events.ts';
+import type { State } from '../state/shown-state.ts';
+import { CommandButton, type RunCommand } from './commands.tsx';
+
+const signs: Readonly<Record<Health, string>> = { healthy: '✓', degraded: '▲', unavailable: '✕' };
+
+export function HealthLine({
+  state,
+  health,
+}: {
+  readonly state: State;
+  readonly health: HealthEvent | null;
+}) {
+  // Without a connection, the last known health says nothing about the present.
+  const isOutdated = state.isLive && state.playhead.isFollowing && !state.isPresent;
+  if (health === null || isOutdated) {
+    return (
+      <p class="health" aria-live="polite">
+        <strong>{state.isPresent ? 'checking…' : 'health unknown'}</strong>
+      </p>
+    );
+  }
+  return (
+    <p class={`health ${health.health}`} aria-live="polite">
+      <strong data-sign={signs[health.health]}>{health.health}:</strong> {health.healthReason}
+    </p>
+  );
+}
+
+export function Remedies({
+  steps,
+  run,
+}: {
+  readonly steps: readonly Advice[];
+  readonly run: RunCommand;
+}) {
+  return (
+    <ol class="remedies" aria-label="What to do">
+      {steps.map((step) => (
+        <li key={adviceText(step)}>
+          {piecesOf(step).map((piece, at) =>
+            typeof piece === 'string' ? piece : <Remedy key={at} command={piece} run={run} />,
+          )}
+        </li>
+      ))}
+    </ol>
+  );
+}
+
+/** The page may not read or write files, so snapshots are left to the terminal. */
+function Remedy({ command, run }: { readonly command: Command; readonly run: RunCommand }) {
+  const text = adviceText(command);
+  if (command.dsys[0] === 'snapshot') return <code>{text}</code>;
+  return <CommandButton label={text} words={command.dsys} run={run} />;
+}

@@ -1,0 +1,295 @@
+// The Nodes tab: a table of the nodes, the commands that break, add and remove them, and what they believe
+// about each other.
+
+import { countEach } from '../../../../foundation/arrays.ts';
+import type { ClusterState, ObservedNode } from '../../../../timeline/cluster-state.ts';
+import { describeHoldings, standingOf, visible } from '../descriptions.ts';
+import { useEffect, useRef, useState } from '../preact.ts';
+import { hasPartitions } from '../state/shown-group.ts';
+import type { State } from '../state/shown-state.ts';
+import { CommandRow, type RunCommand } from './commands.tsx';
+import { PublishedStates } from './details.tsx';
+
+interface NodesProps {
+  readonly state: State;
+  readonly clusterState: ClusterState;
+  readonly run: RunCommand | null;
+}
+
+export function NodesPanel({ state, clusterState, run: given }: NodesProps) {
+  const { opening, isForeign, nodes } = clusterState;
+  const run = opening?.etcd === 'attached' ? null : given;
+  const node = nodes.get(state.selected ?? '');
+  const isAnyUp = [...nodes.values()].some((each) => !standingOf(each, clusterState).isDown);
+  return (
+    <>
+      <NodeTable state={state} clusterState={clusterState} />
+      {node === undefined ? (
+        <p class="hint">
+          {run === null ? 'Select a node to see more.' : 'Select a node to see its commands.'}
+        </p>
+      ) : (
+        <NodeFacts {...{ state, node, clusterState, run }} />
+      )}
+      {run !== null && !isForeign && isAnyUp && (
+        <>
+          <h3>Cluster</h3>
+          {state.hasPlacement && <JoinForm clusterState={clusterState} run={run} />}
+          <CommandRow
+            label="Stop all"
+            words={['down']}
+            run={run}
+            question="Stop all nodes? Their data is kept."
+          />
+        </>
+      )}
+      <PublishedStates clusterState={clusterState} />
+      {!isForeign && opening?.etcd === undefined && nodes.size > 1 && (
+        <>
+          <h3>Who believes what</h3>
+          <Beliefs clusterState={clusterState} selected={state.selected} />
+          <p class="legend">✓ alive · ? may have failed · ✕ dead · – has left</p>
+        </>
+      )}
+    </>
+  );
+}
+
+type Cell = string | number | null | undefined;
+
+/** A node's cells by their headings. Undefined: this kind of cluster or run has no such column. */
+function cellsOf(node: ObservedNode, clusterState: ClusterState): Readonly<Record<string, Cell>> {
+  const member = clusterState.members.get(node.name);
+  const partitions = [...clusterState.partitions.values()];
+  const { words, leads } = standingOf(node, clusterState);
+  const counts = { Keys: member?.keys, Lag: member?.lag };
+  if (partitions.length === 0) {
+    const role = node.condition === 'up' && words !== '' ? words : undefined;
+    const isPartitioned = hasPartitions(clusterState) && clusterState.opening?.etcd === undefined;
+    return {
+      State: node.condition,
+      Role: role,
+      Leads: isPartitioned ? leads : undefined,
+      ...counts,
+    };
+  }
+  return {
+    State: node.condition,
+    Zone: member?.labels.zone,
+    Replicas: partitions.filter(({ voters }) => voters.includes(node.name)).length,
+    Leads: partitions.filter(({ leader }) => leader === node.name).length,
+    ...counts,
+  };
+}
+
+const numberFormat = new Intl.NumberFormat('en');
+
+function NodeTable({ state, clusterState }: Omit<NodesProps, 'run'>) {
+  const rows = clusterState.sortedNodes.map((node) => ({
+    ...node,
+    cells: cellsOf(node, clusterState),
+  }));
+  const headings = Object.keys(rows[0]?.cells ?? {}).filter((heading) =>
+    rows.some(({ cells }) => cells[heading] !== undefined),
+  );
+  const classOf = (heading: string) =>
+    ['State', 'Role', 'Zone'].includes(heading) ? '' : 'number';
+  const textOf = (cell: Cell) =>
+    typeof cell === 'number' ? numberFormat.format(cell) : visible(cell ?? '–');
+  const frame = useRef<HTMLDivElement>(null);
+  useEffect(() => {
+    frame.current?.querySelector('[aria-pressed="true"]')?.scrollIntoView({ block: 'nearest' });
+  }, [state.selected]);
+  return (
+    <div class="node-table" ref={frame}>
+      <table class="list" aria-label="All nodes">
+        <thead>
+          <tr>
+            <th scope="col">Node</th>
+            {headings.map((heading) => (
+              <th key={heading} scope="col" class={classOf(heading)}>
+                {heading}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {rows.map(({ name, condition, cells }) => (
+            <tr key={name} class={condition === 'up' ? '' : 'faulty'}>
+              <th scope="row">
+                <button
+                  type="button"
+                  aria-pressed={name === state.selected}
+                  onClick={() => state.toggleNode(name)}
+                >
+                  {name}
+                </button>
+              </th>
+              {headings.map((heading) => (
+                <td key={heading} class={classOf(heading)}>
+                  {textOf(cells[heading])}
+                </td>
+              ))}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
+  );
+}
+
+/** In a cluster with zones, it suggests the zone with the fewest nodes. */
+function JoinForm({ clusterState, run }: Omit<NodesProps, 'state'>) {
+  const zones = countEach(
+    [...clusterState.members.values()].flatMap(({ labels }) => labels.zone ?? []),
+  );
+  const [smallest] = [...zones].sort((a, b) => a[1] - b[1]);
+  const [typed, setTyped] = useState<string | null>(null);
+  const zone = typed ?? smallest?.[0] ?? '';
+  const flags = zone.trim() === '' ? [] : ['--label', `zone=${zone.trim()}`];
+  return (
+    <>
+      {zones.size > 0 && (
+        <label class="field">
+          <span>Zone</span>
+          <input value={zone} onInput={({ currentTarget }) => setTyped(currentTarget.value)} />
+        </label>
+      )}
+      <CommandRow label="Add node" words={['join', ...flags]} run={run} />
+    </>
+  );
+}
+
+function NodeFacts({
+  state,
+  node,
+  clusterState,
+  run,
+}: NodesProps & { readonly node: ObservedNode }) {
+  const { name, replicas } = node;
+  const { isPbft, isForeign, words: names, partitions } = clusterState;
+  const { words, term, isDown } = standingOf(node, clusterState);
+  const member = clusterState.members.get(name);
+  const hasRole = !isDown && !isForeign;
+  const facts = [
+    [
+      isPbft ? 'Role' : 'Control group',
+      hasRole && (term === null ? 'no replica' : `${words}, ${names.term} ${term}`),
+    ],
+    [
+      `${isPbft ? 'Primary' : 'Leader'} that it knows`,
+      hasRole && (replicas.get(0)?.leader ?? 'none'),
+    ],
+    ['Address', member?.address],
+    [
+      'Labels',
+      Object.entries(member?.labels ?? {})
+        .map((label) => visible(label.join('=')))
+        .join(', '),
+    ],
+  ] as const;
+  const commands = [
+    ...faultCommands(node, isDown),
+    ...(state.hasPlacement ? memberCommands(name, isDown) : []),
+  ];
+  return (
+    <>
+      <h3>{name}</h3>
+      {partitions.size > 0 && (
+        <p class="holdings">{describeHoldings(name, [...partitions.values()])}</p>
+      )}
+      {/* Keyed by position, so that the focus stays in place when Kill becomes Start. */}
+      {commands.map(([label, ...command], at) => (
+        <CommandRow key={at} label={label} words={command} run={run} />
+      ))}
+      <dl>
+        {facts
+          .filter(([, text]) => text)
+          .map(([label, text]) => (
+            <div key={label}>
+              <dt>{label}</dt>
+              <dd>{text}</dd>
+            </div>
+          ))}
+      </dl>
+    </>
+  );
+}
+
+type Offer = readonly [label: string, ...words: string[]];
+
+function faultCommands({ name, condition }: ObservedNode, isDown: boolean): readonly Offer[] {
+  if (isDown) return [['Start', 'start', name]];
+  const kill = ['Kill', 'kill', name] as const;
+  if (condition === 'paused') return [kill, ['Resume', 'resume', name]];
+  return [
+    kill,
+    ['Pause', 'pause', name],
+    ['Isolate', 'isolate', name],
+    ['Slow', 'slow', name, '200ms'],
+  ];
+}
+
+function memberCommands(name: string, isDown: boolean): readonly Offer[] {
+  if (!isDown) return [['Remove', 'leave', name]];
+  return [
+    ['Replace', 'replace', name],
+    ['Remove', 'leave', name, '--force'],
+  ];
+}
+
+const signs = { alive: '✓', suspect: '?', dead: '✕', left: '–', unknown: '·' } as const;
+
+function Beliefs(props: { readonly clusterState: ClusterState; readonly selected: string | null }) {
+  const { clusterState, selected } = props;
+  const nodes = clusterState.sortedNodes;
+  return (
+    <div class="matrix">
+      <table>
+        <thead>
+          <tr>
+            <td />
+            {nodes.map(({ name }) => (
+              <th key={name} scope="col">
+                {shortName(name)}
+              </th>
+            ))}
+          </tr>
+        </thead>
+        <tbody>
+          {nodes.map((node) => (
+            <tr key={node.name} class={node.name === selected ? 'selected' : ''}>
+              <th scope="row">{node.name}</th>
+              {nodes.map(({ name: peer }) => {
+                const belief = beliefOf(node, peer, clusterState);
+                return (
+                  <td key={peer} class={belief ?? ''} title={titleOf(node.name, peer, belief)}>
+                    {belief === null ? '' : signs[belief]}
+                  </td>
+                );
+              })}
+            </tr>
+          ))}
+        </tbody>
+      </table>
+    </div>
+  );
+}
+
+function shortName(name: string): string {
+  return /\d+$/.exec(name)?.[0] ?? name.slice(0, 3);
+}
+
+/** Returns what the node believes about a peer. Null if the peer is the node itself, or the node is down. */
+function beliefOf(
+  node: ObservedNode,
+  peer: string,
+  clusterState: ClusterState,
+): keyof typeof signs | null {
+  if (node.name === peer || standingOf(node, clusterState).isDown) return null;
+  return node.beliefs.get(peer) ?? 'alive';
+}
+
+function titleOf(name: string, peer: string, belief: string | null): string {
+  return belief === null ? '' : `${name} about ${peer}: ${belief}`;
+}
