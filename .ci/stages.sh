@@ -11,7 +11,7 @@ list_stages() {
 tests        commit   npm test: build, types, linter, quick tests; unused code
 package      commit   the README's first commands, from a clone and a package
 redis        commit   the gateway's Lua, compared with a real Redis
-page         commit   the page in Chromium: failures, replicas, live clusters
+page         commit   the page in Chromium: failures, keys, placement, the tour
 programs     commit   bugs in users' programs are found, and correct ones pass
 postgres     commit   PostgreSQL in the simulator, with its bugs and their fixes
 live         commit   happy paths on real processes: bugs, their fixes, safety
@@ -175,7 +175,7 @@ stage_redis() {
   vitest test/peers/vitest.config.ts "${redis_tests[@]}"
 }
 
-page_tests=(test/browser/{failures,keys,replicas,live}.test.ts)
+page_tests=(test/browser/{failures,keys,replicas,live,placement,tour}.test.ts)
 
 stage_page() {
   need chromium

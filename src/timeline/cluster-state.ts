@@ -56,6 +56,10 @@ export class ClusterState {
     return this.opening?.consensus === 'pbft';
   }
 
+  get isEtcd(): boolean {
+    return this.opening?.etcd !== undefined;
+  }
+
   /** True if the nodes are a user's program, of which dsys knows only what they or their adapter report. */
   get isForeign(): boolean {
     return this.opening?.partitions === 0;

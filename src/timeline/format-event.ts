@@ -97,7 +97,8 @@ function toStatement(event: TimelineEvent, before: ClusterState): Statement | nu
     case 'condition':
       return describeCondition(event, before);
     case 'role':
-      if (event.group > 0) return before.isPbft ? null : describePartitionRole(event, before);
+      if (event.group > 0)
+        return before.isPbft || before.isEtcd ? null : describePartitionRole(event, before);
       return before.isPbft ? describeViewChange(event, before) : describeControlRole(event, before);
     case 'belief': {
       const { node, peer, belief } = event;

@@ -1,6 +1,7 @@
 // Opens pages in Chromium, and fails if a page reports an error.
 
 import type { Browser, BrowserContextOptions, Page } from 'playwright-core';
+import type { Lab } from '../commands/lab.ts';
 
 export interface OpenPage {
   readonly page: Page;
@@ -23,4 +24,17 @@ export async function openPage(
   });
   await page.goto(address);
   return { page, errors };
+}
+
+/** Starts `dsys ui` for the lab's cluster, and opens its page. */
+export async function openLivePage(
+  browser: Browser,
+  lab: Lab,
+  options: BrowserContextOptions = {},
+) {
+  const ui = lab.start(['ui', '--json']);
+  const { value: line } = await ui.iterable()[Symbol.asyncIterator]().next();
+  const opened = await openPage(browser, JSON.parse(String(line)).url, options);
+  opened.page.setDefaultTimeout(120_000);
+  return { ...opened, ui };
 }

@@ -7,7 +7,7 @@ import type { Browser, Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { launch } from '../../bench/lib/chromium.ts';
 import { Lab } from '../commands/lab.ts';
-import { openPage } from './chromium.ts';
+import { openLivePage, openPage } from './chromium.ts';
 
 let browser: Browser;
 let lab: Lab;
@@ -33,10 +33,7 @@ async function leaderOn(page: Page): Promise<string> {
 }
 
 it('kills the leader with its button, shows the next one, and goes back to the first', async () => {
-  const ui = lab.start(['ui', '--json']);
-  const { value: line } = await ui.iterable()[Symbol.asyncIterator]().next();
-  const { url } = JSON.parse(String(line)) as { url: string };
-  const { page, errors } = await openPage(browser, url);
+  const { page, errors, ui } = await openLivePage(browser, lab);
   const leader = await leaderOn(page);
   const before = await page.getByLabel('Moment').inputValue();
   await page.getByRole('button', { name: `${leader}: ` }).click();
@@ -59,10 +56,7 @@ it('kills the leader with its button, shows the next one, and goes back to the f
 });
 
 it('shows the Redis gateway until it is stopped, and not as a node', async () => {
-  const ui = lab.start(['ui', '--json']);
-  const { value: line } = await ui.iterable()[Symbol.asyncIterator]().next();
-  const { url } = JSON.parse(String(line)) as { url: string };
-  const { page, errors } = await openPage(browser, url);
+  const { page, errors, ui } = await openLivePage(browser, lab);
   await lab.run(['heal']);
   await lab.run(['redis', '--port', String(lab.basePort + 29)]);
   await summary(page).getByText('Redis clients can use 127.0.0.1').waitFor();
@@ -70,7 +64,7 @@ it('shows the Redis gateway until it is stopped, and not as a node', async () =>
   await summary(page).getByText('The Redis gateway was paused').waitFor();
   await lab.run(['redis', '--stop']);
   await summary(page)
-    .getByText(/^Cluster healthy: [^.]+\. All 3 nodes are up\. node\d leads in term \d+\.$/)
+    .getByText(/^All 3 nodes are up\. node\d leads in term \d+\.$/)
     .waitFor();
   expect(errors).toEqual([]);
   ui.kill('SIGINT');

@@ -11,7 +11,6 @@ import { clusterStateAt, eventsOfState } from '../../../src/timeline/cluster-sta
 import type { TimelineEvent } from '../../../src/timeline/event.ts';
 import { plain } from '../../../src/ui/terminal/text.ts';
 import { TopView } from '../../../src/ui/terminal/top-view.ts';
-import { summaryOf } from '../../../src/ui/viewer/page/descriptions.ts';
 import { cluster, group, names, nodeReport, status } from '../../cluster/status/report-facts.ts';
 
 const four = [...names, 'node4'].map(nodeId);
@@ -148,8 +147,8 @@ it('the page and top show the health until a node changes', () => {
     { t: 1, kind: 'health', health: 'healthy', healthReason: 'all data is available' },
     { t: 2, kind: 'condition', node: 'node1', condition: 'killed' },
   ];
-  expect(summaryOf(clusterStateAt(events, 1).clone())).toMatch(/^Cluster healthy: all data/);
-  expect(summaryOf(clusterStateAt(events, 2))).not.toContain('healthy');
+  expect(clusterStateAt(events, 1).clone().health?.health).toBe('healthy');
+  expect(clusterStateAt(events, 2).health).toBeNull();
   const top = new TopView();
   top.apply(eventsOfState(clusterStateAt(events, 1)));
   const [head] = top.draw({ columns: 80, rows: 24, now: 1, palette: plain });

@@ -80,6 +80,10 @@ interface Standing {
 const down = ['stopped', 'killed', 'crashed'];
 const notRunning = [...down, 'paused'];
 
+export function isDown({ condition }: ObservedNode): boolean {
+  return down.includes(condition);
+}
+
 /** What a node is in a group, in words. */
 export function standingOf(
   { condition, replicas, published }: ObservedNode,
@@ -122,7 +126,9 @@ export function describeNode(
     words,
     clusterState.isCorrupt(node.name) ? 'corrupt' : '',
     term === null ? '' : `${clusterState.words.term} ${term}`,
-    clusterState.isPbft || clusterState.isForeign ? '' : `leads ${leads} partitions`,
+    clusterState.isPbft || clusterState.isEtcd || clusterState.isForeign
+      ? ''
+      : `leads ${leads} partitions`,
   ];
   return `${node.name}: ${facts.filter(Boolean).join(', ') || node.condition}`;
 }

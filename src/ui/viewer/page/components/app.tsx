@@ -67,7 +67,7 @@ export function App(props: AppProps) {
 
 function ClusterView({ state, cluster, run }: AppProps) {
   const { selected } = state;
-  const { opening, words, isPbft, isForeign, elected } = state.eventStore.latest;
+  const { opening, words, isEtcd, isForeign, elected } = state.eventStore.latest;
   const hasMessages = state.diagram.kinds.has('message');
   const isShown = state.view === 'cluster';
   const group = groupToShow(state.tab === 'keys' ? shownKey(state) : '', cluster.clusterState);
@@ -88,8 +88,10 @@ function ClusterView({ state, cluster, run }: AppProps) {
         {(!isForeign || (hasMessages && state.diagram.kinds.has('state'))) && (
           <li class="candidate">{words.candidate}</li>
         )}
-        {!isPbft && !isForeign && group.key === null && <li class="ring">partitions it leads</li>}
-        {(!isForeign || hasMessages) && <li class="message">message</li>}
+        {hasPartitions(cluster.clusterState) && group.key === null && (
+          <li class="ring">partitions it leads</li>
+        )}
+        {!isEtcd && (!isForeign || hasMessages) && <li class="message">message</li>}
         {selected === null && (
           <li class="tip">
             {run === null ? 'Select a node to see more' : 'Select a node to break it'}
@@ -208,7 +210,8 @@ function Timeline({ state, slow }: AppProps) {
     const share = (t - window.start) / Math.max(1, window.end - window.start);
     return `${100 * Math.min(1, Math.max(0, share))}%`;
   };
-  const bandRows = state.isLive ? 3 : 1 + Math.max(0, ...bands.all.map(({ row }) => row));
+  const bandRows =
+    state.isLive && state.view !== 'data' ? 3 : 1 + Math.max(0, ...bands.all.map(({ row }) => row));
   const seekTo = (event: PointerEvent): void => {
     const box = (event.currentTarget as HTMLElement).getBoundingClientRect();
     const at = (event.clientX - box.left) / box.width;

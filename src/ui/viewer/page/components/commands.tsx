@@ -49,7 +49,7 @@ function questionBefore([verb, node, flag]: readonly string[]): string | null {
     return `Give ${node} an empty disk? It gets its data from the other nodes.`;
   if (verb !== 'leave') return null;
   return flag === '--force'
-    ? `Remove ${node} without moving its data? What only ${node} has may be lost, and fewer replicas may remain.`
+    ? `Remove ${node} without moving its data? Writes that only it has may be lost.`
     : `Remove ${node} from the cluster? Its data moves to the other nodes, and its directory is deleted.`;
 }
 

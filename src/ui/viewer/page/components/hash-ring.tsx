@@ -55,6 +55,8 @@ export function HashRing(
   const { partitions, current, selected, ring, onPick } = props;
   const { size, radii } = stackMarks(partitions);
   const points = ring.pointsOf(selected ?? '');
+  const isElsewhere = (voters: readonly string[]) =>
+    points.length > 0 && !voters.includes(selected ?? '');
   return (
     <figure class="hash-ring">
       <figcaption>
@@ -83,7 +85,7 @@ export function HashRing(
         {partitions.map(({ id, state, voters }) => (
           <g
             key={id}
-            class={`mark ${state} ${points.length === 0 || voters.includes(selected ?? '') ? '' : 'elsewhere'}`}
+            class={`mark ${state} ${isElsewhere(voters) ? 'elsewhere' : ''}`}
             transform={`translate(${polar(positionOf(id), radii.get(id) ?? 0)}) scale(${0.42 * size})`}
             onPointerDown={() => onPick(id)}
           >
@@ -131,7 +133,7 @@ function centerLines({
   const named = replicas.length > namedReplicasMax ? [`${replicas.length} replicas`] : replicas;
   return [
     ['strong', keyText === '' ? `partition ${current.id}` : shortText(keyText, 14)],
-    [current.state, current.state],
+    [current.state, current.leader === null ? `${current.state}, no leader` : current.state],
     ...named.map((text): Line => ['', text]),
   ];
 }

@@ -30,6 +30,7 @@ export function Header(props: {
       <div class="title">
         <h1>{visible(state.title)}</h1>
         {clusterState.isPbft && <span class="source">PBFT</span>}
+        {clusterState.isEtcd && <span class="source">etcd</span>}
         {source !== '' && source !== 'live' && <span class="source">{source}</span>}
         {state.hasHealth ? <HealthLine state={state} health={health} /> : summary}
         <p class={`connection ${state.connection}`} role="status">

@@ -3,7 +3,7 @@
 
 import { countEach } from '../../../../foundation/arrays.ts';
 import type { ClusterState, ObservedNode } from '../../../../timeline/cluster-state.ts';
-import { describeHoldings, standingOf, visible } from '../descriptions.ts';
+import { describeHoldings, isDown, standingOf, visible } from '../descriptions.ts';
 import { useEffect, useRef, useState } from '../preact.ts';
 import { hasPartitions } from '../state/shown-group.ts';
 import type { State } from '../state/shown-state.ts';
@@ -17,10 +17,10 @@ interface NodesProps {
 }
 
 export function NodesPanel({ state, clusterState, run: given }: NodesProps) {
-  const { opening, isForeign, nodes } = clusterState;
+  const { opening, isEtcd, isForeign, nodes } = clusterState;
   const run = opening?.etcd === 'attached' ? null : given;
   const node = nodes.get(state.selected ?? '');
-  const isAnyUp = [...nodes.values()].some((each) => !standingOf(each, clusterState).isDown);
+  const isAnyUp = [...nodes.values()].some((each) => !isDown(each));
   return (
     <>
       <NodeTable state={state} clusterState={clusterState} />
@@ -44,7 +44,7 @@ export function NodesPanel({ state, clusterState, run: given }: NodesProps) {
         </>
       )}
       <PublishedStates clusterState={clusterState} />
-      {!isForeign && opening?.etcd === undefined && nodes.size > 1 && (
+      {!isForeign && !isEtcd && nodes.size > 1 && (
         <>
           <h3>Who believes what</h3>
           <Beliefs clusterState={clusterState} selected={state.selected} />
@@ -65,11 +65,11 @@ function cellsOf(node: ObservedNode, clusterState: ClusterState): Readonly<Recor
   const counts = { Keys: member?.keys, Lag: member?.lag };
   if (partitions.length === 0) {
     const role = node.condition === 'up' && words !== '' ? words : undefined;
-    const isPartitioned = hasPartitions(clusterState) && clusterState.opening?.etcd === undefined;
+
     return {
       State: node.condition,
       Role: role,
-      Leads: isPartitioned ? leads : undefined,
+      Leads: hasPartitions(clusterState) ? leads : undefined,
       ...counts,
     };
   }
@@ -168,12 +168,12 @@ function NodeFacts({
 }: NodesProps & { readonly node: ObservedNode }) {
   const { name, replicas } = node;
   const { isPbft, isForeign, words: names, partitions } = clusterState;
-  const { words, term, isDown } = standingOf(node, clusterState);
+  const { words, term } = standingOf(node, clusterState);
   const member = clusterState.members.get(name);
-  const hasRole = !isDown && !isForeign;
+  const hasRole = !isDown(node) && !isForeign;
   const facts = [
     [
-      isPbft ? 'Role' : 'Control group',
+      hasPartitions(clusterState) ? 'Control group' : 'Role',
       hasRole && (term === null ? 'no replica' : `${words}, ${names.term} ${term}`),
     ],
     [
@@ -188,10 +188,7 @@ function NodeFacts({
         .join(', '),
     ],
   ] as const;
-  const commands = [
-    ...faultCommands(node, isDown),
-    ...(state.hasPlacement ? memberCommands(name, isDown) : []),
-  ];
+  const commands = [...faultCommands(node), ...(state.hasPlacement ? memberCommands(node) : [])];
   return (
     <>
       <h3>{name}</h3>
@@ -218,8 +215,9 @@ function NodeFacts({
 
 type Offer = readonly [label: string, ...words: string[]];
 
-function faultCommands({ name, condition }: ObservedNode, isDown: boolean): readonly Offer[] {
-  if (isDown) return [['Start', 'start', name]];
+function faultCommands(node: ObservedNode): readonly Offer[] {
+  const { name, condition } = node;
+  if (isDown(node)) return [['Start', 'start', name]];
   const kill = ['Kill', 'kill', name] as const;
   if (condition === 'paused') return [kill, ['Resume', 'resume', name]];
   return [
@@ -230,8 +228,9 @@ function faultCommands({ name, condition }: ObservedNode, isDown: boolean): read
   ];
 }
 
-function memberCommands(name: string, isDown: boolean): readonly Offer[] {
-  if (!isDown) return [['Remove', 'leave', name]];
+function memberCommands(node: ObservedNode): readonly Offer[] {
+  const { name } = node;
+  if (!isDown(node)) return [['Remove', 'leave', name]];
   return [
     ['Replace', 'replace', name],
     ['Remove', 'leave', name, '--force'],
@@ -261,7 +260,7 @@ function Beliefs(props: { readonly clusterState: ClusterState; readonly selected
             <tr key={node.name} class={node.name === selected ? 'selected' : ''}>
               <th scope="row">{node.name}</th>
               {nodes.map(({ name: peer }) => {
-                const belief = beliefOf(node, peer, clusterState);
+                const belief = beliefOf(node, peer);
                 return (
                   <td key={peer} class={belief ?? ''} title={titleOf(node.name, peer, belief)}>
                     {belief === null ? '' : signs[belief]}
@@ -281,12 +280,8 @@ function shortName(name: string): string {
 }
 
 /** Returns what the node believes about a peer. Null if the peer is the node itself, or the node is down. */
-function beliefOf(
-  node: ObservedNode,
-  peer: string,
-  clusterState: ClusterState,
-): keyof typeof signs | null {
-  if (node.name === peer || standingOf(node, clusterState).isDown) return null;
+function beliefOf(node: ObservedNode, peer: string): keyof typeof signs | null {
+  if (node.name === peer || isDown(node)) return null;
   return node.beliefs.get(peer) ?? 'alive';
 }
 

@@ -66,7 +66,8 @@ export function ReplicaGrid(props: GridProps) {
           {members.map(({ node, zone }, row) => (
             <div
               key={node}
-              class={`stripe ${node === selected ? 'selected' : ''} ${zone === members[row - 1]?.zone ? '' : 'first'}`}
+              class={zone === members[row - 1]?.zone ? 'stripe' : 'stripe first'}
+              data-selected={node === selected}
               style={{ '--row': row }}
             />
           ))}

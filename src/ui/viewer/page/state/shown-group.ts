@@ -22,8 +22,8 @@ export function groupToShow(key: string, clusterState: ClusterState): ShownGroup
 }
 
 /** Do partitions elect their own leaders? PBFT, etcd and users' programs have only one group. */
-export function hasPartitions({ elected, isPbft }: ClusterState): boolean {
-  return !isPbft && [...elected.keys()].some((group) => group > 0);
+export function hasPartitions({ elected, isPbft, isEtcd }: ClusterState): boolean {
+  return !isPbft && !isEtcd && [...elected.keys()].some((group) => group > 0);
 }
 
 /**
