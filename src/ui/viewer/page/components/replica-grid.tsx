@@ -7,7 +7,7 @@ import { count } from '../../../../foundation/phrases.ts';
 import { copysetsOf, dependsOn } from '../../../../timeline/placement.ts';
 import type { PartitionEvent } from '../../../../timeline/status-events.ts';
 import { describeReplicas, visible } from '../descriptions.ts';
-import { useState } from '../preact.ts';
+import { useEffect, useRef, useState } from '../preact.ts';
 import { type PlacementProps, StateIcon } from './hash-ring.tsx';
 
 interface GridProps extends PlacementProps {
@@ -28,13 +28,13 @@ const markNames = {
 const numberedEvery = 8;
 
 export function ReplicaGrid(props: GridProps) {
-  const { partitions, members, selected } = props;
+  const { partitions, members, selected, current } = props;
   const [isGrouped, setGrouped] = useState(false);
+  const scroller = useRef<HTMLDivElement>(null);
+  useEffect(() => scrollToCurrent(scroller.current), [current?.id, isGrouped]);
   const copysets = copysetsOf(partitions);
-  const kinds = new Set<string>(
-    partitions.flatMap((each) => marksOf(each).map(({ kind }) => kind)),
-  );
-  if (kinds.size === 0) return <p class="empty">No node responds, so the replicas are unknown.</p>;
+  if (partitions.every(({ voters }) => voters.length === 0))
+    return <p class="empty">No node responds, so the replicas are unknown.</p>;
   return (
     <figure class="replica-grid">
       <figcaption>
@@ -47,7 +47,7 @@ export function ReplicaGrid(props: GridProps) {
           {` group into ${count(copysets.length, 'copyset')}`}
         </label>
       </figcaption>
-      <div class="scroller" style={{ '--rows': members.length }}>
+      <div class="scroller" ref={scroller} style={{ '--rows': members.length }}>
         <RowHeaders {...props} />
         <div class="columns" role="radiogroup" aria-label="Partitions">
           {(isGrouped ? copysets.flat() : partitions).map((partition) => (
@@ -73,21 +73,36 @@ export function ReplicaGrid(props: GridProps) {
           ))}
         </div>
       </div>
-      <ul class="legend">
-        {Object.entries(markNames)
-          .filter(([kind]) => kinds.has(kind))
-          .map(([kind, name]) => (
-            <li key={kind}>
-              <i class={kind} /> {name}
-            </li>
-          ))}
-        {selected !== null && partitions.some((each) => dependsOn(each, selected)) && (
-          <li>
-            <i class="at-risk" /> {`unavailable without ${selected}`}
-          </li>
-        )}
-      </ul>
+      <Legend {...props} />
     </figure>
+  );
+}
+
+/** Scrolls the grid only, not the page. */
+function scrollToCurrent(scroller: HTMLElement | null): void {
+  const column = scroller?.querySelector('input:checked')?.parentElement;
+  if (scroller && column) scroller.scrollLeft = column.offsetLeft - scroller.clientWidth / 3;
+}
+
+function Legend({ partitions, selected }: GridProps) {
+  const kinds = new Set<string>(
+    partitions.flatMap((each) => marksOf(each).map(({ kind }) => kind)),
+  );
+  return (
+    <ul class="legend">
+      {Object.entries(markNames)
+        .filter(([kind]) => kinds.has(kind))
+        .map(([kind, name]) => (
+          <li key={kind}>
+            <i class={kind} /> {name}
+          </li>
+        ))}
+      {selected !== null && partitions.some((each) => dependsOn(each, selected)) && (
+        <li>
+          <i class="at-risk" /> {`unavailable without ${selected}`}
+        </li>
+      )}
+    </ul>
   );
 }
 
