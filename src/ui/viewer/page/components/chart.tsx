@@ -13,6 +13,8 @@ export interface Curve {
   /** The width of the line, or 0 to draw bars. */
   readonly width: number;
   readonly isFilled?: boolean;
+  /** The lengths of the dashes and of the gaps between them. Default: a solid line. */
+  readonly dash?: number[];
 }
 
 interface ChartProps {
@@ -67,11 +69,13 @@ export function Chart(props: ChartProps) {
       },
       series: [
         {},
-        ...first.curves.map(({ color, width, isFilled = false }) => {
+        ...first.curves.map(({ color, width, isFilled = false, dash = [] }) => {
           const stroke = style.getPropertyValue(color);
           if (width === 0) return { fill: stroke, width, paths: bars, points: { show: false } };
           const fill = isFilled ? { fill: style.getPropertyValue(`${color}-soft`) } : {};
-          return { stroke, width, ...fill, points: { show: false } };
+          // uPlot scales the width of a line to the screen's pixels, but not its dashes.
+          const scaled = dash.map((length) => length * devicePixelRatio);
+          return { stroke, width, dash: scaled, ...fill, points: { show: false } };
         }),
       ],
     };

@@ -36,7 +36,7 @@ export function Tracks({ window, ticks, bands, series }: TracksProps) {
             key={`${band.start} ${band.label}`}
             band={band}
             window={window}
-            isAlone={visible.length === 1}
+            row={visible.filter(({ row, isStacked }) => row === band.row && !isStacked)}
           />
         ))}
       </ul>
@@ -66,7 +66,7 @@ export function TimeAxis({ ticks }: { readonly ticks: readonly Tick[] }) {
 function Charts({ window, series }: { readonly window: Range; readonly series: Series }) {
   const throughput = [
     { values: series.done, color: '--accent', width: 1.5, isFilled: true },
-    { values: series.failed, color: '--bad', width: 1.5 },
+    { values: series.failed, color: '--bad', width: 2, dash: [4, 3] },
   ];
   // Draw latency as bars, because a few single operations would be hard to see as a line.
   const latency = [
@@ -81,29 +81,38 @@ function Charts({ window, series }: { readonly window: Range; readonly series: S
   );
 }
 
-/** The share of the timeline's width that a band must exceed to have room for a label. */
+/** The share of the timeline's width that a label needs to be readable. */
 const labelShareMin = 0.05;
 
+/** A fault as a bar. Its label is above it, and may use the free space on both sides of a short bar. */
 function BandMark(props: {
   readonly band: Band;
+  /** The bands that have their labels in the same row, in order. */
+  readonly row: readonly Band[];
   readonly window: Range;
-  readonly isAlone: boolean;
 }) {
-  const { band, window, isAlone } = props;
-  const length = window.end - window.start;
-  const from = Math.max(0, (band.start - window.start) / length);
-  const to = Math.min(1, ((band.end ?? window.end) - window.start) / length);
-  const style = { left: `${from * 100}%`, width: `${(to - from) * 100}%` };
+  const { band, row, window } = props;
+  const shareOf = (t: number): number =>
+    Math.min(1, Math.max(0, (t - window.start) / (window.end - window.start)));
+  const startOf = (at: number): number => shareOf(row[at]?.start ?? window.end);
+  // Two neighbors share their space evenly, but each keeps the space above its own bar.
+  const borderBefore = (at: number): number => {
+    if (at === 0) return 0;
+    if (at === row.length) return 1;
+    const middle = (startOf(at - 1) + startOf(at + 1)) / 2;
+    return Math.min(startOf(at), Math.max(middle, shareOf(row[at - 1]?.end ?? window.end)));
+  };
+  const from = shareOf(band.start);
+  const left = borderBefore(row.indexOf(band));
+  const right = borderBefore(row.indexOf(band) + 1);
+  const between = (a: number, b: number) => ({ left: `${100 * a}%`, width: `${100 * (b - a)}%` });
   return (
-    <li
-      class={`row${band.row} ${band.isStacked ? 'stacked' : ''}`}
-      style={style}
-      title={band.label}
-    >
-      {isAlone && to < 0.75 && to - from < 0.2 ? (
-        <span class="beside">{band.label}</span>
-      ) : (
-        to - from > labelShareMin && !band.isStacked && <span>{band.label}</span>
+    <li class={`row${band.row}`} title={band.label}>
+      <i class="duration" style={between(from, shareOf(band.end ?? window.end))} />
+      {!band.isStacked && right - left > labelShareMin && (
+        <p style={{ ...between(left, right), '--indent': (from - left) / (right - left) }}>
+          <span>{band.label}</span>
+        </p>
       )}
     </li>
   );

@@ -13,6 +13,8 @@ export interface Tick {
 }
 
 const ticksMax = 8;
+/** The share of the axis that a time of day needs, which is longer than a number of seconds. */
+const clockShare = 0.15;
 const second = 1000;
 const minute = 60_000;
 const hour = 3_600_000;
@@ -28,7 +30,7 @@ export function timeTicks({ start, end }: Range, opening: TimelineHeader | null)
   // For times of day, use whole seconds, and align the ticks with the clock instead of the timeline's start.
   const isClock = hasTimeOfDay(opening);
   const offset = isClock ? (opening?.epochMs ?? 0) : 0;
-  const least = Math.max(length / ticksMax, isClock ? second : 0);
+  const least = isClock ? Math.max(length * clockShare, second) : length / ticksMax;
   const step = steps.find((each) => each >= least) ?? Math.ceil(least / hour) * hour;
   const digits = Math.max(0, Math.ceil(-Math.log10(step / second) - 1e-9));
   const ticks: Tick[] = [];
