@@ -5,8 +5,7 @@ import { type PageFacts, unpackEvents } from '../../../timeline/packed-events.ts
 import { App, showPanel } from './components/app.tsx';
 import { commandOf, type Result, type RunCommand, send } from './components/commands.tsx';
 import type { Reply } from './components/lesson.tsx';
-import { type Picture, pictureOf } from './layout/labels.ts';
-import { Motion, type Size } from './layout/layout.ts';
+import { type Layout, layoutOf, Motion, type Size } from './layout/layout.ts';
 import { render } from './preact.ts';
 import { State } from './state/shown-state.ts';
 import './styles/style.css';
@@ -78,12 +77,12 @@ function draw(now: number, elapsed: number): void {
     slow = { version: state.version, window: state.window };
   }
   const { clusterState, playhead, eventStore } = state;
-  const { layout, ...picture } = pictureFor(clusterState);
+  const layout = layoutFor(clusterState);
   if (motion.advance(layout.places, elapsed, prefersStillness.matches)) wake();
   const traffic =
     state.view === 'cluster' ? trafficAt(eventStore, playhead.t, playhead.speed) : noTraffic;
   const shown = prefersStillness.matches ? { ...traffic, dots: [] } : traffic;
-  const cluster = { clusterState, layout, ...picture, places: motion.places, traffic: shown };
+  const cluster = { clusterState, layout, places: motion.places, traffic: shown };
   const canRun = facts.canRun && !state.isAsking ? run : null;
   const canReply = facts.canReply && state.isLive ? reply : null;
   render(
@@ -92,20 +91,18 @@ function draw(now: number, elapsed: number): void {
   );
 }
 
-let known: { readonly key: string; readonly picture: Picture } | null = null;
+let known: { readonly key: string; readonly layout: Layout } | null = null;
 
 /** Returns the layout, which is recomputed only when the nodes, the cuts or the size have changed. */
-function pictureFor(clusterState: ClusterState): Picture {
-  const { sortedNodes, faults, topology, isForeign } = clusterState;
+function layoutFor(clusterState: ClusterState): Layout {
+  const { sortedNodes, faults, topology } = clusterState;
   const nodes = sortedNodes.map(({ name }) => name);
   const cuts = [...faults.values()].flatMap((fault) => fault.cuts);
-  // The label width does not depend on a node's role. If it did, labels would jump from one side of a node to
-  // another whenever roles change.
-  const labelWidth = Math.max(isForeign ? 70 : 130, ...nodes.map(({ length }) => 9 * length));
-  const scene = { nodes, cuts, size: { width: size.width, height: size.height }, labelWidth };
+  const visible = { width: Math.floor(size.width), height: Math.floor(size.height) };
+  const scene = { nodes, cuts, size: visible };
   const key = JSON.stringify([scene, topology?.shape]);
-  if (known?.key !== key) known = { key, picture: pictureOf({ ...scene, topology }) };
-  return known.picture;
+  if (known?.key !== key) known = { key, layout: layoutOf({ ...scene, topology }) };
+  return known.layout;
 }
 
 const resized = new ResizeObserver(([entry]) => {

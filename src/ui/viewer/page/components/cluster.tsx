@@ -3,22 +3,19 @@
 import type { MessageEvent } from '../../../../database/events/node-events.ts';
 import type { ClusterState, ObservedNode } from '../../../../timeline/cluster-state.ts';
 import { describeNode, sideWords, standingOf, visible } from '../descriptions.ts';
-import { type LabelSide, labelBox, type Picture } from '../layout/labels.ts';
 import {
-  crowd,
+  type Cell,
   type Layout,
   type LinkState,
   type LinkStates,
   linkStates,
   type Point,
-  type Side,
-  type Size,
-  signShare,
 } from '../layout/layout.ts';
 import type { EventStore } from '../state/event-store.ts';
 import type { ShownGroup } from '../state/shown-group.ts';
 
-export interface ClusterProps extends Picture {
+export interface ClusterProps {
+  readonly layout: Layout;
   readonly clusterState: ClusterState;
   /** The current positions of the nodes, which may still be moving toward their places in the layout. */
   readonly places: ReadonlyMap<string, Point>;
@@ -29,105 +26,41 @@ export interface ClusterProps extends Picture {
 }
 
 export function Cluster(props: ClusterProps) {
-  const { clusterState, layout, places, size, scale, traffic, group, selected, onSelect } = props;
+  const { clusterState, layout, places, traffic } = props;
   const stateOf = linkStates(clusterState);
   return (
-    <>
-      <svg
-        viewBox={`0 0 ${size.width} ${size.height}`}
-        width={size.width * scale}
-        height={size.height * scale}
-        aria-hidden="true"
-      >
-        {layout.sides.length > 1 &&
-          layout.sides.map(({ nodes, box }) => <SideArea key={nodes[0]} {...box} />)}
-        <Links
-          {...{ stateOf, traffic }}
-          layout={{ ...layout, places }}
-          topology={clusterState.topology}
-        />
+    <div class={`scene ${layout.cell.kind}`} style={inPixels({ ...layout.size })}>
+      <svg {...layout.size} aria-hidden="true">
+        <Links {...props} stateOf={stateOf} />
         <Dots
           dots={traffic.dots.filter(({ from, to }) => stateOf(from, to) !== 'cut')}
           places={places}
         />
-        {clusterState.sortedNodes.map((node) => {
-          const place = places.get(node.name);
-          const side = props.labels.get(node.name) ?? 'below';
-          const shown = { node, clusterState, group, selected, side };
-          return place === undefined ? null : <NodeMark key={node.name} place={place} {...shown} />;
-        })}
       </svg>
-      <Sides sides={layout.sides} clusterState={clusterState} group={group} scale={scale} />
-      <Choices
-        scale={scale}
-        clusterState={clusterState}
-        group={group}
-        places={places}
-        labels={props.labels}
-        selected={selected}
-        onSelect={onSelect}
-      />
-    </>
+      {layout.sides.length > 1 && <Sides {...props} />}
+      <ul aria-label="Nodes">
+        {clusterState.sortedNodes.map((node) => (
+          <NodeMark key={node.name} {...props} node={node} />
+        ))}
+      </ul>
+    </div>
   );
 }
 
-const gap = 8;
-
-function SideArea({ x, y, width, height }: Point & Size) {
-  const inner = { width: Math.max(0, width - 2 * gap), height: Math.max(0, height - 2 * gap) };
-  return <rect class="side" x={x + gap} y={y + gap} rx={14} {...inner} />;
+function inPixels(lengths: Readonly<Record<string, number>>): Record<string, string> {
+  return Object.fromEntries(Object.entries(lengths).map(([name, value]) => [name, `${value}px`]));
 }
 
-/** One sentence for each side of a split. */
-function Sides(
-  props: Pick<ClusterProps, 'clusterState' | 'group' | 'scale'> & {
-    readonly sides: readonly Side[];
-  },
-) {
-  const { sides, clusterState, group, scale } = props;
-  if (sides.length < 2) return null;
+/** A frame and a sentence for each side of a split. */
+function Sides({ layout: { sides }, clusterState, group }: ClusterProps) {
+  const isStacked = sides[0]?.box.x === sides[1]?.box.x;
   return (
-    <ul class="sides">
-      {sides.map(({ nodes, box }) => (
-        <li
-          key={nodes[0]}
-          style={{
-            left: `${(box.x + gap) * scale}px`,
-            top: `${(box.y + gap) * scale}px`,
-            width: `${(box.width - 2 * gap) * scale}px`,
-          }}
-        >
+    <ul class={isStacked ? 'sides stacked' : 'sides'}>
+      {sides.map(({ nodes, box: { x, y, ...size } }) => (
+        <li key={nodes[0]} class="side" style={inPixels({ left: x, top: y, ...size })}>
           <span>{sideWords(nodes, clusterState, group)}</span>
         </li>
       ))}
-    </ul>
-  );
-}
-
-/** Buttons over the nodes, for the mouse, the keyboard and screen readers. */
-function Choices(
-  props: Pick<
-    ClusterProps,
-    'clusterState' | 'group' | 'places' | 'labels' | 'scale' | 'selected' | 'onSelect'
-  >,
-) {
-  const { clusterState, group, places, labels, scale, selected, onSelect } = props;
-  return (
-    <ul class="choices" aria-label="Nodes">
-      {clusterState.sortedNodes.map((node) => {
-        const { x, y } = places.get(node.name) ?? { x: 0, y: 0 };
-        return (
-          <li key={node.name} style={{ transform: `scale(${scale}) translate(${x}px, ${y}px)` }}>
-            <button
-              type="button"
-              class={labels.get(node.name)}
-              aria-label={describeNode(node, clusterState, group)}
-              aria-pressed={selected === node.name}
-              onClick={() => onSelect(node.name)}
-            />
-          </li>
-        );
-      })}
     </ul>
   );
 }
@@ -155,62 +88,68 @@ interface LinkProps {
   readonly b: Point;
   readonly state: LinkState;
   readonly messages: number;
-  /** The position of the cross on a cut link, as a share of the way from `a` to `b`. */
-  readonly signAt: number;
 }
 
-/** Where a link touches the ring around a node. */
-const ringRadius = 34;
+/** Above this many nodes, the picture shows only the links that are in use. */
+const crowd = 12;
+const crossRadius = 8;
 
-/** The connections between nodes. A cut link has a cross, a disturbed one is a wave. */
-function Links(props: {
-  readonly stateOf: LinkStates;
-  /** The layout, with the current positions of the nodes. */
-  readonly layout: Layout;
-  readonly traffic: Traffic;
-  readonly topology: ClusterState['topology'];
-}) {
-  const { stateOf, layout, traffic, topology } = props;
-  const { places } = layout;
-  const names = [...places.keys()];
+/**
+ * The connections within each side. A cut link is dashed, and a disturbed one is a wave. The links between
+ * sides are all cut, so one cross on the border stands for them.
+ */
+function Links(props: ClusterProps & { readonly stateOf: LinkStates }) {
+  const { stateOf, layout, places, traffic, clusterState } = props;
+  const pairs = layout.sides.flatMap(({ nodes }) =>
+    nodes.flatMap((from, at) => nodes.slice(at + 1).map((to) => ({ from, to }))),
+  );
+  const links = pairs.flatMap(({ from, to }) => {
+    const a = places.get(from);
+    const b = places.get(to);
+    const key = linkKey(from, to);
+    const messages = traffic.counts.get(key) ?? 0;
+    const isGiven = clusterState.topology?.neighbors[from]?.includes(to) ?? places.size <= crowd;
+    if (a === undefined || b === undefined || (messages === 0 && !isGiven)) return [];
+    return [{ key, a, b, state: stateOf(from, to), messages }];
+  });
   return (
     <g class="links">
-      {names.flatMap((from, index) =>
-        names.slice(index + 1).map((to) => {
-          const a = places.get(from);
-          const b = places.get(to);
-          const key = linkKey(from, to);
-          if (a === undefined || b === undefined) return null;
-          const messages = traffic.counts.get(key) ?? 0;
-          const isGiven = topology?.neighbors[from]?.includes(to) ?? names.length <= crowd;
-          if (messages === 0 && !isGiven) return null;
-          const shown = { a, b, state: stateOf(from, to), messages };
-          return <LinkLine key={key} {...shown} signAt={signShare([from, to], layout)} />;
-        }),
-      )}
+      {links.map(({ key, ...link }) => (
+        <LinkLine key={key} {...link} />
+      ))}
+      {placeCrosses(links, layout).map(({ x, y }) => (
+        <path key={`${x} ${y}`} class="break" d={`M${x - 4} ${y - 4}l8 8m0 -8l-8 8`} />
+      ))}
     </g>
   );
 }
 
-function LinkLine({ a, b, state, messages, signAt }: LinkProps) {
+/** Puts a cross in the middle of each cut link, unless it would touch a node or another cross. */
+function placeCrosses(links: readonly LinkProps[], { places, cell }: Layout): readonly Point[] {
+  const nodes = [...places.values()];
+  const crosses: Point[] = [];
+  for (const { a, b, state } of links) {
+    if (state !== 'cut' && state !== 'one-way') continue;
+    const x = (a.x + b.x) / 2;
+    const y = (a.y + b.y) / 2;
+    const touches = (others: readonly Point[], radius: number): boolean =>
+      others.some((other) => Math.hypot(other.x - x, other.y - y) < radius + crossRadius);
+    if (!touches(nodes, cell.radius) && !touches(crosses, crossRadius)) crosses.push({ x, y });
+  }
+  return crosses;
+}
+
+function LinkLine({ a, b, state, messages }: LinkProps) {
   const length = Math.hypot(b.x - a.x, b.y - a.y);
-  if (length < 2 * ringRadius) return null;
-  const x = (b.x - a.x) / length;
-  const y = (b.y - a.y) / length;
-  const start = { x: a.x + x * ringRadius, y: a.y + y * ringRadius };
-  const rest = length - 2 * ringRadius;
-  const width = state === 'open' ? 1 + Math.min(3, Math.log2(1 + messages) * 0.5) : undefined;
-  const isCut = state === 'cut' || state === 'one-way';
-  const sign = length * signAt - ringRadius;
-  const degrees = (Math.atan2(y, x) * 180) / Math.PI;
+  const width = state === 'open' ? 1 + Math.min(3, Math.log2(1 + messages) * 0.5) : 1;
+  const degrees = (Math.atan2(b.y - a.y, b.x - a.x) * 180) / Math.PI;
   return (
-    <g transform={`translate(${start.x} ${start.y}) rotate(${degrees})`} class={`link ${state}`}>
-      <path
-        d={state === 'disturbed' ? wave(rest) : `M0 0H${rest}`}
-        {...(width === undefined ? {} : { 'stroke-width': width.toFixed(1) })}
-      />
-      {isCut && <path class="break" d={`M${sign - 4} -5l8 10m0 -10l-8 10`} />}
-    </g>
+    <path
+      class={`link ${state}`}
+      transform={`translate(${a.x} ${a.y}) rotate(${degrees})`}
+      d={state === 'disturbed' ? wave(length) : `M0 0H${length}`}
+      stroke-width={width.toFixed(1)}
+    />
   );
 }
 
@@ -220,74 +159,95 @@ function wave(length: number): string {
   return `M0 0${`q${step / 4} -5 ${step / 2} 0t${step / 2} 0`.repeat(waves)}`;
 }
 
-const ring = 30;
-const around = 2 * Math.PI * ring;
-
-/** One node in the picture: its term, its role, and how many partitions it leads. */
-function NodeMark(props: {
+interface NodeProps extends ClusterProps {
   readonly node: ObservedNode;
-  readonly clusterState: ClusterState;
-  readonly group: ShownGroup;
-  readonly place: Point;
-  readonly side: LabelSide;
-  readonly selected: string | null;
-}) {
-  const { node, clusterState, group, place, side, selected } = props;
+}
+
+/** One node in the picture: a button with its term, its role, and how many partitions it leads. */
+function NodeMark(props: NodeProps) {
+  const { node, clusterState, group, layout, places, selected, onSelect } = props;
   const { name, condition } = node;
+  const { cell } = layout;
+  const place = places.get(name);
+  if (place === undefined) return null;
   const { role, term, leads, words, isDown } = standingOf(node, clusterState, group);
   // When a key is selected, the picture shows only that key's partition, so other partitions are not counted.
   const partitions = group.key === null ? (clusterState.opening?.partitions ?? 0) : 0;
   const share = partitions === 0 ? 0 : leads / partitions;
-  const texts = [
-    words,
+  const facts = [
     clusterState.isCorrupt(name) ? 'corrupt' : '',
+    ...visible(words).split(', '),
     share === 0 || clusterState.isPbft ? '' : `leads ${leads}`,
-  ].filter(Boolean);
-  const isSelected = selected === name;
+  ];
+  const belief = beliefAbout(props);
+  const doubt = doubts[belief];
+  const remark = doubt === undefined ? '' : `; ${selected} believes that it ${doubt.clause}`;
+  const description = describeNode(node, clusterState, group) + remark;
   const isEmpty = clusterState.isForeign && term === null && !isDown && condition !== 'paused';
-  const isNamedInside = isEmpty && name.length <= 4;
+  const isNamedInside = isEmpty && name.length <= (cell.kind === 'large' ? 4 : 3);
+  const unit = cell.kind === 'large' ? clusterState.words.term : null;
   return (
-    <g transform={`translate(${place.x} ${place.y})`} class={`node ${role} ${condition}`}>
-      {isSelected && <circle class="selection" r={ring + 7} />}
-      <circle class="track" r={ring} />
-      <circle
-        class="share"
-        r={ring}
-        transform="rotate(-90)"
-        stroke-dasharray={`${(share * around).toFixed(1)} ${around.toFixed(1)}`}
-      />
-      <circle class="disc" r={25} />
-      <NodeFace condition={condition} isDown={isDown} unit={clusterState.words.term} term={term} />
-      {isNamedInside && (
-        <text class="name inside" y={6}>
-          {name}
-        </text>
-      )}
-      <Label side={side} name={isNamedInside ? '' : name} role={visible(texts.join(' · '))} />
-      <Belief observer={selected} peer={name} clusterState={clusterState} side={side} />
-    </g>
+    <li class={`node ${role} ${condition}`} style={{ translate: `${place.x}px ${place.y}px` }}>
+      <button
+        type="button"
+        title={description}
+        aria-label={description}
+        aria-pressed={selected === name}
+        onClick={() => onSelect(name)}
+      >
+        <svg width={2 * cell.radius} height={2 * cell.radius} aria-hidden="true">
+          <g transform={`translate(${cell.radius} ${cell.radius})`}>
+            <Circles radius={cell.radius} share={share} hasRing={!clusterState.isForeign} />
+            <NodeFace {...{ condition, isDown, unit, term }} />
+            {isNamedInside && <text class="name inside">{name}</text>}
+          </g>
+        </svg>
+        <span
+          class={layout.labeledAbove.has(name) ? 'label above' : 'label'}
+          style={inPixels({ width: cell.width - 2 })}
+        >
+          {!isNamedInside && <span class="name">{fitName(name, cell)}</span>}
+          <span class={doubt === undefined ? 'role' : `belief ${belief}`}>
+            {doubt?.[cell.kind === 'small' ? 'short' : 'long'] ?? fitFacts(facts, cell)}
+          </span>
+        </span>
+      </button>
+    </li>
   );
 }
 
-/** A node's label. It has a background, so a link that cannot avoid it is hidden behind it. */
-function Label({ side, name, role }: { side: LabelSide; name: string; role: string }) {
-  const lines = [
-    { text: name, kind: 'name', width: 8.6 * name.length },
-    { text: role, kind: 'role', width: 6.2 * role.length },
-  ].filter(({ text }) => text !== '');
-  if (lines.length === 0) return null;
-  const box = labelBox(side, 2 + Math.max(...lines.map(({ width }) => width)));
-  const height = (box.height * lines.length) / 2;
-  const spare = box.height - height;
-  const y = box.y + (side === 'below' ? 0 : side === 'above' ? spare : spare / 2);
+/** Shortens a name in the middle, because the names in a cluster usually differ at the end. */
+function fitName(name: string, { width, letterWidth }: Cell): string {
+  const length = Math.floor(width / letterWidth);
+  if (name.length <= length) return name;
+  const kept = Math.floor((length - 1) / 2);
+  return `${name.slice(0, kept)}…${name.slice(-kept)}`;
+}
+
+/** Joins as many facts as fit. Their font is about a third narrower than that of the name. */
+function fitFacts(facts: readonly string[], { width, letterWidth }: Cell): string {
+  const length = width / (0.68 * letterWidth);
+  const shown = facts.filter(Boolean);
+  while (shown.length > 1 && shown.join(' · ').length > length) shown.pop();
+  const text = shown.join(' · ');
+  return text.length > length ? text.replace('former ', 'ex-') : text;
+}
+
+/** The disc of a node, and the ring that shows the share of the partitions that it leads. */
+function Circles(props: {
+  readonly radius: number;
+  readonly share: number;
+  readonly hasRing: boolean;
+}) {
+  const { radius, share, hasRing } = props;
+  if (!hasRing) return <circle class="disc" r={radius - 1} />;
+  const width = radius / 8;
+  const ring = { r: radius - width / 2, 'stroke-width': width, pathLength: 1 };
   return (
     <>
-      <rect class="ground" {...box} y={y} height={height} rx={4} />
-      {lines.map(({ text, kind }, at) => (
-        <text key={kind} class={kind} x={box.x + box.width / 2} y={y + 13 + 15 * at}>
-          {text}
-        </text>
-      ))}
+      <circle class="rim" {...ring} />
+      <circle class="share" {...ring} transform="rotate(-90)" stroke-dasharray={`${share} 1`} />
+      <circle class="disc" r={0.78 * radius} />
     </>
   );
 }
@@ -295,50 +255,41 @@ function Label({ side, name, role }: { side: LabelSide; name: string; role: stri
 function NodeFace(props: {
   readonly condition: string;
   readonly isDown: boolean;
-  readonly unit: string;
+  /** The word above the term, or null if there is no room for it. */
+  readonly unit: string | null;
   readonly term: number | null;
 }) {
   const { condition, isDown, unit, term } = props;
   if (isDown) return <path class="sign" d="M-7 -7L7 7M7 -7L-7 7" />;
   if (condition === 'paused') return <path class="sign" d="M-5 -8V8M5 -8V8" />;
   if (term === null) return null;
+  if (unit === null) return <text class="term">{term}</text>;
   return (
     <>
-      <text class="unit" y={-7}>
+      <text class="unit" y={-10}>
         {unit}
       </text>
-      <text class="term" y={11}>
+      <text class="term" y={6}>
         {term}
       </text>
     </>
   );
 }
 
-const beliefSigns: Readonly<Record<string, string>> = {
-  suspect: '? may have failed',
-  dead: '✕ dead',
-  left: '– has left',
-  alive: '✓ alive',
+/** The words for each belief other than `alive`. They replace the role in a node's label. */
+const doubts: Readonly<Record<string, { short: string; long: string; clause: string }>> = {
+  suspect: { short: '? suspect', long: '? may have failed', clause: 'may have failed' },
+  dead: { short: '✕ dead', long: '✕ believed dead', clause: 'is dead' },
+  left: { short: '– has left', long: '– has left', clause: 'has left' },
+  unknown: { short: 'unknown', long: '? state unknown', clause: 'is in an unknown state' },
 };
 
-/** Shows what the selected node, `observer`, believes about `peer`. */
-function Belief(props: {
-  readonly observer: string | null;
-  readonly peer: string;
-  /** The side of the node's label, which the belief must not cover. */
-  readonly side: LabelSide;
-  readonly clusterState: ClusterState;
-}) {
-  const { observer, peer, clusterState } = props;
-  const node = observer === null ? undefined : clusterState.nodes.get(observer);
-  if (node === undefined || observer === peer || standingOf(node, clusterState).isDown) return null;
-  if (clusterState.isForeign) return null;
-  const belief = node.beliefs.get(peer) ?? 'alive';
-  return (
-    <text class={`belief ${belief}`} y={props.side === 'above' ? ring + 22 : -ring - 10}>
-      {beliefSigns[belief] ?? belief}
-    </text>
-  );
+/** Returns what the selected node believes about `node`. */
+function beliefAbout({ node, selected, clusterState }: NodeProps): string {
+  const observer = selected === null ? undefined : clusterState.nodes.get(selected);
+  if (observer === undefined || selected === node.name) return 'alive';
+  if (standingOf(observer, clusterState).isDown) return 'alive';
+  return observer.beliefs.get(node.name) ?? 'alive';
 }
 
 interface Dot {

@@ -1,5 +1,8 @@
-// Where the nodes stand: on a circle, or, while a split separates them, on one circle for each side. Nodes
-// that were given a topology keep their places in it.
+// Where the nodes stand: on a ring, or, while a split separates them, on one ring for each side. Nodes that
+// were given a topology keep their places in it.
+//
+// Each node has a cell for its circle and its label, and cells never overlap. If they do not fit, the layout
+// uses smaller cells, then rows instead of rings, and finally a larger picture that scrolls.
 
 import type { ClusterState } from '../../../../timeline/cluster-state.ts';
 import type { Topology } from '../../../../timeline/program-events.ts';
@@ -16,138 +19,176 @@ export interface Size {
 }
 
 type Link = readonly [from: string, to: string];
+type Box = Point & Size;
+
+export interface Scene {
+  readonly nodes: readonly string[];
+  readonly cuts: readonly Link[];
+  readonly topology: Topology | null;
+  /** The visible area, in pixels. */
+  readonly size: Size;
+}
 
 /** Nodes that can reach each other. */
-export interface Side {
+interface Side {
   readonly nodes: readonly string[];
-  readonly box: Point & Size;
-  /** The area of the side without its title. */
-  readonly room: Point & Size;
+  readonly box: Box;
+}
+
+/** The room for one node. It does not depend on roles, so that nodes do not move during an election. */
+export interface Cell extends Size {
+  readonly kind: 'large' | 'medium' | 'small';
+  readonly radius: number;
+  /** The average width of a letter in the node's name. It depends on the font sizes in cluster.css. */
+  readonly letterWidth: number;
 }
 
 export interface Layout {
+  /** The centers of the nodes' circles. */
   readonly places: ReadonlyMap<string, Point>;
+  /** The nodes whose label is above the circle, because their links lead downward. */
+  readonly labeledAbove: ReadonlySet<string>;
   readonly sides: readonly Side[];
+  readonly cell: Cell;
+  readonly size: Size;
 }
 
-/** Above this many nodes, the picture draws them smaller and shows only the links that are in use. */
-export const crowd = 12;
+/** Returns the position of one of `count` nodes, in any unit. The shape is then scaled to its room. */
+type Shape = (at: number, count: number, columnsMax: number) => Point;
 
-/** Room for a node with its texts above and below. */
-const margin = { x: 84, top: 70, bottom: 78 };
+const large: Cell = { kind: 'large', radius: 32, width: 156, height: 102, letterWidth: 9.5 };
+const medium: Cell = { kind: 'medium', radius: 21, width: 112, height: 75, letterWidth: 8.2 };
+const small: Cell = { kind: 'small', radius: 13, width: 60, height: 54, letterWidth: 7 };
+const nameLengthMax = 24;
+/** The space on both sides of a frame. */
+const margin = 8;
+const captionLineHeight = 15;
 
-/**
- * Returns the height in pixels of the title above a side of a split. A narrow side's title takes more
- * lines.
- */
-function titleHeightAt(width: number, isWide: boolean): number {
-  // Sides stand one above the other on a narrow screen, where the title has smaller letters.
-  if (!isWide) return 30;
-  return width >= 500 ? 42 : width >= 260 ? 60 : 78;
+export function layoutOf({ nodes, cuts, topology, size }: Scene): Layout {
+  const nameLength = Math.min(nameLengthMax, Math.max(0, ...nodes.map(({ length }) => length)));
+  const cells = [large, medium, small].map((cell) => {
+    // The nodes of a broadcast test lead no partitions, so their labels are shorter.
+    const width = topology === null ? cell.width : 0.7 * cell.width;
+    return { ...cell, width: Math.max(width, (nameLength + 1) * cell.letterWidth) };
+  });
+  const given = topology === null ? null : placesIn(topology);
+  const groups = given === null ? sidesOf(nodes, cuts) : [[...given.keys()]];
+  const shares = [...(given?.values() ?? [])];
+  const asGiven: Shape = (at) => shares[at] ?? { x: 0, y: 0 };
+  const rings = given === null ? [onCircle, onTwoArcs] : [asGiven];
+  const choices = [
+    ...cells.map((cell) => ({ cell, shapes: rings })),
+    ...[...cells, small].map((cell) => ({ cell, shapes: given ? rings : [...rings, inRows] })),
+  ];
+  for (let extra = 0; ; extra = 1.2 * extra + 40) {
+    const width = size.width + extra;
+    const height = size.height + extra;
+    for (const grown of [
+      { ...size, height },
+      { ...size, width },
+      { width, height },
+    ]) {
+      const sides = divide(grown, groups);
+      for (const choice of choices) {
+        const placed = placeNodes(sides, nameLength, choice);
+        if (placed !== null) return { ...placed, sides, cell: choice.cell, size: grown };
+      }
+    }
+  }
 }
 
-export function layoutOf(
-  nodes: readonly string[],
-  cuts: readonly Link[],
-  { scale = 1, ...size }: Size & { readonly scale?: number },
-  topology: Topology | null = null,
-): Layout {
-  if (topology !== null) return { places: scaled(placesIn(topology), size), sides: [] };
-  const groups = sidesOf(nodes, cuts);
-  const isWide = size.width >= size.height * 1.1;
-  const length = isWide ? size.width : size.height;
-  // Each side of a split gets space in proportion to its nodes. The added constant leaves enough for a side
-  // with a single node.
-  const weights = groups.map((group) => group.length + 1.5);
-  const sum = weights.reduce((total, weight) => total + weight, 0);
-  const places = new Map<string, Point>();
+/** Gives each side space in proportion to its nodes, plus a fixed amount for its caption. */
+function divide(size: Size, groups: readonly (readonly string[])[]): readonly Side[] {
+  const isWide = size.width >= Math.max(500, size.height);
+  const count = groups.flat().length;
+  const fixed = isWide ? 1 + count / 4 : count;
   let at = 0;
-  const sides = groups.map((group, index) => {
-    const share = (length * (weights[index] ?? 0)) / sum;
+  return groups.map((nodes) => {
+    const share = (nodes.length + fixed) / (count + fixed * groups.length);
     const box = isWide
-      ? { x: at, y: 0, width: share, height: size.height }
-      : { x: 0, y: at, width: size.width, height: share };
+      ? { ...size, x: at * size.width, y: 0, width: share * size.width }
+      : { ...size, x: 0, y: at * size.height, height: share * size.height };
     at += share;
-    const title = groups.length > 1 ? titleHeightAt(box.width * scale, isWide) / scale : 0;
-    const room = { ...box, y: box.y + title, height: box.height - title };
-    const first = groups.length > 1 ? firstAngleOf(group.length, { index, isWide }) : null;
-    placeOnCircle(group, { ...room, first }, places);
-    return { nodes: group, box, room };
+    return { nodes, box: inset(box, margin) };
   });
-  return { places, sides };
 }
 
-function scaled(shares: Layout['places'], { width, height }: Size): Layout['places'] {
-  const inner = { width: width - 2 * margin.x, height: height - margin.top - margin.bottom };
-  return new Map(
-    [...shares].map(([node, { x, y }]) => [
-      node,
-      { x: margin.x + x * inner.width, y: margin.top + y * inner.height },
-    ]),
-  );
+function inset({ x, y, width, height }: Box, top: number): Box {
+  return { x: x + margin, y: y + top, width: width - 2 * margin, height: height - top - margin };
 }
 
-/**
- * Where to draw the cross on a cut link, as a share of the way from its first node to its second. If the link
- * joins two sides of a split, the cross is on their border, where it covers no working link. Otherwise it is
- * in the middle.
- */
-export function signShare(link: Link, { places, sides }: Layout): number {
-  const [a, b] = link.map((node) => places.get(node));
-  const [from = 0, to = 0] = link.map((node) =>
-    sides.findIndex(({ nodes }) => nodes.includes(node)),
-  );
-  const border = sides[Math.max(from, to)]?.box;
-  if (a === undefined || b === undefined || border === undefined || from === to) return 0.5;
-  const axis = border.x > 0 ? 'x' : 'y';
-  const share = (border[axis] - a[axis]) / (b[axis] - a[axis]);
-  // Use the middle if the link does not cross the border, which happens while the nodes are still moving.
-  return share > 0 && share < 1 ? share : 0.5;
-}
-
-/**
- * Returns the angle of a side's first node, chosen so that the nodes of two sides do not line up. Otherwise
- * a cut link would lie on top of a working one.
- */
-function firstAngleOf(
-  nodes: number,
-  { index, isWide }: { readonly index: number; readonly isWide: boolean },
-): number {
-  const halfStep = Math.PI / nodes;
-  if (!isWide) return -Math.PI / 2 + (nodes % 2 === 0 ? halfStep : 0);
-  const isUpsideDown = index % 2 === 1;
-  return (isUpsideDown ? 1 : -1) * (Math.PI / 2) + (nodes % 4 === 0 ? halfStep : 0);
-}
-
-/**
- * Places the nodes on a circle. `first` is the angle of the first node, or null for the one that gives the
- * most room.
- */
-function placeOnCircle(
-  nodes: readonly string[],
-  box: Point & Size & { readonly first: number | null },
-  places: Map<string, Point>,
-): void {
-  const center = {
-    x: box.x + box.width / 2,
-    y: box.y + (box.height + margin.top - margin.bottom) / 2,
-  };
-  const radiusY = Math.max(20, (box.height - margin.top - margin.bottom) / 2);
-  const radiusX = Math.max(
-    20,
-    Math.min(box.width / 2 - margin.x, Math.max(radiusY * 1.5, 45 * nodes.length, 130)),
-  );
-  // Two nodes stand side by side, or one above the other if that gives them more room.
-  const isFlat = nodes.length === 2 && radiusX > radiusY;
-  const first = box.first ?? (isFlat ? Math.PI : -Math.PI / 2);
-  nodes.forEach((node, index) => {
-    const angle = first + (2 * Math.PI * index) / nodes.length;
-    const radius = nodes.length === 1 ? 0 : 1;
-    places.set(node, {
-      x: center.x + radius * radiusX * Math.cos(angle),
-      y: center.y + radius * radiusY * Math.sin(angle),
+/** Places the nodes of each side in the first shape that fits. Returns null if none fits a side. */
+function placeNodes(
+  sides: readonly Side[],
+  nameLength: number,
+  { cell, shapes }: { readonly cell: Cell; readonly shapes: readonly Shape[] },
+): Pick<Layout, 'places' | 'labeledAbove'> | null {
+  const places = new Map<string, Point>();
+  const labeledAbove = new Set<string>();
+  for (const { nodes, box } of sides) {
+    // Leave room for the longest caption. Wrapping leaves the end of each line empty.
+    const lines = Math.ceil((6.4 * (70 + nameLength)) / Math.max(40, box.width - 45));
+    const room = inset(box, margin + (sides.length > 1 ? lines * captionLineHeight : 0));
+    if (room.width < cell.width || room.height < cell.height) return null;
+    const centersIn = (shape: Shape) => cellCenters(shape, nodes.length, room, cell);
+    const shape = shapes.find((each) => areApart(centersIn(each), cell));
+    if (shape === undefined) return null;
+    const isRing = shape === onCircle || shape === onTwoArcs;
+    const offset = cell.height / 2 - cell.radius - 1;
+    centersIn(shape).forEach(({ x, y }, at) => {
+      const node = nodes[at] ?? '';
+      const isAbove = isRing && y < room.y + (room.height - cell.height) / 2;
+      if (isAbove) labeledAbove.add(node);
+      places.set(node, { x, y: y + (isAbove ? offset : -offset) });
     });
-  });
+  }
+  return { places, labeledAbove };
+}
+
+function cellCenters(shape: Shape, count: number, room: Box, cell: Cell): readonly Point[] {
+  const columnsMax = Math.floor(room.width / cell.width);
+  const shares = Array.from({ length: count }, (_, at) => shape(at, count, columnsMax));
+  // A few nodes stay close together, even in a large window.
+  const width = Math.min(room.width - cell.width, count * large.width);
+  const height = Math.min(room.height - cell.height, count * large.width);
+  const xs = spread(shares, 'x', width);
+  const ys = spread(shares, 'y', height);
+  return xs.map((x, at) => ({
+    x: room.x + room.width / 2 + x,
+    y: room.y + room.height / 2 + (ys[at] ?? 0),
+  }));
+}
+
+/** Scales one coordinate of the points to cover `length`, centered on 0. */
+function spread(points: readonly Point[], axis: keyof Point, length: number): readonly number[] {
+  const values = points.map((point) => point[axis]);
+  const min = Math.min(...values);
+  const range = Math.max(...values) - min;
+  return values.map((value) => (range < 1e-6 ? 0 : ((value - min) / range - 0.5) * length));
+}
+
+function areApart(centers: readonly Point[], { width, height }: Size): boolean {
+  return centers.every((a) =>
+    centers.every((b) => a === b || Math.abs(a.x - b.x) >= width || Math.abs(a.y - b.y) >= height),
+  );
+}
+
+function onCircle(at: number, count: number): Point {
+  // With an even count, turn the circle by half a step, so that two nodes share the top.
+  const angle = (2 * Math.PI * (count % 2 === 0 ? at - 0.5 : at)) / count;
+  return { x: Math.sin(angle), y: -Math.cos(angle) };
+}
+
+/** A ring for a wide, low room, where the nodes of a circle would collide at the left and right ends. */
+function onTwoArcs(at: number, count: number): Point {
+  const upper = Math.ceil(count / 2);
+  const x = at < upper ? (2 * at + 1) / upper - 1 : 1 - (2 * (at - upper) + 1) / (count - upper);
+  return { x, y: (at < upper ? -1 : 1) * (1 - (x * x) / 2) };
+}
+
+function inRows(at: number, count: number, columnsMax: number): Point {
+  const columns = Math.ceil(count / Math.ceil(count / columnsMax));
+  return { x: at % columns, y: Math.floor(at / columns) };
 }
 
 /** Groups of nodes without any link between them, in the order of their first nodes. */

@@ -5,11 +5,6 @@ import { groupOfKey } from '../../../../../src/foundation/wire/key-hash.ts';
 import { ClusterState } from '../../../../../src/timeline/cluster-state.ts';
 import type { TimelineEvent } from '../../../../../src/timeline/event.ts';
 import { summaryOf } from '../../../../../src/ui/viewer/page/descriptions.ts';
-import {
-  layoutOf,
-  type Point,
-  signShare,
-} from '../../../../../src/ui/viewer/page/layout/layout.ts';
 import { EventStore } from '../../../../../src/ui/viewer/page/state/event-store.ts';
 import { partitionOfKey } from '../../../../../src/ui/viewer/page/state/key-partition.ts';
 import { Rates } from '../../../../../src/ui/viewer/page/state/rates.ts';
@@ -119,81 +114,6 @@ it('counts an operation of a PBFT cluster once, although every node answers it',
   ]);
   expect(state.rates.series().done).toEqual([100]);
 });
-
-describe('layoutOf', () => {
-  const nodes = ['node1', 'node2', 'node3'];
-  const size = { width: 800, height: 500 };
-
-  it('puts the sides of a partition apart', () => {
-    const cuts = ['node2', 'node3'].flatMap((other) => [
-      ['node1', other] as const,
-      [other, 'node1'] as const,
-    ]);
-    const { sides, places } = layoutOf(nodes, cuts, size);
-    expect(sides.map((side) => side.nodes)).toEqual([['node1'], ['node2', 'node3']]);
-    expect(places.get('node1')?.x).toBeLessThan(places.get('node2')?.x ?? 0);
-  });
-
-  it('lets no cut link pass through a node that is not on it', () => {
-    const screens = [size, { width: 374, height: 430 }];
-    const groups = [
-      [['node1'], ['node2', 'node3']],
-      [['node1', 'node2'], ['node3']],
-      [
-        ['node1', 'node2'],
-        ['node3', 'node4'],
-      ],
-      [['node1'], ['node2', 'node3', 'node4', 'node5']],
-    ];
-    for (const screen of screens) {
-      for (const [a = [], b = []] of groups) {
-        const cuts = a.flatMap((from) =>
-          b.flatMap((to) => [[from, to] as const, [to, from] as const]),
-        );
-        const { places } = layoutOf([...a, ...b].sort(), cuts, screen);
-        expect(nearestToLink(places)).toBeGreaterThan(20);
-      }
-    }
-  });
-
-  it('marks cut links at the border between the sides', () => {
-    const cuts = ['node1', 'node2'].flatMap((other) => [
-      ['node3', other] as const,
-      [other, 'node3'] as const,
-    ]);
-    const layout = layoutOf(nodes, cuts, size);
-    const border = layout.sides[1]?.box.x ?? 0;
-    const [a, b] = ['node1', 'node3'].map((node) => layout.places.get(node)?.x ?? 0);
-    const share = signShare(['node1', 'node3'], layout);
-    expect((a ?? 0) + share * ((b ?? 0) - (a ?? 0))).toBeCloseTo(border);
-    expect(signShare(['node1', 'node2'], layout)).toBe(0.5);
-  });
-
-  it('keeps nodes together that reach each other in one direction, or through another node', () => {
-    expect(layoutOf(nodes, [['node1', 'node2']], size).sides).toHaveLength(1);
-    const between = [['node1', 'node2'] as const, ['node2', 'node1'] as const];
-    expect(layoutOf(nodes, between, size).sides).toHaveLength(1);
-  });
-});
-
-/** The smallest distance between a link and a node that is not on it, in pixels. */
-function nearestToLink(places: ReadonlyMap<string, Point>): number {
-  const all = [...places.values()];
-  const distances = all.flatMap((a) =>
-    all.flatMap((b) =>
-      all
-        .filter((node) => a !== b && node !== a && node !== b)
-        .map((node) => {
-          const dx = b.x - a.x;
-          const dy = b.y - a.y;
-          const along = ((node.x - a.x) * dx + (node.y - a.y) * dy) / (dx * dx + dy * dy);
-          const share = Math.max(0, Math.min(1, along));
-          return Math.hypot(a.x + share * dx - node.x, a.y + share * dy - node.y);
-        }),
-    ),
-  );
-  return Math.min(...distances);
-}
 
 describe('summaryOf', () => {
   const nodes = ['node1', 'node2', 'node3'];
