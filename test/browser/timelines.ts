@@ -1,5 +1,5 @@
 // Timelines for the tests of the page: a simulated run with known faults, a live cluster that is played from
-// one, and a very busy cluster.
+// one, a very busy cluster, and a cluster of any size with a split.
 
 import { type NodeId, nodeId, tick } from '../../src/core/model/ids.ts';
 import type { OperationEvent } from '../../src/database/events/node-events.ts';
@@ -12,6 +12,7 @@ import { clusterStateAt } from '../../src/timeline/cluster-state.ts';
 import type { TimelineEvent } from '../../src/timeline/event.ts';
 import { operationText } from '../../src/timeline/format-event.ts';
 import { verdictEvent } from '../../src/timeline/verdict.ts';
+import { put, sample, stateOf } from '../timeline/replica-samples.ts';
 
 const nodes = (...numbers: readonly number[]) => numbers.map((id) => nodeId(`node${id}`));
 
@@ -139,4 +140,61 @@ export function withViolation(events: readonly TimelineEvent[]): readonly Timeli
   const why = 'x is not linearizable: client3 read 2 and then 1, although 2 was written last';
   const verdict = verdictEvent(began + 120, { verdict: 'invalid', why, witness });
   return [...events, ...involved, verdict].sort((a, b) => a.t - b.t);
+}
+
+/**
+ * The last 40 seconds of a live cluster. With several sides, it has just been split, and the second side has
+ * elected another leader. From five nodes on, the last node is then killed and the one before it paused.
+ */
+export function liveTimeline(sides: readonly (readonly string[])[]): readonly TimelineEvent[] {
+  const names = sides.flat();
+  const nodeAt = (at: number): string => names.at(at % names.length) ?? '';
+  const epochMs = Date.now() - 40_000;
+  const events: TimelineEvent[] = [
+    { t: 1, kind: 'opening', source: 'live', cluster: 'lab', epochMs, partitions: 64 },
+    ...names.map((node) => ({ t: 1, kind: 'condition', node, condition: 'up' }) as const),
+    ...names.slice(0, 3).map((node) => sample(3, node, 'k', stateOf([put(1, 1, 'k', '1')]))),
+  ];
+  for (let group = 0; group <= 64; group++) {
+    const leader = nodeAt(group);
+    for (const node of group === 0 ? names : [leader, nodeAt(group + 1), nodeAt(group + 2)]) {
+      const role = node === leader ? 'leader' : 'follower';
+      events.push({ t: 2, kind: 'role', node, group, role, term: 11, leader });
+    }
+  }
+  for (let t = 200; t <= 40_000; t += 200) {
+    const counts = { done: 20 + (t % 7), failed: t > 30_000 ? 8 : 0 };
+    events.push({ t, kind: 'rate', node: nodeAt(0), ms: 200, ...counts, p50: 1.5, p99: 6 });
+  }
+  const leader = sides[1]?.[0];
+  if (leader !== undefined) {
+    events.push(
+      { t: 9000, kind: 'condition', node: leader, condition: 'paused' },
+      { t: 9200, kind: 'condition', node: leader, condition: 'up' },
+      ...splitAt(37_000, sides),
+      { t: 37_000, kind: 'role', node: leader, group: 0, role: 'leader', term: 12, leader },
+    );
+  }
+  if (leader !== undefined && names.length >= 5) {
+    events.push(
+      { t: 38_000, kind: 'condition', node: nodeAt(-1), condition: 'killed' },
+      { t: 38_000, kind: 'condition', node: nodeAt(-2), condition: 'paused' },
+    );
+  }
+  return events.sort((a, b) => a.t - b.t);
+}
+
+function splitAt(t: number, sides: readonly (readonly string[])[]): readonly TimelineEvent[] {
+  const names = sides.flat();
+  const cuts = sides.flatMap((side) =>
+    side.flatMap((a) => names.filter((b) => !side.includes(b)).map((b) => [a, b] as const)),
+  );
+  const text = `split ${sides.map((side) => side.join(' ')).join(' | ')}`;
+  return [
+    { t, kind: 'fault', id: '1', phase: 'start', text, nodes: names, cuts, disturbed: [] },
+    ...cuts.map(
+      ([node, peer], at) =>
+        ({ t, kind: 'belief', node, peer, belief: at % 2 === 0 ? 'suspect' : 'dead' }) as const,
+    ),
+  ];
 }
