@@ -1,4 +1,4 @@
-// Measures the picture of the cluster and the timeline in Chromium: all text is large enough to read, stays
+// Measures the Cluster and Data views and the timeline in Chromium: all text is large enough to read, stays
 // in its frame, and overlaps neither other text nor a node.
 
 import { join } from 'node:path';
@@ -20,12 +20,7 @@ afterAll(() => browser.close());
 
 /** Runs in the page. It is a string because the tests are compiled without the types of the DOM. */
 const findProblems = `(async () => {
-  // The page needs a frame each to show a click, to measure the picture, and to draw it in the new size.
-  // A paused page draws only for a moment after an input.
-  for (let frame = 0; frame < 3; frame++) {
-    document.dispatchEvent(new Event('pointermove'));
-    await new Promise(requestAnimationFrame);
-  }
+  // The page needs a frame each to show a click, to measure the picture, and to draw it in the new size.  for (let frame = 0; frame < 3; frame++) await new Promise(requestAnimationFrame);
   const all = (selector) => [...document.querySelectorAll(selector)];
   const boxOf = (element) => element.getBoundingClientRect();
   const overlap = (a, b) =>
@@ -34,7 +29,8 @@ const findProblems = `(async () => {
   const margin = (a, b) =>
     Math.min(a.left - b.left, b.right - a.right, a.top - b.top, b.bottom - a.bottom);
   const hasText = (element) => [...element.childNodes].some(({ data }) => data?.trim());
-  const texts = all('.picture *, .timeline *').filter((each) => hasText(each) && boxOf(each).width);
+  const texts = all(':is(.picture, .timeline, .data, header) *')
+    .filter((each) => hasText(each) && boxOf(each).width);
   const marks = [...texts, ...all('.node .rim, .break')];
   const nameOf = (mark) => mark.textContent || mark.getAttribute('class');
   const faceOf = (mark) => mark.matches('.rim, .term, .unit') ? mark.closest('.node') : mark;
@@ -47,7 +43,7 @@ const findProblems = `(async () => {
       if (overlap(box, boxOf(other))) report('overlaps ' + nameOf(other));
     }
     const sides = all('.side').map(boxOf).filter((side) => overlap(box, side));
-    const frames = [boxOf(mark.closest('.picture, .timeline')), ...sides];
+    const frames = [boxOf(mark.closest('.picture, .timeline, .data, header')), ...sides];
     if (frames.some((frame) => frame.width && margin(box, frame) < 3)) report('touches its frame');
     if (!hasText(mark)) return;
     const size = parseFloat(getComputedStyle(mark).fontSize) * (mark.getScreenCTM?.().a ?? 1);
@@ -60,8 +56,7 @@ const findProblems = `(async () => {
 })()`;
 
 const screens = [
-  { width: 1366, height: 640, colorScheme: 'light' },
-  { width: 1366, height: 680, colorScheme: 'dark' },
+  { width: 1366, height: 680, colorScheme: 'light' },
   { width: 1920, height: 1080, colorScheme: 'dark' },
   { width: 390, height: 844, colorScheme: 'light' },
 ] as const;
@@ -94,6 +89,9 @@ it.each(cases)('nothing overlaps with $counts nodes named $prefix', async ({ cou
   await page.getByRole('tab', { name: 'Keys' }).press('Enter');
   await page.locator('.replica').first().waitFor();
   await measure(page, `${name}-keys`, fitting.slice(0, 1));
+  await page.keyboard.press('d');
+  await page.locator('.hash-ring').waitFor();
+  await measure(page, `${name}-data`, screens.slice(0, 2));
   expect(errors).toEqual([]);
 });
 

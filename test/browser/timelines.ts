@@ -4,6 +4,7 @@
 import { type NodeId, nodeId, tick } from '../../src/core/model/ids.ts';
 import type { OperationEvent } from '../../src/database/events/node-events.ts';
 import { Quota } from '../../src/database/events/operations.ts';
+import { healAdvice } from '../../src/database/faults/diagnosis.ts';
 import type { Fault } from '../../src/foundation/faults/fault.ts';
 import { TimelineObserver } from '../../src/simulation/cluster/observers/timeline.ts';
 import { generatePlan } from '../../src/simulation/cluster/plans/generate-plan.ts';
@@ -181,7 +182,25 @@ export function liveTimeline(sides: readonly (readonly string[])[]): readonly Ti
       { t: 38_000, kind: 'condition', node: nodeAt(-2), condition: 'paused' },
     );
   }
-  return events.sort((a, b) => a.t - b.t);
+  return [...events, ...statusAt(38_000, sides)].sort((a, b) => a.t - b.t);
+}
+
+function statusAt(t: number, sides: readonly (readonly string[])[]): readonly TimelineEvent[] {
+  const names = sides.flat();
+  const partitions = Array.from({ length: 64 }, (_, at): TimelineEvent => {
+    const voters = names.filter((_name, index) => (index + at) % names.length < 3);
+    const side = sides.find((nodes) => voters.some((voter) => nodes.includes(voter))) ?? [];
+    const usable = voters.filter((voter) => side.includes(voter));
+    const state =
+      (['healthy', 'under-replicated'] as const)[voters.length - usable.length] ?? 'unavailable';
+    const replicas = { leader: usable[0] ?? null, voters, usable, nonVoters: [], moves: [] };
+    return { t, kind: 'partition', id: at + 1, state, ...replicas };
+  });
+  const steps = [healAdvice(['1'], {})];
+  return [
+    ...partitions,
+    { t, kind: 'health', health: 'degraded', healthReason: 'a reason', steps },
+  ];
 }
 
 function splitAt(t: number, sides: readonly (readonly string[])[]): readonly TimelineEvent[] {

@@ -35,7 +35,7 @@ export function summaryOf(clusterState: ClusterState): string {
   const others =
     cutOff.length === 0
       ? ''
-      : `${listOf(cutOff)} ${cutOff.length === 1 ? 'is' : 'are'} cut off from it`;
+      : `${cutOff.length > 4 ? `${cutOff.length} nodes` : listOf(cutOff)} ${cutOff.length === 1 ? 'is' : 'are'} cut off from it`;
   const redis = clusterState.gateway === null ? '' : gatewayText(clusterState.gateway);
   return [count, isForeign ? claims : leads, others, redis]
     .filter(Boolean)
@@ -74,7 +74,6 @@ interface Standing {
   /** The number of partitions that the node leads. */
   readonly leads: number;
   readonly words: string;
-  readonly isDown: boolean;
 }
 
 const down = ['stopped', 'killed', 'crashed'];
@@ -98,7 +97,6 @@ export function standingOf(
   const leads = [...replicas].filter(
     ([group, { role: each }]) => group > 0 && each === 'leader',
   ).length;
-  const isDown = down.includes(condition);
   const named =
     role === 'former' ? `former ${clusterState.words.leader}` : clusterState.words[role];
   const hasOthersOnly = shown.key !== null && replicas.size > 0;
@@ -107,12 +105,12 @@ export function standingOf(
   const words =
     condition === 'up'
       ? roleWords
-      : isDown
+      : down.includes(condition)
         ? condition
         : [condition, roleWords].filter(Boolean).join(', ');
   const known = clusterState.isForeign ? Number(fieldOf(published, 'term')) : replica?.term;
   const term = hasTerm ? (known ?? null) : null;
-  return { role, term, leads, words, isDown };
+  return { role, term, leads, words };
 }
 
 /** For example `node1: leader, term 3, leads 4 partitions`. */

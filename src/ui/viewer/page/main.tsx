@@ -53,11 +53,14 @@ let before = performance.now();
 /** The size of the picture's area, with a default until it has been measured. */
 let size: Size = { width: 600, height: 400 };
 
-/** The page is drawn until this time, even if nothing moves. */
-let awakeUntil = 0;
+/**
+ * How much longer the page is drawn, even if nothing moves. It counts down with the frames, because on a busy
+ * machine a deadline could pass before the next one.
+ */
+let awakeMs = 0;
 
 function wake(): void {
-  awakeUntil = performance.now() + 2 * slowMs;
+  awakeMs = 2 * slowMs;
 }
 
 function onFrame(now: number): void {
@@ -65,7 +68,8 @@ function onFrame(now: number): void {
   before = now;
   const hasMoved = !state.isLoading && state.playhead.advance(elapsed, state.range);
   if (state.version !== slow.version) wake();
-  if ((hasMoved || now < awakeUntil) && !state.isLoading) draw(now, elapsed);
+  if ((hasMoved || awakeMs > 0) && !state.isLoading) draw(now, elapsed);
+  awakeMs -= elapsed;
   requestAnimationFrame(onFrame);
 }
 

@@ -2,7 +2,7 @@
 
 import type { MessageEvent } from '../../../../database/events/node-events.ts';
 import type { ClusterState, ObservedNode } from '../../../../timeline/cluster-state.ts';
-import { describeNode, sideWords, standingOf, visible } from '../descriptions.ts';
+import { describeNode, isDown, sideWords, standingOf, visible } from '../descriptions.ts';
 import {
   type Cell,
   type Layout,
@@ -12,7 +12,7 @@ import {
   type Point,
 } from '../layout/layout.ts';
 import type { EventStore } from '../state/event-store.ts';
-import type { ShownGroup } from '../state/shown-group.ts';
+import { hasPartitions, type ShownGroup } from '../state/shown-group.ts';
 
 export interface ClusterProps {
   readonly layout: Layout;
@@ -170,20 +170,22 @@ function NodeMark(props: NodeProps) {
   const { cell } = layout;
   const place = places.get(name);
   if (place === undefined) return null;
-  const { role, term, leads, words, isDown } = standingOf(node, clusterState, group);
+  const { role, term, leads, words } = standingOf(node, clusterState, group);
   // When a key is selected, the picture shows only that key's partition, so other partitions are not counted.
-  const partitions = group.key === null ? (clusterState.opening?.partitions ?? 0) : 0;
+  const partitions =
+    group.key === null && hasPartitions(clusterState) ? (clusterState.opening?.partitions ?? 0) : 0;
   const share = partitions === 0 ? 0 : leads / partitions;
   const facts = [
     clusterState.isCorrupt(name) ? 'corrupt' : '',
     ...visible(words).split(', '),
-    share === 0 || clusterState.isPbft ? '' : `leads ${leads}`,
+    share === 0 ? '' : `leads ${leads}`,
   ];
   const belief = beliefAbout(props);
   const doubt = doubts[belief];
   const remark = doubt === undefined ? '' : `; ${selected} believes that it ${doubt.clause}`;
   const description = describeNode(node, clusterState, group) + remark;
-  const isEmpty = clusterState.isForeign && term === null && !isDown && condition !== 'paused';
+  const isEmpty =
+    clusterState.isForeign && term === null && !isDown(node) && condition !== 'paused';
   const isNamedInside = isEmpty && name.length <= (cell.kind === 'large' ? 4 : 3);
   const unit = cell.kind === 'large' ? clusterState.words.term : null;
   return (
@@ -198,7 +200,7 @@ function NodeMark(props: NodeProps) {
         <svg width={2 * cell.radius} height={2 * cell.radius} aria-hidden="true">
           <g transform={`translate(${cell.radius} ${cell.radius})`}>
             <Circles radius={cell.radius} share={share} hasRing={!clusterState.isForeign} />
-            <NodeFace {...{ condition, isDown, unit, term }} />
+            <NodeFace {...{ node, unit, term }} />
             {isNamedInside && <text class="name inside">{name}</text>}
           </g>
         </svg>
@@ -253,15 +255,14 @@ function Circles(props: {
 }
 
 function NodeFace(props: {
-  readonly condition: string;
-  readonly isDown: boolean;
+  readonly node: ObservedNode;
   /** The word above the term, or null if there is no room for it. */
   readonly unit: string | null;
   readonly term: number | null;
 }) {
-  const { condition, isDown, unit, term } = props;
-  if (isDown) return <path class="sign" d="M-7 -7L7 7M7 -7L-7 7" />;
-  if (condition === 'paused') return <path class="sign" d="M-5 -8V8M5 -8V8" />;
+  const { node, unit, term } = props;
+  if (isDown(node)) return <path class="sign" d="M-7 -7L7 7M7 -7L-7 7" />;
+  if (node.condition === 'paused') return <path class="sign" d="M-5 -8V8M5 -8V8" />;
   if (term === null) return null;
   if (unit === null) return <text class="term">{term}</text>;
   return (
@@ -288,7 +289,7 @@ const doubts: Readonly<Record<string, { short: string; long: string; clause: str
 function beliefAbout({ node, selected, clusterState }: NodeProps): string {
   const observer = selected === null ? undefined : clusterState.nodes.get(selected);
   if (observer === undefined || selected === node.name) return 'alive';
-  if (standingOf(observer, clusterState).isDown) return 'alive';
+  if (isDown(observer)) return 'alive';
   return observer.beliefs.get(node.name) ?? 'alive';
 }
 

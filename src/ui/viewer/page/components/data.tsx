@@ -47,8 +47,9 @@ export function Data({ state, clusterState }: DataProps) {
     return (
       <>
         <KeyRoute {...{ state, clusterState, ring, current }} keyText={key} />
-        {moves !== null && <p class="moves" aria-live="polite">{`Latest change: ${moves}.`}</p>}
         <div class="placement">
+          {moves !== null && <p class="moves" aria-live="polite">{`Latest change: ${moves}.`}</p>}
+
           <HashRing {...shared} ring={ring} keyText={key} />
           <ReplicaGrid {...shared} members={members} onSelect={(node) => state.toggleNode(node)} />
         </div>
