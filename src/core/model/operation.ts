@@ -242,6 +242,12 @@ export interface SessionRef {
   readonly issuedAt: Timestamp;
 }
 
+/**
+ * The web UI numbers its own reads from here, and nodes leave them out of their events and metrics. A field
+ * in the request would not work with older PBFT nodes, which drop it and then reject the signature.
+ */
+export const uncountedIdMin = 2 ** 52;
+
 export interface Request {
   /** Unique per connection. The reply has the same id. */
   readonly id: number;

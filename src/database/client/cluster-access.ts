@@ -37,6 +37,8 @@ export interface ClusterAccess {
   readonly recording?: string;
   /** How far `dsys advance` has moved the cluster's clock ahead. */
   readonly aheadMs?: () => number;
+  /** Default 1. With `uncountedIdMin`, the nodes do not count the requests of this client. */
+  readonly firstRequestId?: number;
 }
 
 export async function clusterAccess(options: ConnectOptions): Promise<ClusterAccess> {

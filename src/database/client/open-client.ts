@@ -31,10 +31,14 @@ async function openCluster(
   );
 }
 
-/** Opens a cluster in DSYS_HOME for a snapshot, which a recording does not include. */
-export async function openUnrecorded(options: ConnectOptions): Promise<Database> {
+/** Opens a cluster in DSYS_HOME for a snapshot or the web UI, whose reads a recording does not include. */
+export async function openUnrecorded(
+  options: ConnectOptions,
+  firstRequestId = 1,
+): Promise<Database> {
   const platform = await loadPlatform();
-  return openCluster(await clusterAccess(options), { platform, name: options.name });
+  const access = { ...(await clusterAccess(options)), firstRequestId };
+  return openCluster(access, { platform, name: options.name });
 }
 
 function clusterIn(url: string): Pick<ConnectOptions, 'cluster'> {

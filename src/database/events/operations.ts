@@ -2,7 +2,13 @@
 // some of them.
 
 import type { ConnectionId, NodeId } from '../../core/model/ids.ts';
-import type { Operation, Reply, Request, Result } from '../../core/model/operation.ts';
+import {
+  type Operation,
+  type Reply,
+  type Request,
+  type Result,
+  uncountedIdMin,
+} from '../../core/model/operation.ts';
 import type { Part } from '../../core/model/transaction.ts';
 import { type OperationEvent, type RateEvent, rounded } from './node-events.ts';
 
@@ -78,7 +84,7 @@ export class Operations implements Activity {
 
   onRequest(connection: ConnectionId, request: Request): void {
     const { kind } = request.operation;
-    if (queries.includes(kind)) return;
+    if (queries.includes(kind) || request.id >= uncountedIdMin) return;
     count(this.requests, kind);
     const isRecorded = this.#quota.admits(connection);
     if (!isRecorded && request.id % timedShare !== 0) return;
@@ -87,7 +93,7 @@ export class Operations implements Activity {
   }
 
   onReply(t: number, connection: ConnectionId, { id, result }: Reply): void {
-    if (queries.includes(result.kind)) return;
+    if (queries.includes(result.kind) || id >= uncountedIdMin) return;
     const refusal = result.kind === 'refused' ? result.refusal : null;
     count(this.results, refusal === null ? 'ok' : refusal.reason);
     if (refusal === null) this.#rate.done += 1;

@@ -13,7 +13,7 @@ import {
   type NodeId,
   type Term,
 } from '../../core/model/ids.ts';
-import type { Records, Request } from '../../core/model/operation.ts';
+import { type Records, type Request, uncountedIdMin } from '../../core/model/operation.ts';
 import type { NodeEvent } from '../../core/model/records.ts';
 import { transactionName } from '../../core/model/transaction.ts';
 import type { PbftMessage } from '../../core/pbft/contract.ts';
@@ -179,7 +179,7 @@ export class Recorder {
     const { node, emit } = this.#options;
     const place = { t, kind: 'entry', node, group: pbftOrder, index, term } as const;
     for (const request of message.batch) {
-      if (this.#quota.admits(request.session?.clientId ?? name))
+      if (request.id < uncountedIdMin && this.#quota.admits(request.session?.clientId ?? name))
         emit({ ...place, ...factsOfRequest(request) });
     }
   }

@@ -2,7 +2,12 @@
 // gateway and the etcd proxy all describe their requests in the same way, and share one counter per rule.
 
 import type { ClusterId } from '../../core/model/ids.ts';
-import type { Operation, Reply, Request } from '../../core/model/operation.ts';
+import {
+  type Operation,
+  type Reply,
+  type Request,
+  uncountedIdMin,
+} from '../../core/model/operation.ts';
 import type { ClientFrame } from '../io.ts';
 import { decodeReplies, decodeRequests, encodeReplies, encodeRequests } from '../wire/frame.ts';
 import { bytesOf, type Pattern, patternOf } from '../wire/key-pattern.ts';
@@ -121,6 +126,8 @@ export class LossyFrames {
   }
 
   #arrives({ id, operation, session }: Request, connection: string): boolean {
+    // The web UI reads a key to fill its form, which must not use up a rule that is meant for the user.
+    if (id >= uncountedIdMin) return true;
     const accesses = accessesOf(operation);
     if (accesses.length === 0 || session?.clientId.startsWith(`${gatewayClient}/`)) return true;
     const attempt = {

@@ -69,6 +69,7 @@ const allMarginMs = 500;
 export interface DispatcherOptions extends PoolOptions, Pick<DiscoveryOptions, 'readNodes'> {
   readonly routing: RoutingTable;
   readonly session: Session;
+  readonly firstRequestId?: number;
 }
 
 export class Dispatcher implements Engine {
@@ -83,12 +84,13 @@ export class Dispatcher implements Engine {
   readonly #waitingWrites: Call[] = [];
   /** Prevents recursion: starting a waiting write may end it at once, which would start the next one. */
   #isStartingWrites = false;
-  #nextRequestId = 1;
+  #nextRequestId: number;
   #stopSweeping: (() => void) | null = null;
   #isClosed = false;
 
   constructor(options: DispatcherOptions) {
     this.clusterId = options.clusterId;
+    this.#nextRequestId = options.firstRequestId ?? 1;
     this.#platform = options.platform;
     this.#routing = options.routing;
     this.#session = options.session;

@@ -53,6 +53,7 @@ interface VotingOptions extends PoolOptions {
    * The maximum number of pending writes, which is the number of results that a node remembers per client.
    */
   readonly openMax: number;
+  readonly firstRequestId?: number;
 }
 
 /** A pending request, with the responses that have arrived so far. */
@@ -77,7 +78,7 @@ export class VotingEngine implements Engine {
   readonly #session: Session;
   readonly #polls = new Map<Call, Poll>();
   readonly #unnamed = new Set<Call>();
-  #nextRequestId = 1;
+  #nextRequestId: number;
   #stopSweeping: (() => void) | null = null;
   #isClosed = false;
 
@@ -85,6 +86,7 @@ export class VotingEngine implements Engine {
     const { platform, openMax } = options;
     this.#options = options;
     this.clusterId = options.clusterId;
+    this.#nextRequestId = options.firstRequestId ?? 1;
     this.#key = signingKeyOf(platform.uniqueId());
     this.id = Buffer.from(this.#key.publicKey).toString('hex');
     this.#session = new Session({
