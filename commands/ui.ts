@@ -76,13 +76,13 @@ async function serveCluster(
   const { followTimeline } = await import('../src/harness/inspection/timelines.ts');
   const { Gateway } = await import('../src/ui/http-api/gateway.ts');
   const { ReplicaSampler } = await import('../src/timeline/replica-sampler.ts');
-  const { listKeys } = await import('../src/cluster/status/replicas.ts');
+  const { readKeys } = await import('../src/cluster/status/stored-keys.ts');
   const sampler = new ReplicaSampler();
   const gateway = new Gateway(cluster.paths.name, createCommand);
   const source: ViewerSource = {
     events: (signal) => followTimeline(cluster, signal, { sampler }),
     select: (key) => sampler.select(key),
-    keys: (prefix, limit) => listKeys(cluster, prefix, limit),
+    keys: (query) => readKeys(cluster, query),
     run: (line) => gateway.run(line),
   };
   return serveViewer(source, flags, output).finally(() => gateway.close());

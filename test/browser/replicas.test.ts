@@ -137,11 +137,14 @@ describe('a running cluster', () => {
     await keyboard.type('cart');
     // Nobody has used this key, so the page must ask for it.
     await expect.poll(values(page), patient).toEqual(Array(3).fill('(no value)'));
+    await tabTo('#value');
+    await keyboard.type('hello');
     await tabTo('#via');
     await keyboard.type('node3');
     await tabTo('#level');
     await keyboard.type('one');
     await page.getByText('dsys put cart hello --via node3 --consistency one').waitFor();
+    await page.locator('.command button:enabled', { hasText: 'Write' }).waitFor();
     await tabTo('.command button');
     await keyboard.press('Enter');
     await replicaOn(page, 'node3').getByText('Unmerged writes: put hello').waitFor();

@@ -1,13 +1,10 @@
 // Asks every node what it holds of a key. No node needs another for that, so it also works during a split.
-// Also lists the keys that the page offers.
 
 import type { ReplicaState } from '../../core/model/replica-view.ts';
 import type { Db, NodeAnswer } from '../../database/client/api.ts';
 import { expectCapability } from '../../database/client/capabilities.ts';
 import type { NodeState } from '../../database/status/reachability.ts';
-import { DsysError } from '../../foundation/errors.ts';
 import { groupOfKey } from '../../foundation/wire/key-hash.ts';
-import { scanVisible } from '../../redis/storage/effect-log.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
 import { probeCluster } from './probe.ts';
@@ -77,22 +74,4 @@ function reasonOf({ error }: Extract<Answer, { readonly ok: false }>): string {
   return error.code === 'invalid-argument'
     ? 'it runs an older version of dsys, which does not show its replicas; restart it'
     : error.message;
-}
-
-/** Returns the first keys with this prefix, or null if they cannot be scanned, as without a majority. */
-export async function listKeys(
-  cluster: Cluster,
-  prefix: string,
-  limit: number,
-): Promise<readonly string[] | null> {
-  try {
-    return await withConnection(cluster, async (db) => {
-      const keys: string[] = [];
-      for await (const { key } of scanVisible(db, { prefix, limit })) keys.push(key);
-      return keys;
-    });
-  } catch (cause) {
-    if (cause instanceof DsysError) return null;
-    throw cause;
-  }
 }

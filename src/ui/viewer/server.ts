@@ -9,6 +9,7 @@
 
 import { once } from 'node:events';
 import type { IncomingMessage, ServerResponse } from 'node:http';
+import { type KeyListing, type KeyQuery, listedKeysMax } from '../../core/model/key-listing.ts';
 import { checkKey } from '../../database/client/dispatch/requests.ts';
 import { DsysError, errorMessage, usageError } from '../../foundation/errors.ts';
 import { newToken } from '../../foundation/home/token-file.ts';
@@ -42,8 +43,8 @@ export interface ViewerSource {
   readonly reply?: (clicked: unknown) => Promise<void>;
   /** Receives the key that the page shows, so that its replicas become part of the events. */
   readonly select?: (key: string) => void;
-  /** Lists the first stored keys with this prefix. Returns null if the cluster cannot list them now. */
-  readonly keys?: (prefix: string, limit: number) => Promise<readonly string[] | null>;
+  /** Reads stored keys for the table and the form. Without it, the page lists recently used keys. */
+  readonly keys?: (query: KeyQuery) => Promise<KeyListing>;
 }
 
 export interface Viewer {
@@ -63,7 +64,6 @@ interface Context {
 }
 
 const bodyBytesMax = 64 << 10;
-const listedKeysMax = 30;
 
 /** Resolves when it listens. Without a port it takes a free one. */
 export async function openViewer(options: {
@@ -144,8 +144,10 @@ async function answer(
     source.select?.(key);
     return sendResult(response, { exitCode: 0, json: {} });
   }
-  if (request.method === 'POST' && url.pathname === '/keys')
-    return sendKeys(request, response, source);
+  if (request.method === 'POST' && url.pathname === '/keys') {
+    const query = parseKeyQuery(await readJson(request, bodyBytesMax));
+    return sendResult(response, (await source.keys?.(query)) ?? {});
+  }
   refuse(response, 404, 'not found');
 }
 
@@ -157,20 +159,6 @@ async function runAction(
   if (run === null) return refuse(response, 409, 'this run is over and cannot be changed');
   const { exitCode, output } = await run(parseCommand(await readJson(request, bodyBytesMax)));
   sendResult(response, { exitCode, json: JSON.parse(String(output)) });
-}
-
-async function sendKeys(
-  request: IncomingMessage,
-  response: ServerResponse,
-  source: ViewerSource,
-): Promise<void> {
-  const prefix = await readJson(request, bodyBytesMax);
-  if (typeof prefix !== 'string') throw refused('expected a prefix');
-  const keys = await source.keys?.(prefix, listedKeysMax + 1);
-  sendResult(
-    response,
-    keys ? { keys: keys.slice(0, listedKeysMax), hasMore: keys.length > listedKeysMax } : {},
-  );
 }
 
 function sendResult(response: ServerResponse, result: object): void {
@@ -251,6 +239,15 @@ function parseCommand(words: unknown): CommandLine {
   if (line.isStream || 'artifacts' in fields)
     throw refused(`the page cannot run ${verb} in this way`);
   return line;
+}
+
+function parseKeyQuery(body: unknown): KeyQuery {
+  const { key, prefix, after, limit: given } = (body ?? {}) as Record<string, unknown>;
+  if (typeof key === 'string') return { key };
+  const limit = Number(given);
+  if (typeof prefix !== 'string' || !Number.isInteger(limit) || limit < 1 || limit > listedKeysMax)
+    throw refused(`expected a key, or a prefix and a limit from 1 to ${listedKeysMax}`);
+  return { prefix, limit, ...(after !== undefined && { after: expectKey(after) }) };
 }
 
 function expectKey(key: unknown): string {

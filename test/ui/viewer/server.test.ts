@@ -1,6 +1,6 @@
 // The server of the page: who may use it, and what each browser receives.
 
-import { afterEach, describe, expect, it } from 'vitest';
+import { afterEach, describe, expect, it, vi } from 'vitest';
 import type { TimelineEvent } from '../../../src/timeline/event.ts';
 import { openViewer, type Viewer } from '../../../src/ui/viewer/server.ts';
 import { FakeCluster, refusal } from '../../browser/fake-cluster.ts';
@@ -133,6 +133,18 @@ describe('commands', () => {
     expect(await select('x', address.replace(/#.*/, '#0123'))).toBe(403);
     expect(await select('<b>')).toBe(200);
     expect(cluster.selected).toEqual(['<b>']);
+  });
+
+  it('reads one key, or a page of a limited size', async () => {
+    const keys = vi.fn(async () => ({ rows: [] }));
+    const address = await view(Object.assign(new FakeCluster([]), { keys }));
+    const ask = async (query: unknown) =>
+      (await call(address, '/keys', { method: 'POST', body: JSON.stringify(query) })).status;
+    const page = { prefix: 'a', after: 'ab', limit: 25 };
+    for (const query of [null, 'a', { prefix: '' }, { ...page, limit: 26 }, { ...page, after: 7 }])
+      expect(await ask(query)).toBe(400);
+    for (const query of [page, { key: 'a' }]) expect(await ask(query)).toBe(200);
+    expect(keys.mock.calls).toEqual([[page], [{ key: 'a' }]]);
   });
 
   it('runs nothing else', async () => {

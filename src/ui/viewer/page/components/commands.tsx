@@ -124,22 +124,6 @@ export async function selectKey(key: string): Promise<void> {
   await send(`/select?token=${location.hash.slice(1)}`, key, '');
 }
 
-export interface StoredKeys {
-  /** Absent if the keys cannot be listed. */
-  readonly keys?: readonly string[];
-  readonly hasMore?: boolean;
-}
-
-/** Asks a live cluster for its first keys with this prefix. */
-export function fetchKeys(prefix: string): Promise<StoredKeys> {
-  return fetch(`/keys?token=${location.hash.slice(1)}`, {
-    method: 'POST',
-    body: JSON.stringify(prefix),
-  })
-    .then((response) => response.json() as Promise<StoredKeys>)
-    .catch(() => ({}));
-}
-
 interface CommandResponse {
   readonly error?: { readonly message: string; readonly hint?: string };
   readonly found?: boolean;

@@ -1,0 +1,82 @@
+// Reads stored keys from the server of the page. Nothing is polled, because a scan sends a request to every
+// partition.
+
+import {
+  type KeyListing,
+  type KeyQuery,
+  listedKeysMax,
+} from '../../../../core/model/key-listing.ts';
+import { useEffect, useState } from '../preact.ts';
+import type { State } from '../state/shown-state.ts';
+import { typingMs } from './replicas.tsx';
+
+/** The server reports an outage sooner, so this applies only if the server itself is stuck. */
+const timeoutMs = 20_000;
+
+export type KeyPages = ReturnType<typeof useKeyPages>;
+
+/** Keeps the prefix and the page of the table. Stored keys are read only while the present is shown. */
+export function useKeyPages({ isLive, playhead }: State) {
+  // `cursors` has the last key of each earlier page.
+  const [{ prefix, cursors, delayMs }, setPosition] = useState({
+    prefix: '',
+    cursors: [] as readonly string[],
+    delayMs: 0,
+  });
+  const [round, setRound] = useState(0);
+  const [limit] = useState(countFittingRows);
+  const isPresent = isLive && playhead.isFollowing;
+  const after = cursors.at(-1);
+  const query = { prefix, limit, ...(after !== undefined && { after }) };
+  return {
+    ...useListing(isPresent ? query : null, round, delayMs),
+    isPresent,
+    prefix,
+    cursors,
+    limit,
+    round,
+    search: (text: string) => setPosition({ prefix: text, cursors: [], delayMs: typingMs }),
+    turnTo: (next: readonly string[]) => setPosition({ prefix, cursors: next, delayMs: 0 }),
+    refresh: () => setRound((last) => last + 1),
+  };
+}
+
+/** Six rows fit above the form on a laptop. A taller window shares its room with the key's activity. */
+function countFittingRows(): number {
+  const extra = innerWidth < 1200 ? 0 : Math.floor((innerHeight - 680) / 40);
+  return Math.min(listedKeysMax, 6 + Math.max(0, extra));
+}
+
+/** Sends the query whenever it or `round` changes. Until `isCurrent`, `listing` is the previous response. */
+export function useListing(query: KeyQuery | null, round: number, delayMs: number) {
+  const name = JSON.stringify([query, round]);
+  const [last, setLast] = useState({ name: '', listing: {} as KeyListing });
+  useEffect(() => {
+    if (query === null) return;
+    const outdated = new AbortController();
+    const read = async (): Promise<void> => {
+      const listing = await fetchListing(query, outdated.signal);
+      if (!outdated.signal.aborted) setLast({ name, listing });
+    };
+    const timer = setTimeout(read, delayMs);
+    return () => {
+      outdated.abort();
+      clearTimeout(timer);
+    };
+  }, [name]);
+  return { listing: last.listing, isCurrent: last.name === name };
+}
+
+async function fetchListing(query: KeyQuery, signal: AbortSignal): Promise<KeyListing> {
+  try {
+    const response = await fetch(`/keys?token=${location.hash.slice(1)}`, {
+      method: 'POST',
+      body: JSON.stringify(query),
+      signal: AbortSignal.any([signal, AbortSignal.timeout(timeoutMs)]),
+    });
+    const body = await response.json();
+    return response.ok ? body : { error: body.json.error.message };
+  } catch {
+    return { error: 'the server of this page does not respond' };
+  }
+}
