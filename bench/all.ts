@@ -15,6 +15,7 @@ const benchmarks = new Map<string, readonly [program: string, ...flags: string[]
   ['put', ['database/put']],
   ['transactions', ['database/transactions']],
   ['watching', ['database/watching']],
+  ['key-pages', ['database/key-pages']],
   ['failover', ['database/failover']],
   ['recovery', ['database/recovery']],
   ['idle', ['database/idle']],
