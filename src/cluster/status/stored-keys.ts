@@ -21,22 +21,21 @@ const controlCharacter = /[^\P{Cc}\n\t]/u;
 /** The first scan after many writes has to sort the new keys, which can exceed the default timeout. */
 const timeoutMs = 5000;
 
-export async function readKeys({ paths, file }: Cluster, query: KeyQuery): Promise<KeyListing> {
-  const isEtcd = file.etcd !== undefined;
+export async function readKeys({ paths }: Cluster, query: KeyQuery): Promise<KeyListing> {
   try {
     const options = { cluster: paths.name, home: dirname(paths.root), name: 'dsys' };
     await using db = await openUnrecorded(options, uncountedIdMin);
     const { aheadMs } = readJump(paths.root);
-    if ('key' in query) return { isEtcd, rows: await readOne(db, query.key, aheadMs) };
+    if ('key' in query) return { rows: await readOne(db, query.key, aheadMs) };
     const rows: ListedKey[] = [];
     const range = { ...query, limit: query.limit + 1, timeoutMs };
     for await (const entry of scanVisible(db, range)) {
-      if (rows.length === query.limit) return { isEtcd, rows, hasMore: true };
+      if (rows.length === query.limit) return { rows, hasMore: true };
       rows.push(summarize(entry, aheadMs));
     }
-    return { isEtcd, rows, hasMore: false };
+    return { rows, hasMore: false };
   } catch (cause) {
-    if (cause instanceof DsysError) return { isEtcd, error: cause.message };
+    if (cause instanceof DsysError) return { error: cause.message };
     throw cause;
   }
 }

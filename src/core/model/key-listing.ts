@@ -26,6 +26,4 @@ export interface KeyListing {
   readonly hasMore?: boolean;
   /** Why the keys could not be read. */
   readonly error?: string;
-  /** etcd has fewer consistency levels, and the timeline does not say which engine runs. */
-  readonly isEtcd?: boolean;
 }

@@ -119,7 +119,10 @@ function onKey(event: KeyboardEvent): void {
   const { target, key } = event;
   if (event.ctrlKey || event.metaKey || event.altKey) return;
   if (key === 'Escape') onDismiss();
-  const type = target instanceof HTMLInputElement ? target.type : null;
+  const type =
+    target instanceof HTMLInputElement || target instanceof HTMLTextAreaElement
+      ? target.type
+      : null;
   // Enter and the down arrow lead from the search to its results.
   if (type === 'search' && (key === 'Enter' || key === 'ArrowDown')) focus('.rows');
   const isTyping = type !== null && type !== 'range' && type !== 'checkbox';

@@ -46,8 +46,7 @@ export function KeyForm(props: {
   const read = isCurrent ? listing : null;
   const row = read?.rows?.[0];
   const text = draft?.text ?? row?.text;
-  const isEtcd = (pages.listing.isEtcd ?? listing.isEtcd) === true;
-  const isReadOnly = isEtcd && route.level === 'one';
+  const isReadOnly = clusterState.isEtcd && route.level === 'one';
   const warning = read && describeLoss(read, draft, route);
   const run: RunCommand = async (words) => {
     const result = await props.run(words);
@@ -72,8 +71,6 @@ export function KeyForm(props: {
           onFocus={() => {
             state.key = key;
           }}
-          // The page would take a space or an arrow key for a shortcut.
-          onKeyDown={(event) => event.stopPropagation()}
           onInput={({ currentTarget }) =>
             setDraft({ key, text: currentTarget.value, version: (draft ?? row)?.version ?? 0 })
           }
@@ -82,7 +79,7 @@ export function KeyForm(props: {
       <p id="key-note" class="hint" aria-live="polite">
         {isReadOnly ? 'etcd writes only at quorum.' : warning || chooseHint(read, text, route)}
       </p>
-      {!clusterState.isPbft && <Routing {...{ clusterState, isEtcd, route, setRoute }} />}
+      {!clusterState.isPbft && <Routing {...{ clusterState, route, setRoute }} />}
       <CommandRow
         label="Write"
         words={put}
@@ -163,12 +160,11 @@ function chooseHint(read: KeyListing | null, text: string | undefined, { level }
 /** The node and the level. A PBFT cluster has no such choice, because its clients ask all nodes. */
 function Routing(props: {
   readonly clusterState: ClusterState;
-  readonly isEtcd: boolean;
   readonly route: Route;
   readonly setRoute: (route: Route) => void;
 }) {
-  const { clusterState, isEtcd, route, setRoute } = props;
-  const levels = consistencies.filter((level) => !isEtcd || level !== 'all');
+  const { clusterState, route, setRoute } = props;
+  const levels = consistencies.filter((level) => !clusterState.isEtcd || level !== 'all');
   return (
     <div class="field routing">
       <label for="via">Via</label>

@@ -16,7 +16,7 @@ const timeoutMs = 20_000;
 export type KeyPages = ReturnType<typeof useKeyPages>;
 
 /** Keeps the prefix and the page of the table. Stored keys are read only while the present is shown. */
-export function useKeyPages({ isLive, playhead }: State) {
+export function useKeyPages({ isLive, playhead, eventStore }: State) {
   // `cursors` has the last key of each earlier page.
   const [{ prefix, cursors, delayMs }, setPosition] = useState({
     prefix: '',
@@ -28,8 +28,17 @@ export function useKeyPages({ isLive, playhead }: State) {
   const isPresent = isLive && playhead.isFollowing;
   const after = cursors.at(-1);
   const query = { prefix, limit, ...(after !== undefined && { after }) };
+  const { listing, isCurrent } = useListing(isPresent ? query : null, round, delayMs);
+  const refresh = (): void => setRound((last) => last + 1);
+  // An error from an outage must not outlast it.
+  const health = eventStore.latest.health?.health ?? 'unavailable';
+  const shouldRetry = listing.error !== undefined && health !== 'unavailable';
+  useEffect(() => {
+    if (shouldRetry) refresh();
+  }, [shouldRetry, health]);
   return {
-    ...useListing(isPresent ? query : null, round, delayMs),
+    listing,
+    isCurrent,
     isPresent,
     prefix,
     cursors,
@@ -37,7 +46,7 @@ export function useKeyPages({ isLive, playhead }: State) {
     round,
     search: (text: string) => setPosition({ prefix: text, cursors: [], delayMs: typingMs }),
     turnTo: (next: readonly string[]) => setPosition({ prefix, cursors: next, delayMs: 0 }),
-    refresh: () => setRound((last) => last + 1),
+    refresh,
   };
 }
 

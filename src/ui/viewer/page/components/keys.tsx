@@ -9,6 +9,7 @@ import { useMemo } from '../preact.ts';
 import type { EventStore } from '../state/event-store.ts';
 import { partitionOfKey } from '../state/key-partition.ts';
 import { votersOf } from '../state/replica-history.ts';
+import { hasPartitions } from '../state/shown-group.ts';
 import type { State } from '../state/shown-state.ts';
 import type { RunCommand } from './commands.tsx';
 import { KeyForm } from './key-form.tsx';
@@ -94,8 +95,10 @@ function Place({
 }) {
   const group = partitionOfKey(keyText, clusterState.opening?.partitions ?? 1);
   const leader = clusterState.leaderOf(group)?.node;
+  const placed = clusterState.partitions.get(group)?.voters;
   const replicas = clusterState.sortedNodes.filter(
-    ({ name, replicas }) => replicas.has(group) || voters.includes(name),
+    ({ name, replicas }) =>
+      placed?.includes(name) ?? (replicas.has(group) || voters.includes(name)),
   );
   return (
     <ol class="path">
@@ -103,7 +106,7 @@ function Place({
         <small>key</small>
         {shortText(keyText, keyLengthMax)}
       </li>
-      {!clusterState.isPbft && (
+      {hasPartitions(clusterState) && (
         <li>
           <small>partition</small>
           {group}
