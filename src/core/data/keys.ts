@@ -11,11 +11,12 @@ import {
   type StoredItems,
 } from '../model/applied-state.ts';
 import { assert } from '../model/assert.ts';
-import { compareIds, type GroupId, type LogIndex, logIndex, type Timestamp } from '../model/ids.ts';
+import { type GroupId, type LogIndex, logIndex, type Timestamp } from '../model/ids.ts';
 import { type Bounds, limits, utf8Length } from '../model/limits.ts';
 import type { ScanEntry, Stored, TentativeWrite, WriteOperation } from '../model/operation.ts';
 import { type ChangeMemory, Changes } from './changes.ts';
 import { ownBytes } from './hash.ts';
+import { KeyOrder, type LiveKeys, lowerBound, mergeUnique, sliceFrom } from './key-order.ts';
 import {
   type ConflictBounds,
   Conflicts,
@@ -91,8 +92,8 @@ export class Keys implements KeyView {
     return row === undefined ? item : { ...item, siblings: row.versions };
   }
 
-  sortedKeys(): readonly string[] {
-    return this.items.sortedKeys();
+  keysFrom(start: string, count: number): readonly string[] {
+    return this.items.keysFrom(start, count);
   }
 
   read(key: string): Stored | null {
@@ -266,12 +267,12 @@ export class Items implements LiveKeys {
     this.#bytes -= weightOf(this.#rows.get(key) ?? null);
     this.#rows.delete(key);
     this.#changed.add(key);
-  }
-
-  /** The keys that have a value, in order. */
-  sortedKeys(): readonly string[] {
-    this.#takeRest();
-    return this.#order.keys();
+  } /** Normally loads no rows, because loading all of them for one page would stall a node with many keys. */
+  keysFrom(start: string, count: number): readonly string[] {
+    const stored = this.#stored?.keysFrom(start, count);
+    if (stored === null) this.#takeRest();
+    const loaded = sliceFrom(this.#order.keys(), start, count);
+    return stored?.length ? mergeUnique(loaded, stored).slice(0, count) : loaded;
   }
 
   rows(): Iterable<ItemRow> {
@@ -354,103 +355,6 @@ function withOwnBytes(row: ItemRow): ItemRow {
   return value === row.value ? row : { ...row, value };
 }
 
-interface LiveKeys {
-  isLive(key: string): boolean;
-  readonly liveCount: number;
-}
-
-/** Up to this many changes are applied one by one. */
-const singlyMax = 32;
-/**
- * `KeyOrder` normally sorts its added and removed keys only when a scan needs them. To limit memory, it sorts
- * earlier if their number exceeds twice the number of keys plus this amount.
- */
-const notesMin = 1024;
-
-/**
- * The keys that have a value, in UTF-16 code unit order, for scans. Writes only record which keys
- * were added or removed. The order is restored when a scan needs it: one by one for a few keys, by
- * merging sorted lists for many.
- */
-class KeyOrder {
-  readonly #live: LiveKeys;
-  #sorted: string[] = [];
-  #notes: string[] = [];
-
-  constructor(live: LiveKeys) {
-    this.#live = live;
-  }
-
-  /** Notes that the key was added or removed. */
-  note(key: string): void {
-    this.#notes.push(key);
-    if (this.#notes.length > notesMin + 2 * this.#live.liveCount) this.keys();
-  }
-
-  clear(): void {
-    this.#sorted = [];
-    this.#notes = [];
-  }
-
-  /** All keys in order. Only valid until the next write. */
-  keys(): readonly string[] {
-    if (this.#notes.length > singlyMax) this.#mergeNotes();
-    else for (const key of this.#notes) this.#place(key);
-    if (this.#notes.length > 0) this.#notes = [];
-    return this.#sorted;
-  }
-
-  #place(key: string): void {
-    const at = lowerBound(this.#sorted, key);
-    const isThere = this.#sorted[at] === key;
-    const isLive = this.#live.isLive(key);
-    if (isLive && !isThere) this.#sorted.splice(at, 0, key);
-    else if (isThere && !isLive) this.#sorted.splice(at, 1);
-  }
-
-  /** Looks up only the noted keys, because looking up all of them would stall a node with many keys. */
-  #mergeNotes(): void {
-    const old = this.#sorted;
-    const merged: string[] = [];
-    let at = 0;
-    for (const key of new Set(this.#notes.sort(compareIds))) {
-      for (const end = lowerBound(old, key); at < end; at++) merged.push(old[at] as string);
-      if (old[at] === key) at += 1;
-      if (this.#live.isLive(key)) merged.push(key);
-    }
-    this.#sorted = merged.concat(old.slice(at));
-  }
-}
-
-/** The position of `key` in `keys`, or where it would be inserted. */
-function lowerBound(keys: readonly string[], key: string): number {
-  let low = 0;
-  let high = keys.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((keys[middle] ?? '') < key) low = middle + 1;
-    else high = middle;
-  }
-  return low;
-}
-
-/** The union of two sorted lists without duplicates. */
-function mergeUnique(a: readonly string[], b: readonly string[]): string[] {
-  const union: string[] = [];
-  let i = 0;
-  let j = 0;
-  while (i < a.length || j < b.length) {
-    const fromA = a[i];
-    const fromB = b[j];
-    const takeA = fromB === undefined || (fromA !== undefined && fromA <= fromB);
-    const key = takeA ? fromA : fromB;
-    if (takeA) i++;
-    else j++;
-    if (key !== undefined && key !== union[union.length - 1]) union.push(key);
-  }
-  return union;
-}
-
 export interface ScanRange {
   readonly prefix: string;
   /** The page begins after this key; null: at the first key. */
@@ -486,10 +390,9 @@ export function scanPage(
 ): ScanPage {
   const entriesMax = Math.max(1, Math.min(limit, bounds.scanEntriesMax));
   const changed = pending?.keys.filter((key) => isInRange(key, { prefix, after })).sort() ?? [];
-  const keys = source.sortedKeys();
-  const first = firstPosition(keys, prefix, after);
+  const start = after === null || after < prefix ? prefix : `${after}\0`;
   // Each unmerged write may delete a key, and one more key shows whether another page follows.
-  const candidates = keys.slice(first, first + entriesMax + changed.length + 1);
+  const candidates = source.keysFrom(start, entriesMax + changed.length + 1);
   const entries: ScanEntry[] = [];
   let bytes = 0;
   for (const key of mergeUnique(candidates, changed)) {
@@ -511,10 +414,4 @@ export function scanPage(
 
 export function isInRange(key: string, { prefix, after }: Omit<ScanRange, 'limit'>): boolean {
   return key.startsWith(prefix) && (after === null || key > after);
-}
-
-function firstPosition(keys: readonly string[], prefix: string, after: string | null): number {
-  if (after === null || after < prefix) return lowerBound(keys, prefix);
-  const at = lowerBound(keys, after);
-  return keys[at] === after ? at + 1 : at;
 }

@@ -5,11 +5,12 @@
 import type { LogIndex } from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
 import type { PinOperation, PinRef, Stored } from '../model/operation.ts';
+import { sliceFrom } from './key-order.ts';
 
 /** What a scan reads. */
 export interface KeyView {
-  /** The keys that have a value, in order. */
-  sortedKeys(): readonly string[];
+  /** A new list of the first `count` keys from `start` on that have a value, in order. */
+  keysFrom(start: string, count: number): readonly string[];
   read(key: string): Stored | null;
 }
 
@@ -42,7 +43,7 @@ export class Pins {
     const known = this.#pins.get(name);
     const mustMove = known?.index === previous && known.isOutdated;
     if (known !== undefined && !mustMove) return known.index;
-    const keys = [...this.#live.sortedKeys()];
+    const keys = this.#live.keysFrom('', Number.POSITIVE_INFINITY);
     this.#pins.set(name, { index, keys, saved: new Map(), isOutdated: false, idleTicks: 0 });
     for (const oldest of this.#pins.keys()) if (this.count > limits.pinsMax) this.drop(oldest);
     return index;
@@ -54,7 +55,7 @@ export class Pins {
     if (pin?.index !== index) return null;
     pin.idleTicks = 0;
     return {
-      sortedKeys: () => pin.keys,
+      keysFrom: (start, count) => sliceFrom(pin.keys, start, count),
       read: (key) => pin.saved.get(key) ?? this.#live.read(key),
     };
   }

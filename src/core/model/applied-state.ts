@@ -358,6 +358,11 @@ export interface StoredItems {
   take(key: string): ItemRow | null;
   /** All keys that were not taken, in any order. */
   takeRest(): readonly ItemRow[];
+  /**
+   * The first `count` keys from `start` on that have a value and were not taken, in the order of a scan.
+   * Returns null if the rows are stored in another order.
+   */
+  keysFrom(start: string, count: number): readonly string[] | null;
 }
 
 /** Wraps items that are already in memory as `StoredItems`. */
@@ -386,6 +391,16 @@ class ItemsInHand implements StoredItems {
     this.#rows.delete(key);
     if (row !== null && row.value !== null) this.live -= 1;
     return row;
+  }
+
+  keysFrom(start: string, count: number): readonly string[] {
+    const rows = [...this.#rows.values()].filter(
+      ({ key, value }) => key >= start && value !== null,
+    );
+    return rows
+      .map(({ key }) => key)
+      .sort()
+      .slice(0, count);
   }
 
   takeRest(): readonly ItemRow[] {

@@ -50,7 +50,13 @@ export class RescuedPartition {
     this.#end = endOfLog(replica);
     this.state = new Partition({ group, resolver });
     const take = (key: string) => this.#load(key);
-    const stored = { live: 0, take, takeTombstones: () => tombstones, takeRest: () => [] };
+    const stored = {
+      live: 0,
+      take,
+      takeTombstones: () => tombstones,
+      takeRest: () => [],
+      keysFrom: () => [],
+    };
     this.state.restore(rows, { changed: false, stored });
     // A stored row lacks its siblings, so such keys must be read through the state machine.
     for (const row of rows) if (row.kind === 'siblings') this.state.read(row.key);

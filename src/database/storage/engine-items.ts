@@ -4,6 +4,7 @@
 import type { ItemRow, StoredItems } from '../../core/model/applied-state.ts';
 import { assert } from '../../core/model/assert.ts';
 import { type GroupId, groupId } from '../../core/model/ids.ts';
+import { firstWhere } from '../../foundation/arrays.ts';
 import type { Span } from '../../foundation/wire/msgpack.ts';
 import { decodeRow, itemKeySpan } from '../../foundation/wire/state-row.ts';
 import { crc32c, type DigestValue, type GroupDigest, type UndecodedItems } from './block.ts';
@@ -56,6 +57,18 @@ export class EngineItems implements StoredItems, UndecodedItems {
       if (!this.#hasFlag(number, taken)) rows.push(this.#take(number));
     }
     return rows;
+  }
+
+  keysFrom(start: string, count: number): readonly string[] | null {
+    const pack = this.#pack;
+    const first = pack.seek(start);
+    if (first === null) return null;
+    const keys: string[] = [];
+    for (let number = first; number < pack.length && keys.length < count; number++) {
+      if (!this.#hasFlag(number, taken) && !isTombstone(pack.value(number)))
+        keys.push(pack.key(number));
+    }
+    return keys;
   }
 
   takeChecksum(key: string): number | null {
@@ -111,6 +124,7 @@ class ItemPack {
   readonly #starts: number[] = [];
   readonly #ends: number[] = [];
   #lastKey: Span | null = null;
+  #isInScanOrder = true;
 
   get length(): number {
     return this.#starts.length;
@@ -119,8 +133,9 @@ class ItemPack {
   /** Throws unless `value` is an item row with a higher key than the previous one. */
   add({ memory, start, end }: Span): void {
     const key = itemKeySpan(memory, start + valueHeadBytes);
-    if (this.#lastKey !== null && compare(this.#lastKey, key) >= 0) {
-      throw new Error('the rows are not sorted');
+    if (this.#lastKey !== null) {
+      if (compare(this.#lastKey, key) >= 0) throw new Error('the rows are not sorted');
+      if (isReversedInUtf16(this.#lastKey, key)) this.#isInScanOrder = false;
     }
     this.#lastKey = key;
     this.#memory.push(memory);
@@ -142,6 +157,13 @@ class ItemPack {
       else high = middle;
     }
     return null;
+  }
+
+  /** Returns the row with which a scan from `start` begins, or null if it needs another order. */
+  seek(start: string): number | null {
+    if (!this.#isInScanOrder) return null;
+    const keys = { length: this.length, at: (number: number) => this.key(number) };
+    return firstWhere(keys, (key) => key >= start);
   }
 
   key(number: number): string {
@@ -168,12 +190,29 @@ class ItemPack {
 
 /** Compares unsigned bytes, like the engine. */
 function compare(a: Span, b: Span): number {
+  const at = commonLength(a, b);
+  return byteAt(a, at) - byteAt(b, at);
+}
+
+/**
+ * Scans compare UTF-16 code units. That differs from the order of the bytes only where a character from
+ * U+E000 to U+FFFF (first byte EE or EF) meets one above U+FFFF (F0 or more).
+ */
+function isReversedInUtf16(lower: Span, higher: Span): boolean {
+  const at = commonLength(lower, higher);
+  return byteAt(higher, at) >= 0xf0 && [0xee, 0xef].includes(byteAt(lower, at));
+}
+
+function commonLength(a: Span, b: Span): number {
   const length = Math.min(a.end - a.start, b.end - b.start);
-  for (let i = 0; i < length; i++) {
-    const order = (a.memory[a.start + i] as number) - (b.memory[b.start + i] as number);
-    if (order !== 0) return order;
-  }
-  return a.end - a.start - (b.end - b.start);
+  let at = 0;
+  while (at < length && a.memory[a.start + at] === b.memory[b.start + at]) at++;
+  return at;
+}
+
+/** Returns -1 after the end. */
+function byteAt({ memory, start, end }: Span, at: number): number {
+  return start + at < end ? (memory[start + at] as number) : -1;
 }
 
 /** A kind is stored as its index in this list, so add new kinds only at the end. */

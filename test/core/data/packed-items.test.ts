@@ -127,6 +127,6 @@ describe('the items of a partition', () => {
     expect([...items.rows()]).toEqual(rows);
     expect(items.get('key 2999')).not.toBe(rows[2999]);
     expect(items.get('key 1')).toBe(rows[1]);
-    expect(items.sortedKeys()).toHaveLength(3000);
+    expect(items.keysFrom('', 4000)).toHaveLength(3000);
   });
 });

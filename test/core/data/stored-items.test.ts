@@ -61,6 +61,11 @@ class StoredRows implements StoredItems {
     return this.#take(this.#items.takeRest());
   }
 
+  /** Sometimes it claims another order, so that the comparison covers both ways to scan. */
+  keysFrom(start: string, count: number): readonly string[] | null {
+    return count === 3 ? null : this.#items.keysFrom(start, count);
+  }
+
   #take(rows: readonly ItemRow[]): readonly ItemRow[] {
     for (const { key } of rows) {
       if (this.#taken.has(key)) throw new Error(`${key} was taken twice`);
@@ -239,6 +244,8 @@ describe('a partition whose items are in storage', () => {
         .map(({ key }) => key),
     ).toEqual(['a', 'new']);
     expect(stored.taken).toBe(3);
+    expect(partition.scan({ prefix: '', after: 'a', limit: 1 }).next).toBe('b');
+    expect(stored.taken).toBe(4);
     const { entries } = partition.scan({ prefix: '', after: null, limit: 10 });
     expect(entries.map(({ key }) => key)).toEqual(['a', 'b', 'c', 'd', 'e', 'new']);
     expect([partition.keys, stored.taken]).toEqual([6, 6]);

@@ -76,6 +76,14 @@ const action = fc.tuple(
 );
 
 describe('stored items', () => {
+  test('list their keys, unless a scan needs another order', () => {
+    const list = (...keys: string[]) =>
+      stored(keys.map((each) => item(each, 'v'))).items.keysFrom('', 9);
+    expect(list('a\uff01', 'b\ud7ff', 'b😀')).toEqual(['a\uff01', 'b\ud7ff', 'b😀']);
+    expect(list('a\uff01', 'a😀')).toBeNull();
+    expect(list('\ue000', '😀')).toBeNull();
+  });
+
   test('behave like items in memory, and are part of the digest', () => {
     fc.assert(
       fc.property(rowSet, fc.array(action, { maxLength: 30 }), (rows, actions) => {
@@ -99,6 +107,8 @@ describe('stored items', () => {
           }
           expect(digest.value).toEqual(expected.value);
           expect(items.live).toBe(inMemory.live);
+          const keys = items.keysFrom(name, 1 + (number % 4));
+          if (keys !== null) expect(keys).toEqual(inMemory.keysFrom(name, 1 + (number % 4)));
         }
         expect(digest.clear().sort()).toEqual(expected.clear().sort());
       }),

@@ -1,0 +1,108 @@
+// Keeps the keys of a partition sorted for scans, and searches and merges such lists.
+
+import { compareIds } from '../model/ids.ts';
+
+export interface LiveKeys {
+  isLive(key: string): boolean;
+  readonly liveCount: number;
+}
+
+/** Up to this many changes are applied one by one. */
+const singlyMax = 32;
+/**
+ * `KeyOrder` normally sorts its added and removed keys only when a scan needs them. To limit memory, it sorts
+ * earlier if their number exceeds twice the number of keys plus this amount.
+ */
+const notesMin = 1024;
+
+/**
+ * The keys that have a value, in UTF-16 code unit order, for scans. Writes only record which keys
+ * were added or removed. The order is restored when a scan needs it: one by one for a few keys, by
+ * merging sorted lists for many.
+ */
+export class KeyOrder {
+  readonly #live: LiveKeys;
+  #sorted: string[] = [];
+  #notes: string[] = [];
+
+  constructor(live: LiveKeys) {
+    this.#live = live;
+  }
+
+  /** Notes that the key was added or removed. */
+  note(key: string): void {
+    this.#notes.push(key);
+    if (this.#notes.length > notesMin + 2 * this.#live.liveCount) this.keys();
+  }
+
+  clear(): void {
+    this.#sorted = [];
+    this.#notes = [];
+  }
+
+  /** All keys in order. Only valid until the next write. */
+  keys(): readonly string[] {
+    if (this.#notes.length > singlyMax) this.#mergeNotes();
+    else for (const key of this.#notes) this.#place(key);
+    if (this.#notes.length > 0) this.#notes = [];
+    return this.#sorted;
+  }
+
+  #place(key: string): void {
+    const at = lowerBound(this.#sorted, key);
+    const isThere = this.#sorted[at] === key;
+    const isLive = this.#live.isLive(key);
+    if (isLive && !isThere) this.#sorted.splice(at, 0, key);
+    else if (isThere && !isLive) this.#sorted.splice(at, 1);
+  } /**
+   * Looks up only the noted keys, because looking up all of them would stall a node with many keys. The keys
+   * before the first note stay in place, so a scan that loads its rows page by page takes linear time.
+   */
+  #mergeNotes(): void {
+    const notes = this.#notes.sort(compareIds);
+    const merged = this.#sorted;
+    const old = merged.splice(lowerBound(merged, notes[0] ?? ''));
+    let at = 0;
+    for (const key of notes) {
+      for (const end = lowerBound(old, key); at < end; at++) merged.push(old[at] as string);
+      if (old[at] === key) at += 1;
+      if (key !== merged.at(-1) && this.#live.isLive(key)) merged.push(key);
+    }
+    for (; at < old.length; at++) merged.push(old[at] as string);
+  }
+}
+
+/** The position of `key` in `keys`, or where it would be inserted. */
+export function lowerBound(keys: readonly string[], key: string): number {
+  let low = 0;
+  let high = keys.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((keys[middle] ?? '') < key) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** The union of two sorted lists without duplicates. */
+export function mergeUnique(a: readonly string[], b: readonly string[]): string[] {
+  const union: string[] = [];
+  let i = 0;
+  let j = 0;
+  while (i < a.length || j < b.length) {
+    const fromA = a[i];
+    const fromB = b[j];
+    const takeA = fromB === undefined || (fromA !== undefined && fromA <= fromB);
+    const key = takeA ? fromA : fromB;
+    if (takeA) i++;
+    else j++;
+    if (key !== undefined && key !== union[union.length - 1]) union.push(key);
+  }
+  return union;
+}
+
+/** The first `count` keys from `start` on. */
+export function sliceFrom(keys: readonly string[], start: string, count: number): string[] {
+  const first = lowerBound(keys, start);
+  return keys.slice(first, first + count);
+}
