@@ -226,7 +226,7 @@ describe('a Raft cluster', () => {
     expect(await page.getByLabel(`Replica on ${killed}`).innerText()).toContain('killed');
   });
 
-  it('says why it cannot read without a majority', async () => {
+  it('says why it cannot read without a majority, and reads again when that is back', async () => {
     await lab.succeed(['kill', 'leader']);
     await button('Refresh').click();
     await page.getByText(/Could not list the keys: .*partition/).waitFor();
@@ -234,6 +234,8 @@ describe('a Raft cluster', () => {
     await page.getByText('The value could not be read').waitFor();
     await field('Value').fill('blind');
     expect(await ask('Write', 'dismiss')).toContain('could not be read');
+    await lab.succeed(['start', 'all']);
+    await expect.poll(listed, patient).toHaveLength(6);
   });
 });
 

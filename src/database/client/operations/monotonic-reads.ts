@@ -123,10 +123,10 @@ class Cursor {
   }
 
   fill(): Promise<void> {
-    return this.#fetch(
-      this.#options.after,
-      Math.min(firstPageEntriesMax, this.#options.pageEntriesMax),
-    );
+    const { after, limit, partitions, pageEntriesMax } = this.#options;
+    // The hash spreads the keys evenly, so a partition rarely has more than this of a scan's first entries.
+    const likelyMax = 2 * Math.ceil(limit / partitions) + 2;
+    return this.#fetch(after, Math.min(likelyMax, firstPageEntriesMax, pageEntriesMax));
   }
 
   async advance(): Promise<void> {

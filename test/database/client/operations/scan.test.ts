@@ -17,6 +17,7 @@ const byCodeUnit = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0
 /** Partitions that answer in pages of at most `pageMax` entries. */
 function pager(keys: readonly string[], partitions: number, pageMax: number) {
   let pages = 0;
+  let fetched = 0;
   const fetchPage = async ({ group, after, limit }: PageQuery): Promise<Page> => {
     pages += 1;
     const rest = keys
@@ -26,9 +27,10 @@ function pager(keys: readonly string[], partitions: number, pageMax: number) {
       .sort(byCodeUnit);
     const entries = rest.slice(0, Math.min(limit, pageMax)).map(entry);
     const next = entries.length < rest.length ? (entries.at(-1)?.key ?? null) : null;
+    fetched += entries.length;
     return { entries, next };
   };
-  return { fetchPage, pages: () => pages };
+  return { fetchPage, pages: () => pages, fetched: () => fetched };
 }
 
 async function keysOf(entries: AsyncIterable<ScanEntry>): Promise<string[]> {
@@ -73,4 +75,18 @@ test('a scan that is abandoned fetches no more pages', async () => {
     break;
   }
   expect(pages()).toBe(2);
+});
+
+test('a short scan does not fetch its whole limit from every partition', async () => {
+  const keys = Array.from({ length: 1000 }, (_, i) => `key ${i}`);
+  const { fetchPage, fetched } = pager(keys, 32, 1000);
+  const scan = mergePartitions({
+    partitions: 32,
+    after: null,
+    limit: 25,
+    pageEntriesMax: 1000,
+    fetchPage,
+  });
+  expect(await keysOf(scan)).toEqual(keys.toSorted().slice(0, 25));
+  expect(fetched()).toBeLessThan(200);
 });
