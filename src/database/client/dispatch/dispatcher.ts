@@ -38,6 +38,7 @@ import {
   callsMax,
   closed,
   expired,
+  lacksReplicas,
   noNodeResponds,
   outcomeUnknown,
   refused,
@@ -212,12 +213,20 @@ export class Dispatcher implements Engine {
   }
 
   /**
-   * True if this client cannot reach the leader. The other nodes may still reach it, and can forward the
-   * request.
+   * True if this client cannot reach the leader, or any replica. The other nodes may still reach them, and
+   * can forward the request.
    */
-  #isCutOff({ consistency }: Call, node: NodeId, leader: NodeId | null): boolean {
-    if (leader === null || leader === node || consistency === 'one') return false;
-    const reachability = this.#pool.reachabilityOf(leader);
+  #isCutOff(call: Call, node: NodeId, leader: NodeId | null): boolean {
+    if (leader !== null && call.consistency !== 'one')
+      return leader !== node && this.#isUnreachable(leader);
+    // Only the replicas know a new leader, or can serve a request at `one`.
+    const refusal = call.lastRefusal;
+    if (!refusal?.replicas.length || lacksReplicas(call, refusal)) return false;
+    return refusal.replicas.every((replica) => this.#isUnreachable(replica));
+  }
+
+  #isUnreachable(node: NodeId): boolean {
+    const reachability = this.#pool.reachabilityOf(node);
     return reachability === 'down' || reachability === 'slow';
   }
 

@@ -34,6 +34,32 @@ describe('clients cannot reach the node that leads', () => {
   });
 });
 
+it.each(hows)('%s: another node finds the new leader if the client reaches no replica', (how) => {
+  const lasting = { at: tick(150), for: 100_000 };
+  const hidden = [node2, node3].map(
+    (node) => ({ kind: 'clients', node, how, ...lasting }) as ClientFault,
+  );
+  return inCluster(
+    async (_, { open, sleep }) => {
+      await sleep(5000);
+      const db = open();
+      for (const key of 'abcdefghijklmnop') {
+        await db.put(key, 'x', { timeoutMs: 5000 });
+        expect((await db.get(key)).text).toBe('x');
+        expect((await db.get(key, { consistency: 'one' })).text).toBe('x');
+        // A write at `one` is never sent twice, so a reset rightly leaves its outcome unknown.
+        if (how !== 'reset') await db.put(key, 'y', { consistency: 'one' });
+      }
+    },
+    {
+      nodes: 6,
+      partitions: 8,
+      ticks: 4000,
+      faults: [...hidden, { kind: 'kill', node: node1, ...lasting }],
+    },
+  );
+});
+
 describe('five nodes with three copies of each key', () => {
   const nodes = [node1, node2, node3, 'node4', 'node5'];
 
