@@ -141,6 +141,18 @@ describe('a Raft cluster', () => {
     expect(await page.locator('#panel').evaluate((panel) => panel.scrollTop)).toBe(0);
   });
 
+  it('keeps a typed value in another tab, and for another new key', async () => {
+    await select('nwe');
+    await field('Value').fill('typed');
+    await page.getByRole('tab', { name: 'Nodes' }).click();
+    await field('All nodes').waitFor();
+    await page.getByRole('tab', { name: 'Keys' }).click();
+    await select('item:10');
+    expect(await value()).toBe('in item:10');
+    await select('new');
+    expect(await value()).toBe('typed');
+  });
+
   it('cancels a search that a newer one has replaced', async () => {
     await expect.poll(listed, patient).toHaveLength(6);
     await page.route('**/keys?*', (route) =>
@@ -212,6 +224,13 @@ describe('a Raft cluster', () => {
     await select(key);
     expect(await value()).toBe('');
     expect(await button('Write').isDisabled()).toBe(true);
+    if (values.length > 1) {
+      await button('Read').click();
+      await page
+        .locator('.result')
+        .getByText(/values:\s[ab]\s[ab]$/)
+        .waitFor();
+    }
     await field('Value').fill('new');
     expect(await ask('Write', 'accept')).toContain(`Write replaces ${key}`);
     await expect.poll(stored(key), patient).toBe('new');
@@ -235,6 +254,7 @@ describe('a Raft cluster', () => {
     await field('Value').fill('blind');
     expect(await ask('Write', 'dismiss')).toContain('could not be read');
     await lab.succeed(['start', 'all']);
+    await page.getByText('The key now holds "in item:10"').waitFor(patient);
     await expect.poll(listed, patient).toHaveLength(6);
   });
 });

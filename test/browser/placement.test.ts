@@ -157,15 +157,18 @@ it('draws a split while it lasts', async () => {
   await expectDrawn('healthy');
 });
 
-it('replaces a dead node', async () => {
-  await button('node2').click();
+it('replaces a dead node, and counts what has moved to any node', async () => {
+  const before = await expectDrawn('healthy');
+  await page.getByLabel('All nodes').getByRole('row', { name: 'node2' }).click();
   await button('Kill').click();
   await expectDrawn('degraded');
   page.once('dialog', (dialog) => void dialog.accept());
   await button('Replace').click();
   await page.locator('.result').getByText('the old directory was moved').waitFor();
-  await page.locator('.moves').getByText('stayed in place').waitFor();
-  await expectDrawn('healthy');
+  const { length } = (await expectDrawn('healthy')).flatMap(({ replicas }, at) =>
+    replicas.filter((node) => node === 'node2' || !before[at]?.replicas.includes(node)),
+  );
+  await page.getByText(`Latest change: ${length} of 192 replicas`).waitFor();
   expect(errors).toEqual([]);
 });
 

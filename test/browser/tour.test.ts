@@ -107,6 +107,17 @@ it('asks before a removal, clears its error, and claims no health once its serve
   await see('.health', 'health unknown');
 });
 
+it('marks a paused page as the past, and offers no commands for its nodes', async () => {
+  const { page, button, see, tab } = await open('--nodes', '1');
+  await tab('Nodes');
+  await page.keyboard.press('Space');
+  await button('node1').click();
+  await lab.succeed(['kill', 'node1']);
+  await see('.past', 'The cluster is unavailable now');
+  await see('.health', 'was healthy');
+  expect(await page.locator('.command').count()).toBe(0);
+});
+
 it('offers neither a ring nor other members for PBFT', async () => {
   const { button, see, tab } = await open('--consensus', 'pbft');
   await tab('Nodes');

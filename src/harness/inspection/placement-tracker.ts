@@ -3,6 +3,7 @@
 
 import type { ClusterReport, PartitionReport } from '../../cluster/status/report.ts';
 import { byNumber } from '../../core/model/ids.ts';
+import { isDown } from '../../database/status/reachability.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
 import { countPendingMoves, describeMoves } from '../../timeline/placement.ts';
 import type { Move, PartitionEvent, PartitionState } from '../../timeline/status-events.ts';
@@ -26,7 +27,7 @@ export class PlacementTracker {
   /** Returns an event for every partition, and a note if the moves of a change have just finished. */
   onReport(report: ClusterReport, t: number): readonly TimelineEvent[] {
     this.#adoptPlacement(report);
-    const partitions = report.consensus.partitions.map((each) => this.#describe(each, t));
+    const partitions = report.consensus.partitions.map((each) => this.#describe(each, report, t));
     this.#partitions = partitions;
     if (!this.#isMoving || partitions.some((each) => countPendingMoves(each) > 0))
       return partitions;
@@ -39,25 +40,28 @@ export class PlacementTracker {
     const known = this.#current;
     // A node that is cut off may report an earlier placement.
     if (epoch === null || epoch < (known?.epoch ?? 0)) return;
-    if (known !== null && epoch > known.epoch && !this.#isMoving) {
-      this.#before = known;
-      this.#isMoving = true;
-    }
     this.#current = {
       epoch,
       rows: new Map(consensus.partitions.map(({ id, desired }) => [id, desired ?? []])),
       joinedAt: new Map(nodes.map(({ name, joinedAt }) => [name, joinedAt])),
     };
+    if (known === null || epoch === known.epoch) return;
+    if (!this.#isMoving && !completesReplacement(this.#before, known, this.#current))
+      this.#before = known;
+    this.#isMoving = true;
   }
 
-  #describe(partition: PartitionReport, t: number): PartitionEvent {
+  #describe(partition: PartitionReport, { nodes }: ClusterReport, t: number): PartitionEvent {
     const { id, leader, replicas, available } = partition;
     const desired = this.#current?.rows.get(id) ?? partition.voters;
     const candidates = [partition.voters, this.#partitions[id - 1]?.voters ?? [], desired];
     const voters = sorted(candidates.find(({ length }) => length > 0) ?? []);
     const nonVoters = sorted([...replicas, ...desired].filter((node) => !voters.includes(node)));
     // A partition can be available although a fault hides all of its replicas from clients.
-    const usable = available && replicas.length === 0 ? voters : sorted(partition.usable);
+    const isRunning = (node: string) =>
+      nodes.some(({ name, state }) => name === node && !isDown(state));
+    const usable =
+      available && replicas.length === 0 ? voters.filter(isRunning) : sorted(partition.usable);
     const state = stateOf(partition, nonVoters.length > 0 || voters.length > desired.length);
     const moves = this.#before && this.#current ? findMoves(this.#before, this.#current, id) : [];
     return { t, kind: 'partition', id, state, leader, voters, usable, nonVoters, moves };
@@ -71,6 +75,20 @@ function stateOf(
   if (!available) return 'unavailable';
   if (underReplicated) return 'under-replicated';
   return isMoving ? 'moving' : 'healthy';
+}
+
+/** `dsys replace` changes the placement twice: it removes a node, which stays listed, and adds it again. */
+function completesReplacement(
+  before: Placement | null,
+  between: Placement,
+  after: Placement,
+): boolean {
+  if (before === null) return false;
+  const has = ({ rows }: Placement, node: string) =>
+    [...rows.values()].some((row) => row.includes(node));
+  return [...between.joinedAt.keys()].some(
+    (node) => has(before, node) && !has(between, node) && has(after, node),
+  );
 }
 
 /** Pairs the nodes that lose a replica of the partition with those that get one. */

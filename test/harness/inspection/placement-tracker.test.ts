@@ -89,6 +89,11 @@ it('counts the replicas of a replaced node, although the placement is the same',
   );
 });
 
+it('counts both steps of a replacement', () => {
+  const steps = [reportOf(2, '134 134'), reportOf(3, '124 123', { replaced: 'node2' })];
+  expect(track(start, ...steps).moves).toBe('3 of 6 replicas (50%) moved; 3 stayed in place');
+});
+
 it('does not count dropped replicas as moved', () => {
   expect(track(start, reportOf(2, '12 13')).moves).toBe('2 of 6 replicas were dropped; none moved');
 });

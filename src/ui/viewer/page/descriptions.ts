@@ -1,6 +1,6 @@
 // The state of the cluster and of its nodes in words.
 
-import { listSome, shortened } from '../../../foundation/phrases.ts';
+import { count, listSome, shortened } from '../../../foundation/phrases.ts';
 import type { ClusterState, ObservedNode } from '../../../timeline/cluster-state.ts';
 import type { NodeCondition, TimelineHeader } from '../../../timeline/event.ts';
 import { clientLane } from '../../../timeline/explain/steps.ts';
@@ -24,12 +24,14 @@ export function summaryOf(clusterState: ClusterState): string {
   const leader = isForeign && leaders.length > 1 ? null : clusterState.leaderOf(0);
   const claims = leaders.length === 0 ? '' : leadersText(leaders);
   const names = leadershipWords(clusterState, controlGroup);
+  const isPaused = clusterState.nodes.get(leader?.node ?? '')?.condition === 'paused';
+  const verb = isPaused ? `was the ${names.leader}` : names.leads;
   const leads =
     leader === null
       ? `No ${names.leader}`
-      : `${leader.node} ${names.leads} in ${words.term} ${leader.term}`;
+      : `${leader.node} ${verb} in ${words.term} ${leader.term}`;
   const all = up === 1 ? 'The node is up' : `All ${up} nodes are up`;
-  const count = up === nodes.length ? all : `${up} of ${nodes.length} nodes are up`;
+  const counted = up === nodes.length ? all : `${up} of ${nodes.length} nodes are up`;
   // The health already names the nodes that are cut off.
   const cutOff = leader === null || health !== null ? [] : cutOffFrom(leader.node, clusterState);
   const others =
@@ -37,7 +39,7 @@ export function summaryOf(clusterState: ClusterState): string {
       ? ''
       : `${cutOff.length > 4 ? `${cutOff.length} nodes` : listOf(cutOff)} ${cutOff.length === 1 ? 'is' : 'are'} cut off from it`;
   const redis = clusterState.gateway === null ? '' : gatewayText(clusterState.gateway);
-  return [count, isForeign ? claims : leads, others, redis]
+  return [counted, isForeign ? claims : leads, others, redis]
     .filter(Boolean)
     .map((text) => `${text}.`)
     .join(' ');
@@ -166,7 +168,7 @@ export function describeHoldings(node: string, partitions: readonly PartitionEve
   const holds = `It holds ${held.length} of ${partitions.length} partitions`;
   if (!held.some(({ usable }) => usable.includes(node))) {
     const { length } = held.filter(({ state }) => state === 'unavailable');
-    return `${holds}, but serves none. Unavailable among them: ${length}.`;
+    return `${holds}, but serves none. Of these, ${count(length, 'is', 'are')} unavailable.`;
   }
   const ids = held.filter((each) => dependsOn(each, node)).map(({ id }) => id);
   if (ids.length === 0) return `${holds}. Without it, none would become unavailable.`;

@@ -20,14 +20,17 @@ const motion = new Motion();
 let result: Result | null = null;
 
 const run: RunCommand = async (words) => {
-  result = { command: commandOf(words), isDone: false, isFailed: false, text: '' };
+  const running = { command: commandOf(words), isDone: false, isFailed: false, text: '' };
+  result = running;
   state.playhead.follow();
   if (state.hasPlacement && ['join', 'leave', 'replace'].includes(words[0] ?? ''))
     state.show('data');
   showPanel();
-  result = await send(`/run?token=${token}`, words, commandOf(words));
+  const ended = await send(`/run?token=${token}`, words, running.command);
+  // A slow command replaces the result of a later one only if it has failed.
+  if (result === running || ended.isFailed) result = ended;
   wake();
-  return result;
+  return ended;
 };
 
 function onDismiss(): void {

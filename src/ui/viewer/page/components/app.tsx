@@ -189,9 +189,10 @@ function PanelContent({ state, cluster, run, reply, slow }: AppProps) {
     const hasMore = told.length < state.passages.length;
     return <LessonPanel passages={told} reply={hasMore ? null : reply} hasMore={hasMore} />;
   }
-  if (tab === 'nodes') return <NodesPanel state={state} clusterState={clusterState} run={run} />;
-  if (tab === 'faults') return <FaultsPanel clusterState={clusterState} run={run} />;
-  return <KeysPanel state={state} clusterState={clusterState} run={run} />;
+  if (tab === 'keys') return <KeysPanel state={state} clusterState={clusterState} run={run} />;
+  // These commands depend on the state of the nodes and faults, which may have changed since a past moment.
+  const shown = { clusterState, run: state.isPast ? null : run };
+  return tab === 'nodes' ? <NodesPanel state={state} {...shown} /> : <FaultsPanel {...shown} />;
 }
 
 function Timeline({ state, slow }: AppProps) {

@@ -46,7 +46,7 @@ export function CommandButton(props: CommandProps) {
 
 function questionBefore([verb, node, flag]: readonly string[]): string | null {
   if (verb === 'replace')
-    return `Give ${node} an empty disk? It gets its data from the other nodes.`;
+    return `Give ${node} an empty disk? This is refused unless the other nodes can restore its data.`;
   if (verb !== 'leave') return null;
   return flag === '--force'
     ? `Remove ${node} without moving its data? Writes that only it has may be lost.`
@@ -127,14 +127,19 @@ export async function selectKey(key: string): Promise<void> {
 interface CommandResponse {
   readonly error?: { readonly message: string; readonly hint?: string };
   readonly found?: boolean;
+  readonly siblings?: readonly (string | null)[];
   readonly kept?: string | null;
   readonly value?: string | null;
 }
 
 function textOf(json: unknown): string {
-  const { error, found, value, kept } = (json ?? {}) as CommandResponse;
+  const { error, found, value, siblings, kept } = (json ?? {}) as CommandResponse;
   if (error !== undefined) return [error.message, error.hint].filter(Boolean).join('\n');
   if (typeof kept === 'string') return `done; the old directory was moved to ${kept}`;
+  if (siblings !== undefined) {
+    const values = siblings.map((each) => shortened(each ?? '(deleted)', valueLengthMax));
+    return [`${values.length} concurrent values:`, ...values].join('\n');
+  }
   if (found === false) return 'the key does not exist';
   return value === undefined || value === null ? 'done' : shortened(value, valueLengthMax);
 }

@@ -133,7 +133,12 @@ function centerLines({
   const named = replicas.length > namedReplicasMax ? [`${replicas.length} replicas`] : replicas;
   return [
     ['strong', keyText === '' ? `partition ${current.id}` : shortText(keyText, 14)],
-    [current.state, current.leader === null ? `${current.state}, no leader` : current.state],
+    [
+      current.state,
+      current.state === 'unavailable' && current.leader === null
+        ? 'unavailable, no leader'
+        : current.state,
+    ],
     ...named.map((text): Line => ['', text]),
   ];
 }

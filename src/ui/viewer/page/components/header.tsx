@@ -6,7 +6,7 @@ import type { VerdictEvent } from '../../../../timeline/event.ts';
 import { summaryOf, visible } from '../descriptions.ts';
 import type { State, View } from '../state/shown-state.ts';
 import type { RunCommand } from './commands.tsx';
-import { HealthLine, Remedies } from './health.tsx';
+import { HealthLine, PastNotice, Remedies } from './health.tsx';
 
 const views: readonly (readonly [View, name: string, title: string])[] = [
   ['cluster', 'Cluster', 'Show the nodes and their messages (V)'],
@@ -67,6 +67,7 @@ export function Header(props: {
       </div>
       {state.hasHealth && (
         <div class="status">
+          {state.isPast && <PastNotice state={state} />}
           {hasRemedies && <Remedies steps={health?.steps ?? []} run={run} />}
           {summary}
         </div>

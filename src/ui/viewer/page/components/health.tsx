@@ -3,6 +3,7 @@
 import type { Health } from '../../../../database/status/health.ts';
 import { type Advice, adviceText, type Command, piecesOf } from '../../../../foundation/errors.ts';
 import type { HealthEvent } from '../../../../timeline/status-events.ts';
+import { timeText } from '../descriptions.ts';
 import type { State } from '../state/shown-state.ts';
 import { CommandButton, type RunCommand } from './commands.tsx';
 
@@ -16,7 +17,7 @@ export function HealthLine({
   readonly health: HealthEvent | null;
 }) {
   // Without a connection, the last known health says nothing about the present.
-  const isOutdated = state.isLive && state.playhead.isFollowing && !state.isPresent;
+  const isOutdated = state.isLive && !state.isPast && !state.isPresent;
   if (health === null || isOutdated) {
     return (
       <p class="health" aria-live="polite">
@@ -26,8 +27,21 @@ export function HealthLine({
   }
   return (
     <p class={`health ${health.health}`} aria-live="polite">
-      <strong data-sign={signs[health.health]}>{health.health}:</strong> {health.healthReason}
+      <strong
+        data-sign={signs[health.health]}
+      >{`${state.isPast ? 'was ' : ''}${health.health}:`}</strong>{' '}
+      {health.healthReason}
     </p>
+  );
+}
+
+/** Keeps a paused page from passing for the present. */
+export function PastNotice({ state }: { readonly state: State }) {
+  const { health, opening } = state.eventStore.latest;
+  const now =
+    health !== null && state.connection === 'open' ? ` The cluster is ${health.health} now.` : '';
+  return (
+    <p class="past">{`This is ${timeText(state.playhead.t, opening, 0)}.${now} Press Live to return.`}</p>
   );
 }
 
@@ -55,5 +69,10 @@ export function Remedies({
 function Remedy({ command, run }: { readonly command: Command; readonly run: RunCommand }) {
   const text = adviceText(command);
   if (command.dsys[0] === 'snapshot') return <code>{text}</code>;
-  return <CommandButton label={text} words={command.dsys} run={run} />;
+  // The button is about to disappear. Without a focus, another press of the space bar would pause the page.
+  const runAndRefocus: RunCommand = (words) => {
+    document.querySelector<HTMLElement>('button.live')?.focus();
+    return run(words);
+  };
+  return <CommandButton label={text} words={command.dsys} run={runAndRefocus} />;
 }

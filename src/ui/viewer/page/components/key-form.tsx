@@ -6,19 +6,11 @@ import { limits } from '../../../../core/model/limits.ts';
 import { consistencies } from '../../../../core/model/operation.ts';
 import type { ClusterState } from '../../../../timeline/cluster-state.ts';
 import { shortText } from '../../../../timeline/replica-event.ts';
-import { useEffect, useState } from '../preact.ts';
-import type { State } from '../state/shown-state.ts';
+import { useState } from '../preact.ts';
+import type { Draft, State } from '../state/shown-state.ts';
 import { CommandRow, type RunCommand } from './commands.tsx';
-import { type KeyPages, useListing } from './key-queries.ts';
+import { type KeyPages, useListing, useRetry } from './key-queries.ts';
 import { shownKey } from './replicas.tsx';
-
-/** What the user has typed and not yet written. */
-interface Draft {
-  readonly key: string;
-  readonly text: string;
-  /** The version that the form showed when the user began to type; 0 if it showed none. */
-  readonly version: number;
-}
 
 interface Route {
   readonly via: string;
@@ -37,20 +29,19 @@ export function KeyForm(props: {
   const { state, clusterState, pages } = props;
   const key = shownKey(state);
   const [route, setRoute] = useState({ via: '', level: 'quorum' });
-  const [typed, setDraft] = useState<Draft | null>(null);
-  useEffect(() => setDraft((last) => (last?.key === key ? last : null)), [key]);
-  const draft = typed?.key === key ? typed : null;
   // Until the user selects a key, the page follows the last write. Reading each such key would be polling.
   const isSelected = state.key !== '';
   const { listing, isCurrent } = useListing(isSelected ? { key } : null, pages.round, delayMs);
+  useRetry(state, listing, pages.refresh);
   const read = isCurrent ? listing : null;
   const row = read?.rows?.[0];
+  const draft = chooseDraft(state.draft, key, read);
   const text = draft?.text ?? row?.text;
   const isReadOnly = clusterState.isEtcd && route.level === 'one';
   const warning = read && describeLoss(read, draft, route);
   const run: RunCommand = async (words) => {
     const result = await props.run(words);
-    if (!result.isFailed && words[0] !== 'get') setDraft((last) => (last === draft ? null : last));
+    if (!result.isFailed && words[0] !== 'get' && state.draft === draft) state.draft = null;
     pages.refresh();
     return result;
   };
@@ -71,9 +62,9 @@ export function KeyForm(props: {
           onFocus={() => {
             state.key = key;
           }}
-          onInput={({ currentTarget }) =>
-            setDraft({ key, text: currentTarget.value, version: (draft ?? row)?.version ?? 0 })
-          }
+          onInput={({ currentTarget }) => {
+            state.draft = { key, text: currentTarget.value, version: (draft ?? row)?.version ?? 0 };
+          }}
         />
       </div>
       <p id="key-note" class="hint" aria-live="polite">
@@ -91,6 +82,11 @@ export function KeyForm(props: {
       <CommandRow label="Delete" words={del} run={run} isReady={canChange} question="Delete it?" />
     </>
   );
+}
+
+/** The value for a new key stays while its name is corrected, but is never offered for an existing key. */
+function chooseDraft(draft: Draft | null, key: string, read: KeyListing | null): Draft | null {
+  return draft?.key === key || (draft?.version === 0 && read?.rows?.length === 0) ? draft : null;
 }
 
 function buildCommands(
@@ -130,7 +126,8 @@ function orderWords(verb: string, args: readonly string[], flags: readonly strin
 
 /** Says what a write would replace although the form does not show it. Returns '' if there is nothing. */
 function describeLoss({ rows, error }: KeyListing, draft: Draft | null, { level }: Route): string {
-  if (error !== undefined) return 'The value could not be read, so Write may replace one.';
+  if (error !== undefined)
+    return 'The value could not be read, so Write may replace one and its TTL.';
   const row = rows?.[0];
   if (row === undefined) return draft?.version ? 'The key was deleted while you edited it.' : '';
   const losses: string[] = [];

@@ -16,7 +16,7 @@ const timeoutMs = 20_000;
 export type KeyPages = ReturnType<typeof useKeyPages>;
 
 /** Keeps the prefix and the page of the table. Stored keys are read only while the present is shown. */
-export function useKeyPages({ isLive, playhead, eventStore }: State) {
+export function useKeyPages(state: State) {
   // `cursors` has the last key of each earlier page.
   const [{ prefix, cursors, delayMs }, setPosition] = useState({
     prefix: '',
@@ -25,17 +25,12 @@ export function useKeyPages({ isLive, playhead, eventStore }: State) {
   });
   const [round, setRound] = useState(0);
   const [limit] = useState(countFittingRows);
-  const isPresent = isLive && playhead.isFollowing;
+  const isPresent = state.isLive && !state.isPast;
   const after = cursors.at(-1);
   const query = { prefix, limit, ...(after !== undefined && { after }) };
   const { listing, isCurrent } = useListing(isPresent ? query : null, round, delayMs);
   const refresh = (): void => setRound((last) => last + 1);
-  // An error from an outage must not outlast it.
-  const health = eventStore.latest.health?.health ?? 'unavailable';
-  const shouldRetry = listing.error !== undefined && health !== 'unavailable';
-  useEffect(() => {
-    if (shouldRetry) refresh();
-  }, [shouldRetry, health]);
+  useRetry(state, listing, refresh);
   return {
     listing,
     isCurrent,
@@ -48,6 +43,15 @@ export function useKeyPages({ isLive, playhead, eventStore }: State) {
     turnTo: (next: readonly string[]) => setPosition({ prefix, cursors: next, delayMs: 0 }),
     refresh,
   };
+}
+
+/** Reads again after an error, once the data is available, so that the error does not outlast an outage. */
+export function useRetry({ eventStore }: State, { error }: KeyListing, refresh: () => void): void {
+  const health = eventStore.latest.health?.health ?? 'unavailable';
+  const shouldRetry = error !== undefined && health !== 'unavailable';
+  useEffect(() => {
+    if (shouldRetry) refresh();
+  }, [shouldRetry, health]);
 }
 
 /** Six rows fit above the form on a laptop. A taller window shares its room with the key's activity. */

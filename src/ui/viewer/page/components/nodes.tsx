@@ -25,9 +25,7 @@ export function NodesPanel({ state, clusterState, run: given }: NodesProps) {
     <>
       <NodeTable state={state} clusterState={clusterState} />
       {node === undefined ? (
-        <p class="hint">
-          {run === null ? 'Select a node to see more.' : 'Select a node to see its commands.'}
-        </p>
+        <p class="hint">{`Select a node to see ${run === null ? 'more' : 'its commands'}.`}</p>
       ) : (
         <NodeFacts {...{ state, node, clusterState, run }} />
       )}
@@ -115,13 +113,13 @@ function NodeTable({ state, clusterState }: Omit<NodesProps, 'run'>) {
         </thead>
         <tbody>
           {rows.map(({ name, condition, cells }) => (
-            <tr key={name} class={condition === 'up' ? '' : 'faulty'}>
+            <tr
+              key={name}
+              class={condition === 'up' ? '' : 'faulty'}
+              onClick={() => state.toggleNode(name)}
+            >
               <th scope="row">
-                <button
-                  type="button"
-                  aria-pressed={name === state.selected}
-                  onClick={() => state.toggleNode(name)}
-                >
+                <button type="button" aria-pressed={name === state.selected}>
                   {name}
                 </button>
               </th>

@@ -21,7 +21,7 @@ const markNames = {
   following: 'follower',
   unusable: 'cannot replicate',
   'non-voting': 'not voting',
-  vacated: 'moved away',
+  vacated: 'was here',
 } as const;
 
 /** Every so many columns have their partition's number below them. */

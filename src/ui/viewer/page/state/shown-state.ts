@@ -22,6 +22,14 @@ type Connection = 'connecting' | 'open' | 'lost' | 'refused' | 'complete';
 export type Tab = 'story' | 'details' | 'events' | 'nodes' | 'keys' | 'faults';
 export type View = 'cluster' | 'data' | 'sequence';
 
+/** A value that the user has typed and not yet written. */
+export interface Draft {
+  readonly key: string;
+  readonly text: string;
+  /** The version that the form showed when the user began to type; 0 if it showed none. */
+  readonly version: number;
+}
+
 const liveWindowMs = 120_000;
 const liveWindowMsMin = 20_000;
 const linesMax = 5000;
@@ -63,6 +71,7 @@ export class State {
   tab: Tab = 'events';
   selected: string | null = null;
   key = '';
+  draft: Draft | null = null;
   readonly #options: StateOptions;
   readonly #rowList = new RowList();
   #liveEnd = 0;
@@ -132,6 +141,11 @@ export class State {
   /** True if the page shows what a running cluster is doing now. */
   get isPresent(): boolean {
     return this.isLive && this.connection === 'open' && this.playhead.isFollowing;
+  }
+
+  /** True if the page of a running cluster is paused, or plays an earlier moment. */
+  get isPast(): boolean {
+    return this.isLive && !this.playhead.isFollowing;
   }
 
   /** The cluster at the moment of the playhead. */
