@@ -72,6 +72,7 @@ it('writes, kills the leader, reads, restarts, adds and removes a node, and stop
     'node4',
   ]);
 
+  await see('.result', /down\s*done/);
   await button('dsys up').click();
   await see('.health', 'healthy');
   await tab('Keys');

@@ -34,10 +34,9 @@ export function summaryOf(clusterState: ClusterState): string {
   const counted = up === nodes.length ? all : `${up} of ${nodes.length} nodes are up`;
   // The health already names the nodes that are cut off.
   const cutOff = leader === null || health !== null ? [] : cutOffFrom(leader.node, clusterState);
+  const who = cutOff.length > 4 ? `${cutOff.length} nodes` : listOf(cutOff);
   const others =
-    cutOff.length === 0
-      ? ''
-      : `${cutOff.length > 4 ? `${cutOff.length} nodes` : listOf(cutOff)} ${cutOff.length === 1 ? 'is' : 'are'} cut off from it`;
+    cutOff.length === 0 ? '' : `${who} ${cutOff.length === 1 ? 'is' : 'are'} cut off from it`;
   const redis = clusterState.gateway === null ? '' : gatewayText(clusterState.gateway);
   return [counted, isForeign ? claims : leads, others, redis]
     .filter(Boolean)

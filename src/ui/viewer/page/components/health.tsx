@@ -35,7 +35,7 @@ export function HealthLine({
   );
 }
 
-/** Keeps a paused page from passing for the present. */
+/** Without this notice, a paused page could be mistaken for the present. */
 export function PastNotice({ state }: { readonly state: State }) {
   const { health, opening } = state.eventStore.latest;
   const now =

@@ -41,6 +41,7 @@ export function ReplicaGrid(props: GridProps) {
         <h2>Replicas of each partition</h2>
         <label
           class="hint"
+          hidden={copysets.length === 1 && !isGrouped}
           title="A copyset is a set of nodes that hold all replicas of a partition"
         >
           <input type="checkbox" checked={isGrouped} onChange={() => setGrouped(!isGrouped)} />
