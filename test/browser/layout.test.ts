@@ -20,7 +20,8 @@ afterAll(() => browser.close());
 
 /** Runs in the page. It is a string because the tests are compiled without the types of the DOM. */
 const findProblems = `(async () => {
-  // The page needs a frame each to show a click, to measure the picture, and to draw it in the new size.  for (let frame = 0; frame < 3; frame++) await new Promise(requestAnimationFrame);
+  // The page needs a frame each to show a click, to measure the picture, and to draw it in the new size.
+  for (let frame = 0; frame < 3; frame++) await new Promise(requestAnimationFrame);
   const all = (selector) => [...document.querySelectorAll(selector)];
   const boxOf = (element) => element.getBoundingClientRect();
   const overlap = (a, b) =>
