@@ -128,3 +128,14 @@ it('offers neither a ring nor other members for PBFT', async () => {
   for (const name of ['Data', 'Add node', 'Remove', 'Replace'])
     expect(await button(name).count()).toBe(0);
 });
+
+it('does not claim that the nodes of a stopped cluster hold nothing', async () => {
+  expect((await lab.up('--nodes', '1')).code).toBe(0);
+  await lab.succeed(['down']);
+  const { page } = await openLivePage(browser, lab);
+  await page.getByRole('button', { name: 'Data', exact: true }).click();
+  await page.getByText('the replicas are unknown').waitFor();
+  await page.getByRole('button', { name: 'node1', exact: true }).click();
+  await page.getByText('dsys start node1').waitFor();
+  expect(await page.locator('.panel').innerText()).not.toMatch(/Replicas|It holds/);
+});

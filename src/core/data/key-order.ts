@@ -54,7 +54,9 @@ export class KeyOrder {
     const isLive = this.#live.isLive(key);
     if (isLive && !isThere) this.#sorted.splice(at, 0, key);
     else if (isThere && !isLive) this.#sorted.splice(at, 1);
-  } /**
+  }
+
+  /**
    * Looks up only the noted keys, because looking up all of them would stall a node with many keys. The keys
    * before the first note stay in place, so a scan that loads its rows page by page takes linear time.
    */

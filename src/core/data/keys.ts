@@ -267,7 +267,9 @@ export class Items implements LiveKeys {
     this.#bytes -= weightOf(this.#rows.get(key) ?? null);
     this.#rows.delete(key);
     this.#changed.add(key);
-  } /** Normally loads no rows, because loading all of them for one page would stall a node with many keys. */
+  }
+
+  /** Normally loads no rows, because loading all of them for one page would stall a node with many keys. */
   keysFrom(start: string, count: number): readonly string[] {
     const stored = this.#stored?.keysFrom(start, count);
     if (stored === null) this.#takeRest();
@@ -390,6 +392,7 @@ export function scanPage(
 ): ScanPage {
   const entriesMax = Math.max(1, Math.min(limit, bounds.scanEntriesMax));
   const changed = pending?.keys.filter((key) => isInRange(key, { prefix, after })).sort() ?? [];
+  // Appending a null character gives the lowest key that is greater than `after`.
   const start = after === null || after < prefix ? prefix : `${after}\0`;
   // Each unmerged write may delete a key, and one more key shows whether another page follows.
   const candidates = source.keysFrom(start, entriesMax + changed.length + 1);

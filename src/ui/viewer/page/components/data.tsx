@@ -33,7 +33,8 @@ export function Data({ state, clusterState }: DataProps) {
   const key = pick === null ? shownKey(state) : '';
   const id = key === '' ? pick?.id : partitionOfKey(key, partitions.length);
   const current = partitions.find((each) => each.id === id) ?? null;
-  const changedAt = Math.max(...partitions.map(({ t }) => t));
+  // The latest time would not do, because the events of one status can arrive in several batches.
+  const times = partitions.map(({ t }) => t).join();
   const nodes = JSON.stringify([
     members,
     clusterState.sortedNodes.map(({ condition }) => condition),
@@ -49,13 +50,12 @@ export function Data({ state, clusterState }: DataProps) {
         <KeyRoute {...{ state, clusterState, ring, current }} keyText={key} />
         <div class="placement">
           {moves !== null && <p class="moves" aria-live="polite">{`Latest change: ${moves}.`}</p>}
-
           <HashRing {...shared} ring={ring} keyText={key} />
           <ReplicaGrid {...shared} members={members} onSelect={(node) => state.toggleNode(node)} />
         </div>
       </>
     );
-  }, [changedAt, partitions.length, nodes, id, key, state.key, state.selected]);
+  }, [times, nodes, id, key, state.key, state.selected]);
   const goToEnd = () => (state.isLive ? state.playhead.follow() : state.seek(state.range.end));
   return (
     <section class="data" aria-label="Data">

@@ -53,17 +53,22 @@ export function NodesPanel({ state, clusterState, run: given }: NodesProps) {
   );
 }
 
+/** Returns none if any replicas are unknown, as in a stopped cluster, because counts would be too low. */
+function locatedPartitions({ partitions }: ClusterState) {
+  const all = [...partitions.values()];
+  return all.every(({ voters }) => voters.length > 0) ? all : [];
+}
+
 type Cell = string | number | null | undefined;
 
 /** A node's cells by their headings. Undefined: this kind of cluster or run has no such column. */
 function cellsOf(node: ObservedNode, clusterState: ClusterState): Readonly<Record<string, Cell>> {
   const member = clusterState.members.get(node.name);
-  const partitions = [...clusterState.partitions.values()];
+  const partitions = locatedPartitions(clusterState);
   const { words, leads } = standingOf(node, clusterState);
   const counts = { Keys: member?.keys, Lag: member?.lag };
   if (partitions.length === 0) {
     const role = node.condition === 'up' && words !== '' ? words : undefined;
-
     return {
       State: node.condition,
       Role: role,
@@ -165,7 +170,8 @@ function NodeFacts({
   run,
 }: NodesProps & { readonly node: ObservedNode }) {
   const { name, replicas } = node;
-  const { isPbft, isForeign, words: names, partitions } = clusterState;
+  const { isPbft, isForeign, words: names } = clusterState;
+  const partitions = locatedPartitions(clusterState);
   const { words, term } = standingOf(node, clusterState);
   const member = clusterState.members.get(name);
   const hasRole = !isDown(node) && !isForeign;
@@ -190,9 +196,7 @@ function NodeFacts({
   return (
     <>
       <h3>{name}</h3>
-      {partitions.size > 0 && (
-        <p class="holdings">{describeHoldings(name, [...partitions.values()])}</p>
-      )}
+      {partitions.length > 0 && <p class="holdings">{describeHoldings(name, partitions)}</p>}
       {/* Keyed by position, so that the focus stays in place when Kill becomes Start. */}
       {commands.map(([label, ...command], at) => (
         <CommandRow key={at} label={label} words={command} run={run} />
