@@ -99,6 +99,14 @@ export interface TrialObservations {
   readonly hasMissedFault?: boolean;
   /** What the request has done in the survey, but not after this undo. */
   readonly cached?: Cached;
+  readonly limitations?: readonly Limitation[];
+}
+
+/** Something that keeps a request from being tested properly. Each is a warning. */
+export interface Limitation {
+  readonly kind: 'no-race' | 'allowed-server' | 'refused-server' | 'bypass' | 'row-security';
+  /** An address or a table. It becomes part of an id, so it must be the same in every search. */
+  readonly detail?: string;
 }
 
 export interface Cached {
