@@ -58,13 +58,14 @@ async function search(schema: string, requests: number, sample: () => number) {
   });
   const path = `for i in $(seq ${requests}); do curl -fsS -X POST "$URL/r$i"; done`;
   const samples: number[] = [];
-  const begin = (text: string) => void (text.startsWith('testing') && samples.push(sample()));
+  const report = (_: string, details: readonly string[]) =>
+    void (details.length > 0 && samples.push(sample()));
   const options = {
     name: temporaryName('bench'),
     basePort: undefined,
     timeMs: undefined,
     limit: { timeoutMs: 300_000, signal: new AbortController().signal },
-    progress: { ...noProgress, begin },
+    progress: { ...noProgress, report, fail: () => undefined },
     warn: () => undefined,
   };
   const config = { ...collectLists(() => []), command: ['sh', '-ec', path], settleMs: 200 };

@@ -273,3 +273,9 @@ export class YamlValue {
     return this.fail(`\`${this.#path.at(-1)}\` is missing: expected ${expected}`);
   }
 }
+
+/** YAML also allows `True` and `TRUE`. */
+export function readBoolean(found: YamlValue | null): boolean | undefined {
+  if (found === null) return undefined;
+  return found.oneOf(['true', 'false'], found.text().toLowerCase()) === 'true';
+}

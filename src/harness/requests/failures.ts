@@ -5,6 +5,7 @@ import { withVerdict } from '../../timeline/verdict.ts';
 import { type Cause, requestOf } from '../../verification/requests/causes.ts';
 import { formatFinding, trialOf } from '../../verification/requests/findings.ts';
 import { provesNothing } from '../../verification/requests/survey.ts';
+import type { RequestWarning } from '../../verification/requests/types.ts';
 import { ofCommand } from '../../verification/requests/wording.ts';
 import {
   formatAdviceOn,
@@ -15,14 +16,7 @@ import { eventsOfSteps } from '../../verification/trace/step-events.ts';
 import type { Steps } from './live-runs.ts';
 import { program, server } from './sql-proxy.ts';
 
-export interface LiveFailure {
-  readonly id: string;
-  readonly request: string;
-  /** The number of runs that have failed in this way. */
-  readonly count: number;
-  readonly message: string;
-  readonly faults: readonly string[];
-  readonly story: readonly string[];
+export interface LiveFailure extends RequestWarning {
   readonly advice: readonly string[];
   readonly events: readonly TimelineEvent[];
 }

@@ -83,6 +83,7 @@ export class LiveTrial implements TrialHost {
     return {
       location: null,
       beganMs: 0,
+      beganWallMs: this.#beganMs,
       attempts,
       writes: this.failure === null ? own.filter(({ atMs }) => atMs >= 0) : null,
       calls: kind === 'serial' || variant ? calls : [],

@@ -29,13 +29,18 @@ import { faultKinds, isStartFailure } from './live-trial.ts';
 import { checkVariables, probeLauncher, resolveAllowed, selectServers } from './servers.ts';
 import { liveTuning } from './tuning.ts';
 
+interface Progress extends WaitProgress {
+  report(text: string, details: readonly string[]): void;
+  fail(text: string): void;
+}
+
 interface SearchOptions {
   readonly name: string;
   readonly basePort: number | undefined;
   readonly limit: Limit;
   /** The longest that a response may take. */
   readonly timeMs: number | undefined;
-  readonly progress: WaitProgress;
+  readonly progress: Progress;
   /** Gets what the user must know before the start. */
   warn(text: string): void;
 }
@@ -44,10 +49,14 @@ export interface LiveResult {
   readonly search: RequestSearch;
   readonly runs: number;
   readonly failures: readonly LiveFailure[];
+  /** With `failOnWarnings`, they are among the failures too. */
+  readonly warnings: readonly LiveFailure[];
+  readonly isOutOfTime: boolean;
   /** It is deleted after `report`. */
   readonly cluster: Cluster;
 }
 
+const fixedSettings = { faults: faultKinds, hosts: [], instancesMax: 1, workers: 1 };
 const unobserved = [
   'files',
   'commits that change no rows',
@@ -68,23 +77,27 @@ export async function searchLive<Report>(
   const allowed = await resolveAllowed(allow);
   const scratch = new TemporaryDirectory(join(tmpdir(), 'dsys-path-'));
   const work = async (cluster: Cluster, isConfined: boolean) => {
-    const service = await LiveService.create(cluster, limit, scratch.path);
+    const deadline = new AbortController();
+    const signal = AbortSignal.any([limit.signal, deadline.signal]);
+    const service = await LiveService.create(cluster, { ...limit, signal }, scratch.path);
     const runs = new LiveRuns(service, { command, options, timeMs, scratch: scratch.path });
     try {
       progress.begin('running the setup');
       await service.setUp(settleMs);
       progress.done('PostgreSQL and the application are ready');
       progress.begin('running the path without faults');
-      const settings = { options, faults: faultKinds, hosts: [], budgetMs: durationMs, timeMs };
+      if (durationMs !== null) setTimeout(() => deadline.abort(), durationMs).unref();
+      const budget = { budgetMs: null, ...(durationMs !== null && { deadline: deadline.signal }) };
       const search = new RequestSearch(
-        { ...settings, instancesMax: 1, workers: 1, real: runs },
+        { ...fixedSettings, ...budget, options, timeMs, real: runs },
         runs.run,
-        createObserver(runs, progress),
+        createObserver(runs, progress, options.failOnWarnings),
       );
       await search.run().catch((error) => {
-        if (!limit.signal.aborted) throw error;
+        if (!signal.aborted) throw error;
         return search.conclude();
       });
+      const isOutOfTime = deadline.signal.aborted;
       if (search.causes.length === 0) assertNotInterrupted(limit);
       search.exclude([
         ...exclude('unobserved', [
@@ -95,10 +108,10 @@ export async function searchLive<Report>(
         ...exclude('refused-connection', await service.applications.listRefusals()),
         ...exclude('allowed-connection', allow),
       ]);
-      const failures = search.causes.map((cause) =>
-        explain(cause, runs.steps.get(cause.example.plan)),
+      const [failures = [], warnings = []] = [search.causes, search.warnings].map((causes) =>
+        causes.map((cause) => explain(cause, runs.steps.get(cause.example.plan))),
       );
-      return await report({ search, runs: runs.count, failures, cluster });
+      return await report({ search, runs: runs.count, failures, warnings, isOutOfTime, cluster });
     } catch (error) {
       throw withKeptLogs(cluster, await withRefusals(error, service));
     } finally {
@@ -120,17 +133,22 @@ export async function searchLive<Report>(
   }
 }
 
-function createObserver({ steps }: LiveRuns, progress: WaitProgress): SearchObserver {
+function createObserver(
+  { steps }: LiveRuns,
+  progress: Progress,
+  failOnWarnings: boolean,
+): SearchObserver {
   const shown = new Set<string>();
   const failed = new WeakSet<Plan>();
   return {
-    onProgress: (parts) => progress.begin(parts.join(', ')),
+    onProgress: ([text = '', ...details]) => progress.report(text, details),
     onTrial: (plan) => failed.has(plan) || steps.delete(plan),
     // A search can take many minutes, and the user may not want to wait for its end.
     onFinding(finding) {
       const message = formatFinding(finding, ofCommand);
       failed.add(finding.plan);
-      if (shown.size < shown.add(message).size) progress.warn(message);
+      if (shown.size < shown.add(message).size)
+        progress[finding.isWarning && !failOnWarnings ? 'warn' : 'fail'](message);
     },
   };
 }

@@ -16,7 +16,7 @@ import { readGivenFile } from '../../foundation/atomic-files.ts';
 import { unknownChoice } from '../../foundation/did-you-mean.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { parseWhole, ranges } from '../../foundation/home/settings.ts';
-import { isExtension, readYaml, type YamlValue } from '../../foundation/home/yaml.ts';
+import { isExtension, readBoolean, readYaml, type YamlValue } from '../../foundation/home/yaml.ts';
 import { isRoot } from '../../foundation/nobody.ts';
 import { recipeNames } from '../../foundation/package.ts';
 import { extendedPath } from '../../foundation/search-path.ts';
@@ -155,12 +155,6 @@ function inheritedVariables(unset: YamlValue | null): Texts {
   return Object.fromEntries(
     Object.entries(process.env as Texts).filter(([name]) => !isUnset(name)),
   );
-}
-
-/** YAML also allows `True` and `TRUE`. */
-function readBoolean(found: YamlValue | null): boolean | undefined {
-  if (found === null) return undefined;
-  return found.oneOf(['true', 'false'], found.text().toLowerCase()) === 'true';
 }
 
 function optional<Value>(found: YamlValue | null, read: (found: YamlValue) => Value) {

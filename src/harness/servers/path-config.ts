@@ -1,19 +1,20 @@
 // The happy path of `dsys run --requests` and its options, from the key `requests` of a configuration file.
 
 import { parseDuration } from '../../foundation/home/settings.ts';
-import type { YamlValue } from '../../foundation/home/yaml.ts';
+import { readBoolean, type YamlValue } from '../../foundation/home/yaml.ts';
 import type { CommandLine } from '../../foundation/wire/server-facts.ts';
 import { readCommand } from './command-line.ts';
 
 const listKeys = ['accept', 'ignore', 'atLeastOnce', 'except', 'idempotent', 'allow'] as const;
 /** A test checks that this list matches the JSON Schema. */
-export const pathKeys = ['command', ...listKeys, 'settle', 'duration'];
+export const pathKeys = ['command', ...listKeys, 'failOnWarnings', 'settle', 'duration'];
 
 type ListKey = (typeof listKeys)[number];
 type Lists = Readonly<Record<ListKey, readonly string[]>>;
 
 export interface PathConfig extends Lists {
   readonly command: CommandLine;
+  readonly failOnWarnings?: boolean;
   readonly settleMs?: number | undefined;
   readonly durationMs?: number | undefined;
 }
@@ -26,6 +27,7 @@ export function readPathConfig(found: YamlValue): PathConfig {
   return {
     ...collectLists(readList),
     command: command === null ? [] : readCommand(command),
+    failOnWarnings: readBoolean(found.maybe('failOnWarnings')) ?? false,
     settleMs: found.maybe('settle')?.parsed(parseDuration),
     durationMs: found.maybe('duration')?.parsed(parseDuration),
   };

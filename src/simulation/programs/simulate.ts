@@ -35,6 +35,7 @@ export type {
   OutsideCall,
   RequestResult,
   RequestsOptions,
+  RequestWarning,
   ResponseData,
 } from '../../verification/requests/types.ts';
 export type {

@@ -7,6 +7,7 @@ import type {
   NotCompared,
   RequestResult,
   RequestsOptions,
+  RequestWarning,
 } from '../../verification/requests/types.ts';
 
 /**
@@ -263,6 +264,8 @@ export interface SimulateResult {
   readonly sometimes: Readonly<Record<string, number>>;
   /** Only with the option `requests`, in the order of the path. */
   readonly requests?: readonly RequestResult[];
+  /** Only with the option `requests`: those that are not accepted. */
+  readonly warnings?: readonly RequestWarning[];
   /** Only with the option `requests`. Everything else that it has observed is as without faults. */
   readonly notCompared?: readonly NotCompared[];
   /** Only with the option `requests`: one for each entry of `accept`. */

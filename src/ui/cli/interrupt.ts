@@ -1,7 +1,8 @@
 // Handles Ctrl-C and other signals that end a command. By default the process exits immediately with code
 // 130; work that must clean up receives an AbortSignal instead, whose reason is the name of the signal.
 
-import type { WaitLimit, WaitProgress } from '../../cluster/wait-until.ts';
+import type { WaitLimit } from '../../cluster/wait-until.ts';
+import type { Phases } from '../terminal/phases.ts';
 import type { ServedRequest } from './command.ts';
 import type { Output } from './output.ts';
 
@@ -36,10 +37,7 @@ export function interrupt(signal: NodeJS.Signals): boolean {
 export async function withProgress<Result>(
   output: Output,
   timeoutMs: number,
-  work: (
-    limit: WaitLimit & { readonly signal: AbortSignal },
-    progress: WaitProgress,
-  ) => Promise<Result>,
+  work: (limit: WaitLimit & { readonly signal: AbortSignal }, progress: Phases) => Promise<Result>,
 ): Promise<Result> {
   return interruptible(async (signal) => {
     const phases = await output.phases();

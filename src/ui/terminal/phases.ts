@@ -5,6 +5,9 @@ import type { WaitProgress } from '../../cluster/wait-until.ts';
 import { bar, durationText, paletteFor } from './text.ts';
 
 export interface Phases extends WaitProgress {
+  /** Like `begin`, but without a spinner, it prints a line whenever `text` changes. */
+  report(text: string, details: readonly string[]): void;
+  fail(text: string): void;
   /** Removes the spinner; the caller prints the error. */
   stop(): void;
 }
@@ -25,6 +28,8 @@ const silent: Phases = {
   count: () => {},
   done: () => {},
   warn: () => {},
+  report: () => {},
+  fail: () => {},
   stop: () => {},
 };
 
@@ -37,12 +42,14 @@ async function spinner(): Promise<Phases> {
       void line.start(`${bar(done, total, barWidth)} ${done}/${total} ${text}`),
     done: (text) => void line.succeed(text),
     warn: (text) => void line.warn(text),
+    report: (text, details) => void line.start([text, ...details].join(', ')),
+    fail: (text) => void line.fail(text),
     stop: () => void line.stop(),
   };
 }
 
 function plainLines(): Phases {
-  const { green, yellow } = paletteFor(process.stderr);
+  const { green, yellow, red } = paletteFor(process.stderr);
   let shown = '';
   return {
     begin: () => {},
@@ -55,6 +62,11 @@ function plainLines(): Phases {
     },
     done: (text) => void process.stderr.write(`${green('✔')} ${text}\n`),
     warn: (text) => void process.stderr.write(`${yellow('⚠')} ${text}\n`),
+    report: (text, details) => {
+      if (text !== shown) process.stderr.write(`  ${[text, ...details].join(', ')}\n`);
+      shown = text;
+    },
+    fail: (text) => void process.stderr.write(`${red('✖')} ${text}\n`),
     stop: () => {},
   };
 }

@@ -29,6 +29,13 @@ export interface Change {
   readonly values: Row;
   /** The value that an update has replaced, unless it was null. */
   readonly previous?: string | undefined;
+  readonly clock?: Clock;
+}
+
+/** The time of day at which a run has sent its request, and how much later it has made its last write. */
+export interface Clock {
+  readonly sentMs: number;
+  readonly lastedMs: number;
 }
 
 /** A version of a row, with how many more of it there are than before. */

@@ -24,9 +24,6 @@ export interface Link {
 }
 
 const word = /[\w-]+/g;
-const timeOfDay = /(?<![\da-f])\d\d?:\d\d(?![\da-f])/;
-const compactTime = /^(\d{4})(\d\d)(\d\d)[T-]?(\d\d)(\d\d)(?:\d\d(?:\d{3})?)?Z?$/;
-const dayMs = 86_400_000;
 /** A value is found by its first word, or if it has this length, by so many of its first characters. */
 const prefixLength = 24;
 
@@ -51,26 +48,6 @@ export function countLinks(values: readonly GeneratedValue[]): ReadonlyMap<strin
     }
   }
   return links;
-}
-
-/**
- * True if a value has followed the clock from one run to another, which was at most `spanMs` later. A random
- * number of ten digits also reads as a time, but differs by years.
- */
-export function followsClock(one: string, other: string, spanMs: number): boolean {
-  if (timeOfDay.test(one) && timeOfDay.test(other)) return true;
-  const parseDate = (text: string) =>
-    /^\d{1,11}$/.test(text) ? Number.NaN : Date.parse(text.replace(compactTime, '$1-$2-$3T$4:$5Z'));
-  if (Math.abs(parseDate(one) - parseDate(other)) <= spanMs + dayMs) return true;
-  return Math.abs(parseTimeMs(one) - parseTimeMs(other)) <= spanMs;
-}
-
-/** Returns NaN unless the text is a timestamp of SQL or JSON, or a number that counts from 1970. */
-export function parseTimeMs(text: string): number {
-  if (/^\d{4}-\d\d-\d\d/.test(text)) return Date.parse(text);
-  // Since 2001, a time has ten digits in seconds, and three more in each smaller unit.
-  const digits = /^\d*/.exec(text)?.[0].length ?? 0;
-  return digits >= 10 && digits % 3 === 1 ? Number(text) * 10 ** (13 - digits) : Number.NaN;
 }
 
 /** Leaves what lies between the first word and the last, so that Base64 matches without its padding. */

@@ -6,7 +6,8 @@
 //   a table has another name in a variant       its rows, under the other words of its name
 //   two columns share such a value in all runs  whether they still do
 //   such values have a relation in all runs     whether they still have it; see relations.ts
-//   a value or a row exists in only one run     nothing of that column, or of such rows
+//   a value or a row exists in only one run     nothing of that value, or of such rows
+//   JSON has other keys in a variant            the entries, without those keys; see paths.ts
 //   a change also happens without the request   in that table or column, only the request's own rows
 //
 // Whatever is left out, of the reference or of an effect that is compared with it, is named in `masks`.
@@ -14,8 +15,10 @@
 import { groupBy } from '../../foundation/arrays.ts';
 import { type Change, placeOf, subjectOf } from './changes.ts';
 import { splitIntoLeaves } from './leaves.ts';
-import { countLinks, followsClock, type Link } from './links.ts';
+import { countLinks, type Link } from './links.ts';
+import { PathMask } from './paths.ts';
 import { type GeneratedCell, listRelations, type Relation } from './relations.ts';
+import { followsClock } from './times.ts';
 import { createNameMask, WordMask } from './words.ts';
 
 export type MaskReason =
@@ -23,16 +26,9 @@ export type MaskReason =
   | 'volatile'
   | 'unstable'
   | 'background'
-  | 'read'
-  | 'refusal'
+  | 'time'
   | 'repeated'
   | 'generated-name';
-
-/** Changes that happen although the request has no effect. */
-export interface Noise {
-  readonly reason: MaskReason;
-  readonly changes: readonly Change[];
-}
 
 export interface ReferenceRuns {
   readonly effect: readonly Change[];
@@ -44,7 +40,8 @@ export interface ReferenceRuns {
   readonly generated: readonly string[];
   /** How much later than in the plain run something can happen in a variant. */
   readonly spanMs: number;
-  readonly noise: readonly Noise[];
+  /** Changes that happen although the request has no effect. */
+  readonly noise: readonly Change[];
   /** Tables, and columns as `table.column`. */
   readonly ignore: readonly string[];
   /** Tables that must get their rows at least once, such as that of a mail server. */
@@ -91,9 +88,10 @@ export class Reference {
   readonly masks = new Map<string, MaskReason>();
   readonly #ignored: ReadonlySet<string>;
   readonly #atLeastOnce: readonly string[];
-  readonly #noisySubjects = new Map<string, MaskReason>();
-  /** Subjects, and columns of subjects. */
+  readonly #noisySubjects: ReadonlySet<string>;
+  /** The subjects of which the runs have different numbers. */
   readonly #unstable = new Set<string>();
+  readonly #paths = new Map<string, PathMask>();
   /** The cells that are generated, by their subjects and names. */
   readonly #volatile = new Map<string, WordMask>();
   readonly #times = new Set<string>();
@@ -116,15 +114,14 @@ export class Reference {
     this.#maskName = createNameMask(tables, tablesOfVariants);
     const effect = this.#rename(runs.effect);
     const variants = runs.variants.map((variant) => this.#rename(variant));
-    const noise = runs.noise.map((each) => ({ ...each, changes: this.#rename(each.changes) }));
-    for (const { reason, changes } of noise.toReversed())
-      for (const change of changes) this.#noisySubjects.set(subjectOf(change), reason);
+    const noise = this.#rename(runs.noise);
+    this.#noisySubjects = new Set(noise.map(subjectOf));
     const wanted = effect.filter((change) => !this.#isIgnored(change));
     this.#ownValues = this.#findOwnValues(wanted, variants, noise);
     // Remove the noise first, or its values would make a column of the request volatile. Inserted rows are
     // identified by their other values, so their noise is recognized only afterwards.
     const likelyOwn = this.#withoutNoise(wanted, noise);
-    for (const variant of variants) this.#learn(likelyOwn, variant);
+    this.#learn([likelyOwn, ...variants]);
     const own = this.#withoutNoise(likelyOwn, noise);
     this.#ownRows = new Set(own.map((change) => this.#identify(change)));
     this.#expected = this.#select(own);
@@ -229,7 +226,7 @@ export class Reference {
   #findOwnValues(
     effect: readonly Change[],
     variants: ReferenceRuns['variants'],
-    noise: readonly Noise[],
+    noise: readonly Change[],
   ): ReadonlySet<string> {
     const valuesOf = (changes: readonly Change[]) =>
       new Set(
@@ -239,7 +236,7 @@ export class Reference {
           )
           .flatMap((change) => cellsOf(change).map((cell) => identifyValue(change, cell))),
       );
-    const ofNoise = valuesOf(noise.flatMap(({ changes }) => changes));
+    const ofNoise = valuesOf(noise);
     const ofVariants = variants.map(valuesOf);
     return new Set(
       [...valuesOf(effect)].filter(
@@ -248,66 +245,68 @@ export class Reference {
     );
   }
 
-  #withoutNoise(changes: readonly Change[], noise: readonly Noise[]): readonly Change[] {
-    const rows = new Set(
-      noise.flatMap((each) => each.changes.map((change) => this.#identify(change))),
-    );
-    for (const change of changes) {
-      const reason = this.#noisySubjects.get(subjectOf(change));
-      if (reason !== undefined) this.masks.set(placeOf(change), reason);
-    }
+  #withoutNoise(changes: readonly Change[], noise: readonly Change[]): readonly Change[] {
+    const rows = new Set(noise.map((change) => this.#identify(change)));
+    for (const change of changes)
+      if (this.#noisySubjects.has(subjectOf(change))) this.masks.set(placeOf(change), 'background');
     return changes.filter((change) => !rows.has(this.#identify(change)));
   }
 
-  #learn(effect: readonly Change[], variant: readonly Change[]): void {
-    const others = groupBy(variant, subjectOf);
-    const ours = groupBy(effect, subjectOf);
-    for (const [subject, [example]] of new Map([...others, ...ours])) {
-      const one = ours.get(subject) ?? [];
-      const other = others.get(subject) ?? [];
+  #learn(effects: readonly (readonly Change[])[]): void {
+    const bySubject = effects.map((effect) => groupBy(effect, subjectOf));
+    for (const [subject, [example]] of new Map(bySubject.flatMap((each) => [...each]))) {
+      const [plain = [], ...variants] = bySubject.map((each) => each.get(subject) ?? []);
       const isNoisy = this.#noisySubjects.has(subject);
-      if (example === undefined || this.#isIgnored(example) || (isNoisy && one.length === 0))
+      if (example === undefined || this.#isIgnored(example) || (isNoisy && plain.length === 0))
         continue;
-      if (isNoisy ? other.length > 0 : other.length === one.length)
-        this.#learnCells(example, one, other);
-      else {
+      if (variants.every(({ length }) => (isNoisy ? length > 0 : length === plain.length))) {
+        this.#learnPaths(example, [plain, ...variants]);
+        for (const variant of variants) this.#learnCells(example, plain, variant);
+      } else {
         this.#unstable.add(subject);
         this.masks.set(placeOf(example), 'unstable');
       }
     }
   }
 
+  #learnPaths(example: Change, runs: readonly (readonly Change[])[]): void {
+    const mask = new PathMask(runs.map((changes) => changes.flatMap(cellsOf).map(pathOf)));
+    this.#paths.set(subjectOf(example), mask);
+    for (const name of mask.fixedKeys.keys()) this.#name(example, `${name}.*`, 'generated-name');
+    for (const name of mask.optional) this.#name(example, name, 'unstable');
+  }
+
   #learnCells(example: Change, one: readonly Change[], other: readonly Change[]): void {
-    const subject = subjectOf(example);
-    const ours = groupBy(one.flatMap(cellsOf), ({ name }) => name);
-    const theirs = groupBy(other.flatMap(cellsOf), ({ name }) => name);
-    for (const [name, cells] of new Map([...theirs, ...ours])) {
-      const { column } = cells[0] as Cell;
-      const place = placeOf({ table: example.table, column });
+    const byName = (changes: readonly Change[]) =>
+      groupBy(
+        changes.flatMap((change) => this.#listCells(change)),
+        ({ name }) => name,
+      );
+    const theirs = byName(other);
+    for (const [name, cells] of byName(one)) {
       const texts = cells.map(({ value }) => String(value));
       const others = theirs.get(name)?.map(({ value }) => String(value)) ?? [];
       const values = new Set(others);
       const at = texts.findIndex((text) => !values.has(text));
       // The key of an update says which row has changed, even if the database has once generated it.
-      const isGenerated = example.kind === 'insert' && this.#generated.has(place);
-      if (!ours.has(name) || !theirs.has(name)) {
-        this.#unstable.add(`${subject} ${column}`);
-        this.masks.set(place, 'unstable');
-      } else if (isGenerated || at >= 0) {
-        const key = `${subject} ${name}`;
-        const mask = this.#volatile.get(key) ?? new WordMask();
-        this.#volatile.set(key, mask);
-        if (isGenerated) mask.giveUp();
-        else mask.learn(texts, others);
-        if (
-          !isGenerated &&
-          followsClock(`${texts[at]}`, `${others[at] ?? others[0]}`, this.#spanMs)
-        )
-          this.#times.add(key);
-        const path = place + name.slice(column.length).replaceAll(/\.\d+/g, '[]');
-        if (!this.masks.has(path)) this.masks.set(path, 'volatile');
-      }
+      const isGenerated =
+        example.kind === 'insert' && this.#generated.has(`${example.table}.${cells[0]?.column}`);
+      if (!isGenerated && at < 0) continue;
+      const key = `${subjectOf(example)} ${name}`;
+      const mask = this.#volatile.get(key) ?? new WordMask();
+      this.#volatile.set(key, mask);
+      if (isGenerated) mask.giveUp();
+      else mask.learn(texts, others);
+      const plain = { value: `${texts[at]}`, clock: one[0]?.clock };
+      const variant = { value: `${others[at] ?? others[0]}`, clock: other[0]?.clock };
+      if (!isGenerated && followsClock(plain, variant, this.#spanMs)) this.#times.add(key);
+      this.#name(example, name, this.#times.has(key) ? 'time' : 'volatile');
     }
+  }
+
+  #name({ table }: Change, path: string, reason: MaskReason): void {
+    const name = `${table}.${path.replaceAll(/\.\d+(?=\.|$)/g, '[]')}`;
+    if (!this.masks.has(name) || reason === 'unstable') this.masks.set(name, reason);
   }
 
   #select(changes: readonly Change[]): readonly MaskedChange[] {
@@ -318,36 +317,46 @@ export class Reference {
   }
 
   #isNoise(change: Change): boolean {
-    const reason = this.#noisySubjects.get(subjectOf(change));
-    if (reason === undefined || this.#ownRows.has(this.#identify(change))) return false;
-    this.masks.set(placeOf(change), reason);
+    if (!this.#noisySubjects.has(subjectOf(change)) || this.#ownRows.has(this.#identify(change)))
+      return false;
+    this.masks.set(placeOf(change), 'background');
     return true;
   }
 
+  /** The cells that are compared, with their real values. */
+  #listCells(change: Change): readonly Cell[] {
+    const mask = this.#paths.get(subjectOf(change));
+    return cellsOf(change).flatMap((cell) => {
+      const name = mask ? mask.apply(pathOf(cell)) : cell.name;
+      return name === null || this.#isIgnored({ table: change.table, column: cell.column })
+        ? []
+        : { ...cell, name };
+    });
+  }
+
+  #maskValue(change: Change, cell: Cell): string | null {
+    const mask = this.#volatile.get(`${subjectOf(change)} ${cell.name}`);
+    if (mask === undefined || this.#ownValues.has(identifyValue(change, cell))) return cell.value;
+    return mask.apply(String(cell.value));
+  }
+
   #mask(change: Change): MaskedChange {
-    const subject = subjectOf(change);
-    const { table } = change;
-    const cells = cellsOf(change)
-      .filter(
-        ({ column }) =>
-          !this.#isIgnored({ table, column }) && !this.#unstable.has(`${subject} ${column}`),
-      )
-      .map((cell) => {
-        const mask = this.#volatile.get(`${subject} ${cell.name}`);
-        if (mask === undefined || this.#ownValues.has(identifyValue(change, cell))) return cell;
-        return { ...cell, value: mask.apply(String(cell.value)) };
-      });
-    return { ...change, cells };
+    const cells = this.#listCells(change).map((cell) => ({
+      ...cell,
+      value: this.#maskValue(change, cell),
+    }));
+    const hasGeneratedKeys = this.#paths.get(subjectOf(change))?.fixedKeys.size;
+    return { ...change, cells: hasGeneratedKeys ? numberEntries(cells) : cells };
   }
 
   #listGenerated(changes: readonly MaskedChange[]): readonly Generated[] {
     return changes.flatMap((change) => {
-      const masked = new Map(change.cells.map(({ name, value }) => [name, value]));
       const before = new Map(change.previous ? splitIntoLeaves(change.previous) : []);
-      return cellsOf(change)
-        .filter(({ name, value }) => masked.has(name) && masked.get(name) !== value)
+      return this.#listCells(change)
+        .filter((cell) => this.#maskValue(change, cell) !== cell.value)
         .map((cell) => ({
           change,
+          clock: change.clock,
           cell,
           key: `${subjectOf(change)} ${cell.name}`,
           value: String(cell.value),
@@ -394,10 +403,25 @@ function cellsOf({ key, values }: Change): readonly Cell[] {
   );
 }
 
+function pathOf({ column, name }: Cell): readonly string[] {
+  return name.slice(column.length).split('.').with(0, column);
+}
+
+/** Entries with generated keys come in any order and have one name, so they are sorted and numbered. */
+function numberEntries(cells: readonly Cell[]): readonly Cell[] {
+  const sorted = cells.toSorted((a, b) =>
+    `${a.name} ${a.value}` < `${b.name} ${b.value}` ? -1 : 1,
+  );
+  return [...groupBy(sorted, ({ name }) => name)].flatMap(([name, all]) =>
+    all.map((cell, at) => (at === 0 ? cell : { ...cell, name: `${name} #${at + 1}` })),
+  );
+}
+
 function identifyValue(change: Change, { name, value }: Cell): string {
   return JSON.stringify([subjectOf(change), name, value]);
 }
 
-function fingerprint(change: MaskedChange): string {
+/** Equal for changes that count as the same. */
+export function fingerprint(change: MaskedChange): string {
   return JSON.stringify([subjectOf(change), change.cells.map(({ name, value }) => [name, value])]);
 }

@@ -6,10 +6,9 @@
 //   amount     an update moves a value by the same amount     a lost debit of a random balance
 //   time       a time is as far from the clock in all runs    two payments that extend a subscription once
 
-import { parseTimeMs } from './links.ts';
+import { parseTimeMs, type TimedValue } from './times.ts';
 
-export interface GeneratedCell {
-  readonly value: string;
+export interface GeneratedCell extends TimedValue {
   /** The value before an update. */
   readonly previous: string | undefined;
 }
@@ -23,7 +22,7 @@ export interface Relation {
 /** Floating-point numbers lose this share of their size in a subtraction. */
 const rounding = 1e-12;
 
-/** `cells` are those of one place in the plain run. Two runs may be `spanMs` apart. */
+/** `cells` are those of one place in the plain run. A time may be off by `spanMs`. */
 export function listRelations(
   cells: readonly GeneratedCell[],
   isTime: boolean,
@@ -33,7 +32,7 @@ export function listRelations(
   // Requests that are sent at once may well store the same time.
   const relations: readonly Relation[] = isTime
     ? [
-        { kind: 'time', holds: isNear(cells, ({ value }) => parseTimeMs(value), spanMs) },
+        { kind: 'time', holds: (actual) => areOnTime(cells, actual, spanMs) },
         { kind: 'amount', holds: isNear(cells, (cell) => amountOf(cell, parseTimeMs), 1) },
       ]
     : [
@@ -41,6 +40,24 @@ export function listRelations(
         { kind: 'distinct', holds: areDistinct },
       ];
   return relations.filter(({ holds }) => holds(cells));
+}
+
+/** Real runs are minutes apart, so a time must be either the same, or as far from its own request. */
+function areOnTime(
+  expected: readonly TimedValue[],
+  actual: readonly TimedValue[],
+  spanMs: number,
+): boolean {
+  const [ours = [], theirs = []] = [expected, actual].map((cells) =>
+    cells.map(({ value }) => parseTimeMs(value)).sort((a, b) => a - b),
+  );
+  const { sentMs = 0, lastedMs = 0 } = actual[0]?.clock ?? {};
+  const elapsedMs = sentMs - (expected[0]?.clock?.sentMs ?? sentMs);
+  // A restart can take longer than `spanMs`, and the retry then stores a later time.
+  const shifts = [0, elapsedMs, elapsedMs + lastedMs];
+  return theirs.every((ms, at) =>
+    shifts.some((shift) => Math.abs(ms - Number(ours[at]) - shift) <= spanMs),
+  );
 }
 
 function amountOf({ value, previous }: GeneratedCell, parse: (text: string) => number): number {

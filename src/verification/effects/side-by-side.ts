@@ -13,8 +13,12 @@ const differentRowsMax = 8;
 const sideLength = 30;
 const valueLengthMax = 24;
 
-export function formatSideBySide(comparison: Comparison, heading: string): readonly string[] {
-  const rows = tabulate(comparison, heading);
+export function formatSideBySide(
+  comparison: Comparison,
+  heading: string,
+  ofRun?: string,
+): readonly string[] {
+  const rows = tabulate(comparison, heading, ofRun);
   const whole = rows.filter(({ length }) => length > 1);
   const widths = [0, 1].map((at) => Math.max(...whole.map((row) => row[at]?.length ?? 0)));
   return rows.map((row) =>
@@ -27,7 +31,11 @@ export function formatSideBySide(comparison: Comparison, heading: string): reado
 }
 
 /** The first row has the headings. A last row with one cell says how many are left out. */
-export function tabulate(comparison: Comparison, heading: string): readonly (readonly string[])[] {
+export function tabulate(
+  comparison: Comparison,
+  heading: string,
+  ofRun = 'in this run',
+): readonly (readonly string[])[] {
   const { equal } = comparison;
   const different = pairDifferences(comparison);
   const pairs = [
@@ -40,7 +48,7 @@ export function tabulate(comparison: Comparison, heading: string): readonly (rea
       ({ kind, table }) => kind === 'insert' && kind === extra?.kind && table === extra.table,
     );
   const rows = [
-    ['', heading, 'in this run'],
+    ['', heading, ofRun],
     ...pairs.map(([left, right]) => [
       `${left === right ? ' ' : '✖'} ${(left ?? right)?.table}`,
       formatChange(left, right),

@@ -13,6 +13,8 @@ const waysToSplit = [
   /((?:(?!(?<=\d{4}-\d\d-\d\d) \d\d:)[\s"'<>&?,;()])+)/,
 ];
 const plainWord = /^[\p{L}:-]{5,}$/u;
+/** If all words of a list are generated, their number is still compared. */
+const list = /^[,; ]*\*([,; ]+\*)+[,; ]*$/;
 const nameSeparators = /([._])/;
 
 /** Learns which words of the texts in one place differ between runs, and replaces them with asterisks. */
@@ -49,7 +51,7 @@ class Positions {
     this.#separators = separators;
   }
 
-  /** Returns false if the words of the runs do not line up, or if none of them is fixed. */
+  /** Returns false if the words of the runs do not line up, or if nothing is left to compare. */
   learn(ours: readonly string[], theirs: readonly string[]): boolean {
     const byLength = (texts: readonly string[]) =>
       groupBy(
@@ -78,7 +80,7 @@ class Positions {
     const masked = new Set(theirs.map((text) => this.apply(text)));
     return (
       templates.every((template) => masked.has(template)) &&
-      templates.some((template) => /[\p{L}\p{N}]/u.test(template))
+      templates.some((template) => /[\p{L}\p{N}]/u.test(template) || list.test(template))
     );
   }
 

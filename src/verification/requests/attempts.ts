@@ -79,6 +79,7 @@ export class Attempts {
     const isHeld = hold && this.#host.injector.arm(hold);
     const held = this.#send(first as SendableRequest);
     await Promise.race([held, isHeld]);
+    if (this.#trial.pauseMs) await this.#host.wait(this.#trial.pauseMs);
     this.all.push(...(await Promise.all([held, ...others.map((each) => this.#send(each))])));
   }
 

@@ -7,9 +7,17 @@
 
 import { groupBy } from '../../foundation/arrays.ts';
 import { expectAmong, wrongArgument } from '../../foundation/input/arguments.ts';
-import { differencesIn } from '../effects/reference.ts';
+import { placeOf } from '../effects/changes.ts';
+import { differencesIn, type MaskedChange } from '../effects/reference.ts';
 import { listDifferentPlaces } from '../effects/side-by-side.ts';
-import { type Finding, type Kind, kindNames, trialOf } from './findings.ts';
+import {
+  type Finding,
+  isLimitation,
+  type Kind,
+  kindNames,
+  type Match,
+  trialOf,
+} from './findings.ts';
 
 export interface Cause {
   readonly id: string;
@@ -123,16 +131,28 @@ function haveOneCause(one: Group, other: Group): boolean {
   const isSame = (list: (group: Group) => readonly string[]) => `${list(one)}` === `${list(other)}`;
   const isShared = (list: (group: Group) => readonly string[]) =>
     list(one).some((item) => list(other).includes(item));
+  // A log that all requests write, or a server that all of them use, needs only one warning.
+  if (ours.isWarning || theirs.isWarning) {
+    const isSpecific = ours.match !== undefined || isLimitation(ours) || isShared(listRequests);
+    return isSpecific && areOfOneFamily(ours, theirs) && isSame(listPlaces);
+  }
   // A swallowed error of a COMMIT loses whatever each request has written.
   const areSwallowed = [ours, theirs].every(({ kind }) => kind === 'no-effect' || kind === 'lost');
   if (areSwallowed && isSame(listPoints)) return true;
   if (!areOfOneFamily(ours, theirs) || !isSame(([first]) => tablesOf(first))) return false;
   // Two routes may each lose updates of their own column of one table.
-  const listPlaces = (group: Group) => group.flatMap(placesOf);
   if (tablesOf(ours).length > 0 && !isShared(listPlaces)) return false;
-  if (ours.kind === 'error' || isShared(([first]) => requestOf(first).split(' + '))) return true;
+  if (ours.kind === 'error' || isShared(listRequests)) return true;
   // Both may lose a token at one INSERT, but if one has also deleted the old token, its bug is another.
   return isShared(listPoints) && isSame(listUses);
+}
+
+function listRequests([first]: Group): readonly string[] {
+  return requestOf(first).split(' + ');
+}
+
+function listPlaces(group: Group): readonly string[] {
+  return sortUnique(group.flatMap(placesOf));
 }
 
 /** The statements at which the faults or holds of a group are. */
@@ -152,7 +172,9 @@ function sortUnique(items: readonly string[]): readonly string[] {
   return [...new Set(items)].sort();
 }
 
-function areOfOneFamily({ kind }: Finding, other: Finding): boolean {
+function areOfOneFamily({ kind, match, isWarning }: Finding, other: Finding): boolean {
+  if (!isWarning !== !other.isWarning) return false;
+  if (isWarning && match && other.match) return true;
   return [[kind], ...families].some((each) => each.includes(kind) && each.includes(other.kind));
 }
 
@@ -161,10 +183,17 @@ function rankOf({ kind }: Finding): number {
   return kindNames.indexOf(kind);
 }
 
-function tablesOf({ kind, match, detail = '' }: Finding): readonly string[] {
-  if (match !== undefined)
-    return sortUnique(differencesIn(match.comparison).map(({ table }) => table));
-  if (kind === 'unusual-response') return [detail];
+/** A failed attempt is identified by what it leaves, which would otherwise be accepted whatever it is. */
+function listChanges(kind: Kind, { comparison }: Match): readonly MaskedChange[] {
+  return kind === 'partial'
+    ? [...comparison.equal, ...comparison.extra]
+    : differencesIn(comparison);
+}
+
+function tablesOf(finding: Finding): readonly string[] {
+  const { kind, match, detail = '' } = finding;
+  if (match !== undefined) return sortUnique(listChanges(kind, match).map(({ table }) => table));
+  if (kind === 'unusual-response' || isLimitation(finding)) return detail === '' ? [] : [detail];
   // An error can contain generated values and line numbers.
   const error = detail.replaceAll(/[\w-]*\d[\w-]*/g, '*').replaceAll(/\s+/g, ' ');
   return kind === 'error' || kind === 'path' ? [error.trim()] : [];
@@ -173,5 +202,6 @@ function tablesOf({ kind, match, detail = '' }: Finding): readonly string[] {
 /** If a request has no effect at all, its columns would only make the id longer. */
 function placesOf(finding: Finding): readonly string[] {
   const { kind, match } = finding;
+  if (match && kind === 'partial') return listChanges(kind, match).map(placeOf);
   return match && kind !== 'no-effect' ? listDifferentPlaces(match.comparison) : tablesOf(finding);
 }

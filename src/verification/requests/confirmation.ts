@@ -2,9 +2,9 @@
 // or a slow worker can then cause a false alarm, so a finding counts only if it recurs from a clean start.
 
 import { covers, groupByCause, identify } from './causes.ts';
-import { isFinding, undecided, type Verdict } from './checks.ts';
-import type { Finding } from './findings.ts';
+import { type Finding, isFailure, isFinding, type Verdict } from './findings.ts';
 import { differsOnlyInValues, type References, type TrialResult } from './references.ts';
+import { noControl } from './shared-checks.ts';
 import { isUndecided } from './survey.ts';
 import { trialTuning } from './tuning.ts';
 
@@ -32,16 +32,18 @@ export class Confirmation {
     verdicts: readonly Verdict[],
     judge: Judge,
   ): Promise<readonly Verdict[]> {
-    const isNew = (known: readonly Finding[]) => (alarm: Finding) =>
-      !this.#isAccepted(alarm) && !known.some((each) => covers(each, alarm));
-    const alarms = verdicts.filter(isFinding).filter(isNew(this.#findings));
+    const alarms = verdicts.filter(isFinding).filter((each) => this.#isNew(each, this.#findings));
     if (alarms.length === 0) return verdicts;
-    if (!alarms.some(isNew(this.#alarms))) return [];
+    if (!alarms.some((each) => this.#isNew(each, this.#alarms))) return [];
     try {
       return await this.#repeat(result, alarms, judge);
     } catch (error) {
+      const { deadline } = this.references.survey.settings;
+      if (deadline?.aborted) return [this.#describeDoubt(alarms, 'no time was left to confirm it')];
       if (!isUndecided(error)) throw error;
-      return [describeDoubt(alarms, `cannot be checked from a clean start: ${error.message}`)];
+      return [
+        this.#describeDoubt(alarms, `cannot be checked from a clean start: ${error.message}`),
+      ];
     }
   }
 
@@ -64,9 +66,12 @@ export class Confirmation {
       // The alarm has already withstood all variants, and each of them would now cost a start.
       references.lastVariant = (references.lastVariant ?? 1) + 1;
       const verdicts = await judge(references, result);
-      const findings = verdicts.filter(isFinding);
+      // A warning confirms no failure, and one that every run has would confirm any alarm.
+      const findings = verdicts
+        .filter(alarms.some(isFailure) ? isFailure : isFinding)
+        .filter((each) => !each.isWarning || this.#isNew(each, this.#findings));
       doubt = 'clean starts do not agree on it';
-      if (verdicts.includes(undecided)) continue;
+      if (verdicts.includes(noControl)) continue;
       if (findings.length > 0) failures += 1;
       const recurs = findings.some((one) => previous.some((other) => haveOneCause(one, other)));
       if (recurs && (failures === trialTuning.cleanRunsMax || !findings.every(mayBeRandom))) {
@@ -83,7 +88,16 @@ export class Confirmation {
         return [...verdicts, { note: `a clean start refutes the alarm ${identify(alarms)}` }];
       }
     }
-    return [describeDoubt(alarms, doubt)];
+    return [this.#describeDoubt(alarms, doubt)];
+  }
+
+  #isNew(alarm: Finding, known: readonly Finding[]): boolean {
+    return !this.#isAccepted(alarm) && !known.some((each) => covers(each, alarm));
+  }
+
+  #describeDoubt(alarms: readonly Finding[], why: string): Verdict {
+    const isDoubt = this.references.survey.options.failOnWarnings || alarms.some(isFailure);
+    return { note: `the alarm ${identify(alarms)} is undecided: ${why}`, isDoubt };
   }
 }
 
@@ -97,8 +111,4 @@ function mayBeRandom({ plan, match }: Finding): boolean {
 
 function haveOneCause(one: Finding, other: Finding): boolean {
   return groupByCause([one, other]).length === 1;
-}
-
-function describeDoubt(alarms: readonly Finding[], why: string): Verdict {
-  return { note: `the alarm ${identify(alarms)} is undecided: ${why}`, isDoubt: true };
 }

@@ -129,10 +129,10 @@ export async function listFaults(references: References): Promise<Rounds> {
 
 /**
  * Returns the calls that a request causes: all until its response, and later ones that are not made
- * without it. Of the calls of a loop, only the first two and the last are kept.
+ * without it. Of the calls of a loop, only the first few and the last are kept.
  */
 export function selectCalls(
-  { survey, without, firstTime }: References,
+  { survey, without, firstTime, exclusions }: References,
   { calls }: TrialResult,
 ): readonly Call[] {
   const idle = calls.filter(({ phase }) => phase === 'idle').map(({ shape }) => shape);
@@ -158,6 +158,9 @@ export function selectCalls(
     [...loops.values()].flatMap((loop) => [...loop.slice(0, loopStart), ...loop.slice(-1)]),
   );
   const selected = caused.filter((call) => kept.has(call));
+  exclusions.add(
+    caused.flatMap((call) => (kept.has(call) ? [] : { name: call.name, reason: 'loop' as const })),
+  );
   if (firstTime === null) return selected;
   const { table, reads, usualShapes } = firstTime;
   const firstNew = selected.findIndex(({ isWrite, shape }) => isWrite && !usualShapes.has(shape));

@@ -1,8 +1,9 @@
-// The kinds of failures that `requests` finds, with their sentences and remedies.
+// The kinds of failures and warnings that `requests` finds, with their sentences and remedies.
 
 import { inspect } from 'node:util';
 import type { Comparison } from '../effects/reference.ts';
 import { listDifferentPlaces, pairDifferences } from '../effects/side-by-side.ts';
+import { limitationKinds } from './observations.ts';
 import type { Plan, Trial } from './trial.ts';
 import type { Wording } from './wording.ts';
 
@@ -75,6 +76,42 @@ const kinds = {
     text: 'lacks an effect, and this part of its response is unusual',
     fix: 'report a failure with a status of 400 or above',
   },
+  'race-error': {
+    text: 'fails, although every serial order succeeds',
+    fix: 'insert with ON CONFLICT, take locks in one order, or repeat a transaction that loses a conflict',
+  },
+  partial: {
+    text: 'fails, and leaves part of its effect until it is retried',
+    fix: 'make its writes in one transaction',
+  },
+  'refusal-writes': {
+    text: 'is refused, but still changes data',
+    fix: 'check before the first write, or roll back before the refusal',
+  },
+  'spent-token': {
+    text: 'fails, and its retry is refused like a repetition',
+    fix: 'use up a single-use token in the transaction that has the effect; a CSRF token needs no fix',
+  },
+  'no-race': {
+    text: 'cannot race, because the service handles one request at a time',
+    fix: 'start it with several workers or threads, as with gunicorn --workers 2',
+  },
+  'allowed-server': {
+    text: 'uses a server whose state is neither restored nor compared',
+    fix: 'configure the application to work without that server, or test its use in another way',
+  },
+  'refused-server': {
+    text: 'is tested without a server that dsys refuses',
+    fix: 'point the application to a mock of that server, and pass --allow HOST:PORT',
+  },
+  bypass: {
+    text: 'is in a path that sends a request past the proxy, which is not tested',
+    fix: 'send every request to $URL, and let the application build its links from the Host header',
+  },
+  'row-security': {
+    text: 'runs as a superuser, to whom row-level security does not apply',
+    fix: 'create an ordinary role in the setup, and let the application connect as that role',
+  },
   'broken-path': {
     text: 'the path fails without faults',
     fix: 'correct the path or the service, and reset the variables of the test in the option setup',
@@ -94,7 +131,7 @@ const repeatedCall = [
   'If the call only reads, or replaces an earlier one, say so in requests.effectOf.',
 ];
 
-/** Requests that are sent one after the other, without faults. */
+/** A control: requests that are sent one after the other, without faults. */
 export type Serial = Pick<Trial, 'order'> & Partial<Pick<Trial, 'gapMs' | 'restarts' | 'variant'>>;
 
 export interface Match {
@@ -106,11 +143,29 @@ export interface Finding {
   readonly kind: Kind;
   readonly plan: Plan;
   readonly detail?: string;
+  /** True for what is a bug in some services, and intended in others. */
+  readonly isWarning?: boolean;
   /** The run without faults that comes closest, if the data differs. */
   readonly match?: Match;
   readonly isRetryRefused?: boolean;
   /** A longer `settleMs` that ends some of the differences, or all of them. */
   readonly wait?: { readonly settleMs: number; readonly isEnough: boolean };
+}
+
+/** A note is reported, but does not fail the test. With a doubt, the test does not pass either. */
+export type Verdict = Finding | { readonly note: string; readonly isDoubt?: boolean };
+
+export function isFinding(verdict: Verdict): verdict is Finding {
+  return 'kind' in verdict;
+}
+
+export function isFailure(verdict: Verdict): verdict is Finding {
+  return isFinding(verdict) && !verdict.isWarning;
+}
+
+/** True if it says how the request was tested, and not what the request has done. */
+export function isLimitation({ kind }: Finding): boolean {
+  return limitationKinds.some((each) => each === kind);
 }
 
 export function trialOf({ plan: { experiment } }: Finding): Trial | null {
@@ -126,9 +181,10 @@ export function formatFinding(finding: Finding, wording: Wording): string {
   const { kind, detail, wait } = finding;
   const { name, order = [], kind: how } = trialOf(finding) ?? {};
   if (wait?.isEnough) return `${name} needs more than ${wording.settleOption} after a fault`;
+  if (isLimitation(finding)) return [`${name} ${kinds[kind].text}`, detail ?? []].flat().join(': ');
   const repeated = {
     race: 'twice at once',
-    serial: kind === 'not-idempotent' ? '' : 'twice in a row',
+    serial: kind === 'not-idempotent' || kind === 'refusal-writes' ? '' : 'twice in a row',
     fault: '',
   };
   const manner = name?.includes(' + ') ? 'at once' : how && order.length > 1 && repeated[how];
@@ -175,7 +231,7 @@ function formatWiderRemedy({ kind, match }: Finding, wording: Wording): readonly
   if (kind === 'no-effect') return wording.hiddenFailureRemedy;
   if (kind === 'reused-key')
     return ['If the host accepts that difference, leave it out in requests.effectOf.'];
-  if (match === undefined) return [];
+  if (match === undefined || kind === 'partial') return [];
   const { comparison } = match;
   const places = listDifferentPlaces(comparison).map((place) => inspect(place));
   const advise = (option: 'ignore' | 'atLeastOnce') => [

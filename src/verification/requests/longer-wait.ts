@@ -17,11 +17,14 @@ const unfinished: readonly Kind[] = [
   'no-recovery',
 ];
 
-/** Returns the finding, with the `settleMs` that helps, if there is one. */
-export async function tryLongerWait(references: References, finding: Finding): Promise<Finding> {
+/** Returns the finding, with the `settleMs` that helps, if there is one. Null if the time is up. */
+export async function tryLongerWait(
+  references: References,
+  finding: Finding,
+): Promise<Finding | null> {
   const { kind, plan, match, isRetryRefused } = finding;
   const trial = trialOf(finding);
-  if (trial === null || !unfinished.includes(kind)) return finding;
+  if (trial === null || finding.isWarning || !unfinished.includes(kind)) return finding;
   const { options, settings } = references.survey;
   if (settings.real?.hasBackgroundWork() === false) return finding;
   const longMs = settings.real ? trialTuning.realLongSettleMs : trialTuning.longSettleMs;
@@ -31,7 +34,7 @@ export async function tryLongerWait(references: References, finding: Finding): P
   const experiment = { ...trial, settleMs, gapMs, expected: undefined };
   // In so much time, background work can exceed the limit for rows, or the user can press Ctrl-C.
   const result = await references.runTrial({ ...plan, experiment }).catch(ignoreFailure);
-  if (!result?.writes) return finding;
+  if (!result?.writes) return settings.deadline?.aborted ? null : finding;
   const isRetryAccepted = isRetryRefused && result.attempts.at(-1)?.isSuccess;
   if (match === undefined)
     return isRetryAccepted ? { ...finding, wait: { settleMs, isEnough: true } } : finding;

@@ -79,6 +79,8 @@ export interface TrialObservations {
   /** The line of the test that sends the request, in an explained run. */
   readonly location: string | null;
   readonly beganMs: number;
+  /** The time of day at `beganMs`, as the service sees it. */
+  readonly beganWallMs: number;
   readonly attempts: Attempt[];
   /** Null if the run has ended earlier. Their times count from `beganMs`. */
   writes: readonly TimedWrite[] | null;
@@ -102,9 +104,17 @@ export interface TrialObservations {
   readonly limitations?: readonly Limitation[];
 }
 
+export const limitationKinds = [
+  'no-race',
+  'allowed-server',
+  'refused-server',
+  'bypass',
+  'row-security',
+] as const;
+
 /** Something that keeps a request from being tested properly. Each is a warning. */
 export interface Limitation {
-  readonly kind: 'no-race' | 'allowed-server' | 'refused-server' | 'bypass' | 'row-security';
+  readonly kind: (typeof limitationKinds)[number];
   /** An address or a table. It becomes part of an id, so it must be the same in every search. */
   readonly detail?: string;
 }

@@ -11,6 +11,7 @@ export type RequestsSettings = RequestsOptions &
 
 const optionNames: readonly (keyof RequestsOptions)[] = [
   'accept',
+  'failOnWarnings',
   'ignore',
   'atLeastOnce',
   'except',
@@ -30,6 +31,7 @@ export function parseRequests(
   for (const name of Object.keys(given)) expectAmong('option of requests', name, optionNames);
   const {
     accept = [],
+    failOnWarnings = false,
     ignore = [],
     atLeastOnce = [],
     except = [],
@@ -41,6 +43,8 @@ export function parseRequests(
   for (const [name, list] of Object.entries({ accept, ignore, atLeastOnce, except, idempotent }))
     if (!Array.isArray(list) || list.some((each) => typeof each !== 'string'))
       throw wrongArgument(`requests.${name}`, 'a list of strings', list);
+  if (typeof failOnWarnings !== 'boolean')
+    throw wrongArgument('requests.failOnWarnings', 'true or false', failOnWarnings);
   for (const id of accept) expectId(id, wording.accept);
   for (const pattern of [...except, ...idempotent])
     if (!/^([A-Z-]+|\*) \/[^\s?]*( [\w.]+)?$/.test(pattern))
@@ -58,5 +62,5 @@ export function parseRequests(
       `a whole number from 1 to ${limits.settleMsMax}`,
       settleMs,
     );
-  return { ...given, accept, ignore, atLeastOnce, except, idempotent, settleMs };
+  return { ...given, accept, failOnWarnings, ignore, atLeastOnce, except, idempotent, settleMs };
 }

@@ -1,6 +1,7 @@
-// The runs without faults with which the trials of one target are compared. Most are needed only if a trial
+// The controls with which the trials of one target are compared. Most are needed only if a trial
 // differs from the first, so each is made when it is first asked for.
 
+import { assert } from '../../core/model/assert.ts';
 import {
   type Change,
   identifyRows,
@@ -9,14 +10,22 @@ import {
   subjectOf,
   type Write,
 } from '../effects/changes.ts';
-import { type Comparison, type Noise, Reference } from '../effects/reference.ts';
+import { type Comparison, Reference } from '../effects/reference.ts';
 import type { Relation } from '../effects/relations.ts';
 import { pairDifferences } from '../effects/side-by-side.ts';
+import { parseTimeMs } from '../effects/times.ts';
 import { matchesPattern } from '../effects/words.ts';
 import type { Exclusion, Exclusions } from './exclusions.ts';
 import type { Match, Serial } from './findings.ts';
 import { matchesAny } from './http-exchange.ts';
-import type { Attempt, Cached, PathRun, TimedWrite, TrialObservations } from './observations.ts';
+import type {
+  Attempt,
+  Cached,
+  PathRequest,
+  PathRun,
+  TimedWrite,
+  TrialObservations,
+} from './observations.ts';
 import { formatOutcome, provesNothing, type Survey, wordingOf } from './survey.ts';
 import type { Target } from './targets.ts';
 import type { ExpectedResponse, Plan, Runner, Trial, TrialPlan } from './trial.ts';
@@ -34,14 +43,12 @@ export interface FirstTime extends Cached {
   readonly usualShapes: ReadonlySet<string>;
 }
 
-interface CompareOptions {
+export interface CompareOptions {
+  readonly omitsBookkeeping?: boolean;
   /** If true, all variants show what to leave out. */
   readonly isThorough?: boolean;
   readonly relations?: readonly Relation['kind'][] | undefined;
 }
-
-const tooManyRequests = 429;
-const { clockSlackMs, realClockSlackMs } = variantTuning;
 
 export class References {
   readonly survey: Survey;
@@ -54,8 +61,6 @@ export class References {
     calls: [],
     writes: [],
   };
-  /** The tables that a repetition of the request changes although it fails. */
-  changedByRefusal: readonly string[] = [];
   /**
    * If set, a difference in values gets only one further variant, with this number. A confirmation raises it
    * after each of its runs, so that a value which has changed since the plain run differs there too.
@@ -71,8 +76,9 @@ export class References {
   #gapMs: number;
   #expected: ExpectedResponse;
   #fields: readonly string[] = [];
-  readonly #noise: Noise[] = [];
-  #prepared: Promise<void> | undefined;
+  #background: readonly Change[] = [];
+  /** The kinds of changes that background work has made to the request's rows in any control. */
+  #laterWork = new Map<string, Change>();
   #learned: Promise<void> | undefined;
 
   constructor(survey: Survey, target: Target, runner: Runner, exclusions: Exclusions) {
@@ -98,22 +104,17 @@ export class References {
   renew(runner = this.#runner): References {
     const references = new References(this.survey, this.target, runner, this.exclusions);
     references.firstTime = this.firstTime;
+    references.#laterWork = this.#laterWork;
     return references;
   }
 
   /** Learns what the first request responds, and what changes without it. */
-  prepare(): Promise<void> {
-    this.#prepared ??= this.#prepare();
-    return this.#prepared;
-  }
-
-  /** Learns all that a comparison with a trial needs. */
   learn(): Promise<void> {
-    this.#learned ??= this.prepare().then(() => this.#learnFromRefusal());
+    this.#learned ??= this.#learn();
     return this.#learned;
   }
 
-  async #prepare(): Promise<void> {
+  async #learn(): Promise<void> {
     const once = await this.run(this.once);
     const variant = await this.runVariant(this.once);
     this.#gapMs = variant.plan.experiment.variant?.delayMs ?? this.#gapMs;
@@ -126,40 +127,46 @@ export class References {
       variant: { number: 1, delayMs: this.survey.options.settleMs },
     });
     this.without = { calls: late.calls, writes: writesBetween(late, 0, late.attempts[0]?.sentMs) };
-    this.#noise.push(
-      { reason: 'background', changes: this.#findBackgroundChanges(once) },
-      { reason: 'read', changes: this.#findChangesOfReads() },
-    );
+    this.#background = this.#findBackgroundChanges(once);
   }
 
   /**
-   * Learns what a repetition changes although it fails. If the service refuses it with 4xx, some of that is
-   * bookkeeping, such as a row in a log of attempts. Such rows are no longer compared.
+   * Such as an access log, or the time of the last visit: what a GET or a refused repetition changes too.
+   * It is compared like the rest, but many services mean to write it outside the request's transaction.
    */
-  async #learnFromRefusal(): Promise<void> {
+  async #findBookkeeping(): Promise<readonly Change[]> {
+    const { survey, target } = this;
+    const isRead = ({ method, outcome }: PathRequest) =>
+      method === 'GET' && outcome?.status === 200;
+    const isOwn = ({ name }: PathRequest) => target.requests.some((each) => each.name === name);
+    const listChanges = (requests: readonly PathRequest[]) =>
+      requests.flatMap(({ writes }) => separately(writes));
+    // A GET that polls seems to make the writes of a job, so a second request must make them too.
+    const listShared = (reads: readonly PathRequest[], others: readonly PathRequest[]) => {
+      const subjects = new Set(listChanges(others).map(subjectOf));
+      return listChanges(reads.filter(isRead)).filter((change) => subjects.has(subjectOf(change)));
+    };
+    const ofReads = [
+      ...listShared(
+        survey.requests.filter((each) => !isOwn(each)),
+        target.requests,
+      ),
+      ...listShared(
+        target.requests,
+        survey.requests.filter(({ method }) => method !== 'GET'),
+      ),
+    ];
     const twice = await this.run(this.twice);
-    const [, second] = twice.attempts;
-    if (second === undefined || second.isSuccess) return;
-    const writes = writesBetween(twice, second.sentMs, second.endedMs + trialTuning.aftermathMs);
-    const { ignore } = this.survey.options;
-    // A heartbeat that happens to fall into this time is not the repetition's work.
-    const anyway = new Set(this.#noise.flatMap(({ changes }) => changes.map(subjectOf)));
-    this.changedByRefusal = netChanges(writes)
-      .filter((change) => !anyway.has(subjectOf(change)))
-      .filter((change) => !ignore.includes(change.table) && !ignore.includes(placeOf(change)))
-      .map(({ table }) => table);
-    // A refused repetition must not hide what it changes if the user has said that it changes nothing.
-    if (this.mustBeIdempotent || !(Number(second.status) >= 400 && Number(second.status) < 500))
-      return;
+    const [first, second] = twice.attempts;
+    const isRefused =
+      first?.isSuccess && second?.isSuccess === false && /^4/.test(`${second.status}`);
+    if (!isRefused || this.mustBeIdempotent) return ofReads;
     const ownRows = new Set((await this.run(this.once)).writes?.flatMap(identifyRows));
-    const bookkeeping = writes
-      // A second payment is a bug, even if the request is refused afterwards.
+    // A second payment, or a second debit of the same account, is no bookkeeping.
+    const ofRefusal = writesBetween(twice, second.sentMs, second.endedMs + trialTuning.aftermathMs)
       .filter(({ table }) => !this.#hosts.includes(table))
-      // So is a second debit of the account that the request debits.
-      .filter(
-        (write) => write.before === null || !identifyRows(write).some((row) => ownRows.has(row)),
-      );
-    this.#noise.push({ reason: 'refusal', changes: netChanges(bookkeeping) });
+      .filter((write) => !write.before || !identifyRows(write).some((row) => ownRows.has(row)));
+    return [...ofReads, ...netChanges(ofRefusal)];
   }
 
   createPlan(
@@ -225,36 +232,45 @@ export class References {
   async compare(
     effect: readonly Change[],
     serial: Serial,
-    { isThorough = false, relations }: CompareOptions = {},
+    { isThorough = false, omitsBookkeeping = false, relations }: CompareOptions = {},
   ): Promise<Match> {
-    const key = JSON.stringify([serial, isThorough && (this.lastVariant ?? 0), this.#noise.length]);
+    assert(this.#learned !== undefined, 'a comparison needs the changes of background work');
+    const omitted = omitsBookkeeping ? await this.#findBookkeeping() : [];
+    const key = JSON.stringify([serial, isThorough && (this.lastVariant ?? 0), omitted.length]);
     const reference =
-      this.#references.get(key) ?? (await this.#createReference(serial, isThorough));
+      this.#references.get(key) ?? (await this.#createReference(serial, isThorough, omitted));
     this.#references.set(key, reference);
     const comparison = reference.compare(effect, relations);
-    this.exclusions.add(Array.from(reference.masks, ([name, reason]) => ({ name, reason })));
+    if (!omitsBookkeeping)
+      this.exclusions.add(Array.from(reference.masks, ([name, reason]) => ({ name, reason })));
     return { serial, comparison };
   }
 
-  /** Returns the first serial that has this effect, or else the closest. Null if one of them fails. */
+  /** Returns the first control that has this effect, or else the closest. Null if none can be completed. */
   async match(
     effect: readonly Change[],
     serials: readonly Serial[],
-    relations?: CompareOptions['relations'],
+    options: CompareOptions = {},
   ): Promise<Match | null> {
-    const matches: Match[] = [];
+    const matches = new Map<Serial, Match>();
     for (const isThorough of [false, true])
-      for (const [at, serial] of serials.entries()) {
+      for (const serial of serials) {
+        const earlier = matches.get(serial);
         // Further variants can only show that a value is generated, not that a row is optional.
-        if (isThorough && !differsOnlyInValues((matches[at] as Match).comparison)) continue;
-        if ((await this.run(serial)).writes === null) return null;
-        matches[at] = await this.compare(effect, serial, { isThorough, relations });
-        if (distanceOf(matches[at]) === 0) return matches[at];
+        if (earlier && !differsOnlyInValues(earlier.comparison)) continue;
+        if ((await this.run(serial)).writes === null) continue;
+        const match = await this.compare(effect, serial, { ...options, isThorough });
+        if (distanceOf(match) === 0) return match;
+        matches.set(serial, match);
       }
-    return matches.toSorted((a, b) => distanceOf(a) - distanceOf(b))[0] ?? null;
+    return [...matches.values()].sort((a, b) => distanceOf(a) - distanceOf(b))[0] ?? null;
   }
 
-  async #createReference(serial: Serial, isThorough: boolean): Promise<Reference> {
+  async #createReference(
+    serial: Serial,
+    isThorough: boolean,
+    omitted: readonly Change[],
+  ): Promise<Reference> {
     const plain = await this.run(serial);
     const variants = isThorough
       ? await this.#runAllVariants(serial)
@@ -265,19 +281,30 @@ export class References {
       generated.map((column) => placeOf({ table, column })),
     );
     this.exclusions.add(plain.exclusions);
-    const reference = new Reference({
+    if (this.survey.settings.real && `${serial.order}` === `${this.once.order}`)
+      this.exclusions.add(this.#findUnfinished([plain, ...variants]));
+    return new Reference({
       effect: effectOf(plain),
-      variants: variants.map(effectOf),
+      variants: variants.map((variant) => effectOf(variant)),
       tables: [tablesOf(plain), ...variants.map(tablesOf)],
       generated,
-      spanMs: 2 * settleMs + (this.survey.settings.real ? realClockSlackMs : clockSlackMs),
-      noise: this.#noise,
+      spanMs: 2 * settleMs + variantTuning.clockSlackMs,
+      noise: [...this.#background, ...omitted],
       ignore,
       atLeastOnce,
     });
-    if (this.survey.settings.real)
-      this.exclusions.add([plain, ...variants].flatMap((run) => findUnfinished(run, reference)));
-    return reference;
+  }
+
+  /** If a control lacks the end of the request's job, it would also excuse a run that loses that job. */
+  #findUnfinished(controls: readonly TrialResult[]): readonly Exclusion[] {
+    const { ignore } = this.survey.options;
+    for (const change of controls.flatMap(listLaterWork))
+      if (!ignore.includes(change.table) && !ignore.includes(placeOf(change)))
+        this.#laterWork.set(subjectOf(change), change);
+    const done = controls.map(({ writes }) => new Set(separately(writes ?? []).map(subjectOf)));
+    return [...this.#laterWork]
+      .filter(([subject]) => done.some((subjects) => !subjects.has(subject)))
+      .map(([, { table }]) => ({ name: table, reason: 'unfinished' }));
   }
 
   /** The tables that stand for outside hosts and mail servers. */
@@ -318,23 +345,6 @@ export class References {
     return [...periodic, ...earlier];
   }
 
-  /** Such as the time of a user's last visit, which a GET stores as well as the request. */
-  #findChangesOfReads(): readonly Change[] {
-    const own = this.target.requests.map(({ name }) => name);
-    const reads = this.survey.requests.filter(
-      ({ method, name, outcome }) =>
-        method === 'GET' && outcome?.status === 200 && !own.includes(name),
-    );
-    // If the path polls with a GET while a job of the request ends, the job's writes seem to be the GET's.
-    // So only such changes count as the request also makes before its response.
-    const direct = new Set(
-      separately(this.target.requests.flatMap(({ writes }) => writes)).map(subjectOf),
-    );
-    return reads
-      .flatMap(({ writes }) => netChanges(writes))
-      .filter((change) => direct.has(subjectOf(change)));
-  }
-
   /** A path may have no assertions, so a request that fails only in this run counts too. */
   #findFailure(run: PathRun): string | null {
     const { id, name, outcome } =
@@ -346,8 +356,6 @@ export class References {
             (usual) => usual.method === method && isSameRefusal(usual.outcome, outcome),
           ),
       ) ?? {};
-    // The additional requests of a trial may have used up a rate limit.
-    if (outcome?.status === tooManyRequests) return null;
     if (!outcome) return run.failure;
     // Only the names of the survey are without generated segments.
     const usual = this.survey.requests.find((each) => each.id === id)?.name ?? '';
@@ -364,8 +372,14 @@ export class References {
   }
 }
 
-export function effectOf({ writes }: TrialResult): readonly Change[] {
-  return netChanges(writes ?? []);
+/** With `untilMs`, only the writes before that time count. */
+export function effectOf(result: TrialResult, untilMs?: number): readonly Change[] {
+  const { attempts, beganMs, beganWallMs } = result;
+  const writes = writesBetween(result, -Infinity, untilMs);
+  const sentMs = (attempts[0]?.sentMs ?? beganMs) - beganMs;
+  const lastMs = writes.reduce((last, { atMs }) => Math.max(last, atMs), sentMs);
+  const clock = { sentMs: beganWallMs + sentMs, lastedMs: lastMs - sentMs };
+  return netChanges(writes).map((change) => ({ ...change, clock }));
 }
 
 /**
@@ -407,19 +421,15 @@ export function differsOnlyInValues({ missing, extra }: Comparison): boolean {
   return missing.map(subjectOf).sort().join() === extra.map(subjectOf).sort().join();
 }
 
-/**
- * A later write to a row of the request, such as the end of its job, is the request's own work. If another
- * run lacks it, the reference would also accept a run that loses that work.
- */
-function findUnfinished(run: TrialResult, { masks }: Reference): readonly Exclusion[] {
+/** What happens to the rows of a request after its response, such as the end of its job. */
+function listLaterWork(run: TrialResult): readonly Change[] {
   const { sentMs = 0, endedMs = 0 } = run.attempts.at(-1) ?? {};
   const ownRows = new Set(writesBetween(run, sentMs, endedMs).flatMap(identifyRows));
   const later = writesBetween(run, endedMs).filter((write) =>
     identifyRows(write).some((row) => ownRows.has(row)),
   );
-  return separately(later)
-    .filter((change) => masks.get(placeOf(change)) === 'unstable')
-    .map(({ table }) => ({ name: table, reason: 'unfinished' }));
+  // Whether a time in whole seconds changes depends on when the work is done.
+  return separately(later).filter(({ previous = '' }) => Number.isNaN(parseTimeMs(previous)));
 }
 
 /** The times count from the start of the run, like those of attempts. */

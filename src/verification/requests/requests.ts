@@ -2,20 +2,43 @@
 // happy path is disturbed must end with the data of a run in which it is not.
 //
 //   survey.ts ─► targets.ts ─► experiments.ts ─► trial.ts ─► checks.ts ─► causes.ts ─► summary.ts
-//                (requests)    (races, faults)   (a run)       └─ references.ts (runs without faults)
+//                (requests)    (races, faults)   (a run)       └─ references.ts (controls)
+//
+//   survey     the run of the whole path that lists its requests, and what the idle service does
+//   target     a request, or several that race
+//   trial      a run that stops the path at a target; an experiment is a trial with a race or a fault
+//   control    a trial without either, which sends its requests one after the other: a `Serial`
+//   variant    a control that is sent later, with other random numbers and ids
+//   effect     the rows, cells and outside calls that a trial leaves
+//   shape      a statement without its values
+//   finding    a failure or a warning of one trial; those that one fix would end have one cause
+//   alarm      on real processes, a finding that no clean start has confirmed yet
+//   doubt      what keeps a search without failures from passing
+//
+// docs/internals/decisions/028-only-a-control-excuses.md lists the rules.
 
+import { assert } from '../../core/model/assert.ts';
 import { timeOf } from '../../foundation/faults/description.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { netChanges } from '../effects/changes.ts';
 import { matchesPattern } from '../effects/words.ts';
 import { accepts, type Cause, groupByCause } from './causes.ts';
-import { checkRun, checkTrial, isFinding, noteRefusal, type Verdict } from './checks.ts';
+import { checkTrial } from './checks.ts';
 import { Confirmation, type Judge } from './confirmation.ts';
 import { type Exclusion, Exclusions } from './exclusions.ts';
 import { listFaults, listRaces, type Rounds, selectCalls } from './experiments.ts';
-import { type Finding, formatFinding, formatRemedies, leavesData } from './findings.ts';
+import {
+  type Finding,
+  formatFinding,
+  formatRemedies,
+  isFailure,
+  isFinding,
+  leavesData,
+  type Verdict,
+} from './findings.ts';
 import { tryLongerWait } from './longer-wait.ts';
 import { type FirstTime, References, type TrialResult } from './references.ts';
+import { checkRun } from './shared-checks.ts';
 import {
   formatOutcome,
   isUndecided,
@@ -40,13 +63,14 @@ interface Test {
   /** Null in the simulator. */
   readonly confirmation: Confirmation | null;
   readonly row: Row;
-  /** Those that are not accepted. */
+  /** The failures and warnings that are not accepted. */
   readonly findings: Finding[];
   /** Those that are still to come. */
   rounds: (readonly TrialPlan[])[];
   /** For each statement that was to get a fault, whether it has come in at least one of those runs. */
   readonly reached: Map<string, boolean>;
   firstTime: FirstTime | null;
+  canRace: boolean;
 }
 
 export interface SearchObserver {
@@ -58,8 +82,9 @@ export interface SearchObserver {
 }
 
 export class RequestSearch {
+  /** What fails the test. With `failOnWarnings`, it includes the warnings. */
   readonly causes: Cause[] = [];
-  /** What keeps a search without findings from passing. */
+  readonly warnings: Cause[] = [];
   readonly doubts: string[] = [];
   readonly wording: Wording;
   readonly #tests: Test[] = [];
@@ -70,6 +95,8 @@ export class RequestSearch {
   readonly #endMs: number;
   /** The requests that have had faults, with their calls. */
   readonly #shapes = new Set<string>();
+  /** The findings that have been tried with a longer wait, and what has become of them. */
+  readonly #waited = new Map<Finding, Finding | null>();
   /** The number of runs that each entry of `accept` has accepted. */
   readonly #accepted: Map<string, number>;
 
@@ -99,7 +126,9 @@ export class RequestSearch {
 
   get hasTrials(): boolean {
     // Requests that are sent at once race even if none of them has an effect.
-    return this.rows.some(({ request, races }) => races > 0 && !request.includes(' + '));
+    return this.rows.some(
+      ({ request, races, faults }) => races + faults > 0 && !request.includes(' + '),
+    );
   }
 
   get notCompared(): readonly NotCompared[] {
@@ -114,15 +143,15 @@ export class RequestSearch {
   async run(saved?: TrialPlan): Promise<void> {
     const survey = await surveyPath(this.#runner, this.#settings);
     if ('kind' in survey) return void this.causes.push(...groupByCause([survey]));
-    const isOver = () =>
-      saved !== undefined && this.#tests.some(({ findings }) => findings.length > 0);
+    const isOver = () => saved !== undefined && this.#tests.some((test) => this.#hasFailed(test));
     for await (const target of this.#findTargets(survey, saved?.experiment))
       if (!isOver()) await this.#begin(survey, target, saved);
     while (!isOver() && this.#tests.some(({ rounds }) => rounds.length > 0))
       for (const test of this.#tests)
         if (!isOver()) await this.#runTrials(test, test.rounds.shift() ?? []);
     for (const test of [...this.#tests]) await this.#testFirstTime(test);
-    for (const test of this.#tests) this.#add(test, noteMissedFaults(test));
+    for (const test of this.#tests)
+      for (const note of noteMissedFaults(test)) this.#add(test, note);
     await this.conclude();
     const { settle, ignore } = this.wording;
     for (const table of this.#exclusions.namesFor('unfinished'))
@@ -153,7 +182,11 @@ export class RequestSearch {
   }
 
   #hasTime(): boolean {
-    return monotonicMs() < this.#endMs;
+    return monotonicMs() < this.#endMs && !this.#settings.deadline?.aborted;
+  }
+
+  #hasFailed({ findings }: Test): boolean {
+    return findings.some((each) => this.#settings.options.failOnWarnings || isFailure(each));
   }
 
   async *#findTargets(survey: Survey, saved: Trial | undefined): AsyncGenerator<Target> {
@@ -178,24 +211,35 @@ export class RequestSearch {
     const test: Test = {
       references,
       confirmation: confirm ? new Confirmation(references.renew(confirm), isAccepted) : null,
-      row: { request: target.name, skipped, races: 0, faults: 0, left: 0, failures: [], notes: [] },
+      row: {
+        request: target.name,
+        skipped,
+        races: 0,
+        faults: 0,
+        left: 0,
+        failures: [],
+        warnings: [],
+        notes: [],
+      },
       findings: [],
       rounds: [],
       reached: new Map(),
       firstTime: null,
+      canRace: true,
     };
     const { row } = test;
     this.#tests.push(test);
     // A GET that changes no rows can still change Redis, or call an outside host.
     if (skipped !== null) return this.#exclusions.add(target.requests[0].exclusions);
+    this.#observer.onProgress([`testing ${row.request}`]);
     if (!(await this.#withFallbacks(test, () => this.#prepare(test)))) return;
     if (saved?.experiment.at === target.arrangement.at) {
       row.left = 1;
       await this.#runTrials(test, [references.createPlan(saved.experiment, saved.faults)]);
-      if (test.findings.length > 0) return;
+      if (this.#hasFailed(test)) return;
     }
     test.rounds = [...((await this.#withFallbacks(test, () => this.#listExperiments(test))) ?? [])];
-    row.left = test.rounds.flat().length;
+    row.left += test.rounds.flat().length;
     await this.#runTrials(test, test.rounds.shift() ?? []);
   }
 
@@ -215,7 +259,7 @@ export class RequestSearch {
     if (!this.#hasTime()) return;
     const plans =
       (await this.#withFallbacks(test, () => this.#listExperiments(test)))?.flat() ?? [];
-    row.left = plans.length;
+    if (this.#hasTime()) row.left = plans.length;
     await this.#runTrials(test, plans);
   }
 
@@ -224,12 +268,16 @@ export class RequestSearch {
    * be repeated, `work` begins again with a slower runner. Returns null if none helps.
    */
   async #withFallbacks<Result>(test: Test, work: () => Promise<Result>): Promise<Result | null> {
-    const { real } = this.#settings;
+    const { real, deadline } = this.#settings;
     const fallbacks = real && [real.recordAgain(), real.restart];
     for (;;)
       try {
         return await work();
       } catch (error) {
+        if (deadline?.aborted) {
+          test.row.left ||= 1;
+          return null;
+        }
         if (fallbacks === undefined || !isUndecided(error)) throw error;
         const runner = fallbacks.shift();
         if (runner === undefined) {
@@ -256,26 +304,19 @@ export class RequestSearch {
   /** Makes the first runs without faults. Returns false if the target cannot be tested. */
   async #prepare(test: Test): Promise<boolean> {
     const { references, row } = test;
-    const examine = async () => {
-      row.skipped = references.target.requests.length > 1 ? null : await examineEffect(references);
-      return row.skipped === null;
-    };
     const once = await references.run(references.once);
     const verdicts = await this.#check(test, once, async (_, result) => this.#checkRun(result));
     if (once.writes === null || !verdicts.filter(isFinding).every((each) => this.#isMinor(each))) {
-      if (test.findings.length === 0) this.#demandRestart(test, String(once.failure));
-      if (test.findings.length === 0) row.skipped = 'it fails even without faults';
-      return false;
-    }
-    await references.prepare();
-    test.firstTime = await findFirstTime(references);
-    const { table } = test.firstTime ?? {};
-    if (!(await examine())) {
-      if (table) this.#demandRestart(test, `it no longer writes to ${table}`);
+      if (test.findings.some(isFailure)) return false;
+      this.#demandRestart(test, String(once.failure));
+      row.skipped = 'it fails even without faults';
       return false;
     }
     await references.learn();
-    if (!(await examine())) this.#add(test, noteRefusal(references));
+    test.firstTime = await findFirstTime(references);
+    const { table } = test.firstTime ?? {};
+    row.skipped = references.target.requests.length > 1 ? null : await examineEffect(references);
+    if (row.skipped !== null && table) this.#demandRestart(test, `it no longer writes to ${table}`);
     return row.skipped === null;
   }
 
@@ -287,21 +328,18 @@ export class RequestSearch {
     if (length === 1) await this.#check(test, await references.run(references.twice));
     if (length > raceSizeMax)
       this.#add(test, { note: `only ${raceSizeMax} of its ${length} requests race` });
-    const hasFaults = length === 1 && (await this.#isNewShape(references));
+    const hasFaults = length === 1 && (await this.#needsFaults(references));
     const races = await listRaces(references);
     if (!hasFaults) return races;
     return (await listFaults(references)).map((faults, at) => [...(races[at] ?? []), ...faults]);
   }
 
-  /** A path that adds ten items sends ten requests with the same writes. Faults at the first are enough. */
-  async #isNewShape(references: References): Promise<boolean> {
-    const calls = selectCalls(references, await references.run(references.once));
-    const shapes = calls.filter(({ isWrite }) => isWrite).map(({ shape }) => shape);
-    const { size } = this.#shapes;
-    return (
-      this.#shapes.add([references.target.name, references.mustBeIdempotent, ...shapes].join())
-        .size > size
-    );
+  /** A refusal has no retry that could be checked. If a path polls, faults at the first poll are enough. */
+  async #needsFaults(references: References): Promise<boolean> {
+    const once = await references.run(references.once);
+    const shapes = selectCalls(references, once).map(({ shape }) => shape);
+    const key = [references.target.requests[0].hash, ...shapes].join();
+    return once.attempts[0]?.isSuccess === true && this.#shapes.size < this.#shapes.add(key).size;
   }
 
   /** Runs the plans until `budgetMs` ends. They are checked in order, so the report is always the same. */
@@ -329,7 +367,9 @@ export class RequestSearch {
       if (result === null) return;
       for (const { trigger } of plan.faults)
         test.reached.set(trigger.point, test.reached.get(trigger.point) || !result.hasMissedFault);
-      if (!result.hasMissedFault) row[plan.experiment.kind === 'race' ? 'races' : 'faults'] += 1;
+      const column = plan.experiment.kind === 'race' ? 'races' : 'faults';
+      test.canRace &&= !result.limitations?.some(({ kind }) => kind === 'no-race');
+      if (!result.hasMissedFault && (column === 'faults' || test.canRace)) row[column] += 1;
       row.left -= 1;
       this.#observer.onTrial(plan);
     }
@@ -348,6 +388,9 @@ export class RequestSearch {
     // What has caused a false alarm, such as a new date, would cause one in every further run.
     if (confirmation?.refuted !== refuted) test.references = references.renew();
     for (const verdict of verdicts) this.#add(test, verdict);
+    // At the end of the search, no time may be left for this.
+    if (this.#settings.deadline && verdicts.some(isFailure))
+      for (const cause of groupByCause(test.findings)) await this.#waitLonger(cause);
     return verdicts;
   }
 
@@ -355,7 +398,13 @@ export class RequestSearch {
     this.#exclusions.add(result.exclusions);
     const findings = this.#checkRun(result);
     if (!findings.every((each) => this.#isMinor(each))) return findings;
-    return [...findings, ...(await checkTrial(references, result))];
+    const verdicts = await checkTrial(references, result);
+    // Beside a failure, a warning about the same run would report its cause again.
+    const hasFailed = verdicts.filter(isFinding).some((each) => !this.#isMinor(each));
+    return [
+      ...findings,
+      ...verdicts.filter((each) => !(hasFailed && isFinding(each) && each.isWarning)),
+    ];
   }
 
   #checkRun(result: TrialResult): readonly Finding[] {
@@ -363,9 +412,9 @@ export class RequestSearch {
     return findings.slice(0, findings.findIndex((each) => !this.#isMinor(each)) + 1 || undefined);
   }
 
-  /** An accepted finding must not keep the data of its run from being compared. */
+  /** A warning or an accepted failure must not keep the data of its run from being compared. */
   #isMinor(finding: Finding): boolean {
-    return this.#isAccepted(finding) && leavesData(finding);
+    return finding.isWarning || (this.#isAccepted(finding) && leavesData(finding));
   }
 
   #isAccepted(finding: Finding): boolean {
@@ -373,7 +422,6 @@ export class RequestSearch {
   }
 
   #add(test: Test, verdict: Verdict): void {
-    if (verdict === null) return;
     const { row, findings } = test;
     if ('note' in verdict) {
       row.notes = [...new Set([...row.notes, verdict.note])];
@@ -391,22 +439,50 @@ export class RequestSearch {
     this.#observer.onFinding?.(verdict);
   }
 
+  #testOf(finding: Finding): Test {
+    const test = this.#tests.find(({ findings }) => findings.includes(finding));
+    assert(test !== undefined, 'every finding belongs to a test');
+    return test;
+  }
+
+  /** One finding that a longer wait does not help is enough for its cause. */
+  async #waitLonger({ example, findings }: Cause): Promise<Finding | null> {
+    if (findings.some((each) => this.#waited.get(each) === each)) return example;
+    const { references, confirmation } = this.#testOf(example);
+    if (!this.#waited.has(example))
+      this.#waited.set(
+        example,
+        await tryLongerWait(confirmation?.references ?? references, example),
+      );
+    return this.#waited.get(example) ?? null;
+  }
+
   async #conclude(cause: Cause): Promise<void> {
-    const testOf = (finding: Finding) =>
-      this.#tests.find(({ findings }) => findings.includes(finding)) as Test;
-    const { references, confirmation } = testOf(cause.example);
-    const example = await tryLongerWait(confirmation?.references ?? references, cause.example);
+    const { real, options } = this.#settings;
+    const example = await this.#waitLonger(cause);
+    const message = formatFinding(example ?? cause.example, this.wording);
     // Real waits are short, so work that only takes longer is no evidence of a bug.
-    if (confirmation !== null && example.wait?.isEnough) {
-      const [remedy] = formatRemedies(example, cause.id, [], this.wording);
-      return this.#add(testOf(cause.example), {
-        note: `${formatFinding(example, this.wording)}. ${remedy}`,
+    if (example === null || (real && example.wait?.isEnough)) {
+      const [remedy] = example
+        ? formatRemedies(example, cause.id, [], this.wording)
+        : ['No time was left to try a longer wait.'];
+      return this.#add(this.#testOf(cause.example), {
+        note: `${message}. ${remedy}`,
         isDoubt: true,
       });
     }
-    for (const { row } of new Set(cause.findings.map(testOf)))
-      row.failures = [...row.failures, formatFinding(example, this.wording)];
-    this.causes.push({ ...cause, example });
+    const { isWarning } = example;
+    assert(
+      cause.findings.every((each) => !each.isWarning === !isWarning),
+      'a warning never hides a failure',
+    );
+    const fails = !isWarning || options.failOnWarnings;
+    for (const { row } of new Set(cause.findings.map((each) => this.#testOf(each)))) {
+      if (isWarning) row.warnings = [...row.warnings, message];
+      if (fails) row.failures = [...row.failures, message];
+    }
+    if (isWarning) this.warnings.push(cause);
+    if (fails) this.causes.push(isWarning ? cause : { ...cause, example });
   }
 }
 
@@ -424,15 +500,17 @@ async function findFirstTime(references: References): Promise<FirstTime | null> 
 }
 
 /** Real processes send some statements only now and then, such as the check of an idle connection. */
-function noteMissedFaults({ reached }: Test): Verdict {
+function noteMissedFaults({ reached }: Test): Verdict[] {
   const missed = [...reached].flatMap(([point, hasCome]) =>
     hasCome ? [] : point.replace(/^\S+ /, ''),
   );
-  if (missed.length === 0) return null;
-  return {
-    note: `these did not come again, and so got no fault: ${missed.join(', ')}`,
-    isDoubt: missed.length === reached.size,
-  };
+  if (missed.length === 0) return [];
+  return [
+    {
+      note: `these did not come again, and so got no fault: ${missed.join(', ')}`,
+      isDoubt: missed.length === reached.size,
+    },
+  ];
 }
 
 /** The name in a replay file may lack the GETs of a race, or have a generated segment. */
@@ -472,8 +550,8 @@ async function examineEffect(references: References): Promise<string | null> {
   if (hasEmptyCommit)
     references.exclusions.add([{ name: 'commits that change no rows', reason: 'elsewhere' }]);
   const [attempt] = attempts;
-  if (attempt?.isSuccess === false) return `on its own, it gets ${formatOutcome(attempt)}`;
   if (comparison.missing.length > 0) return null;
+  if (attempt?.isSuccess === false) return `on its own, it gets ${formatOutcome(attempt)}`;
   const hasWrites = references.target.requests[0].writes.length > 0 && writes?.length;
   return hasWrites ? 'none of its changes are compared' : 'it changes no rows';
 }

@@ -17,10 +17,9 @@ export function formatSummary(search: RequestSearch): readonly string[] {
   // A path that polls or loops has many equal rows.
   const table = [...groupBy(rows, (row) => JSON.stringify(row)).values()].flatMap((equal) => {
     const [row] = equal as [RequestResult];
-    const mark = row.failures.length > 0 ? '✖' : row.skipped === null && row.left === 0 ? '✔' : '-';
     const times = equal.length > 1 ? ` (${equal.length} times)` : '';
     return [
-      `  ${mark} ${row.request.padEnd(width)}  ${formatTried(row, search)}${times}`,
+      `  ${markOf(row, search)} ${row.request.padEnd(width)}  ${formatTried(row, search)}${times}`,
       ...row.notes.flatMap((note) => wrap(`      ${note}`, '        ')),
     ];
   });
@@ -32,15 +31,25 @@ export function formatSummary(search: RequestSearch): readonly string[] {
   return [...table, ...accepted, 'Not compared:', ...uncompared, ...rest];
 }
 
+function markOf(
+  { failures, warnings, skipped, left, races, faults, notes }: RequestResult,
+  { doubts }: RequestSearch,
+): string {
+  if (failures.length > 0) return '✖';
+  if (warnings.length > 0) return '⚠';
+  if (notes.some((note) => doubts.includes(note))) return '?';
+  return skipped === null && left === 0 && races + faults > 0 ? '✔' : '-';
+}
+
 function formatAccepted(
-  { accepted, causes, wording }: RequestSearch,
+  { accepted, causes, warnings, wording }: RequestSearch,
   isComplete: boolean,
 ): readonly string[] {
   const unused = isComplete
     ? `No longer found, so remove it from ${wording.accept}:`
     : `In ${wording.accept}, but not found before ${wording.budget} ended:`;
   // A new failure of a request can include the accepted one, which has then not gone away.
-  const failing = causes.flatMap(({ findings }) => findings.map(requestOf));
+  const failing = [...causes, ...warnings].flatMap(({ findings }) => findings.map(requestOf));
   const known = accepted.filter(
     (each) => each.count > 0 || !failing.some((name) => each.id.includes(name)),
   );
@@ -75,7 +84,7 @@ function formatTried(
 
 /** Names each table once, as in `orders.{id, created_at}`. */
 function joinPlaces(names: readonly string[]): string {
-  const tables = groupBy(names, (name) => name.replace(/(?<=^[^\s/]+\.)[^\s./]+$/, ''));
+  const tables = groupBy(names, (name) => name.replace(/(?<=^[^\s/]+\.)[^\s./:]+$/, ''));
   const parts = Array.from(tables, ([table, all]) =>
     all.length === 1
       ? all[0]

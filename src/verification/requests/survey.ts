@@ -22,6 +22,8 @@ export interface SearchSettings {
   /** How many runs can be in progress at once. */
   readonly workers: number;
   readonly budgetMs: number | null;
+  /** Once this has aborted, the runner rejects, even in the middle of a run. */
+  readonly deadline?: AbortSignal;
   /** The longest that a response may take. */
   readonly timeMs: number;
   /** Absent in the simulator, where every run has a clean start and can be repeated exactly. */

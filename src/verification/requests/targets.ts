@@ -6,7 +6,6 @@
 //   the webhooks that follow a request               the first is held until the others have arrived
 
 import { groupBy } from '../../foundation/arrays.ts';
-import { netChanges, subjectOf } from '../effects/changes.ts';
 import { matchesAny } from './http-exchange.ts';
 import type { Attempt, PathRequest } from './observations.ts';
 import { formatOutcome, formatStatus, isServerFailure, type Survey, wordingOf } from './survey.ts';
@@ -182,7 +181,7 @@ function mayDisturb({ options }: Survey, request: PathRequest): boolean {
 }
 
 function findReasonToSkip(
-  { settings, options, requests }: Survey,
+  { settings, options }: Survey,
   request: PathRequest,
   batch: readonly PathRequest[],
 ): string | null {
@@ -190,16 +189,10 @@ function findReasonToSkip(
   if (matchesAny(options.except, request)) return `it is in ${wordingOf(settings).except}`;
   if (id === '' || outcome === null) return 'it is sent without faults';
   // The seed decides which of several requests loses, and each may succeed by itself.
-  if (!outcome.isSuccess && batch.length < 2) return `it gets ${formatOutcome(outcome)}`;
+  if (!outcome.isSuccess && batch.length < 2 && writes.length === 0)
+    return `it gets ${formatOutcome(outcome)}`;
   if (!isGet(request)) return null;
   // The survey cannot tell its writes from those of the others.
   if (!batch.every(isGet)) return 'it only races with the requests that are sent with it';
-  const subjectsOf = (each: typeof writes) =>
-    each.flatMap((write) => netChanges([write])).map(subjectOf);
-  if (writes.length === 0) return 'it changes no rows';
-  // What a GET changes together with other requests is bookkeeping, such as the time of the last visit.
-  const shared = new Set(requests.flatMap((each) => (isGet(each) ? [] : subjectsOf(each.writes))));
-  const isBookkeeping =
-    outcome.status === 200 && subjectsOf(writes).every((subject) => shared.has(subject));
-  return isBookkeeping ? 'none of its changes are compared' : null;
+  return writes.length === 0 ? 'it changes no rows' : null;
 }

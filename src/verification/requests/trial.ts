@@ -56,6 +56,8 @@ export interface Trial extends Arrangement {
   readonly order: readonly string[];
   /** The time between serial requests, and before a retry. */
   readonly gapMs: number;
+  /** In a race, the time between the hold and the other requests, and between these and its end. */
+  readonly pauseMs?: number;
   /** How many attempts get the fault. Default: 1. */
   readonly times?: number;
   /** If true, the request is retried even if it seems to have succeeded. */

@@ -38,7 +38,7 @@ export const experimentTuning = {
   /** The time between repeated faults. It is too short for a pool to close its idle connections. */
   repeatMs: 400,
   /** So many statements at the beginning of a loop get faults, besides its last one. */
-  loopStart: 2,
+  loopStart: 4,
   /** A read that a real service caches needs a restart for each fault. If there are more, they are named. */
   cachedReadsMax: 3,
 } as const;
@@ -68,14 +68,14 @@ export const variantTuning = {
   variantsMax: 5,
   /** Two values can be equal in a race by chance, so it must repeat a value in so many variants too. */
   confirmations: 2,
+  /** In those, the requests are this far apart, so that a value made from the current second differs. */
+  pauseMs: 1050,
   /** Each further variant is this much later, so that its requests fall into other parts of a second. */
   phaseMs: 211,
   /** The clock differs from the start, in its seconds and milliseconds, for the work of earlier requests. */
   aheadMs: 1001,
   /** A time in a variant is at most this much later than twice `settleMs` would explain. */
   clockSlackMs: 60_000,
-  /** Real processes share the real clock, so their runs are as far apart as the search is long. */
-  realClockSlackMs: 3_600_000,
   /** A service may store `pg_backend_pid()`, which differs after a reset. */
   pidShift: 1000,
   /** The catalog stores some object ids byte by byte, so their two low bytes must both differ. */

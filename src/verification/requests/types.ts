@@ -31,9 +31,24 @@ export interface AcceptedFinding {
   readonly count: number;
 }
 
+/** What is a bug in some services and intended in others, or keeps a request from being tested properly. */
+export interface RequestWarning {
+  /** What `requests.accept` takes. */
+  readonly id: string;
+  readonly request: string;
+  /** The number of runs that have shown it. */
+  readonly count: number;
+  readonly message: string;
+  /** The kinds of faults in one of these runs, and the lines of its trace. */
+  readonly faults: readonly string[];
+  readonly story: readonly string[];
+}
+
 export interface RequestsOptions {
   /** The ids of findings that do not fail the test, such as `'POST /sign-up: lost: activity_logs'`. */
   readonly accept?: readonly string[];
+  /** If true, a warning fails the test, unless its id is accepted. Use it in CI. */
+  readonly failOnWarnings?: boolean;
   /** Tables, columns and outside hosts that are not compared, such as `'audit'` or `'outbox.attempts'`. */
   readonly ignore?: readonly string[];
   /** Outside hosts and tables that may get further calls or rows, but must lose none. */
@@ -59,13 +74,14 @@ export interface RequestResult {
   readonly request: string;
   /** Why it was not disturbed, or null if it was. */
   readonly skipped: string | null;
-  /** The numbers of runs. A request gets no faults if an earlier one had the same name and writes. */
+  /** The numbers of runs. A request gets no faults if it is refused, or only repeats an earlier one. */
   readonly races: number;
   readonly faults: number;
   /** The runs for which `budgetMs` has left no time. */
   readonly left: number;
-  /** The messages of its failures. */
+  /** The messages of its failures and warnings. */
   readonly failures: readonly string[];
-  /** What was found without failing the test. */
+  readonly warnings: readonly string[];
+  /** What else was observed. */
   readonly notes: readonly string[];
 }

@@ -29,7 +29,7 @@ export function formatStory(
     ...formatCounterexample(selectSteps(steps, finding, trial)).map((line) =>
       isRace(finding) ? line : withoutMiddle(line, lineLengthMax),
     ),
-    ...(match ? formatSideBySide(match.comparison, headingOf(finding)) : []).map(
+    ...(match ? formatSideBySide(match.comparison, ...headingsOf(finding)) : []).map(
       (line) => `  ${line}`,
     ),
   ];
@@ -41,7 +41,7 @@ export function withDifferences(
   finding: Finding,
   advice: readonly string[],
 ): readonly TimelineEvent[] {
-  const table = finding.match ? tabulate(finding.match.comparison, headingOf(finding)) : [];
+  const table = finding.match ? tabulate(finding.match.comparison, ...headingsOf(finding)) : [];
   return events.map((event) =>
     event.kind === 'verdict' ? { ...event, table, story: advice } : event,
   );
@@ -70,12 +70,14 @@ export function formatAdviceOn(
 }
 
 function isRace({ kind }: Finding): boolean {
-  return kind === 'race' || kind === 'two-winners';
+  return kind === 'race' || kind === 'two-winners' || kind === 'race-error';
 }
 
-function headingOf({ match }: Finding): string {
+function headingsOf({ kind, match }: Finding): readonly [control: string, run?: string] {
+  if (kind === 'partial') return ['without faults', 'before the retry'];
+  if (kind === 'refusal-writes') return ['sent once', 'sent twice'];
   const requests = match?.serial.order.length ?? 1;
-  return ['without the requests', 'without faults'][requests] ?? 'one after the other';
+  return [['without the requests', 'without faults'][requests] ?? 'one after the other'];
 }
 
 /** Adds less and less important steps, as long as they fit on a screen. */
@@ -109,7 +111,7 @@ function createRanking(finding: Finding, { attempts }: TrialObservations): (step
     // Two winners leave the right data, so any table may be the one that they contend for.
     const concernsTable =
       tables.has(name.split(' ')[1] ?? '') ||
-      (finding.kind === 'two-winners' && isInRequest && name.includes(' '));
+      (isRace(finding) && !match && isInRequest && name.includes(' '));
     const isLaterWrite = concernsTable && !isRead && !findsNothing(event.message);
     if (role !== 'response' || !(isInRequest || isLaterWrite)) return Infinity;
     const isFirst = seen.size < seen.add(`${connection} ${name}`).size;

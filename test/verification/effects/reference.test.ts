@@ -27,6 +27,9 @@ const inserted = (...rows: Row[]) => netChanges(rows.map((row) => write(null, ro
 const updated = (id: string, values: Row) =>
   netChanges([write({ id, n: '0' }, { id, n: '0', ...values })]);
 
+const sentAt = (ms: number, effect: readonly Change[], lastedMs = 0) =>
+  effect.map((change) => ({ ...change, clock: { sentMs: 1.8e12 + ms, lastedMs } }));
+
 function createReference(runs: Pick<ReferenceRuns, 'effect'> & Partial<ReferenceRuns>) {
   const reference = new Reference({
     variants: [runs.effect],
@@ -210,11 +213,59 @@ describe('a reference', () => {
     expect(accepts(inserted({ data: '{"b": 2, "a": 1}' }))).toBe(true);
   });
 
-  it('leaves out a column whose paths vary', () => {
-    const row = (key: string, n = '1') => inserted({ data: `{"${key}": 1}`, n });
-    const { accepts, reference } = createReference({ effect: row('a'), variants: [row('b')] });
-    expect([accepts(row('c')), accepts(row('c', '2'))]).toEqual([true, false]);
-    expect([...reference.masks]).toEqual([['t.data', 'unstable']]);
+  it('counts and compares the entries of an object with generated keys', () => {
+    const row = (lines: object) => inserted({ data: JSON.stringify({ sum: 1, ...lines }) });
+    const { accepts, reference } = createReference({
+      effect: row({ a: { n: 1 }, b: { n: 2 } }),
+      variants: [row({ c: { n: 2 }, z: { n: 1 } })],
+    });
+    const lines = { x: { n: 2 }, y: { n: 1 } };
+    const others = [lines, { x: { n: 2 } }, { ...lines, y: { n: 2 } }, { ...lines, sum: 2 }];
+    expect(others.map((each) => accepts(row(each)))).toEqual([true, false, false, false]);
+    expect([...reference.masks]).toEqual([['t.data.*', 'generated-name']]);
+  });
+
+  it.each([
+    ['a key', undefined, 1, 2],
+    ['an array of varying length', [1, 2], [1, 2, 3], [1]],
+    ['an object of varying size', { a: 1 }, { b: 1, c: 1 }, { d: 2 }],
+    ['a value of varying form', [], { a: 1 }, 7],
+  ])('leaves out only %s, not its column', (_, plain, variant, trial) => {
+    const row = (extra: unknown, sum = 1) => inserted({ data: JSON.stringify({ sum, extra }) });
+    const { accepts, reference } = createReference({
+      effect: row(plain),
+      variants: [row(variant)],
+    });
+    expect([accepts(row(trial)), accepts(row(trial, 2))]).toEqual([true, false]);
+    expect([...reference.masks]).toEqual([['t.data.extra', 'unstable']]);
+  });
+
+  it('accepts each run without faults, whatever its JSON is', () => {
+    const key = fc.constantFrom('a', 'b', 'c', 'd', '0', '', '*', 'a.b');
+    const document = fc.object({ key, values: [fc.constant(1)], maxDepth: 2, maxKeys: 3 });
+    const property = fc.property(fc.array(document, { minLength: 2, maxLength: 4 }), (all) => {
+      const [effect = [], ...variants] = all.map((each) =>
+        inserted({ data: JSON.stringify(each) }),
+      );
+      const { accepts } = createReference({ effect, variants });
+      return variants.every((variant) => accepts(variant));
+    });
+    fc.assert(property, { seed: 1, numRuns: 500 });
+  });
+
+  it('counts the generated ids of a list in a text', () => {
+    const row = (ids: string) => inserted({ ids });
+    const { accepts } = createReference({ effect: row('a1,b2'), variants: [row('c3,d4')] });
+    expect([accepts(row('e5,f6')), accepts(row('e5'))]).toEqual([true, false]);
+  });
+
+  it.each([
+    ['random ones', '1000000000481516234', '1000000000904719113'],
+    ['those with a shifted time', '2140000000000000000', '2140000008388608000'],
+  ])('links ids of 19 digits: %s', (_, plain, variant) => {
+    const row = (ms: number, id: string, of = id) => sentAt(ms, inserted({ id, of }));
+    const { accepts } = createReference({ effect: row(0, plain), variants: [row(2000, variant)] });
+    expect([accepts(row(0, variant)), accepts(row(0, plain, variant))]).toEqual([true, false]);
   });
 
   it('leaves out a change that only a later request makes', () => {
@@ -229,7 +280,7 @@ describe('a reference', () => {
     const { accepts } = createReference({
       effect: [...own('1'), ...tick('2')],
       variants: [[...tick('11'), ...own('12'), ...tick('13')]],
-      noise: [{ reason: 'background', changes: tick('9') }],
+      noise: tick('9'),
     });
     expect(accepts(own('3'), tick('4'), tick('5'), tick('6', 'restart'))).toBe(true);
     expect(accepts(tick('4'))).toBe(false);
@@ -241,7 +292,7 @@ describe('a reference', () => {
     const { accepts } = createReference({
       effect: rows('order', 'tick1'),
       variants: [rows('order', 'tick2')],
-      noise: [{ reason: 'background', changes: rows('tick3') }],
+      noise: rows('tick3'),
     });
     expect([accepts(rows('order', 'tick4')), accepts(rows('tick4', 'tick5'))]).toEqual([
       true,
@@ -257,7 +308,7 @@ describe('a reference', () => {
     const { accepts } = createReference({
       effect: both('new', '7'),
       variants: [both('new', '8')],
-      noise: [{ reason: 'background', changes: updated('2', { n: '9' }) }],
+      noise: updated('2', { n: '9' }),
     });
     expect([accepts(both('new', '6')), accepts(both('old', '7'))]).toEqual([true, false]);
   });
@@ -381,6 +432,17 @@ describe('the relations of generated values', () => {
     const until = (days: number, ms = 0) => moved('0', format(1.8e12 + days * 86_400_000 + ms));
     expect(brokenIn(until(60), until(60, 73_000), until(30))).toEqual(['time']);
     expect(brokenIn(until(60), until(60, 73_000), until(60, -72_000))).toEqual([]);
+  });
+
+  it('measure a time from its own request, however long the search or a restart takes', () => {
+    const until = (sent: number, minutes: number, lasted = 0) =>
+      sentAt(sent * 60_000, moved('0', `${1.8e9 + (sent + minutes) * 60}`), lasted * 60_000);
+    const races = [until(90, 60), until(90, 30), until(90, 70, 10)];
+    expect(races.map((race) => brokenIn(until(0, 60), until(10, 60), race))).toEqual([
+      [],
+      ['time'],
+      [],
+    ]);
   });
 
   it('keep a short extension of a time', () => {

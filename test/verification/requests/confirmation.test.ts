@@ -155,11 +155,17 @@ it('does not pass if no fault has found its place', async () => {
 });
 
 describe('a write that only some runs without faults have', () => {
-  const job = { ...insert('log', { id: '1' }), keyColumns: ['id'] };
-  const finish = update('log', 1, {}, { finished: 'yes' });
+  const job = { ...insert('log', { id: '1', done: 'no' }), keyColumns: ['id'] };
+  const finish = update('log', 1, { done: 'no' }, { done: 'no', finished: 'yes' });
 
   it.each([
     ['is undecided if it finishes a job of the request', late(finish), [], 1],
+    [
+      'is undecided if it only changes a value',
+      late(update('log', 1, { done: 'no' }, { done: 'yes' })),
+      [],
+      1,
+    ],
     ['passes if that table is ignored', late(finish), ['log'], 0],
     ['passes if it precedes the response', finish, [], 0],
     ['passes if it concerns another row', late(update('log', 2, {}, { seen: 'now' })), [], 0],

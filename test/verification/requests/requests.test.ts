@@ -95,41 +95,6 @@ it('a request without a compared effect is skipped', async () => {
   expect(row?.skipped).toBe('none of its changes are compared');
 });
 
-describe('a refused repetition', () => {
-  it('may log its attempt, which is named', async () => {
-    const { kinds, row, notCompared } = await search({
-      first: [...first, entry('try')],
-      second: [409, entry('try')],
-      fault: [first],
-    });
-    expect([kinds, row?.notes]).toEqual([[], ['sent again, it fails, but still changes log']]);
-    expect(notCompared).toContain('rows that a refused request changes too: log');
-  });
-
-  it('is named even if nothing else is left to compare', async () => {
-    const { row } = await search({ first: [200, entry('try')], second: [409, entry('try')] });
-    expect(row).toMatchObject({ faults: 0, notes: [expect.stringContaining('still changes log')] });
-  });
-
-  it.each([
-    ['the debit of its own account', debit(100), debit(90), 'accounts'],
-    ['a payment', charge, charge, 'pay.test'],
-  ])('does not hide %s', async (_, once, again, table) => {
-    const { kinds, row } = await search({
-      first: [200, order, once],
-      second: [409, again],
-      fault: [[200, order]],
-    });
-    expect([kinds, row?.notes]).toEqual([['lost'], [expect.stringContaining(`changes ${table}`)]]);
-  });
-
-  it('may count its attempt in another row', async () => {
-    const other = debit(50, 49, 2);
-    const script: Script = { first, second: [409, other], fault: [[...first, other]] };
-    expect((await search(script)).kinds).toEqual([]);
-  });
-});
-
 describe('a counter in the process', () => {
   const numbered = (id: number): Step => [200, insert('orders', { item: 'book', id: `req-${id}` })];
   const script: Script = {
@@ -161,7 +126,6 @@ describe('the report names', () => {
       'background work changes: log',
       { idle: [entry('tick')], fault: [[...first, entry('error')]] },
     ],
-    ['a GET changes too: accounts.balance', { read: [debit(90)], fault: [[200, order]] }],
     ['at least once: orders', { fault: [[...first, order]], options: { atLeastOnce: ['orders'] } }],
     ["PostgreSQL's log: Redis", { afterFault: { exclusions: [redis] } }],
     ['leave behind: log', { repeatedFault: [[500, entry('error')], first] }],

@@ -1,6 +1,7 @@
 // A `Runner` without a service: a script says what each attempt responds and writes. The path has one request,
 // which makes one call, and optionally a GET.
 
+import { assertNotInterrupted } from '../../../src/cluster/wait-until.ts';
 import type { Row, Write } from '../../../src/verification/effects/changes.ts';
 import { formatRemedies } from '../../../src/verification/requests/findings.ts';
 import type {
@@ -33,6 +34,10 @@ export interface Script {
   readonly repeatedFault?: readonly Step[];
   /** What else the runs with one reset observe. */
   readonly afterFault?: Partial<TrialObservations> & { readonly failure?: string };
+  /** What all trials observe. */
+  readonly always?: (trial: Trial) => Partial<TrialObservations>;
+  /** Aborted by the test, as by --duration. */
+  readonly deadline?: AbortSignal;
   /** The request after a restart. */
   readonly restarted?: Step;
   /** The attempts after a reset, if the trial has a longer `settleMs`. */
@@ -125,6 +130,7 @@ function observe(script: Script, trial: Trial): TrialObservations {
   return {
     location: null,
     beganMs: 0,
+    beganWallMs: 0,
     attempts: steps.map(([response], number) => ({
       ...toOutcome(typeof response === 'object' ? 200 : response),
       leaves: typeof response === 'object' ? response : {},
@@ -159,6 +165,7 @@ function run(script: Script, { experiment, faults }: Plan): PathRun {
     trial: trial && {
       ...observe(script, trial),
       hasMissedFault: faults.length > 0 && script.missesFault?.(trial) === true,
+      ...script.always?.(trial),
       ...others,
     },
     idle: experiment === 'survey' ? { ...idle, writes: at(0, script.idle ?? []) } : null,
@@ -171,7 +178,11 @@ function run(script: Script, { experiment, faults }: Plan): PathRun {
 
 /** With `clean`, the search is one on real processes, and these scripts say what its clean starts observe. */
 export async function search(script: Script, clean?: { confirm: Script; restart?: Script }) {
-  const runnerOf = (each: Script) => async (plan: Plan) => run(each, plan);
+  const runnerOf = (each: Script) => async (plan: Plan) => {
+    const observed = run(each, plan);
+    if (script.deadline) assertNotInterrupted({ signal: script.deadline });
+    return observed;
+  };
   const real = clean && {
     confirm: runnerOf(clean.confirm),
     restart: runnerOf(clean.restart ?? script),
@@ -187,6 +198,7 @@ export async function search(script: Script, clean?: { confirm: Script; restart?
     budgetMs: null,
     timeMs: 300_000,
     ...(real && { real }),
+    ...(script.deadline && { deadline: script.deadline }),
   };
   const trials: Trial[] = [];
   const observer = {
@@ -202,6 +214,7 @@ export async function search(script: Script, clean?: { confirm: Script; restart?
     remedies: result.causes.flatMap(({ example, id }) =>
       formatRemedies(example, id, settings.hosts, result.wording),
     ),
+    warnings: result.warnings.map(({ id }) => id),
     trials,
     doubts: result.doubts,
     row: result.rows[0],

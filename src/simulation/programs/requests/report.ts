@@ -9,6 +9,7 @@ import { RequestSearch } from '../../../verification/requests/requests.ts';
 import { formatSummary } from '../../../verification/requests/summary.ts';
 import { provesNothing } from '../../../verification/requests/survey.ts';
 import type { TrialPlan } from '../../../verification/requests/trial.ts';
+import type { RequestWarning } from '../../../verification/requests/types.ts';
 import { indentAdvice } from '../../../verification/trace/finding-story.ts';
 import { awaitDebugger } from '../../runtime/debugger.ts';
 import { faultKindsOf } from '../../search/failures.ts';
@@ -22,7 +23,7 @@ import { formatExcuse } from '../verdicts/excuse-counts.ts';
 import type { RunVerdict } from '../verdicts/run-verdict.ts';
 import { emptyResult } from '../verdicts/search-verdict.ts';
 import type { Workers } from '../workers/workers.ts';
-import { explainCause } from './counterexample.ts';
+import { type ExplainedFinding, explainCause } from './counterexample.ts';
 import { SimulatedRuns } from './simulated-runs.ts';
 
 interface Searched {
@@ -54,8 +55,19 @@ export async function reportRequests(
   const { rows } = search;
   const { count: runs, evidence, excuses, situations } = simulated;
   const excused = await reporter.saveExcuses(excuses);
-  const summary = [...formatSummary(search), ...formatCrashes(simulated, excused)];
-  if (search.causes.length > 0) throw await createError({ search, simulated }, summary, reporter);
+  const warnings = await explainWarnings({ search, simulated });
+  const summary = [
+    ...formatSummary(search),
+    ...formatCrashes(simulated, excused),
+    ...warnings.lines,
+  ];
+  if (search.causes.length > 0)
+    throw await createError({ search, simulated }, summary, warnings.all, reporter);
+  if (search.doubts.length > 0)
+    throw provesNothing(
+      [`${search.doubts[0]}:`, ...summary].join('\n'),
+      'correct the service, or add the request to requests.except',
+    );
   if (!search.hasTrials)
     throw provesNothing(
       ['nothing was tested:', ...summary].join('\n'),
@@ -89,6 +101,7 @@ export async function reportRequests(
     evidence,
     sometimes: Object.fromEntries(situations),
     requests: rows,
+    warnings: warnings.all,
     notCompared: search.notCompared,
     accepted: search.accepted,
   };
@@ -108,10 +121,50 @@ export async function replayTrial(
     const run = await explainCause(cause, simulated, 'recorded');
     return { ...run, story: [run.why, ...run.story] };
   }
-  const run = { ...(await recordPlan(plan, settings)), story: formatSummary(search) };
+  const { lines } = await explainWarnings({ search, simulated });
+  const run = {
+    ...(await recordPlan(plan, settings)),
+    story: [...formatSummary(search), ...lines],
+  };
   const why = `${plan.experiment.name} is no longer tested`;
   const isTested = search.rows.some(({ races }) => races > 0);
   return isTested ? run : { ...run, verdict: 'unknown', why, story: [why, ...run.story] };
+}
+
+/** With `failOnWarnings`, they are printed as failures instead. */
+async function explainWarnings({ search, simulated }: Searched) {
+  const all: RequestWarning[] = [];
+  const lines: string[] = [];
+  for (const cause of search.warnings) {
+    const run = await explainCause(cause, simulated, 'explained');
+    all.push(describeCause(cause, run));
+    if (!search.causes.includes(cause)) lines.push('', ...formatCause('⚠ ', run));
+  }
+  const last = `${count(all.length, 'warning')}; to fail on warnings, set requests.failOnWarnings.`;
+  return { all, lines: lines.length === 0 ? [] : [...lines, '', last] };
+}
+
+function describeCause({ id, example, findings }: Cause, run: ExplainedFinding) {
+  const faults = faultKindsOf(run) as SimulateFailure['faults'];
+  return {
+    id,
+    request: requestOf(example),
+    count: findings.length,
+    message: run.why,
+    faults,
+    story: run.story,
+  };
+}
+
+function formatCause(
+  label: string,
+  { why, location, story, advice, note }: ExplainedFinding,
+): readonly string[] {
+  return [
+    `${label}${why}${location === null ? '' : ` (${location})`}`,
+    ...story,
+    ...indentAdvice([...advice, note || []].flat()),
+  ];
 }
 
 function formatCrashes(
@@ -129,6 +182,7 @@ function formatCrashes(
 async function createError(
   { search, simulated }: Searched,
   summary: readonly string[],
+  warnings: readonly RequestWarning[],
   reporter: Reporter,
 ): Promise<DsysError> {
   const { causes, rows } = search;
@@ -154,6 +208,7 @@ async function createError(
         evidence: { value: evidence },
         runs: { value: runs },
         requests: { value: rows },
+        warnings: { value: warnings },
         notCompared: { value: search.notCompared },
         accepted: { value: search.accepted },
         failures: { value: saved.map((each) => each.failure) },
@@ -169,28 +224,19 @@ async function saveCause(
   simulated: SimulatedRuns,
   reporter: Reporter,
 ) {
-  const { id, example, findings } = cause;
   const run = await explainCause(cause, simulated, 'explained');
-  const { plan, why, story, location, advice } = run;
   const replay = await reporter.saveFailure(
-    { plan, run },
+    { plan: run.plan, run },
     () => explainCause(cause, simulated, 'recorded'),
-    id,
+    cause.id,
   );
   const failure: SimulateFailure = {
-    id,
-    seed: Number(plan.seed),
-    count: findings.length,
-    message: why,
-    faults: faultKindsOf(run) as SimulateFailure['faults'],
-    story,
+    ...describeCause(cause, run),
+    seed: Number(run.plan.seed),
     replay,
-    request: requestOf(example),
   };
   const lines = [
-    `${label}${why}${location === null ? '' : ` (${location})`}`,
-    ...story,
-    ...indentAdvice([...advice, run.note || []].flat()),
+    ...formatCause(label, run),
     `  Repeat it: ${formatAdvice(dsys`replay ${replay}`)}`,
   ];
   return { failure, run, lines };

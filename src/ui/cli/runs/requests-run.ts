@@ -7,6 +7,7 @@ import { temporaryName } from '../../../cluster/lifecycle/temporary-cluster.ts';
 import { type DsysError, exitCodes } from '../../../foundation/errors.ts';
 import { count } from '../../../foundation/phrases.ts';
 import { partsOfCluster } from '../../../harness/explain/failure-reports.ts';
+import type { LiveFailure } from '../../../harness/requests/failures.ts';
 import { type LiveResult, searchLive } from '../../../harness/requests/requests.ts';
 import { parseCommandFlag } from '../../../harness/servers/command-line.ts';
 import type { ServerConfig } from '../../../harness/servers/config-file.ts';
@@ -36,6 +37,9 @@ export const requestsFlags = {
     helpValue: 'COMMAND',
   }),
   accept: listFlag('ID', 'a finding that does not fail the run'),
+  'fail-on-warnings': Flags.boolean({
+    description: 'with --requests: fail on a warning that is not accepted',
+  }),
   ignore: listFlag('TABLE', 'a table or column that is not compared'),
   'at-least-once': listFlag('TABLE', 'a table that may get further rows'),
   except: listFlag("'POST /PATH'", 'a request that is not disturbed'),
@@ -45,7 +49,8 @@ export const requestsFlags = {
 
 type Optional<Values> = { readonly [Name in keyof Values]: Values[Name] | undefined };
 type RequestsFlags = Optional<
-  Record<Exclude<keyof typeof requestsFlags, 'requests'>, readonly string[]> &
+  Record<Exclude<keyof typeof requestsFlags, 'requests' | 'fail-on-warnings'>, readonly string[]> &
+    Record<'fail-on-warnings', boolean> &
     Record<'requests' | 'name', string> &
     Record<'settle' | 'duration' | 'timeout' | 'base-port', number>
 >;
@@ -64,6 +69,7 @@ export function mergePath(
   return {
     ...collectLists((key) => [...(file?.[key] ?? []), ...(given[key] ?? [])]),
     command,
+    failOnWarnings: flags['fail-on-warnings'] === true || file?.failOnWarnings === true,
     settleMs: flags.settle ?? file?.settleMs,
     durationMs: flags.duration ?? file?.durationMs,
   };
@@ -99,16 +105,16 @@ async function present(
   signal: AbortSignal,
 ): Promise<CommandResult> {
   const { search, runs, failures } = result;
+  const warnings = search.causes.some(({ example }) => example.isWarning) ? [] : result.warnings;
+  const tally = warnings.length === 0 ? '' : `; ${count(warnings.length, 'warning')}`;
   const caveat = signal.aborted ? ' before the search was interrupted' : '';
   const why = failures.length > 0 ? count(failures.length, 'failure') + caveat : findDoubt(result);
   const verdict = failures.length > 0 ? 'invalid' : why === null ? 'valid' : 'unknown';
   const lines = [
-    ...failures.flatMap(({ message, story, advice }, at) => [
-      ...wrap(`${failures.length > 1 ? `${at + 1}. ` : ''}${message}`, '  '),
-      ...story,
-      ...indentAdvice(advice),
-      '',
-    ]),
+    ...failures.flatMap((each, at) =>
+      formatFailure(failures.length > 1 ? `${at + 1}. ` : '', each),
+    ),
+    ...warnings.flatMap((each) => formatFailure('⚠ ', each)),
     `Tried in ${count(runs, 'run')}:`,
     ...formatSummary(search),
   ];
@@ -122,6 +128,7 @@ async function present(
       runs,
       requests: search.rows,
       failures: failures.map(({ advice, events, ...failure }) => failure),
+      warnings: result.warnings.map(({ advice, events, ...warning }) => warning),
       notCompared: search.notCompared,
       accepted: search.accepted,
       html,
@@ -130,16 +137,23 @@ async function present(
       ...lines,
       ...(html === undefined ? [] : [`PAGE    ${html}`]),
       '',
-      ...wrap(`${verdictText(verdict)}  ${why ?? `no failure in ${count(runs, 'run')}`}`, '  '),
+      ...wrap(
+        `${verdictText(verdict)}  ${why ?? `no failure in ${count(runs, 'run')}`}${tally}`,
+        '  ',
+      ),
     ],
     names: [verdict],
     exitCode: signal.aborted ? exitCodes.interrupted : verdictCodes[verdict],
   };
 }
 
+function formatFailure(label: string, { message, story, advice }: LiveFailure): readonly string[] {
+  return [...wrap(label + message, '  '), ...story, ...indentAdvice(advice), ''];
+}
+
 /** Returns what keeps a search without failures from passing, or null. */
-function findDoubt({ search: { left, hasTrials, doubts } }: LiveResult): string | null {
-  if (left.runs + left.requests > 0) return '--duration has ended the search';
+function findDoubt({ search: { hasTrials, doubts }, isOutOfTime }: LiveResult): string | null {
+  if (isOutOfTime) return '--duration has ended the search';
   if (doubts[0] !== undefined) return doubts[0];
   return hasTrials
     ? null
@@ -183,6 +197,7 @@ function presentRefusal({ message, hint }: DsysError): CommandResult {
       runs: 0,
       requests: [],
       failures: [],
+      warnings: [],
       notCompared: [],
       accepted: [],
     },

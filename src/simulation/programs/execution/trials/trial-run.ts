@@ -62,6 +62,7 @@ export class TrialRun {
     this.observations = {
       location: request.origin?.() ?? null,
       beganMs: this.#nowMs,
+      beganWallMs: run.wallMs(),
       attempts: this.#attempts.all,
       writes: null,
       calls: [],
@@ -79,7 +80,7 @@ export class TrialRun {
   async run(): Promise<ReadonlyMap<SendableRequest, Reply>> {
     const { run, callLog, options } = this.#context;
     const { kind, variant, restarts = [], settleMs = options.settleMs } = this.#trial;
-    const beganWallMs = run.wallMs();
+    const { beganWallMs } = this.observations;
     const [fault] = run.plan.faults as readonly CallFault[];
     await forgetEffects(this.#context);
     if (variant !== undefined) await this.#vary(variant);

@@ -1,0 +1,132 @@
+// Checks a request that has had a fault.
+//
+//   the first attempt   the effect must be that of   if it is mostly less   if it is more, or other
+//   succeeds            one request                  lost                   wrong
+//   fails               one request, or two          half-done              leftover
+//
+// Two are allowed because a COMMIT whose response is lost has committed, and the client cannot know that.
+
+import { assert } from '../../core/model/assert.ts';
+import { differencesIn } from '../effects/reference.ts';
+import {
+  isFailure,
+  isFinding,
+  type Kind,
+  leavesData,
+  type Match,
+  type Serial,
+  type Verdict,
+} from './findings.ts';
+import { replacesField } from './http-exchange.ts';
+import { distanceOf, effectOf, type References, type TrialResult } from './references.ts';
+import {
+  checkData,
+  checkFailedAttempt,
+  checkRestOfPath,
+  checkRun,
+  hasEffect,
+} from './shared-checks.ts';
+import { formatOutcome, isServerFailure } from './survey.ts';
+import { findUnusualValue } from './unusual-response.ts';
+
+/** Laravel uses 419. */
+const refusalsOfTokens = [401, 403, 419];
+
+export async function checkFault(references: References, result: TrialResult): Promise<Verdict[]> {
+  const { plan, attempts, crashed } = result;
+  const { once, twice } = references;
+  const [first, retry] = attempts;
+  assert(first !== undefined && attempts.length <= 2, 'one fault is followed by at most one retry');
+  // A deploy is planned, so the service has had the chance to finish the request.
+  if (retry && plan.faults[0]?.effect.kind === 'deploy')
+    return [{ kind: 'dropped', plan, detail: formatOutcome(first) }];
+  const check = (controls: readonly Serial[]) =>
+    checkData(references, result, controls, (match) => classify(result, match));
+  let verdicts = await check(retry ? [once, twice] : [once]);
+  if (crashed.length > 0 && verdicts.some(isFinding)) {
+    const restarted = { ...once, restarts: crashed };
+    if (await succeeds(references, restarted)) {
+      // A service may write something when it starts, such as a row for the new process.
+      const others = await check([restarted]);
+      if (!others.some(isFailure)) verdicts = others;
+    } else if (retry)
+      // If sessions are kept in memory, the retry gets 401 or a redirect. A real client would log in again.
+      verdicts = [
+        { note: 'retries after a crash are not checked, because a restart alone makes it fail' },
+      ];
+  }
+  if (retry && !verdicts.some(isFinding))
+    return [...verdicts, ...(await checkFailedAttempt(references, result))];
+  const failure = verdicts.find(isFailure);
+  if (failure?.kind === 'no-recovery' && (await hasSpentToken(references, Number(retry?.status))))
+    return [{ ...failure, kind: 'spent-token', isWarning: true }];
+  const lacksEffect = !retry && (failure?.kind === 'lost' || failure?.kind === 'no-effect');
+  const detail = lacksEffect && crashed.length === 0 && (await findUnusualValue(references, first));
+  if (!detail) return verdicts;
+  return [
+    ...(await checkAsFailure(references, result)),
+    { kind: 'unusual-response', plan, detail },
+  ];
+}
+
+function classify({ attempts }: TrialResult, { comparison }: Match): Kind {
+  const isMostlyLess = comparison.missing.length > comparison.extra.length;
+  // Such as a swallowed error of the only INSERT, or a pool that keeps its broken connection.
+  if (!hasEffect(comparison)) return attempts.at(-1)?.isSuccess ? 'no-effect' : 'no-recovery';
+  // Such as a swallowed error of the second INSERT, or a debit that the service itself repeats.
+  if (attempts.length === 1) return isMostlyLess ? 'lost' : 'wrong';
+  // Such as a user without a team, whose second sign-up is refused, or an order with its items twice.
+  return isMostlyLess ? 'half-done' : 'leftover';
+}
+
+async function succeeds(references: References, control: Serial): Promise<boolean> {
+  const [usual] = (await references.run(references.once)).attempts;
+  const [attempt] = (await references.run(control)).attempts;
+  return (
+    attempt?.isSuccess === true &&
+    attempt.redirect === usual?.redirect &&
+    !replacesField(usual.fields ?? [], attempt.fields ?? [])
+  );
+}
+
+/** A recorded request cannot fetch a new CSRF token, as a browser would before it tries again. */
+async function hasSpentToken(references: References, status: number): Promise<boolean> {
+  if (!references.survey.settings.real || !refusalsOfTokens.includes(status)) return false;
+  return (await references.run(references.twice)).attempts[1]?.status === status;
+}
+
+/** If an unusual response reports a failure, the client retries, and that must complete the request. */
+async function checkAsFailure(references: References, { plan }: TrialResult): Promise<Verdict[]> {
+  const experiment = { ...plan.experiment, isAlwaysRetried: true };
+  const result = await references.runTrial({ ...plan, experiment });
+  if (result.hasMissedFault) {
+    const why = 'the statement that was to get the fault did not recur';
+    return [{ note: `a retry of ${experiment.name} is not checked: ${why}`, isDoubt: true }];
+  }
+  const failure = checkRun(result).find((each) => !leavesData(each));
+  return failure ? [failure] : checkFault(references, result);
+}
+
+/** After a repeated fault, any number of attempts may have taken effect, so only the recovery is checked. */
+export async function checkRecovery(
+  references: References,
+  result: TrialResult,
+): Promise<Verdict[]> {
+  const { plan, attempts, crashed } = result;
+  const last = attempts.at(-1);
+  const match = await references.compare(effectOf(result), references.once, {
+    omitsBookkeeping: true,
+  });
+  const hadAllFaults = attempts.length > Number(plan.experiment.times);
+  const isRepeatable = (await references.run(references.twice)).attempts.every(
+    ({ isSuccess }) => isSuccess,
+  );
+  const mustSucceed =
+    crashed.length === 0 && (!hasEffect(match.comparison) || (hadAllFaults && isRepeatable));
+  if (last && isServerFailure(last) && mustSucceed)
+    return [{ kind: 'no-recovery', plan, detail: formatOutcome(last), isRetryRefused: true }];
+  if (distanceOf(match) === 0) return checkRestOfPath(references, result, match);
+  const tables = differencesIn(match.comparison).map(({ table }) => table);
+  references.exclusions.add(tables.map((name) => ({ name, reason: 'no-reference' })));
+  return [];
+}
