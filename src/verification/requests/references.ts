@@ -335,9 +335,18 @@ export class References {
   /** Such as the heartbeat of a worker, or the row that a service writes when it starts. */
   #findBackgroundChanges(once: TrialResult): readonly Change[] {
     const { idle, options } = this.survey;
-    // The request's own work has ended after `settleMs`. A job for midnight may not have run in the survey.
-    const settledMs = (once.attempts[0]?.endedMs ?? 0) + options.settleMs;
-    const periodic = separately([...idle.writes, ...writesBetween(once, settledMs)]);
+    const { sentMs = 0, endedMs = 0 } = once.attempts[0] ?? {};
+    const subjectsOf = (writes: readonly Write[]) => new Set(separately(writes).map(subjectOf));
+    const direct = subjectsOf(writesBetween(once, sentMs, endedMs + 1));
+    const around = subjectsOf([...this.without.writes, ...writesBetween(once, endedMs + 1)]);
+    // A later request may have started the survey's work, so only a control excuses what this one updates.
+    const applies = (change: Change) =>
+      change.kind !== 'update' || !direct.has(subjectOf(change)) || around.has(subjectOf(change));
+    const periodic = [
+      ...separately(idle.writes).filter(applies),
+      // The request's own work has ended after `settleMs`. A job for midnight may not have run in the survey.
+      ...separately(writesBetween(once, endedMs + options.settleMs)),
+    ];
     // The time before a late request shows more rows of that work. Its other changes, such as the mail for
     // an earlier order, are the unfinished work of earlier requests, and must still be compared.
     const subjects = new Set(periodic.map(subjectOf));

@@ -109,6 +109,11 @@ describe('a failure is not reduced to a warning by', () => {
       { read: [debit(90)], second, race: lostUpdate },
     ],
     [
+      'work that a later request starts',
+      'race: accounts.balance',
+      { idle: [debit(90)], second, race: lostUpdate },
+    ],
+    [
       'a GET that writes the same log',
       'lost: accounts.balance',
       { first: [...first, entry], read: [entry], fault: [[200, order]] },
