@@ -27,6 +27,7 @@ more-seeds   nightly  more new seeds, and known ones that cover every event
 all-mutants  nightly  the simulator or a test finds every mutant
 more-pages   nightly  the page in Chromium: lessons, diagrams and large runs
 more-postgres nightly PostgreSQL 16 to 18 in the simulator
+corpus       nightly  small bugs and their corrected twins, on real processes
 peers        nightly  Redis, etcd, PostgreSQL, Prometheus and other languages
 newer-etcd   nightly  the etcd tests on version 3.5
 npm-packages nightly  published bugs of npm packages, and their fixes
@@ -44,7 +45,7 @@ STAGES
 start_stage() {
   stage=$1 work=$2 root=$PWD
   # Node.js reads these certificates at every start, and only npm needs them.
-  [[ ! $stage =~ ^(page|more-pages|postgres|live|launcher|(all-)?mutants|recipe|torture|lasting-faults)$ ]] || unset NODE_EXTRA_CA_CERTS
+  [[ ! $stage =~ ^(page|more-pages|postgres|live|corpus|launcher|(all-)?mutants|recipe|torture|lasting-faults)$ ]] || unset NODE_EXTRA_CA_CERTS
   "stage_${stage//-/_}"
 }
 
@@ -197,7 +198,7 @@ sanitizers='cc -fsanitize=address,undefined -fno-sanitize-recover=all'
 stage_postgres() {
   need postgres cc
   cc -O2 -Wall -Wextra -Werror -fPIC -shared -o /dev/null src/simulation/postgres/*.c
-  vitest test/peers/vitest.config.ts test/peers/postgres/ test/peers/requests/
+  vitest test/peers/vitest.config.ts test/peers/postgres/ test/peers/requests/ test/peers/corpus/simulated
   CC=$sanitizers vitest test/peers/vitest.config.ts test/peers/postgres/lockstep
   bench correctness/classic-bugs --rounds 10 --only postgres
 }
@@ -205,6 +206,11 @@ stage_postgres() {
 stage_live() {
   need postgres cc curl openssl psycopg2
   vitest test/peers/vitest.config.ts test/peers/live/ --maxWorkers 2
+}
+
+stage_corpus() {
+  need postgres cc curl
+  vitest test/peers/vitest.config.ts test/peers/corpus/live --maxConcurrency 3
 }
 
 stage_launcher() {
@@ -289,7 +295,7 @@ stage_peers() {
   need etcd redis-server postgres cc promtool lsof zsh fish curl python3 go rustc javac
   vitest test/peers/vitest.config.ts --exclude test/peers/recipes.test.ts --exclude 'test/peers/postgres/**' \
     --exclude 'test/peers/requests/**' --exclude 'test/peers/live/**' --exclude 'test/peers/launcher/**' \
-    --exclude test/peers/exports.test.ts "${redis_tests[@]/#/--exclude=}"
+    --exclude 'test/peers/corpus/**' --exclude test/peers/exports.test.ts "${redis_tests[@]/#/--exclude=}"
   npm run etcd:messages
   git diff --exit-code -- src/database/etcd
 }

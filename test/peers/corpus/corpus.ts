@@ -1,0 +1,60 @@
+// Turns the entries of the table into tests, which are the same for the simulator and for real processes.
+
+import { readFileSync } from 'node:fs';
+import { fileURLToPath } from 'node:url';
+import { describe, expect, it } from 'vitest';
+import type { Entry } from './table.ts';
+
+export const service = fileURLToPath(new URL('service.cjs', import.meta.url));
+const schema = readFileSync(new URL('schema.sql', import.meta.url), 'utf8');
+
+export interface Subject {
+  readonly setup: string;
+  readonly env: Readonly<Record<string, string>>;
+  readonly hasWorker: boolean;
+  /** The requests of one step are sent at once. */
+  readonly steps: readonly (readonly { method: string; target: string }[])[];
+}
+
+export interface Outcome {
+  readonly verdict: string;
+  readonly failures?: readonly { id: string }[];
+  readonly warnings?: readonly { id: string }[];
+}
+
+export function testEntries(
+  entries: readonly Entry[],
+  search: (subject: Subject) => Promise<Outcome>,
+): void {
+  const run = async (entry: Entry, FIXED: string) => {
+    const { verdict, failures, warnings } = await search(createSubject(entry, FIXED));
+    return { verdict, failures: listIds(failures), warnings: listIds(warnings) };
+  };
+  for (const entry of entries)
+    describe(entry.bug, () => {
+      it('is reported', async () => {
+        const { failures, warnings } = await run(entry, '');
+        expect([...failures, ...warnings]).toEqual(expect.arrayContaining([entry.id]));
+      });
+
+      it('has a twin that passes', async () => {
+        const { twinWarnings: warnings = [] } = entry;
+        expect(await run(entry, '1')).toEqual({ verdict: 'valid', failures: [], warnings });
+      });
+    });
+}
+
+function createSubject(entry: Entry, FIXED: string): Subject {
+  const { id, path = id.split(':', 1), setup = '', env, hasWorker = false } = entry;
+  const steps = path.map((step) =>
+    [step].flat().map((request) => {
+      const [method = '', target = ''] = request.split(' ');
+      return { method, target };
+    }),
+  );
+  return { setup: schema + setup, env: { ...env, FIXED }, hasWorker, steps };
+}
+
+function listIds(findings: Outcome['failures'] = []): readonly string[] {
+  return findings.map(({ id }) => id);
+}
