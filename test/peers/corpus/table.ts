@@ -61,7 +61,7 @@ export const table: readonly Entry[] = [
   },
   {
     bug: 'two edits that overwrite each other',
-    id: 'PATCH /profile + PATCH /profile: race: accounts.title',
+    id: 'PATCH /profile + PATCH /profile: race: accounts.photos, accounts.title',
     path: [['PATCH /profile?title=owner', 'PATCH /profile?photos=none']],
   },
   { bug: 'a payment that is stored before a refusal', id: 'POST /buy: refusal-writes: payments' },
