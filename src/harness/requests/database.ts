@@ -27,7 +27,7 @@ export interface DatabaseState {
  * Statements about whole databases run in this one. A session in template1 would make every CREATE DATABASE
  * of the setup or the application fail.
  */
-const control = 'dsys_control';
+export const control = 'dsys_control';
 const versionMin = 15;
 const listDatabases =
   'SELECT datname FROM pg_database WHERE datallowconn AND NOT datistemplate ORDER BY 1';

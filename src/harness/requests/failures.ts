@@ -59,7 +59,7 @@ export function explain(cause: Cause, run: Steps | undefined): LiveFailure {
     count: findings.length,
     message,
     faults: example.plan.faults.map(({ effect }) =>
-      effect.kind !== 'connection' ? effect.kind : 'isOrderly' in effect ? 'close' : effect.how,
+      'isOrderly' in effect ? 'close' : 'how' in effect ? effect.how : effect.kind,
     ),
     story: formatStory(example, steps, { ...run.trial, attempts }),
     advice,

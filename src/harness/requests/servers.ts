@@ -52,11 +52,15 @@ export async function selectServers(given: ServerFacts): Promise<ServerFacts> {
   ]);
   const complete = (command: readonly string[]) =>
     command.map((word) => fill(word, Object.fromEntries(settings)));
+  // The hold of a commit changes this setting with ALTER SYSTEM, which the command line would override.
+  const words = primary.command.filter(
+    (word, at, all) => ![word, all[at + 1]].some((each) => each?.startsWith('synchronous_commit=')),
+  );
   const database = {
     ...primary,
     directory: servers.directory,
     init: primary.init.map(complete),
-    command: [...complete(primary.command), ...serverSettings.flatMap((each) => ['-c', each])],
+    command: [...complete(words), ...serverSettings.flatMap((each) => ['-c', each])],
   };
   const services = [
     database,
