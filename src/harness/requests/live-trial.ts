@@ -1,6 +1,9 @@
 // Runs one trial against real processes whose data is as before its request. It injects the fault at the
 // proxy of PostgreSQL, and notes each step, so that a finding can be told without another run.
 
+import { connect } from 'node:net';
+import { ownPorts } from '../../cluster/processes/proxy-process.ts';
+import { host } from '../../cluster/services/placeholders.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import type { CallFault } from '../../verification/faults/planned-fault.ts';
@@ -12,14 +15,21 @@ import {
 } from '../../verification/requests/attempts.ts';
 import { CallList } from '../../verification/requests/call-list.ts';
 import type { Exclusion } from '../../verification/requests/exclusions.ts';
-import type { Attempt, Call, TrialObservations } from '../../verification/requests/observations.ts';
+import type {
+  Attempt,
+  Call,
+  Limitation,
+  TrialObservations,
+} from '../../verification/requests/observations.ts';
 import { formatOutcome } from '../../verification/requests/survey.ts';
 import type { TrialPlan } from '../../verification/requests/trial.ts';
 import type { ProgramEvent, Step } from '../../verification/trace/steps.ts';
+import { CommitHold } from './commit-hold.ts';
 import type { LiveService } from './live-service.ts';
 import type { PathSettings } from './recording.ts';
 import { type Link, program, type SqlObserver } from './sql-proxy.ts';
 import { type Patience, shapeOf } from './traffic.ts';
+import { liveTuning } from './tuning.ts';
 
 export interface Waiting {
   readonly patience: Patience;
@@ -31,8 +41,21 @@ export const faultKinds = ['reset', 'close', 'crash'];
 /** Whether these are sent depends on the connection that the pool has chosen, so they get no faults. */
 const incidental = [handshake, 'prepare', 'Sync', 'empty statement'];
 
+/** If a commit is to be held, the other requests of the race must wait until its statement has run. */
+class Injector extends CallList {
+  onCommitHeld = (): void => undefined;
+
+  override arm(fault: CallFault): Promise<void> {
+    const isSent = super.arm(fault);
+    if (fault.effect.kind !== 'backend') return isSent;
+    return new Promise((resolve) => {
+      this.onCommitHeld = resolve;
+    });
+  }
+}
+
 export class LiveTrial implements TrialHost {
-  readonly injector = new CallList();
+  readonly injector = new Injector();
   readonly options: PathSettings['options'];
   readonly timeMs: number;
   readonly steps: Step[] = [];
@@ -46,12 +69,15 @@ export class LiveTrial implements TrialHost {
   readonly #attempts: Attempts;
   readonly #beganMs = wallMs();
   readonly #exclusions: Exclusion[] = [];
+  readonly #limitations: Limitation[] = [];
   /** For each connection, the shape of its latest write, and the server's progress before a read. */
   readonly #previous = new Map<Link, string>();
   readonly #progress = new Map<Link, readonly string[]>();
   #responses = 0;
   #isHit = false;
   #killed: Promise<void> | null = null;
+  /** Settles when the server has its usual settings again, after the hold of a commit. */
+  #released: Promise<void> | null = null;
 
   constructor(
     service: LiveService,
@@ -76,6 +102,7 @@ export class LiveTrial implements TrialHost {
     service.observer = (message, link) => this.#onMessage(message, link);
     const calls = await this.#send(earliestMs).finally(() => {
       service.observer = null;
+      return this.#released;
     });
     const attempts = this.#attempts.all;
     const { writes, exclusions } = await service.database.read(name, attempts.length || 1);
@@ -95,6 +122,7 @@ export class LiveTrial implements TrialHost {
       crashed: this.injector.crashed,
       hasResumed: false,
       hasMissedFault: faults.length > 0 && !this.#isHit,
+      limitations: this.#limitations,
     };
   }
 
@@ -218,12 +246,20 @@ export class LiveTrial implements TrialHost {
     if (role === 'response' && name !== 'COMMIT' && !message.isRead)
       this.#previous.set(link, shape);
     const point = `${program}: ${role === 'response' ? 'response to ' : ''}${name}`;
-    const site = { point, shape, caller: program, describe: () => own, kinds: faultKinds };
+    const kinds = [...faultKinds, 'slow-commit'];
+    const site = { point, shape, caller: program, describe: () => own, kinds };
     const fault = this.injector.visit(message, site);
     if (fault === null) {
       this.#note(program, { kind: 'message', message });
       return null;
     }
+    if (fault.effect.kind === 'backend')
+      return () =>
+        new Promise<void>((pass) => {
+          this.#released = this.#holdCommit(fault, message, link, pass);
+          // After an error, the statement must still be sent. The error is thrown by `run`.
+          this.#released.catch(pass);
+        });
     this.#isHit = true;
     return () => this.#inject(fault, message, link);
   }
@@ -241,20 +277,57 @@ export class LiveTrial implements TrialHost {
     else event.fault = { ...fault, durationMs: await this.#hold(fault) };
   }
 
-  /** Holds a statement until the other requests have ended, or seem to wait for it. Returns how long. */
-  async #hold({ durationMs }: CallFault): Promise<number> {
-    const { traffic } = this.#service;
+  /** `pass` sends the statement to the server. */
+  async #holdCommit(fault: CallFault, message: Message, link: Link, pass: () => void) {
+    const { database, sql, traffic } = this.#service;
+    const before = await database.readSnapshot();
+    const hold = new CommitHold(sql, traffic, link);
+    try {
+      await hold.prepare();
+      this.#note(program, { kind: 'message', message });
+      pass();
+      this.#isHit = await hold.begin(message, this.timeMs / 4);
+      if (this.#isHit) {
+        const event = { kind: 'program-fault' as const, fault, site: { message } };
+        this.#note(program, event);
+        this.injector.onCommitHeld();
+        event.fault = { ...fault, durationMs: await this.#hold(fault, hold) };
+      } else if (before !== (await database.readSnapshot()))
+        this.#exclude(`a race before the commit of ${message.name}`, 'unobserved');
+    } finally {
+      await hold.release();
+    }
+  }
+
+  /** Waits until the other requests have ended, or seem to wait for the held one. Returns how long. */
+  async #hold({ durationMs }: CallFault, commit?: CommitHold): Promise<number> {
+    const { cluster, entry, sql, traffic } = this.#service;
     const { name, order } = this.#plan.experiment;
     const quietMs = Math.max(durationMs, this.#waiting.isFull ? this.options.settleMs : 0);
     const beganMs = this.nowMs();
     const { length } = this.steps;
-    const haveEnded = () => this.#responses >= order.length - 1;
-    const isOver = () =>
-      haveEnded() || (this.nowMs() - beganMs >= quietMs && traffic.isQuietFor(quietMs));
+    const countRunning = () => order.length - 1 - this.#responses;
+    const isQuietFor = (ms: number) => this.nowMs() - beganMs >= ms && traffic.isQuietFor(ms);
+    const areBlocked = async () =>
+      commit !== undefined &&
+      isQuietFor(liveTuning.quietMs) &&
+      (await commit.countBlocked()) >= countRunning();
+    const isOver = () => countRunning() <= 0 || isQuietFor(quietMs) || areBlocked();
+    // A server closes an empty connection if it has a free worker. Unlike a request, that cannot change rows.
+    const probe = connect(ownPorts(cluster, entry).client, host).on('error', () => undefined);
+    probe.end().resume().unref();
     await traffic.waitFor(isOver, this.timeMs / 2);
     const isOther = ({ event }: Step) =>
       event.kind === 'message' && !traffic.isRoutine(event.message);
-    if (!haveEnded() && !this.steps.slice(length).some(isOther)) this.#exclude(name, 'serialized');
+    // The preparation of a statement is not a step, but it can wait for a lock.
+    const isPreparing = ({ conversation }: Link) => conversation.unanswered[0]?.name === 'prepare';
+    const hasRaced =
+      countRunning() <= 0 ||
+      this.steps.slice(length).some(isOther) ||
+      [...sql.links].some(isPreparing);
+    if (!hasRaced && probe.destroyed) this.#exclude(name, 'serialized');
+    else if (!hasRaced) this.#limitations.push({ kind: 'no-race' });
+    probe.destroy();
     return this.nowMs() - beganMs;
   }
 

@@ -28,20 +28,21 @@ export class SqlProxy {
   observer: SqlObserver = () => null;
   /** While this is pending, nothing new reaches the server. */
   gate: Promise<unknown> | null = null;
-  readonly #port: number;
+  /** The port of PostgreSQL itself. */
+  readonly port: number;
   readonly #directory: string;
   #count = 0;
   #secureContext: Promise<SecureContext | null> | undefined;
 
   /** `directory` gets the certificate. */
   constructor(port: number, directory: string) {
-    this.#port = port;
+    this.port = port;
     this.#directory = directory;
   }
 
   async accept(socket: Socket): Promise<void> {
     const client = await this.#negotiate(socket);
-    const link = new Link(`${program}#${++this.#count}`, socket, client, this.#port);
+    const link = new Link(`${program}#${++this.#count}`, socket, client, this.port);
     this.links.add(link);
     await link.relay(this).finally(() => this.links.delete(link));
   }

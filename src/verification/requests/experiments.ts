@@ -31,7 +31,7 @@ const effects = {
  */
 export type Rounds = readonly (readonly TrialPlan[])[];
 
-/** The requests at once, and each of them held before each of its writes. */
+/** The requests at once, and each of them held before each of its writes and before each commit. */
 export async function listRaces(references: References): Promise<Rounds> {
   const { requests } = references.target;
   // Equal requests get one id, so that their orders are not tried separately.
@@ -56,13 +56,26 @@ export async function listRaces(references: References): Promise<Rounds> {
       references.createPlan({ kind: 'race', order: sent }, [
         createFault(request, { kind: 'connection', how: 'delay' }, ms),
       ]);
+    const holdCommit = ({ request }: Call) =>
+      references.createPlan({ kind: 'race', order }, [
+        createFault(request, { kind: 'backend', how: 'slow-commit' }, holdMs),
+      ]);
+    // `INSERT … SELECT max(number) + 1` reads and writes at once, so a hold before it shows nothing.
+    const autocommits = writes.filter(
+      ({ name, kinds, confirmation }) =>
+        name !== 'COMMIT' && confirmation !== null && kinds.includes('slow-commit'),
+    );
     const outsideAt = writes.findIndex(({ kinds }) => kinds.includes('http-error'));
     const overtaken =
       hasWebhooks && requests.length === 1 && outsideAt >= 0 ? writes.slice(outsideAt + 1) : [];
     return {
-      promising: firstAndLast(writes).map((call) => hold(call, order, holdMs)),
+      promising: [
+        ...firstAndLast(writes).map((call) => hold(call, order, holdMs)),
+        ...firstAndLast(autocommits).map(holdCommit),
+      ],
       others: [
         ...writes.slice(1, -1).map((call) => hold(call, order, holdMs)),
+        ...autocommits.slice(1, -1).map(holdCommit),
         ...overtaken.map((call) => hold(call, [id], overtakeMs)),
       ],
     };

@@ -106,7 +106,7 @@ describe.concurrent('a bug', { timeout: 900_000 }, () => {
     const accepted = await search(path, { flags: ['--accept', id] });
     expect(accepted).toMatchObject({ verdict: 'valid', code: 0, accepted: [{ id }] });
     // Only PostgreSQL can say that these queries write, and so need a hold and a crash.
-    expect(accepted.requests[0].races).toBe(3);
+    expect(accepted.requests[0].races).toBe(5);
   });
 });
 

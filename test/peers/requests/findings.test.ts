@@ -32,7 +32,7 @@ describe('requests finds', () => {
       },
     );
     expect(failures).toEqual(['POST /lend stays half done, even after a retry']);
-    expect(requests).toMatchObject([{ request: 'POST /lend', races: 3, faults: 8, failures }]);
+    expect(requests).toMatchObject([{ request: 'POST /lend', races: 5, faults: 8, failures }]);
     expect(text).toMatch(/a retry \(\S+findings.test.ts:\d+:\d+\)\n/);
     expect(text).toMatch(/! api#1 +UPDATE books .* connection reset/);
     expect(text).toMatch(/loans +\+ code 'a' +\+ code 'a'\n +✖ books +~ id 1: copies 4 +nothing/);

@@ -87,7 +87,8 @@ export class BackendSite implements SessionObserver {
     const message = statementOf(session);
     if (message === undefined || !this.#context.guest.isAlive) return 0;
     const name = `${place} of ${message.name}`;
-    const faults = this.#context.reach({ name, kinds: ['slow-commit'], site: { kind: 'commit' } });
+    const site = { kind: 'commit', committing: place === 'commit' ? message : null } as const;
+    const faults = this.#context.reach({ name, kinds: ['slow-commit'], site });
     for (const fault of faults) this.#hit(fault, session, message);
     const pause = faults.find(({ effect }) => effect.kind === 'backend');
     if (pause !== undefined) this.#run.atHeal(() => this.#sessions.resume(session));

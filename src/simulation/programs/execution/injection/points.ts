@@ -34,15 +34,10 @@ export type Site =
       readonly caller: string;
     }
   | {
-      readonly kind:
-        | 'timer'
-        | 'listen'
-        | 'connect'
-        | 'file'
-        | 'statement'
-        | 'session-state'
-        | 'commit';
-    };
+      readonly kind: 'timer' | 'listen' | 'connect' | 'file' | 'statement' | 'session-state';
+    }
+  /** `committing` is the statement that is about to commit, or null in the middle of a statement. */
+  | { readonly kind: 'commit'; readonly committing: Message | null };
 
 /** One visit of a point. */
 export interface Visit {

@@ -1,6 +1,7 @@
 // The chooser of a trial in the simulator. Besides the calls, it notes effects that are not compared.
 
 import type { CallFault } from '../../../../verification/faults/planned-fault.ts';
+import type { Message } from '../../../../verification/protocols/message.ts';
 import { CallList, withoutValues } from '../../../../verification/requests/call-list.ts';
 import { limits } from '../../../../verification/requests/tuning.ts';
 import { changesDisk } from '../../../../verification/trace/file-operation.ts';
@@ -15,13 +16,34 @@ export class CallLog extends CallList implements Chooser {
   /** The programs that have connected to PostgreSQL. */
   readonly databaseClients = new Set<string>();
   readonly #settings: ProgramSettings;
+  /** The hold of a commit, until it begins. Its trigger names the statement, which is sent earlier. */
+  #commitHold: { fault: CallFault; onHit(): void; statement?: Message } | null = null;
 
   constructor(settings: ProgramSettings) {
     super();
     this.#settings = settings;
   }
 
+  /** A statement that has changed nothing has no commit to hold. */
+  get hasMissedCommit(): boolean {
+    return this.#commitHold !== null;
+  }
+
+  override arm(fault: CallFault): Promise<void> {
+    const isSent = super.arm(fault);
+    if (fault.effect.kind !== 'backend') return isSent;
+    return new Promise((onHit) => {
+      this.#commitHold = { fault, onHit };
+    });
+  }
+
   faultsAt({ point: { name, site, kinds } }: Visit): readonly CallFault[] {
+    const hold = this.#commitHold;
+    if (site.kind === 'commit' && site.committing === hold?.statement) {
+      this.#commitHold = null;
+      hold.onHit();
+      return [hold.fault];
+    }
     if (this.phase === null || site.kind !== 'send' || site.caller === 'test') return [];
     const { caller, message } = site;
     if (this.#settings.hosts.has(caller)) return [];
@@ -29,8 +51,12 @@ export class CallLog extends CallList implements Chooser {
     const point = name.replaceAll(/[^ :]+(?=:|$)/g, (host) => programOf(host, this.#settings));
     const text = (message.sql ?? message.route ?? message.text).slice(0, limits.shapeLengthMax);
     const describe = () => `${programOf(caller, this.#settings)} ${withoutValues(text)}`;
-    const fault = this.visit(message, { point, caller, describe, kinds });
-    return fault === null ? [] : [fault];
+    const possible = message.connection === undefined ? kinds : [...kinds, 'slow-commit'];
+    const fault = this.visit(message, { point, caller, describe, kinds: possible });
+    if (fault === null) return [];
+    if (hold === null) return [fault];
+    hold.statement = message;
+    return [];
   }
 
   onStep(step: Step): void {

@@ -95,6 +95,7 @@ export class TrialRun {
     const { writes, ...others } = await readEffects(this.#context, this.#trial.name, times);
     Object.assign(this.observations, others, {
       writes: writes.map((write) => ({ ...write, atMs: write.atMs - beganWallMs })),
+      hasMissedFault: callLog.hasMissedCommit,
     });
     if (kind === 'serial' && variant === undefined) this.observations.calls = callLog.calls;
     return this.#usableReplies;
