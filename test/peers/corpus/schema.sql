@@ -14,7 +14,7 @@ CREATE TABLE slots (id serial PRIMARY KEY, ends timestamptz);
 CREATE TABLE payments (id serial PRIMARY KEY, amount int, key text UNIQUE);
 CREATE TABLE teams (id bigserial PRIMARY KEY, name text UNIQUE);
 CREATE TABLE members (id serial PRIMARY KEY, name text UNIQUE, team bigint);
-CREATE TABLE folders (id serial PRIMARY KEY, name text);
+CREATE TABLE folders (name text PRIMARY KEY);
 CREATE TABLE jobs (id serial PRIMARY KEY);
 CREATE TABLE invoices (id serial PRIMARY KEY, number int);
 INSERT INTO accounts (id) VALUES (1);

@@ -186,7 +186,7 @@ const faults = {
   },
   folders: () =>
     atomicIfFixed(async (query) => {
-      const add = (name) => query('INSERT INTO folders (name) VALUES ($1)', name);
+      const add = (name) => query('INSERT INTO folders VALUES ($1) ON CONFLICT DO NOTHING', name);
       await add('inbox');
       await add('sent');
       await swallowUnlessFixed(add('drafts'));
