@@ -51,7 +51,7 @@ export const table: readonly Entry[] = [
   { bug: 'a get-or-create that fails in a race', id: 'POST /ensure: race-error' },
   {
     bug: 'two failed logins that count as one',
-    id: 'POST /login + POST /login: race: accounts.failures',
+    id: 'POST /login, POST /login + POST /login: race: accounts.failures',
     path: [['POST /login?password=a', 'POST /login?password=b'], 'POST /login?password=correct'],
   },
   {
@@ -67,7 +67,7 @@ export const table: readonly Entry[] = [
   { bug: 'a payment that is stored before a refusal', id: 'POST /buy: refusal-writes: payments' },
   {
     bug: 'a refused sign-up that leaves a team without members',
-    id: 'POST /signup: refusal-writes: teams',
+    id: 'POST /signup: partial, refusal-writes: teams',
   },
   { bug: 'a refusal that leaves its transaction open', id: 'POST /claim: open-transaction' },
   {
@@ -99,7 +99,7 @@ export const table: readonly Entry[] = [
   },
   { bug: 'a write that is repeated after a lost response', id: 'POST /charge: wrong: payments' },
   { bug: 'a cache that is filled before the commit', id: 'POST /join: half-done: teams' },
-  { bug: 'a broken link between random ids of 19 digits', id: 'POST /link: wrong: members.team' },
+  { bug: 'a broken link between random ids of 19 digits', id: 'POST /link: wrong: teams.id' },
   {
     bug: 'a retry that forgets its tenant, which a superuser does not notice',
     id: 'POST /rename: row-security: accounts',
