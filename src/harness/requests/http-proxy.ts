@@ -84,6 +84,7 @@ export class HttpProxy {
   }
 
   async #send(method: string, bytes: Buffer, timeoutMs: number): Promise<Reply> {
+    if (this.#signal.aborted) return 'broken';
     const server = connect({ host, port: this.#port, noDelay: true }).on('error', () => undefined);
     const close = () => server.destroy();
     let isLate = false;
@@ -97,7 +98,8 @@ export class HttpProxy {
     this.#signal.removeEventListener('abort', close);
     clearTimeout(timer);
     close();
-    return isLate ? 'timeout' : reply;
+    if (isLate) return 'timeout';
+    return typeof reply === 'string' ? reply : { ...reply, isLive: true };
   }
 }
 

@@ -2,8 +2,9 @@
 
 import { DsysError } from '../../foundation/errors.ts';
 import { shortened } from '../../foundation/phrases.ts';
-import { splitIntoLeaves } from '../effects/leaves.ts';
+import { type Leaf, splitIntoLeaves } from '../effects/leaves.ts';
 import { decompressBody, type HttpMessage, type HttpRequest, type Reply } from './http-message.ts';
+import { shortenBody } from './large-body.ts';
 import type { Attempt, Outcome, PathRequest } from './observations.ts';
 import { hashRequest } from './request-fields.ts';
 import { limits } from './tuning.ts';
@@ -17,6 +18,11 @@ const firstField = /(?:^\s*|\b(?:mutation|query)\b[^{]*)\{\s*(?:\w+\s*:\s*)?(\w+
 const markup = /(<head>.*?(<\/head>|$)|<br>.*|<[^>]*>|[\s\p{Cc}])+/gsu;
 const nullMark = ': null';
 const excerptLengthMax = 70;
+/** The path of the leaf with the whole text of a body, and the start of those for the query of a redirect. */
+export const textPath = 'text';
+export const queryMark = '?';
+export const pageField = 'a page';
+const texts = new WeakMap<HttpMessage, string>();
 
 export function describeRequest(request: Request, id: string): PathRequest {
   const { method, target, headers } = request;
@@ -65,14 +71,18 @@ export function describeReply(
   if (typeof reply === 'string')
     return { status: reply, isSuccess: false, excerpt: '', redirect: '' };
   const { status, headers } = reply;
-  const body = String(decompressBody(reply));
+  const body = readText(reply);
   const text = (status < 400 && headers.get('location')) || body.slice(0, 10 * excerptLengthMax);
   const excerpt = shortened(text.replaceAll(markup, ' ').trim(), excerptLengthMax);
   const outcome = { status, excerpt, redirect: redirectOf(reply) };
   if (isSuccess !== undefined)
     return {
       ...outcome,
-      isSuccess: ask(isSuccess, { status, headers: Object.fromEntries(headers), body }),
+      isSuccess: ask(isSuccess, {
+        status,
+        headers: Object.fromEntries(headers),
+        body: String(decompressBody(reply)),
+      }),
     };
   const hasErrors =
     graphqlFieldOf(request) !== null &&
@@ -82,11 +92,27 @@ export function describeReply(
 
 export function leavesOfReply(reply: Reply): Attempt['leaves'] {
   if (typeof reply === 'string') return {};
-  const leaves = splitIntoLeaves(String(decompressBody(reply))).slice(0, limits.responseValuesMax);
+  const all = splitIntoLeaves(readText(reply));
+  const shorten = (leaves: readonly Leaf[]) =>
+    leaves
+      .slice(0, limits.responseValuesMax)
+      .map(([path, value]) => [path, value.slice(0, limits.responseValueLengthMax)]);
+  const common = [['redirect', redirectOf(reply)], ...shorten(all)];
+  // A simulated path ends if a leaf differs, so further leaves would keep the rest of it from being checked.
+  if (!reply.isLive) return Object.fromEntries(common);
+  const { query } = parseLocation(reply);
   return Object.fromEntries([
-    ['redirect', redirectOf(reply)],
-    ...leaves.map(([path, value]) => [path, value.slice(0, limits.responseValueLengthMax)]),
+    ...common,
+    ...shorten(all.filter(([path]) => !isNested(path))),
+    ...Array.from(query.keys(), (name) => [queryMark + name, query.getAll(name).join(' ')]),
+    ...all.flatMap(([path, text]) =>
+      path === '' && !text.includes('\0') ? [[textPath, text]] : [],
+    ),
   ]);
+}
+
+export function isNested(path: string): boolean {
+  return path.startsWith('.') && path.includes('.', 1);
 }
 
 /**
@@ -96,8 +122,8 @@ export function leavesOfReply(reply: Reply): Attempt['leaves'] {
 export function listFields(reply: Reply): readonly string[] {
   if (typeof reply === 'string') return [];
   if (redirectOf(reply) !== '') return ['a redirect'];
-  if (reply.headers.get('content-type')?.includes('html')) return ['a page'];
-  const body = String(decompressBody(reply));
+  if (reply.headers.get('content-type')?.includes('html')) return [pageField];
+  const body = readText(reply);
   const [object = {}] = /^\s*\{/.test(body) ? parseObjects(body) : [];
   return Object.entries(object).map(([name, value]) => (value === null ? name + nullMark : name));
 }
@@ -108,9 +134,20 @@ export function replacesField(usual: readonly string[], fields: readonly string[
   return usual.some((name) => !fields.includes(name)) && fields.some(isNew);
 }
 
-function redirectOf({ status, headers }: HttpMessage): string {
+function readText(response: HttpMessage): string {
+  const text = texts.get(response) ?? shortenBody(decompressBody(response));
+  texts.set(response, text);
+  return text;
+}
+
+function redirectOf(response: HttpMessage): string {
+  const { path, query } = parseLocation(response);
+  return [withoutIds(path), ...query.keys()].join(' ');
+}
+
+function parseLocation({ status, headers }: HttpMessage) {
   const [path = '', query] = (status >= 300 && headers.get('location')?.split(/[?#]/)) || [];
-  return [withoutIds(path), ...new URLSearchParams(query).keys()].join(' ');
+  return { path, query: new URLSearchParams(query) };
 }
 
 function ask(

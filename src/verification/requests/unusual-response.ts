@@ -3,7 +3,9 @@
 
 import { identify } from './causes.ts';
 import { type Finding, formatFinding } from './findings.ts';
+import { isNested, pageField, queryMark, textPath } from './http-exchange.ts';
 import type { Attempt } from './observations.ts';
+import { hasNewPhrase } from './page-text.ts';
 import type { References } from './references.ts';
 import type { Wording } from './wording.ts';
 
@@ -12,10 +14,11 @@ type Leaves = Attempt['leaves'];
 /**
  * Returns the name of a top-level value in which a success differs from the runs without faults, and from
  * `others`. Nested values do not count, because many services return the object that they have stored.
+ * The values in the query of a redirect count too, and so does the text of a page.
  */
 export async function findUnusualValue(
   references: References,
-  { isSuccess, leaves }: Attempt,
+  { isSuccess, leaves, fields }: Attempt,
   others: readonly Attempt[] = [],
 ): Promise<string | undefined> {
   if (!references.survey.settings.real || !isSuccess) return undefined;
@@ -23,12 +26,25 @@ export async function findUnusualValue(
   const runs = [await references.run(once), await references.runVariant(once)];
   const [plain = {}, variant = {}] = runs.map(({ attempts }) => attempts[0]?.leaves);
   const nested = new Set(Object.keys(plain).filter(isNested).map(nameOf));
-  const path = Object.keys(leaves).find(
-    (path) =>
+  const hasMarkup = fields?.includes(pageField) && /^\s*</.test(leaves[textPath] ?? '');
+  const path = Object.keys(leaves).find((path) => {
+    if (path === textPath)
+      return hasNewPhrase(leaves[path] ?? '', {
+        plain: plain[path] ?? '',
+        variant: variant[path] ?? '',
+        others: others.map((other) => other.leaves[path] ?? ''),
+        stored: (runs[0]?.writes ?? []).flatMap(({ before, after }) =>
+          [before, after].flatMap((row) => Object.values(row ?? {})),
+        ),
+      });
+    // This leaf is the beginning of the page, which may show stored data.
+    if (path === '' && hasMarkup) return false;
+    return (
       !nested.has(nameOf(path)) &&
       others.every((other) => other.leaves[path] !== leaves[path]) &&
-      differs(path, leaves, plain, variant),
-  );
+      differs(path, leaves, plain, variant)
+    );
+  });
   return path === undefined ? undefined : nameOf(path);
 }
 
@@ -47,10 +63,7 @@ function differs(path: string, leaves: Leaves, plain: Leaves, variant: Leaves): 
   return ours.some((word) => theirs.includes(word) && !own.includes(word));
 }
 
-function isNested(path: string): boolean {
-  return path.split('.').length > 2;
-}
-
 function nameOf(path: string): string {
+  if (path.startsWith(queryMark)) return path.slice(queryMark.length);
   return path.split('.')[1] ?? 'body';
 }
