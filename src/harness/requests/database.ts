@@ -13,6 +13,12 @@ import {
 } from '../../verification/postgres/write-log.ts';
 import type { DatabaseEffects, TimedWrite } from '../../verification/requests/observations.ts';
 import { LiveSessions } from './sessions.ts';
+import {
+  moveProperties,
+  restoreShared,
+  saveShared,
+  selectSharedVersion,
+} from './shared-objects.ts';
 import { formatName, formatUndo, formatValue } from './undo.ts';
 
 export interface DatabaseState {
@@ -48,17 +54,31 @@ export class Database {
   #activity = new Activity();
   #log: WriteLog;
   #writes: TimedWrite[] = [];
+  /** The version of the shared objects. It is null while there are no copies of the templates. */
+  #sharedVersion: string | null = null;
+  /** The checks of that version that are due. One query serves all that have accumulated. */
+  #sharedChecks = 0;
+  #messageMs: number | null = null;
+  #hasNewSchema = false;
 
-  constructor(port: number) {
-    this.#sessions = new LiveSessions(port, () => {
-      this.#activity.schemaVersion += 1;
-      this.#activity.schemaChangedMs = wallMs();
-    });
+  constructor(port: number, signal?: AbortSignal) {
+    this.#sessions = new LiveSessions(port, () => this.#onSchemaChange(wallMs()), signal);
     this.#log = new WriteLog(this.#server, this.#sessions, this.#activity);
   }
 
   get log(): Pick<WriteLog, 'listTables' | 'shiftCounters'> {
     return this.#log;
+  }
+
+  /** True if the schema or a shared object has changed since the latest `read`. */
+  get hasNewSchema(): boolean {
+    return this.#hasNewSchema;
+  }
+
+  /** The server does not record when a shared object changes, so dsys looks after each possible commit. */
+  onMessage(mayHaveCommitted: boolean): void {
+    this.#messageMs = wallMs();
+    if (mayHaveCommitted && this.#sharedChecks++ === 0) void this.#runSharedChecks();
   }
 
   /** Must be called first. Rejects if the server is too old. */
@@ -87,17 +107,19 @@ export class Database {
         ALTER DATABASE ${formatName(name)} RENAME TO dsys_${at};
         ALTER DATABASE dsys_${at} ALLOW_CONNECTIONS false`,
       );
+    await this.#sessions.run(control, saveShared);
   }
 
-  /** Replaces all databases by new copies of the templates. No application may be running. */
+  /** Restores the shared objects, and copies the templates again. No application may be running. */
   async renew(): Promise<void> {
-    this.#sessions.close();
+    this.close();
     const run = (text: string) => this.#sessions.run(control, text);
     for (const name of await this.listNames())
       await run(`DROP DATABASE ${formatName(name)} WITH (FORCE)`);
+    await run(restoreShared);
     for (const [at, name] of this.#names.entries()) {
       await run(`CREATE DATABASE ${formatName(name)} TEMPLATE dsys_${at} STRATEGY FILE_COPY`);
-      await run(copyProperties(`dsys_${at}`, name));
+      await run(moveProperties(`dsys_${at}`, name));
       await this.#sessions.run(name, 'LISTEN dsys_schema');
       // `begin` does not wait for a slot, and autovacuum can have a transaction open at any time.
       await this.#sessions.run(name, createSlot);
@@ -106,10 +128,13 @@ export class Database {
     this.#log = new WriteLog(this.#server, this.#sessions, this.#activity);
     this.#writes = [];
     await this.#log.begin();
+    this.#sharedVersion = String(await run(selectSharedVersion));
   }
 
   /** Returns the effects since the previous call. `cause` names the request, sent so many `times`. */
   async read(cause: string, times = 1): Promise<DatabaseEffects> {
+    await this.#checkShared();
+    this.#hasNewSchema = false;
     const effects = await this.#log.read(cause, times).catch((error) => {
       const isLimit = error instanceof DsysError && error.code === 'invalid-argument';
       throw isLimit ? error.with({ hint: 'test with less data, or load it in the setup' }) : error;
@@ -176,17 +201,31 @@ export class Database {
   }
 
   close(): void {
+    this.#sharedVersion = null;
     this.#sessions.close();
   }
-}
 
-/** A copy lacks the owner, the privileges and the settings of its template. */
-function copyProperties(template: string, name: string): string {
-  const both = `t.datname = '${template}' AND d.datname = ${formatValue(name)}`;
-  return `UPDATE pg_database d SET datdba = t.datdba, datacl = t.datacl, datconnlimit = t.datconnlimit
-      FROM pg_database t WHERE ${both};
-    INSERT INTO pg_db_role_setting SELECT d.oid, setrole, setconfig
-      FROM pg_db_role_setting, pg_database t, pg_database d WHERE setdatabase = t.oid AND ${both}`;
+  async #runSharedChecks(): Promise<void> {
+    while (this.#sharedChecks > 0) {
+      const served = this.#sharedChecks;
+      // The next `read` repeats the query, and reports its error.
+      await this.#checkShared().catch(() => undefined);
+      this.#sharedChecks -= served;
+    }
+  }
+
+  async #checkShared(): Promise<void> {
+    if (this.#sharedVersion === null) return;
+    const version = String(await this.#sessions.run(control, selectSharedVersion));
+    if (version !== this.#sharedVersion) this.#onSchemaChange(this.#messageMs ?? wallMs());
+    this.#sharedVersion &&= version;
+  }
+
+  #onSchemaChange(atMs: number): void {
+    this.#activity.schemaVersion += 1;
+    this.#activity.schemaChangedMs = atMs;
+    this.#hasNewSchema = true;
+  }
 }
 
 function advanceSequences(positions: Rows): string {

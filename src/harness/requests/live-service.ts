@@ -66,12 +66,15 @@ export class LiveService {
         return service && listens(service);
       }),
     );
-    this.database = new Database(port);
+    this.database = new Database(port, limit.signal);
     this.http = new HttpProxy(ownPorts(cluster, this.entry).client, limit.signal);
     this.sql = new SqlProxy(port, scratch);
     this.traffic = new Traffic(this.sql.links, limit.signal);
     this.sql.observer = (message, link) => {
       this.traffic.onMessage(message);
+      this.database.onMessage(
+        message.role !== 'request' && link.conversation.transactionSinceMs === null,
+      );
       return this.observer?.(message, link) ?? null;
     };
   }

@@ -11,6 +11,7 @@ import { wallMs } from '../../foundation/real-time.ts';
 import type { CommandLine } from '../../foundation/wire/server-facts.ts';
 import type { Message } from '../../verification/protocols/message.ts';
 import type { SendableRequest } from '../../verification/requests/attempts.ts';
+import type { Exclusion } from '../../verification/requests/exclusions.ts';
 import {
   describeReply,
   describeRequest,
@@ -62,6 +63,7 @@ export class Recording {
   readonly #known: readonly PathRequest[];
   readonly #all: Recorded[] = [];
   readonly #counts = new Map<string, number>();
+  readonly #exclusions: Exclusion[] = [];
   #state: DatabaseState = { names: [], writes: [], sequences: new Map() };
 
   /** `known` are the requests of the survey, whose ids the same requests get here. */
@@ -93,7 +95,7 @@ export class Recording {
       http.onRequest = null;
       this.#service.observer = null;
     }
-    const { exclusions } = await database.read('the path', this.#all.length || 1);
+    await this.#readLog();
     this.#state = await database.getState();
     for (const { seen, sentMs, endedMs } of this.#all) {
       const onlyReads = this.#all.every(
@@ -101,7 +103,7 @@ export class Recording {
       );
       const untilMs = Math.min(endedMs + pathTuning.trailingMs, this.#findNextMs(sentMs));
       seen.writes = seen.method !== 'GET' || onlyReads ? this.#listWrites(sentMs, untilMs) : [];
-      seen.exclusions = exclusions;
+      seen.exclusions = this.#exclusions;
     }
   }
 
@@ -113,6 +115,11 @@ export class Recording {
     return own === undefined || this.#all.some(overlaps)
       ? []
       : this.#listWrites(own.sentMs, own.endedMs + 1);
+  }
+
+  async #readLog(): Promise<void> {
+    const { exclusions } = await this.#service.database.read('the path', this.#all.length || 1);
+    this.#exclusions.push(...exclusions);
   }
 
   #listWrites(fromMs: number, untilMs: number): readonly TimedWrite[] {
@@ -180,6 +187,8 @@ export class Recording {
       await traffic.waitFor(() => running.size === 0, holdMsMax);
       await traffic.settle({ ...leastPatience, awaitsPolls: true }, releaseMs - wallMs());
       const names = await database.listNames();
+      // All changes of the schema in one reading get the time of the last, and so belong to one request.
+      if (database.hasNewSchema) await this.#readLog();
       const batch = this.#register(waiting.splice(0), names);
       if (wanted?.every((id) => this.find(id))) return;
       for (const [held, recorded] of batch) {

@@ -3,6 +3,7 @@
 
 import pg from 'pg';
 import { host } from '../../cluster/services/placeholders.ts';
+import { assertNotInterrupted } from '../../cluster/wait-until.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import {
   account,
@@ -18,20 +19,26 @@ export class LiveSessions implements Sessions {
   readonly #port: number;
   readonly #onNotification: () => void;
   readonly #sessions = new Map<string, Session>();
+  readonly #signal: AbortSignal | undefined;
 
-  constructor(port: number, onNotification: () => void) {
+  /** After an abort of `signal`, the running queries and all later ones reject. */
+  constructor(port: number, onNotification: () => void, signal?: AbortSignal) {
+    signal?.addEventListener('abort', () => this.close());
+    this.#signal = signal;
     this.#port = port;
     this.#onNotification = onNotification;
   }
 
   /** Returns the rows of all statements in the text. */
-  run(database: string, text: string): Promise<Rows> {
+  async run(database: string, text: string): Promise<Rows> {
+    const signal = this.#signal;
+    assertNotInterrupted({ signal });
     let session = this.#sessions.get(database);
     if (session === undefined) {
       session = new Session(this.#port, database, this.#onNotification);
       this.#sessions.set(database, session);
     }
-    return session.run(text);
+    return session.run(text).finally(() => assertNotInterrupted({ signal }));
   }
 
   async query<Name extends string>(

@@ -6,8 +6,12 @@ import { countVersions, type Row, type Write } from '../../verification/effects/
 import { messageTable, unknownRow } from '../../verification/postgres/decoding.ts';
 import type { StoredTable } from '../../verification/postgres/write-log.ts';
 
-/** The settings of one undo. A row that a worker has locked makes it fail at once, and it is tried again. */
-const settings = `SET LOCAL lock_timeout = '50ms'; SET LOCAL search_path = public`;
+/**
+ * The settings of one undo. A row that a worker has locked makes it fail at once, and it is tried again. With
+ * outdated statistics, the planner could choose a join that takes quadratic time.
+ */
+const settings = `SET LOCAL lock_timeout = '50ms'; SET LOCAL search_path = public;
+  SET LOCAL enable_nestloop = off; SET LOCAL jit = off`;
 /** A table without a key is first searched in so many of its last pages, where new rows usually are. */
 const lastPages = 64;
 
@@ -27,11 +31,12 @@ export function formatUndo(
     const table = findTable(all[0] as Write);
     if (!table?.storedColumns || !all.every(hasRows)) return null;
     const versions = countVersions(all);
-    const repeat = (sign: number, format: (table: StoredTable, row: Row) => string) =>
-      versions.flatMap(({ row, count }) =>
-        Array(Math.max(0, sign * count)).fill(format(table, row)),
-      );
-    const statements = [...repeat(-1, formatDelete), ...repeat(1, formatInsert)];
+    const apply = (sign: number, format: typeof formatInsert) => {
+      const rows = versions.flatMap(({ row, count }) => Array(Math.max(0, sign * count)).fill(row));
+      return rows.length === 0 ? '' : format(table, rows);
+    };
+    const formatDelete = table.keyColumns.length > 0 ? formatDeleteByKey : formatDeleteByText;
+    const statements = [apply(-1, formatDelete), apply(1, formatInsert)];
     texts.set(table.database, [texts.get(table.database) ?? settings, ...statements].join(';\n'));
   }
   return texts;
@@ -41,22 +46,34 @@ function hasRows({ before, after }: Write): boolean {
   return (before ?? after) !== null && before !== unknownRow && after !== unknownRow;
 }
 
-function formatInsert({ name, storedColumns }: StoredTable, row: Row): string {
+function formatInsert({ name, storedColumns }: StoredTable, rows: readonly Row[]): string {
   const columns = storedColumns ?? [];
-  const values = columns.map((column) => formatValue(row[column]));
-  return `INSERT INTO ${name} (${columns.map(formatName)}) OVERRIDING SYSTEM VALUE VALUES (${values})`;
+  const values = rows.map((row) => formatRow(columns, row));
+  return `INSERT INTO ${name} (${columns.map(formatName)}) OVERRIDING SYSTEM VALUE VALUES ${values}`;
 }
 
-function formatDelete({ name, columns, keyColumns }: StoredTable, row: Row): string {
-  const keys = keyColumns.map((column) => `${formatName(column)} = ${formatValue(row[column])}`);
-  if (keys.length > 0) return `DELETE FROM ONLY ${name} WHERE ${keys.join(' AND ')}`;
-  // Some types have no equality, so whole rows are compared as text.
-  const values = columns.map((column) => formatValue(row[column]));
-  const find = (condition: string) => `(SELECT ctid FROM ONLY ${name} t
-    WHERE ${condition} AND (t.*)::text = ROW(${values})::${name}::text LIMIT 1)`;
+function formatDeleteByKey({ name, keyColumns }: StoredTable, rows: readonly Row[]): string {
+  const start = `DELETE FROM ONLY ${name} WHERE (${keyColumns.map(formatName)})`;
+  return rows.map((row) => `${start} = ${formatRow(keyColumns, row)}`).join(';\n');
+}
+
+/** Some types have no equality, so whole rows are compared as text. One scan finds all of them. */
+function formatDeleteByText({ name, columns }: StoredTable, rows: readonly Row[]): string {
+  const values = rows.map((row) => `(ROW${formatRow(columns, row)}::${name}::text)`);
+  const find = (condition: string) => `ARRAY(SELECT place FROM (
+    SELECT t.ctid AS place, w.count, row_number() OVER (PARTITION BY w.text)
+    FROM ONLY ${name} t JOIN wanted w ON (t.*)::text = w.text WHERE ${condition}
+  ) found WHERE row_number <= count)`;
   const page = `greatest(0, pg_relation_size(${formatValue(name)}) / 8192 - ${lastPages})`;
-  const isNew = `ctid >= (SELECT format('(%s,0)', ${page})::tid)`;
-  return `DELETE FROM ONLY ${name} WHERE ctid = (SELECT coalesce(${find(isNew)}, ${find('true')}))`;
+  const isNew = `t.ctid >= (SELECT format('(%s,0)', ${page})::tid)`;
+  return `WITH wanted AS (SELECT text, count(*) FROM (VALUES ${values}) v (text) GROUP BY 1),
+      recent AS (SELECT ${find(isNew)} AS places)
+    DELETE FROM ONLY ${name} WHERE ctid = ANY (
+      CASE WHEN cardinality((TABLE recent)) = ${rows.length} THEN (TABLE recent) ELSE ${find('true')} END)`;
+}
+
+function formatRow(columns: readonly string[], row: Row): string {
+  return `(${columns.map((column) => formatValue(row[column]))})`;
 }
 
 export function formatName(name: string): string {

@@ -127,13 +127,16 @@ const sharedCatalogs: Catalogs = {
   pg_authid: [describe('pg_authid', 'oid')],
   pg_auth_members: [`'membership of ' || member::regrole || ' in ' || roleid::regrole`],
   pg_database: [describe('pg_database', 'oid')],
-  pg_db_role_setting: [`'settings of role ' || setrole::regrole || ' in database ' || setdatabase`],
+  pg_db_role_setting: [
+    `concat('settings of role ', setrole::regrole, ' in ' || ${describe('pg_database', 'setdatabase')})`,
+  ],
+  pg_shdescription: [`'comment on ' || pg_describe_object(classoid, objoid, 0)`],
 };
 
-/** Statistics and storage change without DDL. */
+/** Statistics and storage change without DDL, and each copy of a database has another id. */
 const incidentalColumns = `{oid, reltype, relfilenode, reltoastrelid, relpages, reltuples, relallvisible,
   relallfrozen, relfrozenxid, relminmxid, relhasindex, relhasrules, relhastriggers, relhassubclass, relnatts,
-  indcheckxmin, datfrozenxid, datminmxid}`;
+  indcheckxmin, datfrozenxid, datminmxid, setdatabase, objoid}`;
 
 /** Leaves out what initdb has made, which ends with `template0`, and the objects of sessions and TOAST. */
 export function selectObjects(withShared: boolean): string {

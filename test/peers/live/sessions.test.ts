@@ -61,3 +61,17 @@ it.each([true, false])('rejects a query when it is closed (connected: %s)', asyn
   sessions.close();
   await expect(result).rejects.toThrow('its session has ended');
 });
+
+it('ends a running query after an abort, and begins no other', async () => {
+  const controller = new AbortController();
+  const own = new LiveSessions(
+    Number(new URL(String(cluster.url)).port),
+    vi.fn(),
+    controller.signal,
+  );
+  await own.run('postgres', '');
+  const result = own.run('postgres', 'SELECT pg_sleep(600)');
+  controller.abort();
+  await expect(result).rejects.toMatchObject({ code: 'interrupted' });
+  await expect(own.run('postgres', '')).rejects.toMatchObject({ code: 'interrupted' });
+});

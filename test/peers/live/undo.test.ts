@@ -4,6 +4,7 @@ import pg from 'pg';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { Database } from '../../../src/harness/requests/database.ts';
 import { startCluster, type TestCluster } from '../../../src/harness/testing/testing.ts';
+import { kinds, rightAmount } from '../requests/effect-kinds.ts';
 
 const schema = `
   CREATE TYPE mood AS ENUM ('glad', 'it''s');
@@ -28,6 +29,10 @@ const schema = `
   INSERT INTO keyless VALUES (1, '{}'), (1, '{}'), (2, NULL);
   INSERT INTO parts VALUES (1, 'one'), (2, NULL);
   INSERT INTO child VALUES (1, 1), (2, 1);
+  CREATE ROLE editors;
+  CREATE ROLE ann IN ROLE editors;
+  GRANT SELECT ON keyless TO ann;
+  GRANT CREATE ON DATABASE postgres TO ann;
   ALTER DATABASE postgres SET application_name = 'kept'`;
 const tables = ['"Odd one"."a""b"', 'keyless', 'parts', 'child'];
 
@@ -58,11 +63,13 @@ const dump = () =>
 beforeAll(async () => {
   cluster = await startCluster({ recipe: 'postgres', settings: { replicas: '0' } });
   await sql('ALTER SYSTEM SET wal_level = logical');
+  await sql('ALTER SYSTEM SET fsync = off');
   await cluster.restart('primary1');
   await sql(schema);
   database = new Database(Number(new URL(String(cluster.url)).port));
   await database.open();
   await database.keepAsTemplates();
+  await database.renew();
 });
 
 afterAll(async () => {
@@ -75,6 +82,7 @@ it.each([
   'DELETE FROM "Odd one"."a""b"',
   `INSERT INTO keyless VALUES (1, '{}'), (3, '[ ]'); UPDATE keyless SET n = 5 WHERE n = 2`,
   'DELETE FROM keyless WHERE ctid = (SELECT min(ctid) FROM keyless)',
+  `INSERT INTO keyless SELECT n / 2, '{}' FROM generate_series(1, 50000) n`,
   'UPDATE parts SET n = n + 10',
   `DELETE FROM parts; INSERT INTO parts VALUES (1, 'new'); SELECT pg_logical_emit_message(true, 'a', 'b')`,
 ])('undoes and redoes %s', async (statements) => {
@@ -104,6 +112,52 @@ it.each([
   await sql(statement);
   expect(await database.restore(state)).toBe(false);
 });
+
+it.each([
+  ['CREATE ROLE bob', 'role bob'],
+  ['REVOKE editors FROM ann', 'membership of ann in editors'],
+  ['ALTER ROLE postgres CONNECTION LIMIT 90', 'role postgres'],
+  [`ALTER ROLE ann SET work_mem = '1MB'`, 'settings of role ann'],
+  [`ALTER DATABASE postgres SET work_mem = '1MB'`, 'settings of role - in database postgres'],
+  ['REVOKE CREATE ON DATABASE postgres FROM ann', 'database postgres'],
+  ['GRANT SET ON PARAMETER work_mem TO ann', 'parameter work_mem'],
+  [`COMMENT ON ROLE ann IS 'new'`, 'comment on role ann'],
+  [
+    'DROP OWNED BY ann; DROP ROLE ann',
+    'database postgres, membership of ann in editors, role ann, table public.keyless',
+  ],
+])('sees %s, and takes it back at a clean start', async (statement, objects) => {
+  for (let starts = 0; starts < 2; starts++) {
+    await database.renew();
+    const state = await database.getState();
+    await sql(statement);
+    const { writes } = await database.read('the test');
+    expect(
+      writes
+        .map(({ before, after }) => (before ?? after)?.object)
+        .sort()
+        .join(', '),
+    ).toBe(objects);
+    expect(await database.restore(state)).toBe(false);
+  }
+});
+
+const ofDatabase = kinds.filter(({ httpHost, mailHost }) => !httpHost && !mailHost);
+
+it.each(ofDatabase)(
+  'sees or names $name, as the simulator does',
+  async ({ schema = '', perform, entry }) => {
+    await sql(schema);
+    await database.read('the setup');
+    const pool = new pg.Pool({ connectionString: String(cluster.url) }).on(
+      'error',
+      () => undefined,
+    );
+    await perform(pool, { amount: rightAmount, label: 'tea' }).finally(() => pool.end());
+    const { writes, exclusions } = await database.read('the test');
+    expect(writes.length > 0 || exclusions.some(({ name }) => entry?.test(name))).toBe(true);
+  },
+);
 
 it('gives a copy the settings of its template', async () => {
   await database.renew();
