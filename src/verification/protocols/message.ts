@@ -37,6 +37,8 @@ export interface Message {
   readonly error?: SqlError;
   /** True for the response to a `COMMIT`, or to a write outside a transaction. */
   readonly confirmsCommit?: boolean;
+  /** On a response of PostgreSQL: whether the session's current role is a superuser. */
+  readonly isSuperuser?: boolean;
   readonly isWebSocket?: boolean;
   /** Set on the reply with which an SMTP server accepts a mail. */
   readonly mail?: Mail;

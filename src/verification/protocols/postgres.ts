@@ -14,6 +14,7 @@ export type PostgresMessage = { readonly end: number } & (
       readonly result: string;
       readonly error?: SqlError;
       readonly confirmsCommit?: boolean;
+      readonly isSuperuser?: boolean;
     }
 );
 
@@ -50,6 +51,8 @@ export class PostgresDialog {
   #busySinceMs = 0;
   #isIdle = true;
   #isInTransaction = false;
+  /** The server reports this at the start of the session, and whenever it changes. */
+  #role: { readonly isSuperuser?: boolean } = {};
 
   /** Null unless the server waits for the next statement of a transaction, which may have failed. */
   get transactionSinceMs(): number | null {
@@ -135,12 +138,14 @@ export class PostgresDialog {
     if (type === 'A') return [notificationOf(fields, end)];
     if (type === 'E') return [this.#onError(fields, end)];
     if (type === 'Z') return this.#onReady(body.toString('latin1') === 'I', end);
+    if (type === 'S' && fields.text() === 'is_superuser')
+      this.#role = { isSuperuser: fields.text() === 'on' };
     if (type === 'D' && ++this.#result.rows === 1)
       this.#result.firstRow = formatValues(fields.list(() => fields.value()));
     if (type === 'C' || type === 's') this.#onComplete(type === 'C' ? fields.text() : 'FETCH');
     if (!awaited?.remaining || !completions.includes(type) || --awaited.remaining > 0) return [];
     this.#awaited.shift();
-    return [{ role: 'response', result: this.#takeResult(), end }];
+    return [{ role: 'response', result: this.#takeResult(), end, ...this.#role }];
   }
 
   /** `tag` is PostgreSQL's summary of a statement, such as `UPDATE 1`. */
@@ -188,6 +193,7 @@ export class PostgresDialog {
       result: remaining === null ? this.#takeResult() : 'skipped',
       confirmsCommit: isIdle && !isRead && name !== 'ROLLBACK',
       end,
+      ...this.#role,
     }));
   }
 
