@@ -1,5 +1,5 @@
 // Decides whether a page says something that it does not say without faults. Pages are compared by their
-// phrases, which are their tags and the lines of text between them.
+// phrases, each of which begins at a tag or at a line break.
 
 export interface UsualPages {
   /** What differs between these two is generated, like a token or a time. */
@@ -59,7 +59,7 @@ function subtract(page: string, other: string): readonly string[] {
 }
 
 function listPhrases(page: string): readonly string[] {
-  return page.split(/[<>\n]+/).map((phrase) => phrase.replaceAll(/[\s"',;(){}]+/g, ' ').trim());
+  return page.split(/[<\n]+/).map((phrase) => phrase.replaceAll(/[\s"',;(){}>]+/g, ' ').trim());
 }
 
 function listLetters(text: string): readonly string[] {
