@@ -9,6 +9,7 @@ export interface Table extends Pick<Write, 'table' | 'partition' | 'keyColumns' 
   readonly columns: readonly string[];
   /** The columns that take a value in an INSERT. Null if the log lacks the old values of rows. */
   readonly storedColumns?: readonly string[] | null;
+  readonly hasRowSecurity?: boolean;
   /** The log has only the rows of a `table`. Those of a `partitioned table` are in its partitions. */
   readonly kind: 'table' | 'partitioned table' | 'unlogged table' | 'materialized view';
 }
@@ -56,6 +57,7 @@ export const selectTables = (newIdsFrom: number) => `SELECT c.oid::regclass, jso
     'partition', CASE WHEN relispartition THEN relname ELSE '' END,
     'kind', CASE WHEN relkind = 'm' THEN 'materialized view' WHEN relkind = 'p' THEN 'partitioned table'
       WHEN relpersistence = 'u' THEN 'unlogged table' ELSE 'table' END,
+    'hasRowSecurity', relrowsecurity,
     'columns', ARRAY(${columns} ORDER BY attnum),
     'storedColumns', CASE WHEN relreplident = 'f' THEN ARRAY(${columns} AND attgenerated = '') END,
     'keyColumns', ARRAY(${columns} AND attnum IN (SELECT unnest((${rowKey})))),
@@ -126,7 +128,8 @@ const localCatalogs: Catalogs = {
 const sharedCatalogs: Catalogs = {
   pg_authid: [describe('pg_authid', 'oid')],
   pg_auth_members: [`'membership of ' || member::regrole || ' in ' || roleid::regrole`],
-  pg_database: [describe('pg_database', 'oid')],
+  // The templates of a search on real processes name the same roles as their copies.
+  pg_database: [describe('pg_database', 'oid'), `datname !~ '^dsys_[0-9]+$'`],
   pg_db_role_setting: [
     `concat('settings of role ', setrole::regrole, ' in ' || ${describe('pg_database', 'setdatabase')})`,
   ],

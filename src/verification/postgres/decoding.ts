@@ -77,7 +77,7 @@ export function parseDecodedLines(lines: readonly string[], source: Source): Dec
           'elsewhere',
         );
       if (table?.kind !== 'table') continue;
-      const { columns, storedColumns, kind, ...fields } = table;
+      const { columns, storedColumns, kind, hasRowSecurity, ...fields } = table;
       const rows = completeRows(
         parseRows(action, line.slice(start.length)),
         action,

@@ -164,6 +164,16 @@ export class WriteLog {
     ]);
   }
 
+  /** The tables with row-level security. */
+  listSecuredTables(): readonly string[] {
+    const tables = [...this.#databases.values()].flatMap(({ catalog }) => [
+      ...catalog.tables.values(),
+    ]);
+    return [
+      ...new Set(tables.flatMap(({ table, hasRowSecurity }) => (hasRowSecurity ? table : []))),
+    ];
+  }
+
   /** Returns undefined for a change of the schema, and for a logical message. */
   findTable({ table, partition }: Write): StoredTable | undefined {
     for (const [database, { catalog }] of this.#databases)

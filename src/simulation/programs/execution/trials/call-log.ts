@@ -2,6 +2,7 @@
 
 import type { CallFault } from '../../../../verification/faults/planned-fault.ts';
 import type { Message } from '../../../../verification/protocols/message.ts';
+import { RowSecurity } from '../../../../verification/postgres/row-security.ts';
 import { CallList, withoutValues } from '../../../../verification/requests/call-list.ts';
 import { limits } from '../../../../verification/requests/tuning.ts';
 import { changesDisk } from '../../../../verification/trace/file-operation.ts';
@@ -15,6 +16,7 @@ export class CallLog extends CallList implements Chooser {
   readonly otherEffects = new Set<string>();
   /** The programs that have connected to PostgreSQL. */
   readonly databaseClients = new Set<string>();
+  readonly rowSecurity = new RowSecurity();
   readonly #settings: ProgramSettings;
   /** The hold of a commit, until it begins. Its trigger names the statement, which is sent earlier. */
   #commitHold: { fault: CallFault; onHit(): void; statement?: Message } | null = null;
@@ -64,6 +66,8 @@ export class CallLog extends CallList implements Chooser {
     if (event.kind === 'message' && event.message.connection !== undefined)
       this.databaseClients.add(who);
     if (this.phase === null) return;
+    if (event.kind === 'message' && this.phase === 'request' && who !== 'test')
+      this.rowSecurity.onMessage(event.message);
     if (event.kind === 'restart' && !this.crashed.includes(who)) this.crashed.push(who);
     const effect = this.phase === 'idle' ? null : this.#nameOtherEffect(step);
     if (effect !== null) this.otherEffects.add(effect);

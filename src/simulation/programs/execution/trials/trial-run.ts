@@ -96,6 +96,10 @@ export class TrialRun {
     Object.assign(this.observations, others, {
       writes: writes.map((write) => ({ ...write, atMs: write.atMs - beganWallMs })),
       hasMissedFault: callLog.hasMissedCommit,
+      limitations: callLog.rowSecurity.listLimitations(
+        this.#context.writeLog.listSecuredTables(),
+        writes,
+      ),
     });
     if (kind === 'serial' && variant === undefined) this.observations.calls = callLog.calls;
     return this.#usableReplies;
