@@ -6,14 +6,16 @@ import type { Cluster } from '../../cluster/cluster.ts';
 import { killProcess, liveProcess } from '../../cluster/processes/node-process.ts';
 import { readPidFile } from '../../cluster/processes/processes.ts';
 import { exitOf, waitForExitStatus } from '../../cluster/processes/server-exit.ts';
-import { nodesOfService, serviceOf, startOrder } from '../../cluster/services/layout.ts';
-import { assertNotInterrupted, type WaitLimit } from '../../cluster/wait-until.ts';
+import { listens, nodesOfService, serviceOf, startOrder } from '../../cluster/services/layout.ts';
+import { assertNotInterrupted, type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import { applicationNodes } from '../servers/application.ts';
 import { dataDirectory, serversOf } from '../servers/endpoints.ts';
 import { waitForServers } from '../servers/readiness.ts';
 import { setupName, startServer } from '../servers/server-program.ts';
+import type { Connections } from './connections.ts';
 import { Directory, type Snapshot } from './directory.ts';
+import { liveTuning } from './tuning.ts';
 
 /** What the launcher prints. */
 const refusal = /dsys launcher: refused a connection to (.+)/;
@@ -23,8 +25,17 @@ export class Applications {
   readonly #cluster: Cluster;
   readonly #limit: WaitLimit;
   readonly #directories: readonly Directory[];
+  readonly #connections: Connections;
+  /** The workers that are ready once they have connected to something. */
+  #workers: readonly string[];
 
-  constructor(cluster: Cluster, limit: WaitLimit) {
+  constructor(cluster: Cluster, limit: WaitLimit, connections: Connections) {
+    this.#connections = connections;
+    this.#workers = serversOf(cluster)
+      .services.filter(
+        (each) => each.isApplication && !listens(each) && each.readyCommand === undefined,
+      )
+      .flatMap(nodesOfService);
     this.nodes = applicationNodes(serversOf(cluster));
     this.#cluster = cluster;
     this.#limit = limit;
@@ -48,14 +59,14 @@ export class Applications {
     return `${node} ${exitOf(paths).text}`;
   }
 
-  async restart(): Promise<void> {
-    await this.kill();
+  async start(): Promise<void> {
     for (const services of startOrder(serversOf(this.#cluster))) {
       const nodes = services.filter(({ isApplication }) => isApplication).flatMap(nodesOfService);
       assertNotInterrupted(this.#limit);
       for (const node of nodes) await startServer(this.#cluster, node, this.#limit);
       await waitForServers(this.#cluster, nodes, this.#limit);
     }
+    await this.#awaitWorkers();
   }
 
   async kill(): Promise<void> {
@@ -81,5 +92,17 @@ export class Applications {
         if (address !== undefined) addresses.add(address);
       }
     return [...addresses];
+  }
+
+  async #awaitWorkers(): Promise<void> {
+    const hasConnected = (node: string) => this.#connections.hasConnected(node);
+    const ask = async () => {
+      // This rejects if a worker has exited.
+      await waitForServers(this.#cluster, this.#workers, this.#limit);
+      return this.#workers.every(hasConnected) || null;
+    };
+    if (await waitUntil({ ...this.#limit, everyMs: liveTuning.quietMs, ask })) return;
+    // A worker that connects only when it has a job must not cost the timeout at every start.
+    this.#workers = this.#workers.filter(hasConnected);
   }
 }

@@ -66,7 +66,7 @@ export class Database {
     this.#log = new WriteLog(this.#server, this.#sessions, this.#activity);
   }
 
-  get log(): Pick<WriteLog, 'listTables' | 'shiftCounters'> {
+  get log(): Pick<WriteLog, 'listTables' | 'listSecuredTables' | 'shiftCounters'> {
     return this.#log;
   }
 

@@ -11,6 +11,7 @@ import { wallMs } from '../../foundation/real-time.ts';
 import { netChanges, subjectOf } from '../../verification/effects/changes.ts';
 import type {
   IdleObservations,
+  Limitation,
   PathRequest,
   PathRun,
   TimedWrite,
@@ -25,6 +26,8 @@ import type {
   TrialPlan,
 } from '../../verification/requests/trial.ts';
 import type { Step } from '../../verification/trace/steps.ts';
+import { RowSecurity } from '../../verification/postgres/row-security.ts';
+import { serversOf } from '../servers/endpoints.ts';
 import { withLogLine } from '../servers/start-failure.ts';
 import type { LiveService } from './live-service.ts';
 import { isStartFailure, LiveTrial, type Waiting } from './live-trial.ts';
@@ -38,6 +41,7 @@ export interface Steps {
 }
 
 const { tickMs } = liveTuning;
+const responsesShown = 5;
 const tooManyRequests = 429;
 const noRun: PathRun = {
   requests: [],
@@ -66,19 +70,20 @@ export class LiveRuns implements RealRunners {
   #idleTables: ReadonlySet<string> = new Set();
   /** When the latest run ended that a variant must differ from. */
   #plainMs = 0;
+  /** True while the path runs under the launcher, which leads all its requests through the proxy. */
+  #redirectsPath: boolean;
   #turn: Promise<unknown> = Promise.resolve();
 
   constructor(service: LiveService, settings: PathSettings) {
     this.#service = service;
     this.#settings = settings;
+    this.#redirectsPath = serversOf(service.cluster).allowed !== undefined;
   }
 
   readonly run = this.#createRunner(async (plan) => {
     if (plan.experiment === 'survey') return this.#survey();
     if (plan.experiment) return this.#runWithUndo(plan as TrialPlan, this.#surveyed as Recording);
-    const run = await this.#runPath();
-    this.#baseline = run.requests;
-    return run;
+    return this.#runBaseline();
   });
 
   readonly confirm = this.#createRunner((plan) => this.#runFromStart(plan as TrialPlan, true));
@@ -114,9 +119,11 @@ export class LiveRuns implements RealRunners {
     };
   }
 
-  /** Runs the path from a clean start. `afterStart` runs before it. */
+  /** Runs the path from a clean start. In a survey, `afterStart` runs before it. */
   async #record(wanted?: readonly string[], afterStart?: () => Promise<void>): Promise<Recording> {
-    const recording = new Recording(this.#service, this.#settings, this.#known);
+    const fallback = afterStart ? 'noticed' : 'ignored';
+    const bypass = this.#redirectsPath ? 'redirected' : fallback;
+    const recording = new Recording(this.#service, { ...this.#settings, bypass }, this.#known);
     this.#current = null;
     await this.#service.renew();
     await this.#service.restart();
@@ -127,10 +134,23 @@ export class LiveRuns implements RealRunners {
     return recording;
   }
 
+  async #runBaseline(): Promise<PathRun> {
+    this.#known = [];
+    this.#patience.clear();
+    let run = await this.#runPath();
+    // Programs that gain privileges, such as sudo and snaps, do not work under the launcher.
+    if (this.#redirectsPath && this.#current?.hasFailedByItself) {
+      this.#redirectsPath = false;
+      run = await this.#runPath();
+    }
+    this.#baseline = run.requests;
+    return run;
+  }
+
   async #runPath(afterStart?: () => Promise<void>): Promise<PathRun> {
     const { applications, cluster, entry, traffic } = this.#service;
     const { count } = traffic;
-    const { requests, failure } = await this.#record(undefined, afterStart);
+    const { requests, failure, beganMs } = await this.#record(undefined, afterStart);
     const { missing } = applications;
     const last = requests.findLast(({ outcome }) => outcome?.isSuccess === false);
     const refused = await applications.listRefusals();
@@ -142,9 +162,26 @@ export class LiveRuns implements RealRunners {
     ].filter(Boolean);
     const all = [failure, ...problems].filter(Boolean).join('\n  ');
     const hasResponse = requests.some(({ outcome }) => outcome?.status !== 'timeout');
+    const responses = [
+      ...new Set(
+        requests.flatMap(({ name, outcome }) =>
+          outcome?.isSuccess ? `${name} gets ${formatOutcome(outcome)}` : [],
+        ),
+      ),
+    ].slice(0, responsesShown);
+    const explain = (what: string) => [what, ...responses, all].join('\n  ').trim();
+    // A service that only redirects may still use its database when it starts.
+    const onlyRedirects = hasResponse && requests.every(({ outcome }) => outcome?.redirect);
+    const hasWorked = () => !traffic.isQuietFor(wallMs() - beganMs);
+    if (onlyRedirects && !(await traffic.waitFor(hasWorked, this.#settings.options.settleMs)))
+      throw provesNothing(
+        explain(`the application only redirects, and no request has used dsys's database`),
+        'send what it expects, such as the header X-Forwarded-Proto: https, a login or the final URL; ' +
+          'if it redirects after a success, let it use DATABASE_URL',
+      );
     if (traffic.count === count && hasResponse)
       throw provesNothing(
-        [`the application has not connected to dsys's database`, all].join('\n  ').trim(),
+        explain(`the application has not connected to dsys's database`),
         'let it take the address from DATABASE_URL, or from PGHOST and PGPORT',
       );
     return {
@@ -155,16 +192,31 @@ export class LiveRuns implements RealRunners {
     };
   }
 
-  /** The service is idle before the path and after it. The first time shows what a start writes. */
   async #survey(): Promise<PathRun> {
-    const { traffic, database } = this.#service;
+    const { settleMs } = this.#settings.options;
+    for (let count = 1; ; count++) {
+      const run = await this.#surveyOnce();
+      if (run.failure !== null) return run;
+      const isComplete = this.#service.startup.learn(this.#surveyed as Recording, settleMs);
+      if (isComplete || count === liveTuning.surveysMax) return run;
+    }
+  }
+
+  /** The service is idle before the path and after it. The first time shows what a start writes. */
+  async #surveyOnce(): Promise<PathRun> {
+    const { traffic, database, startup } = this.#service;
     const { settleMs } = this.#settings.options;
     let writes: readonly TimedWrite[] = [];
     const observeIdle = async () => {
       await traffic.observeIdle(settleMs);
       writes = [...writes, ...(await database.read('background work')).writes];
     };
-    const run = await this.#runPath(observeIdle);
+    traffic.forgetRoutine();
+    this.#known = [];
+    const run = await this.#runPath(async () => {
+      await traffic.observeIdle(startup.leadMs);
+      await observeIdle();
+    });
     if (run.failure !== null) return run;
     this.#surveyed = this.#current;
     this.#known = maskNames(run.requests, this.#baseline);
@@ -200,7 +252,9 @@ export class LiveRuns implements RealRunners {
     if (!isUndone && !(await service.restore(state)))
       return { ...noRun, failure: 'the log lacks some changes of earlier requests' };
     if (!isRunning || !isUndone) await service.restart();
-    return this.#checkUndo(plan, recording, await this.#runTrial(plan, recording, false));
+    const run = await this.#runTrial(plan, recording, false);
+    await service.startup.expectNoNewLoop(this.#settings.options.settleMs);
+    return this.#checkUndo(plan, recording, run);
   }
 
   /** Returns a run without its trial if the undo has not repeated the recorded request. */
@@ -266,6 +320,8 @@ export class LiveRuns implements RealRunners {
     const trial = new LiveTrial(this.#service, this.#settings, plan, requests, waiting);
     // The times that the request stores must differ from those of earlier requests, and of the plain run.
     const recordedMs = Number(recording.find(experiment.at)?.sentMs) + tickMs;
+    this.#service.connections.beginTrial();
+    this.#service.rowSecurity = new RowSecurity();
     const observed = await trial.run(
       variant ? Math.max(recordedMs, this.#plainMs) + tickMs : recordedMs,
     );
@@ -275,10 +331,25 @@ export class LiveRuns implements RealRunners {
     this.steps.set(plan, { steps: trial.steps, trial: observed });
     return {
       ...noRun,
-      trial: observed,
+      trial: { ...observed, limitations: this.#listLimitations(order, observed) },
       failure: trial.failure,
       crashes: trial.crashes,
     };
+  }
+
+  #listLimitations(
+    ids: readonly string[],
+    { writes, limitations = [] }: TrialObservations,
+  ): readonly Limitation[] {
+    const { connections, database, rowSecurity } = this.#service;
+    const own = (writes ?? []).filter(({ table }) => !database.backgroundTables.has(table));
+    const isBypassed = this.#surveyed?.bypassed.some((id) => ids.every((each) => each === id));
+    return [
+      ...limitations,
+      ...connections.listLimitations(),
+      ...rowSecurity.listLimitations(database.log.listSecuredTables(), own),
+      ...(isBypassed ? [{ kind: 'bypass' } as const] : []),
+    ];
   }
 
   #chooseWaiting(

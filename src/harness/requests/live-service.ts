@@ -16,6 +16,10 @@ import { prepareForNobody } from '../servers/nobody-directory.ts';
 import { waitForServers } from '../servers/readiness.ts';
 import { runSetup, startServer } from '../servers/server-program.ts';
 import { Applications } from './applications.ts';
+import { Connections } from './connections.ts';
+import type { AllowedServers } from './servers.ts';
+import { Startup } from './startup.ts';
+import { RowSecurity } from '../../verification/postgres/row-security.ts';
 import { Database, type DatabaseState } from './database.ts';
 import type { Snapshot } from './directory.ts';
 import { HttpProxy, relay } from './http-proxy.ts';
@@ -42,24 +46,34 @@ export class LiveService {
   readonly http: HttpProxy;
   readonly sql: SqlProxy;
   readonly traffic: Traffic;
+  readonly connections: Connections;
+  readonly startup: Startup;
+  /** Gets the statements that belong neither to the routine nor to a start. */
+  rowSecurity = new RowSecurity();
   /** Sees the statements during a trial. */
   observer: SqlObserver | null = null;
   readonly #listeners: Server[] = [];
   readonly #sockets = new Set<Socket>();
   #setupFiles: readonly Snapshot[] = [];
 
-  static async create(cluster: Cluster, limit: Limit, scratch: string): Promise<LiveService> {
+  static async create(
+    cluster: Cluster,
+    limit: Limit,
+    scratch: string,
+    allowed: AllowedServers,
+  ): Promise<LiveService> {
     prepareForNobody(cluster, serversOf(cluster));
     await installLauncher(cluster);
     await choosePorts(cluster);
-    return new LiveService(cluster, limit, scratch);
+    return new LiveService(cluster, limit, scratch, allowed);
   }
 
-  constructor(cluster: Cluster, limit: Limit, scratch: string) {
+  constructor(cluster: Cluster, limit: Limit, scratch: string, allowed: AllowedServers) {
     const { client: port } = ownPorts(cluster, databaseNode);
     this.cluster = cluster;
     this.limit = limit;
-    this.applications = new Applications(cluster, limit);
+    this.connections = new Connections(cluster, allowed);
+    this.applications = new Applications(cluster, limit, this.connections);
     this.entry = String(
       this.applications.nodes.find((node) => {
         const service = serviceOf(cluster, node);
@@ -70,8 +84,11 @@ export class LiveService {
     this.http = new HttpProxy(ownPorts(cluster, this.entry).client, limit.signal);
     this.sql = new SqlProxy(port, scratch);
     this.traffic = new Traffic(this.sql.links, limit.signal);
+    this.startup = new Startup(this.traffic, limit.timeoutMs);
     this.sql.observer = (message, link) => {
+      const { workCount } = this.traffic;
       this.traffic.onMessage(message);
+      if (this.traffic.workCount > workCount) this.rowSecurity.onMessage(message);
       this.database.onMessage(
         message.role !== 'request' && link.conversation.transactionSinceMs === null,
       );
@@ -102,10 +119,19 @@ export class LiveService {
   }
 
   async restart(): Promise<void> {
-    await this.applications.restart();
-    this.traffic.begin();
-    this.traffic.onResponse();
-    await this.traffic.settle(leastPatience, liveTuning.holdMsMax);
+    const { applications, traffic, rowSecurity } = this;
+    await applications.kill();
+    traffic.seen.clear();
+    this.rowSecurity = new RowSecurity();
+    await this.connections.duringStart(async () => {
+      await applications.start();
+      traffic.startedMs = wallMs();
+      await this.startup.wait();
+      traffic.begin();
+      traffic.onResponse();
+      await traffic.settle(leastPatience, liveTuning.holdMsMax);
+    });
+    this.rowSecurity = rowSecurity;
   }
 
   /** Restores the data while the applications may be running. Returns false if that is not possible. */

@@ -22,6 +22,9 @@ import type { RequestsSettings } from '../../verification/requests/options.ts';
 import type { Trial } from '../../verification/requests/trial.ts';
 import { limits, pathTuning } from '../../verification/requests/tuning.ts';
 import { clientAddress, dataDirectory, launchOf } from '../servers/endpoints.ts';
+import { throughProxy } from '../servers/launcher/launcher.ts';
+import { ownPorts } from '../../cluster/processes/proxy-process.ts';
+import { decompressBody, type Reply } from '../../verification/requests/http-message.ts';
 import { spawnServer } from '../servers/server-program.ts';
 import type { DatabaseState } from './database.ts';
 import type { Snapshot } from './directory.ts';
@@ -37,6 +40,11 @@ export interface PathSettings {
   readonly timeMs: number;
   /** For the temporary files of the path, which is killed before it can delete them. */
   readonly scratch: string;
+}
+
+export interface RecordingSettings extends PathSettings {
+  /** What happens to a request that the path sends to the application's own port. */
+  readonly bypass: 'redirected' | 'noticed' | 'ignored';
 }
 
 interface Recorded {
@@ -58,16 +66,25 @@ const { togetherMs, holdMsMax } = liveTuning;
 export class Recording {
   /** Why the path has failed, or null. */
   failure: string | null = null;
+  hasFailedByItself = false;
+  /** The times of day of the path. */
+  beganMs = 0;
+  endedMs = 0;
   readonly #service: LiveService;
-  readonly #settings: PathSettings;
+  readonly #settings: RecordingSettings;
   readonly #known: readonly PathRequest[];
   readonly #all: Recorded[] = [];
   readonly #counts = new Map<string, number>();
   readonly #exclusions: Exclusion[] = [];
+  /** For each bypass, the number of requests before it. */
+  readonly #bypasses: number[] = [];
+  #knowsPort = false;
+  /** The service's count of statements when it had finished the work of all requests so far. */
+  #settledCount = Number.POSITIVE_INFINITY;
   #state: DatabaseState = { names: [], writes: [], sequences: new Map() };
 
   /** `known` are the requests of the survey, whose ids the same requests get here. */
-  constructor(service: LiveService, settings: PathSettings, known: readonly PathRequest[]) {
+  constructor(service: LiveService, settings: RecordingSettings, known: readonly PathRequest[]) {
     this.#known = known;
     this.#service = service;
     this.#settings = settings;
@@ -75,6 +92,16 @@ export class Recording {
 
   get requests(): readonly PathRequest[] {
     return this.#all.map(({ seen }) => seen);
+  }
+
+  /** The ids of the tested requests next to which the path has bypassed the proxy. */
+  get bypassed(): readonly string[] {
+    return this.#bypasses.flatMap((at) => {
+      const nearest = [...this.requests.slice(0, at).reverse(), ...this.requests.slice(at)];
+      const isTested = ({ id, method, outcome, writes }: PathRequest) =>
+        id !== '' && outcome?.isSuccess && (method !== 'GET' || writes.length > 0);
+      return nearest.find(isTested)?.id ?? [];
+    });
   }
 
   find(id: string): Recorded | undefined {
@@ -87,10 +114,12 @@ export class Recording {
     const waiting: HeldRequest[] = [];
     http.onRequest = (held) => waiting.push(held);
     this.#service.observer = (message) => this.#onMessage(message);
+    this.beganMs = wallMs();
     const path = await spawnServer(cluster.paths, pathName, this.#createLaunch(), async () => {});
     try {
       await this.#forwardAll(waiting, () => !isMonitored(path), wanted);
     } finally {
+      this.endedMs = wallMs();
       await killProcess(path);
       http.onRequest = null;
       this.#service.observer = null;
@@ -168,7 +197,9 @@ export class Recording {
       TMPDIR: this.#settings.scratch,
       no_proxy: [host, launch.env.no_proxy ?? launch.env.NO_PROXY ?? []].flat().join(),
     };
-    return { ...launch, env: { ...launch.env, ...own } };
+    const isRedirected = this.#settings.bypass === 'redirected';
+    const command = isRedirected ? throughProxy(cluster, entry, launch.command) : launch.command;
+    return { ...launch, command, env: { ...launch.env, ...own } };
   }
 
   async #forwardAll(waiting: HeldRequest[], hasEnded: () => boolean, wanted?: readonly string[]) {
@@ -180,6 +211,8 @@ export class Recording {
       const timeoutMs = limit.timeoutMs + (running.size === 0 ? 0 : this.#settings.timeMs);
       if (!(await traffic.waitFor(hasNews, timeoutMs)))
         this.#fail(`has neither ended nor sent a request for ${timeOf(timeoutMs)} (--timeout)`);
+      if (traffic.workCount > this.#settledCount) this.#bypasses.push(this.#all.length);
+      this.#settledCount = Number.POSITIVE_INFINITY;
       if (waiting.length === 0) return this.#checkExit();
       await this.#service.traffic.sleepUntil(wallMs() + togetherMs);
       // A request that takes longer may be waiting for the next one, as a long poll does.
@@ -253,13 +286,33 @@ export class Recording {
     if (traffic.count > count) traffic.onResponse();
     recorded.endedMs = wallMs();
     seen.outcome = describeReply(request, reply, options);
+    // After an abort, the loop that forwards the requests reports it.
+    if (this.#settings.bypass === 'noticed')
+      await this.#watchForBypass(reply).catch(() => undefined);
     held.respond(reply);
     const both = `${timeOf(timeMs)} (--timeout) and ${limits.messageMiBMax} MiB`;
     if (reply === 'timeout') this.failure = `the limits for a response are ${both}`;
   }
 
+  /**
+   * Once a response has told the path the application's own port, each response is held until the background
+   * work has ended. Statements that come before the next request are then caused by the path.
+   */
+  async #watchForBypass(reply: Reply): Promise<void> {
+    const { cluster, entry, traffic } = this.#service;
+    const port = String(ownPorts(cluster, entry).client);
+    if (typeof reply === 'string') return;
+    this.#knowsPort ||= reply.bytes.includes(port) || decompressBody(reply).includes(port);
+    if (!this.#knowsPort) return;
+    await traffic.watch(Math.min(this.#settings.options.settleMs, holdMsMax));
+    const isSettled = await traffic.settle({ ...leastPatience, awaitsPolls: true }, holdMsMax);
+    if (isSettled && this.requests.every(({ id, outcome }) => id === '' || outcome !== null))
+      this.#settledCount = traffic.workCount;
+  }
+
   #checkExit(): void {
     const { exitCode, text } = exitOf(nodePaths(this.#service.cluster.paths, pathName));
+    this.hasFailedByItself = exitCode !== 0 && this.failure === null;
     if (exitCode !== 0) this.#fail(text);
   }
 

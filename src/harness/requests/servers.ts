@@ -20,7 +20,7 @@ const serverSettings = [
   'max_wal_size=256MB',
 ];
 /** The C library looks up users and hosts at these sockets. */
-const nameServices = ['/run/nscd/*', '/var/run/nscd/*', '/run/systemd/*', '/var/lib/sss/*'];
+export const nameServices = ['/run/nscd/*', '/var/run/nscd/*', '/run/systemd/*', '/var/lib/sss/*'];
 
 /** Returns one PostgreSQL and the applications. Throws if something else could keep state. */
 export async function selectServers(given: ServerFacts): Promise<ServerFacts> {
@@ -79,12 +79,15 @@ export async function selectServers(given: ServerFacts): Promise<ServerFacts> {
   };
 }
 
-/** Throws if a variable leads to another database. Returns warnings about those that might. */
+/** Returns notices about variables that point to other databases. Throws if one of these can be reached. */
 export function checkVariables(
   servers: ServerFacts,
   allowed: readonly string[],
+  isConfined: boolean,
 ): readonly string[] {
   const found = findOtherDatabases(servers, allowed);
+  if (isConfined)
+    return [...new Set(found.map(({ problem }) => `${problem}; dsys refuses connections to it`))];
   const { problem } = found.find(({ isOverridden }) => !isOverridden) ?? {};
   if (problem === undefined) return found.map((each) => `${each.problem}, ${each.risk}`);
   throw refusal(
@@ -94,8 +97,10 @@ export function checkVariables(
   );
 }
 
-/** Returns the addresses as the launcher writes them. */
-export async function resolveAllowed(allowed: readonly string[]): Promise<readonly string[]> {
+/** The entries of --allow, by their addresses as the launcher writes them. */
+export type AllowedServers = ReadonlyMap<string, string>;
+
+export async function resolveAllowed(allowed: readonly string[]): Promise<AllowedServers> {
   const own = Object.values(networkInterfaces()).flatMap((all = []) =>
     all.map(({ address }) => address),
   );
@@ -108,7 +113,8 @@ export async function resolveAllowed(allowed: readonly string[]): Promise<readon
     const isOwn = (address: string) => address.startsWith('127.') || own.includes(address);
     return addresses.map(({ address }) => `${isOwn(address) ? 'localhost' : address}:${port}`);
   });
-  return [...nameServices, ...(await Promise.all(resolved)).flat()];
+  const all = await Promise.all(resolved);
+  return new Map(allowed.flatMap((text, at) => (all[at] ?? []).map((address) => [address, text])));
 }
 
 /** Returns why connections cannot be refused on this machine, or null if they can. */

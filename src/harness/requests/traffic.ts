@@ -27,6 +27,16 @@ export const leastPatience: Patience = { quietMs, awaitsPolls: false };
 export class Traffic {
   /** When each routine shape was first seen, and last. */
   readonly routine = new Map<string, { readonly firstMs: number; lastMs: number }>();
+  /** The same for all shapes since the latest start, whatever their results were. */
+  readonly seen = new Map<
+    string,
+    { readonly firstMs: number; lastMs: number; readonly isListen: boolean }
+  >();
+  /** When the applications were last found to listen after a start. */
+  startedMs = 0;
+  respondedMs = 0;
+  /** The number of statements that are not routine. */
+  workCount = 0;
   /** What the work since the latest `begin` would have needed. */
   needed = leastPatience;
   /** The number of statements, without those that only begin or give up the work of others. */
@@ -55,19 +65,24 @@ export class Traffic {
   /** Called when the service has started, or has responded to a request. */
   onResponse(): void {
     this.#activeMs = wallMs();
+    this.respondedMs = wallMs();
     this.#hasResponded = true;
   }
 
   onMessage(message: Message): void {
     if (message.role !== 'response') return;
     const nowMs = wallMs();
-    const shape = shapeOf(message) + (findsNothing(message) ? emptyMark : '');
+    const own = shapeOf(message);
+    const seen = this.seen.get(own) ?? { firstMs: nowMs, isListen: message.name === 'LISTEN' };
+    this.seen.set(own, Object.assign(seen, { lastMs: nowMs }));
+    const shape = own + (findsNothing(message) ? emptyMark : '');
     const known = this.routine.get(shape);
     if (!preliminary.test(message.name)) this.count += 1;
     if (known !== undefined || this.#isIdle) {
       this.routine.set(shape, { firstMs: known?.firstMs ?? nowMs, lastMs: nowMs });
       return;
     }
+    if (message.sql !== undefined && !preliminary.test(message.name)) this.workCount += 1;
     // A poll that finds work explains the pause before it. Any other pause may be that of a timer.
     const isPolled = this.#polls.has(shape + emptyMark);
     if (isPolled || (this.#hasResponded && !preliminary.test(message.name))) {
@@ -112,6 +127,15 @@ export class Traffic {
       await this.sleepUntil(Math.min(endMs, this.#activeMs + patience.quietMs));
       return hasEnded();
     }, timeoutMs);
+  }
+
+  forgetRoutine(): void {
+    this.routine.clear();
+    this.#polls.clear();
+  }
+
+  isPoll(shape: string): boolean {
+    return this.#polls.has(shape) || this.#polls.has(shape + emptyMark);
   }
 
   isRoutine(message: Message): boolean {

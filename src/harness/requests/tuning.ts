@@ -15,6 +15,12 @@ export const liveTuning = {
   responseMs: 10_000,
   /** So much of a statement decides its shape. */
   shapeLengthMax: 100_000,
+  /** A start may take this multiple of the time that one was seen to take. */
+  startFactor: 1.5,
+  /** Even a fast start can take so much longer on a busy machine. */
+  startSlackMs: 5000,
+  /** The survey is repeated if the start may not have ended before its path. */
+  surveysMax: 3,
   pollMs: 25,
   /** The versions of the files in the directories of the applications are kept in memory. */
   filesMiBMax: 512,

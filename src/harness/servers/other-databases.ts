@@ -9,7 +9,7 @@ import { applicationEnv } from './application.ts';
 const databaseUrl =
   /^(jdbc:)?(postgres(ql)?|mysql|mariadb|rediss?|valkey|mongodb|amqps?|nats)(\+\w+)?:\/\/|\bdbname=/;
 const hostName =
-  /(^|_)(DB|DATABASE|PG|POSTGRES(QL)?|MYSQL|REDIS|MONGO(DB)?|RABBITMQ)_?HOST(NAME|ADDR)?$/;
+  /(^|_)(DB|DATABASE|PG|POSTGRES(QL)?|MYSQL|REDIS|MONGO(DB)?|RABBITMQ)_?(HOST(NAME|ADDR)?|SERVER)$/;
 
 interface OtherDatabase {
   readonly problem: string;

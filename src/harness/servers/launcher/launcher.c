@@ -1,7 +1,7 @@
 // Starts a server under a seccomp filter, which reports some system calls of all its processes before the
 // kernel executes them. launcher.ts chooses the arguments (docs/internals/decisions/023-one-launcher.md).
 //
-//   launcher [-r FROM:TO]... [-a ADDRESS]... [-d DATA -l LOGS -p PROBLEM] -- [SERVER...]
+//   launcher [-r FROM:TO]... [-a ADDRESS]... [-c CONNECTIONS] [-d DATA -l LOGS -p PROBLEM] -- [SERVER...]
 //
 //   guard ──► supervisor ──► server ──► its children
 //
@@ -238,12 +238,13 @@ static void read_options(int count, char **words) {
   const char *logs = NULL;
   const char *problem_file = NULL;
   bool has_refusals = false;
-  for (int option; (option = getopt(count, words, "+r:a:d:l:p:")) != -1;) {
+  for (int option; (option = getopt(count, words, "+r:a:c:d:l:p:")) != -1;) {
     uint16_t from;
     uint16_t to;
     if (option == 'd') data = optarg;
     else if (option == 'l') logs = optarg;
     else if (option == 'p') problem_file = optarg;
+    else if (option == 'c') log_connections(optarg);
     else if (option == 'a') {
       allow_address(optarg);
       has_refusals = true;

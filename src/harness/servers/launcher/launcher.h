@@ -59,6 +59,8 @@ void find_mount_of_sockets(void);
 void add_redirection(uint16_t from, uint16_t to);
 // After the first call, connections to all other addresses are refused.
 void allow_address(const char *pattern);
+// Appends a line to this file for each connection that is allowed or refused.
+void log_connections(const char *path);
 void on_listen(const Call *call);
 void on_connect(const Call *call, Response *response);
 // Returns a copy of a descriptor of the server, or -1.

@@ -6,7 +6,7 @@
 //
 // docs/internals/decisions/023-one-launcher.md has the reasons.
 
-import { chmodSync, existsSync, renameSync } from 'node:fs';
+import { appendFileSync, chmodSync, chownSync, existsSync, renameSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Cluster } from '../../../cluster/cluster.ts';
 import type { LaunchOptions } from '../../../cluster/processes/child-process.ts';
@@ -25,6 +25,11 @@ import { followWrites } from './power-cuts.ts';
 /** The cluster has its own copy, so that any later command can start a node without a compiler. */
 function launcherOf({ paths }: Cluster): string {
   return join(openDirectoryOf(paths.root) ?? paths.root, launcherName);
+}
+
+/** Has a line for each connection of a confined node: `allowed` or `refused`, its inode, and the address. */
+export function connectionLog(cluster: Cluster, node: string): string {
+  return `${launcherOf(cluster)}.${node}.log`;
 }
 
 /** Prepares the launcher if a node needs it. Rejects with `unsupported` if it cannot work here. */
@@ -48,7 +53,26 @@ export function underLauncher(
     ...redirectionsOf(cluster, node).flatMap(({ from, to }) => ['-r', `${from}:${to}`]),
     ...(serversOf(cluster).hasPowerCuts ? followWrites(cluster, node) : []),
   ];
+  if (serversOf(cluster).allowed && serviceOf(cluster, node)?.isApplication) {
+    const log = connectionLog(cluster, node);
+    appendFileSync(log, '', { mode: 0o600 });
+    if (launch.user) chownSync(log, launch.user.uid, launch.user.gid);
+    options.push('-c', log);
+  }
   return confine(cluster, node, launch, options);
+}
+
+/** Returns a command whose connections to the node's own ports go to the proxy instead. */
+export function throughProxy(
+  cluster: Cluster,
+  node: string,
+  command: readonly string[],
+): readonly string[] {
+  const options = namedPorts(cluster, node).flatMap(({ own, proxied }) => [
+    '-r',
+    `${own}:${proxied}`,
+  ]);
+  return [launcherOf(cluster), ...options, '--', ...command];
 }
 
 /** Keeps an application, or without `node` a step of the setup, from the servers that are not allowed. */

@@ -9,12 +9,14 @@
 
 #include <arpa/inet.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <fnmatch.h>
 #include <netinet/in.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/socket.h>
+#include <sys/stat.h>
 #include <sys/un.h>
 #include <unistd.h>
 
@@ -37,6 +39,7 @@ typedef struct Pattern {
 static Pattern *allowed;
 // Each refused address is reported once.
 static Pattern *reported;
+static int connection_log = -1;
 
 void add_redirection(uint16_t from, uint16_t to) { redirections[from] = to; }
 
@@ -96,6 +99,10 @@ static bool is_listed(const Pattern *list, const char *name) {
 
 void allow_address(const char *pattern) { add_pattern(&allowed, pattern); }
 
+void log_connections(const char *path) {
+  if ((connection_log = open(path, O_WRONLY | O_APPEND | O_CLOEXEC)) < 0) fail(path);
+}
+
 // Returns a name such as localhost:5432, 192.0.2.1:443 or a path. NULL for the families of the kernel.
 static const char *name_of(Address address) {
   static char name[sizeof address + 16];
@@ -131,11 +138,17 @@ void on_listen(const Call *call) {
 static void refuse_unless_allowed(const Call *call, const Address *wanted, Response *response) {
   const char *name = wanted == NULL ? "an address that cannot be read" : name_of(*wanted);
   // Libraries try sockets that most machines do not have, and the kernel refuses those anyway.
-  if (name == NULL || is_listed(allowed, name) || (name[0] == '/' && access(name, F_OK) != 0)) return;
+  if (name == NULL || (name[0] == '/' && access(name, F_OK) != 0)) return;
   int socket = copy_descriptor(call->pid, call->data.args[0]);
   bool may_pass = socket >= 0 && !is_stream(socket);
+  struct stat status;
+  unsigned long inode = fstat(socket, &status) == 0 ? status.st_ino : 0;
   if (socket >= 0) close(socket);
   if (may_pass) return;
+  bool is_allowed = is_listed(allowed, name);
+  const char *outcome = is_allowed ? "allowed" : "refused";
+  if (connection_log >= 0) dprintf(connection_log, "%s %lu %s\n", outcome, inode, name);
+  if (is_allowed) return;
   response->flags = 0;
   response->error = -ECONNREFUSED;
   if (is_listed(reported, name)) return;
