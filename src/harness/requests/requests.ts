@@ -26,7 +26,14 @@ import { explain, type LiveFailure } from './failures.ts';
 import { LiveRuns } from './live-runs.ts';
 import { type Limit, LiveService } from './live-service.ts';
 import { faultKinds, isStartFailure } from './live-trial.ts';
-import { checkVariables, probeLauncher, resolveAllowed, selectServers } from './servers.ts';
+import {
+  checkVariables,
+  nameServices,
+  probeLauncher,
+  resolveAllowed,
+  selectServers,
+} from './servers.ts';
+import { LateStart } from './startup.ts';
 import { liveTuning } from './tuning.ts';
 
 interface Progress extends WaitProgress {
@@ -73,13 +80,12 @@ export async function searchLive<Report>(
   const { command, allow, durationMs = null, settleMs = trialTuning.realSettleMs, ...lists } = path;
   const options = parseRequests({ ...lists, settleMs }, ofCommand);
   const selected = await selectServers(given);
-  checkVariables(selected, allow).forEach(warn);
   const allowed = await resolveAllowed(allow);
   const scratch = new TemporaryDirectory(join(tmpdir(), 'dsys-path-'));
   const work = async (cluster: Cluster, isConfined: boolean) => {
     const deadline = new AbortController();
     const signal = AbortSignal.any([limit.signal, deadline.signal]);
-    const service = await LiveService.create(cluster, { ...limit, signal }, scratch.path);
+    const service = await LiveService.create(cluster, { ...limit, signal }, scratch.path, allowed);
     const runs = new LiveRuns(service, { command, options, timeMs, scratch: scratch.path });
     try {
       progress.begin('running the setup');
@@ -88,15 +94,9 @@ export async function searchLive<Report>(
       progress.begin('running the path without faults');
       if (durationMs !== null) setTimeout(() => deadline.abort(), durationMs).unref();
       const budget = { budgetMs: null, ...(durationMs !== null && { deadline: deadline.signal }) };
-      const search = new RequestSearch(
-        { ...fixedSettings, ...budget, options, timeMs, real: runs },
-        runs.run,
-        createObserver(runs, progress, options.failOnWarnings),
-      );
-      await search.run().catch((error) => {
-        if (!signal.aborted) throw error;
-        return search.conclude();
-      });
+      const settings = { ...fixedSettings, ...budget, options, timeMs, real: runs };
+      const observer = createObserver(runs, progress, options.failOnWarnings);
+      const search = await runSearch(() => new RequestSearch(settings, runs.run, observer), signal);
       const isOutOfTime = deadline.signal.aborted;
       if (search.causes.length === 0) assertNotInterrupted(limit);
       search.exclude([
@@ -120,17 +120,31 @@ export async function searchLive<Report>(
   };
   try {
     const obstacle = await probeLauncher(scratch.path);
+    checkVariables(selected, allow, obstacle === null).forEach(warn);
     if (obstacle !== null)
       warn(
         `the application's outside calls are real, and will be repeated many times: ${obstacle}`,
       );
-    const servers = obstacle === null ? { ...selected, allowed } : selected;
+    const servers =
+      obstacle === null ? { ...selected, allowed: [...nameServices, ...allowed.keys()] } : selected;
     return await withStoppedServers(name, { servers, basePort, limit }, (cluster) =>
       work(cluster, obstacle === null),
     );
   } finally {
     await scratch.remove();
   }
+}
+
+async function runSearch(create: () => RequestSearch, signal: AbortSignal): Promise<RequestSearch> {
+  const search = create();
+  try {
+    await search.run();
+  } catch (error) {
+    if (error instanceof LateStart) return runSearch(create, signal);
+    if (!signal.aborted) throw error;
+    await search.conclude();
+  }
+  return search;
 }
 
 function createObserver(
