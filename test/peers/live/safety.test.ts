@@ -6,6 +6,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
+import { office } from './office.ts';
 import { createPlace, listWords, posts, run, schema, search, shop, start } from './shop.ts';
 
 /** Counts the connections to a server that dsys has not started, at a port or a Unix socket. */
@@ -78,14 +79,28 @@ describe.concurrent('a server that dsys has not started', () => {
 
   it.each([
     ['DB_URL=postgres://ann:secret@localhost/shop', []],
+    ['POSTGRES_SERVER=localhost', []],
     ['DB_HOST=localhost', ['--allow', 'localhost:6379']],
-  ])('stops the search before the setup if .env has %s', async (line, flags) => {
+  ])('stops a search without the launcher if .env has %s', async (line, flags) => {
     const place = createPlace();
     writeFileSync(join(place, '.env'), `${line}\n`);
-    const { code, stderr } = await run(posts('teams'), { place, flags, setup: 'touch ran' });
+    const { code, stderr } = await run(posts('teams'), {
+      place,
+      flags,
+      env: { CC: '/missing/cc' },
+      setup: 'touch ran',
+    });
     expect(stderr).toContain('.env points to a database outside this cluster');
     expect(stderr).not.toContain('secret');
     expect([code, existsSync(join(place, 'ran'))]).toEqual([64, false]);
+  });
+
+  it('only gets a notice if .env names it, and the launcher works', async () => {
+    const place = createPlace();
+    writeFileSync(join(place, '.env'), 'DB_HOST=localhost\n');
+    const { stderr } = await run(posts('teams'), { place, setup: 'touch ran; false' });
+    expect(stderr).toContain('.env points to a database outside this cluster');
+    expect(existsSync(join(place, 'ran'))).toBe(true);
   });
 });
 
@@ -135,6 +150,12 @@ describe.concurrent('a path from which nothing can be learned', () => {
     const { code, stdout } = await run(path);
     expect(stdout).toMatch(text);
     expect(code).toBe(2);
+  });
+
+  it('is UNKNOWN if it only gets redirects, which the message shows', async () => {
+    const { why, hint } = await search(posts('secure'), office);
+    expect(why).toContain('POST /secure gets 301 https://office.test/secure');
+    expect(hint).toContain('X-Forwarded-Proto');
   });
 
   it('is UNKNOWN if a response never ends', async () => {
