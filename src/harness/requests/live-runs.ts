@@ -9,6 +9,7 @@ import { assertNotInterrupted } from '../../cluster/wait-until.ts';
 import { groupBy } from '../../foundation/arrays.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { netChanges, subjectOf } from '../../verification/effects/changes.ts';
+import { RowSecurity } from '../../verification/postgres/row-security.ts';
 import type {
   IdleObservations,
   Limitation,
@@ -26,7 +27,6 @@ import type {
   TrialPlan,
 } from '../../verification/requests/trial.ts';
 import type { Step } from '../../verification/trace/steps.ts';
-import { RowSecurity } from '../../verification/postgres/row-security.ts';
 import { serversOf } from '../servers/endpoints.ts';
 import { withLogLine } from '../servers/start-failure.ts';
 import type { LiveService } from './live-service.ts';

@@ -3,6 +3,7 @@
 
 import { assertUnixLineEnds } from '../../cluster/processes/line-ends.ts';
 import { isMonitored, killProcess } from '../../cluster/processes/node-process.ts';
+import { ownPorts } from '../../cluster/processes/proxy-process.ts';
 import { errorLines, exitOf, outputOf } from '../../cluster/processes/server-exit.ts';
 import { fill, host } from '../../cluster/services/placeholders.ts';
 import { timeOf } from '../../foundation/faults/description.ts';
@@ -17,14 +18,13 @@ import {
   describeRequest,
   matchesAny,
 } from '../../verification/requests/http-exchange.ts';
+import { decompressBody, type Reply } from '../../verification/requests/http-message.ts';
 import type { PathRequest, TimedWrite } from '../../verification/requests/observations.ts';
 import type { RequestsSettings } from '../../verification/requests/options.ts';
 import type { Trial } from '../../verification/requests/trial.ts';
 import { limits, pathTuning } from '../../verification/requests/tuning.ts';
 import { clientAddress, dataDirectory, launchOf } from '../servers/endpoints.ts';
 import { throughProxy } from '../servers/launcher/launcher.ts';
-import { ownPorts } from '../../cluster/processes/proxy-process.ts';
-import { decompressBody, type Reply } from '../../verification/requests/http-message.ts';
 import { spawnServer } from '../servers/server-program.ts';
 import type { DatabaseState } from './database.ts';
 import type { Snapshot } from './directory.ts';

@@ -12,7 +12,7 @@ const compared = [
 ];
 const restored = [...compared, 'pg_shdepend'];
 
-/** The result changes with every row of these catalogs. VACUUM updates rows in place, which does not count. */
+/** The result changes with every write to these catalogs, except those that VACUUM makes in place. */
 export const selectSharedVersion = [...compared, 'pg_database']
   .map((name) => `SELECT count(*), sum(xmin::text::bigint) FROM ${name}`)
   .join(' UNION ALL ');

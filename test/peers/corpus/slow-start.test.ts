@@ -8,7 +8,7 @@ import { office } from '../live/office.ts';
 import { createPlace, posts, start } from '../live/shop.ts';
 
 const seed = Number(process.env.DSYS_SEED ?? 1);
-/** A loop in the web process is noticed only while dsys keeps that process running, which limits its delay. */
+/** A loop in the web process is noticed only while that process keeps running, which limits its delay. */
 const cases = [
   { place: 'its own process', worker: 'poll', min: 3000, max: 9000 },
   { place: 'the web process', worker: 'poll', min: 1000, max: 3000 },

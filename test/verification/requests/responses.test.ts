@@ -14,7 +14,8 @@ function respond(text: string, isLive = true) {
 
 const page = (token: string, content: string) =>
   `${'<nav>Shop</nav>'.repeat(20)}<input value="${token}"><code>${token}</code>${content}`;
-const saved = (token: string) => page(token, `<p>Saved as ${token}</p><li>green tea</li><b>Items: 2</b>`);
+const saved = (token: string) =>
+  page(token, `<p>Saved as ${token}</p><li>green tea</li><b>Items: 2</b>`);
 const redirect = (token: string) => `/orders?token=${token}&status=saved`;
 const list = (ok: boolean) => JSON.stringify({ items: Array(300).fill(1), ok });
 
@@ -47,7 +48,10 @@ const item = { id: 1, text: 'a "]}, \\' };
 const items = Array(100_000).fill(item);
 
 it.each([
-  [{ items, ok: false }, { items: { 0: item }, ok: false }],
+  [
+    { items, ok: false },
+    { items: { 0: item }, ok: false },
+  ],
   [{ data: { items, more: items }, errors: ['down'] }, { errors: ['down'] }],
   [{ file: '"é'.repeat(1 << 20), ok: false }, { ok: false }],
   [items, { 0: item }],
