@@ -23,25 +23,27 @@ async function listen(path?: string) {
   return outside;
 }
 
-const briefly = ['--duration', '1ms'];
-
 describe.concurrent('a server that dsys has not started', () => {
   it.each(['port', 'socket'])('is refused at a %s, and named', async (kind) => {
     const outside = await listen(kind === 'port' ? undefined : join(createPlace(), 'socket'));
-    const { excluded } = await search(posts('pay'), {
+    const { excluded, warnings } = await search(posts('pay'), {
       env: { OUTSIDE: outside.address },
-      flags: briefly,
     });
     const name = kind === 'port' ? `localhost:${outside.address}` : outside.address;
     expect(excluded).toContain(`connections that dsys has refused: ${name}`);
+    expect(warnings).toMatchObject([{ id: `POST /pay: refused-server: ${name}` }]);
     expect(outside.connections).toBe(0);
   });
 
   it('is reached with --allow', async () => {
     const outside = await listen();
-    const flags = [...briefly, '--allow', `127.0.0.1:${outside.address}`];
-    const { excluded } = await search(posts('pay'), { env: { OUTSIDE: outside.address }, flags });
+    const flags = ['--allow', `127.0.0.1:${outside.address}`];
+    const { excluded, warnings } = await search(posts('pay'), {
+      env: { OUTSIDE: outside.address },
+      flags,
+    });
     expect(excluded).toContain(`real servers, whose state is not restored: ${flags.at(-1)}`);
+    expect(warnings).toMatchObject([{ id: `POST /pay: allowed-server: ${flags.at(-1)}` }]);
     expect(outside.connections).toBeGreaterThan(0);
   });
 
