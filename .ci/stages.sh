@@ -27,7 +27,7 @@ more-seeds   nightly  more new seeds, and known ones that cover every event
 all-mutants  nightly  the simulator or a test finds every mutant
 more-pages   nightly  the page in Chromium: lessons, diagrams and large runs
 more-postgres nightly PostgreSQL 16 to 18 in the simulator
-corpus       nightly  small bugs and their corrected twins, on real processes
+corpus       nightly  small bugs and their corrected twins, simulated and live
 peers        nightly  Redis, etcd, PostgreSQL, Prometheus and other languages
 newer-etcd   nightly  the etcd tests on version 3.5
 npm-packages nightly  published bugs of npm packages, and their fixes
@@ -198,7 +198,7 @@ sanitizers='cc -fsanitize=address,undefined -fno-sanitize-recover=all'
 stage_postgres() {
   need postgres cc
   cc -O2 -Wall -Wextra -Werror -fPIC -shared -o /dev/null src/simulation/postgres/*.c
-  vitest test/peers/vitest.config.ts test/peers/postgres/ test/peers/requests/ test/peers/corpus/simulated
+  vitest test/peers/vitest.config.ts test/peers/postgres/ test/peers/requests/
   CC=$sanitizers vitest test/peers/vitest.config.ts test/peers/postgres/lockstep
   bench correctness/classic-bugs --rounds 10 --only postgres
 }
@@ -210,7 +210,7 @@ stage_live() {
 
 stage_corpus() {
   need postgres cc curl
-  vitest test/peers/vitest.config.ts test/peers/corpus/live --maxConcurrency 3
+  vitest test/peers/vitest.config.ts test/peers/corpus/ --maxWorkers 1 --maxConcurrency 3
 }
 
 stage_launcher() {

@@ -302,7 +302,7 @@ export class LiveTrial implements TrialHost {
   /** Waits until the other requests have ended, or seem to wait for the held one. Returns how long. */
   async #hold({ durationMs }: CallFault, commit?: CommitHold): Promise<number> {
     const { cluster, entry, sql, traffic } = this.#service;
-    const { name, order } = this.#plan.experiment;
+    const { name, order, pauseMs = 0 } = this.#plan.experiment;
     const quietMs = Math.max(durationMs, this.#waiting.isFull ? this.options.settleMs : 0);
     const beganMs = this.nowMs();
     const { length } = this.steps;
@@ -328,6 +328,7 @@ export class LiveTrial implements TrialHost {
     if (!hasRaced && probe.destroyed) this.#exclude(name, 'serialized');
     else if (!hasRaced) this.#limitations.push({ kind: 'no-race' });
     probe.destroy();
+    await traffic.sleepUntil(wallMs() + pauseMs);
     return this.nowMs() - beganMs;
   }
 

@@ -97,7 +97,7 @@ export interface TrialObservations {
   readonly crashed: string[];
   /** True if the path has been given a response. */
   hasResumed: boolean;
-  /** True if a run on real processes has not come to the place of its fault. */
+  /** True if the run has not come to the place of its fault. */
   readonly hasMissedFault?: boolean;
   /** What the request has done in the survey, but not after this undo. */
   readonly cached?: Cached;

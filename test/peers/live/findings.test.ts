@@ -142,13 +142,16 @@ describe.concurrent('a correct service', () => {
     expect(verdict).toBe('valid');
   });
 
-  it.each(['form', 'csrf'])('passes with sessions in memory and the route %s', async (route) => {
+  it.each([
+    ['form', 'are not checked'],
+    ['csrf', 'is refused like a repetition'],
+  ])('passes with sessions in memory and the route %s', async (route, text) => {
     const session = `$(curl -fsS "$URL/login" | cut -d '"' -f 4)`;
-    const { verdict, notes } = await search(
+    const { verdict, notes, requests } = await search(
       `curl -fsS -X POST "$URL/${route}?session=${session}"`,
       { env },
     );
-    expect(notes.join()).toContain('are not checked');
+    expect([...notes, ...requests.at(-1).warnings].join()).toContain(text);
     expect(verdict).toBe('valid');
   });
 

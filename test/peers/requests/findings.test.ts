@@ -37,7 +37,7 @@ describe('requests finds', () => {
     expect(text).toMatch(/! api#1 +UPDATE books .* connection reset/);
     expect(text).toMatch(/loans +\+ code 'a' +\+ code 'a'\n +✖ books +~ id 1: copies 4 +nothing/);
     expect(text).toContain("'POST /lend: half-done: books.copies'");
-    expect(text).toContain('loans.{at, id}');
+    expect(text).toContain('loans.id');
   });
 
   it('a lost update, although background work changes the column', async () => {
@@ -236,7 +236,7 @@ describe('requests passes', () => {
       post().then(() => fetch('http://api/books')),
     );
     expect(failures).toEqual([]);
-    expect(text).toContain('rows that a GET changes too: books.views');
+    expect(text).toContain("'POST /lend: leftover, lost: books.views'");
   });
 
   it('a log of attempts that has refusals too', async () => {

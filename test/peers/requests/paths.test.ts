@@ -81,9 +81,7 @@ describe('the data', () => {
 it('a repetition that fails, but leaves a row, is reported', async () => {
   const orphan: Route = ({ sql }) =>
     logEvent(sql, 'lent').then(() => sql("INSERT INTO loans (code) VALUES ('a')"));
-  expect((await check({ lend: orphan }, racesOnly)).requests[0].notes).toEqual([
-    'sent again, it fails, but still changes events',
-  ]);
+  expect((await check({ lend: orphan }, racesOnly)).text).toContain('refusal-writes: events');
 });
 
 it('the counterexample of a long request has its first write to each table', async () => {
@@ -91,7 +89,8 @@ it('the counterexample of a long request has its first write to each table', asy
     for (let n = 0; n < 20; n++) await context.sql('UPDATE events SET tries = 1');
     return swallow(context);
   };
-  expect((await check({ lend: long })).text.match(/UPDATE events/g)).toHaveLength(1);
+  const [failure] = (await check({ lend: long })).text.split('Tried in');
+  expect(failure.match(/UPDATE events/g)).toHaveLength(1);
 });
 
 describe('a path may use', () => {
@@ -195,7 +194,7 @@ describe('a path may use', () => {
     };
     const { failures, text } = await check(routes, {}, () => post('/login').then(() => post()));
     expect(failures).toEqual([]);
-    expect(text).toContain('crashes are not checked');
+    expect(text).toContain('retries after a crash are not checked');
   });
 
   it('withoutFaults, and effects that are named as not compared', async () => {

@@ -45,13 +45,15 @@ describe('two winners', () => {
     expect(requests).toMatchObject(Array(3).fill({ skipped: null }));
   });
 
-  it('are a note if the requests differ only in their trace ids', async () => {
+  it('are a warning if the requests differ only in their trace ids', async () => {
     const send = () => post('/lend', { headers: { user: '1', 'x-request-id': randomUUID() } });
     const { failures, requests } = await check({ lend: reserve(false) }, racesOnly, () =>
       Promise.all([send(), send()]),
     );
     expect(failures).toEqual([]);
-    expect(requests.at(-1).notes).toEqual(['a race gets 200 and 200 instead of 200 and 409']);
+    expect(requests.at(-1).warnings).toEqual([
+      expect.stringContaining('200 and 200 instead of 200 and 409'),
+    ]);
   });
 
   it('fail in a form that is refused by a redirect', async () => {

@@ -1,8 +1,8 @@
 // The chooser of a trial in the simulator. Besides the calls, it notes effects that are not compared.
 
 import type { CallFault } from '../../../../verification/faults/planned-fault.ts';
-import type { Message } from '../../../../verification/protocols/message.ts';
 import { RowSecurity } from '../../../../verification/postgres/row-security.ts';
+import type { Message } from '../../../../verification/protocols/message.ts';
 import { CallList, withoutValues } from '../../../../verification/requests/call-list.ts';
 import { limits } from '../../../../verification/requests/tuning.ts';
 import { changesDisk } from '../../../../verification/trace/file-operation.ts';
