@@ -87,7 +87,9 @@ export function checkVariables(
 ): readonly string[] {
   const found = findOtherDatabases(servers, allowed);
   if (isConfined)
-    return [...new Set(found.map(({ problem }) => `${problem}; dsys refuses connections to it`))];
+    return [
+      ...new Set(found.map(({ problem }) => `${problem}; the launcher refuses connections to it`)),
+    ];
   const { problem } = found.find(({ isOverridden }) => !isOverridden) ?? {};
   if (problem === undefined) return found.map((each) => `${each.problem}, ${each.risk}`);
   throw refusal(

@@ -101,7 +101,7 @@ const kinds = {
     fix: 'configure the application to work without that server, or test its use in another way',
   },
   'refused-server': {
-    text: 'is tested without a server that dsys refuses',
+    text: 'is tested without a server that dsys has refused',
     fix: 'point the application to a mock of that server, and pass --allow HOST:PORT',
   },
   bypass: {
