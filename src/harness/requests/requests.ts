@@ -10,7 +10,9 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { withKeptLogs } from '../../cluster/processes/kept-logs.ts';
-import { assertNotInterrupted, type WaitProgress } from '../../cluster/wait-until.ts';
+import type { WaitProgress } from '../../cluster/wait-until.ts';
+import { DsysError } from '../../foundation/errors.ts';
+import { count } from '../../foundation/phrases.ts';
 import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
 import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
 import type { Exclusion } from '../../verification/requests/exclusions.ts';
@@ -98,7 +100,8 @@ export async function searchLive<Report>(
       const observer = createObserver(runs, progress, options.failOnWarnings);
       const search = await runSearch(() => new RequestSearch(settings, runs.run, observer), signal);
       const isOutOfTime = deadline.signal.aborted;
-      if (search.causes.length === 0) assertNotInterrupted(limit);
+      if (limit.signal.aborted && search.causes.length === 0)
+        throw interruptionOf(search, runs.count);
       search.exclude([
         ...exclude('unobserved', [
           ...unobserved,
@@ -145,6 +148,14 @@ async function runSearch(create: () => RequestSearch, signal: AbortSignal): Prom
     await search.conclude();
   }
   return search;
+}
+
+function interruptionOf({ warnings }: RequestSearch, runs: number): DsysError {
+  const lines = [
+    `interrupted after ${count(runs, 'run')} without a failure`,
+    ...warnings.map(({ id }) => `warning: ${id}`),
+  ];
+  return new DsysError({ code: 'interrupted', message: lines.join('\n  ') });
 }
 
 function createObserver(

@@ -48,9 +48,9 @@ export async function checkData(
 ): Promise<Verdict[]> {
   const { plan, attempts, relations } = result;
   const effect = effectOf(result);
-  const whole = await references.match(effect, controls, { relations });
-  if (whole === null) return [noControl];
-  if (distanceOf(whole) === 0) return checkRestOfPath(references, result, whole);
+  const closest = await references.match(effect, controls, { relations });
+  if (closest === null) return [noControl];
+  if (distanceOf(closest) === 0) return checkRestOfPath(references, result, closest);
   const describe = (match: Match, isWarning: boolean): Finding => {
     const kind = classify(match);
     const last = attempts.at(-1) as Attempt;
@@ -59,9 +59,11 @@ export async function checkData(
     return { kind, plan, ...evidence, isRetryRefused, isWarning };
   };
   for (const control of controls)
-    if ((await references.run(control)).writes === null) return [describe(whole, true)];
+    if ((await references.run(control)).writes === null) return [describe(closest, true)];
   const rest =
-    (await references.match(effect, controls, { relations, omitsBookkeeping: true })) ?? whole;
+    (await references.match(effect, controls, { relations, omitsBookkeeping: true })) ?? closest;
+  // With another control, the difference would include more than the bookkeeping.
+  const whole = (await references.match(effect, [rest.serial], { relations })) ?? closest;
   if (distanceOf(rest) === 0) {
     // A service may well go on without a log entry, but none means to lose an update in a race.
     const losesUpdate = plan.experiment.kind === 'race' && differsOnlyInValues(whole.comparison);

@@ -8,7 +8,7 @@ import type { Entry } from './table.ts';
 export const service = fileURLToPath(new URL('service.cjs', import.meta.url));
 const schema = readFileSync(new URL('schema.sql', import.meta.url), 'utf8');
 
-export interface Subject {
+export interface Subject extends Pick<Entry, 'failureQuery'> {
   readonly setup: string;
   readonly env: Readonly<Record<string, string>>;
   readonly hasWorker: boolean;
@@ -44,17 +44,21 @@ export function testEntries(
     });
 }
 
-function createSubject(entry: Entry, FIXED: string): Subject {
-  const { id, path = id.split(':', 1), setup = '', env, hasWorker = false } = entry;
-  const steps = path.map((step) =>
+export function pathOf({ id, path = id.split(':', 1) }: Entry): NonNullable<Entry['path']> {
+  return path;
+}
+
+export function createSubject(entry: Entry, FIXED: string): Subject {
+  const { setup = '', env, hasWorker = false } = entry;
+  const steps = pathOf(entry).map((step) =>
     [step].flat().map((request) => {
       const [method = '', target = ''] = request.split(' ');
       return { method, target };
     }),
   );
-  return { setup: schema + setup, env: { ...env, FIXED }, hasWorker, steps };
+  return { ...entry, setup: schema + setup, env: { ...env, FIXED }, hasWorker, steps };
 }
 
-function listIds(findings: Outcome['failures'] = []): readonly string[] {
+export function listIds(findings: Outcome['failures'] = []): readonly string[] {
   return findings.map(({ id }) => id);
 }

@@ -14,7 +14,8 @@ function formatStep(step: Subject['steps'][number]): string {
 
 // A search mostly waits, so several can run at once.
 describe.concurrent('on real processes', { timeout: 900_000 }, () => {
-  testEntries(table, ({ setup, env, hasWorker, steps }) => {
+  testEntries(table, ({ setup, env, hasWorker, steps, failureQuery: [name] = [] }) => {
+    const unusual = `POST ${steps[0]?.[0]?.target}: unusual-response: ${name}`;
     const place = createPlace();
     writeFileSync(join(place, 'setup.sql'), setup);
     return search(steps.map(formatStep).join(' && '), {
@@ -22,7 +23,7 @@ describe.concurrent('on real processes', { timeout: 900_000 }, () => {
       setup: 'psql -q -v ON_ERROR_STOP=1 -f setup.sql',
       command: ['node', service],
       env: { ...env, POLL_MS: hasWorker ? '150' : '' },
-      flags: hasWorker ? ['--settle', '1s'] : [],
+      flags: [...(hasWorker ? ['--settle', '1s'] : []), ...(name ? ['--accept', unusual] : [])],
     });
   });
 });

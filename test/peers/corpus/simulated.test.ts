@@ -1,13 +1,29 @@
 // Runs the corpus in the simulator.
 
-import { expect, it } from 'vitest';
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
 import { simulate } from '../../../src/simulation/programs/simulate.ts';
+import type { RequestsOptions } from '../../../src/verification/requests/types.ts';
 import { out } from '../../simulation/programs/outcomes.ts';
 import { withSchema } from '../postgres/simulated.ts';
-import { type Outcome, type Subject, service, testEntries } from './corpus.ts';
+import {
+  createSubject,
+  listIds,
+  type Outcome,
+  pathOf,
+  type Subject,
+  service,
+  testEntries,
+} from './corpus.ts';
 import { table } from './table.ts';
 
-function search({ setup, env, hasWorker, steps }: Subject): Promise<Outcome> {
+function search({ setup, env, hasWorker, steps, failureQuery }: Subject): Promise<Outcome> {
+  const requests: RequestsOptions = failureQuery
+    ? {
+        isSuccess: ({ status, headers }) =>
+          status < 400 && !headers.location?.includes(failureQuery.join('=')),
+      }
+    : {};
   const api = { file: service, env: { ...env, POLL_MS: hasWorker ? '10000' : '' } };
   const path = async () => {
     for (const step of steps)
@@ -17,16 +33,45 @@ function search({ setup, env, hasWorker, steps }: Subject): Promise<Outcome> {
         ),
       );
   };
-  return simulate({ out, requests: true, ...withSchema(setup), programs: { api } }, path).then(
+  return simulate({ out, requests, ...withSchema(setup), programs: { api } }, path).then(
     (result) => ({ ...result, verdict: 'valid' }),
     (error) => (error.details?.verdict ? error.details : Promise.reject(error)),
   );
 }
 
-testEntries(
-  table.filter(({ whyOnlyLive }) => whyOnlyLive === undefined),
-  search,
-);
+const entries = table.filter(({ whyOnlyLive }) => whyOnlyLive === undefined);
+const seed = Number(process.env.DSYS_SEED ?? 1);
+
+testEntries(entries, search);
+
+describe(`adding requests to a path never hides a finding (seed ${seed})`, () => {
+  // An earlier request must leave the bug its chance, so it may not use up a voucher or a name.
+  const earlier = ['/lookup', '/deposit', '/transfer', '/cart', '/orders', '/missing'];
+  const later = [...earlier, '/withdraw', '/extend', '/save', '/signup', '/redeem', '/login'];
+  const requestTo = (targets: readonly string[]) =>
+    fc.constantFrom(...targets.flatMap((target) => [`GET ${target}`, `PUT ${target}`]));
+  const additions = fc.sample(fc.tuple(requestTo(earlier), requestTo(later)), {
+    seed,
+    numRuns: entries.length,
+  });
+
+  it.each(entries.map((entry, at) => [entry.bug, additions[at] ?? [], entry] as const))(
+    '%s, between %j',
+    async (_, [before = '', after = ''], entry) => {
+      // The service ignores the method, so this GET makes the same writes as the request with the bug.
+      const copy = String(pathOf(entry).flat().at(-1)).replace(/^\w+/, 'GET');
+      const path = [before, ...pathOf(entry), copy, after];
+      const { failures, warnings } = await search(createSubject({ ...entry, path }, ''));
+      const parse = (id: string) => id.split(': ').map((part) => part.split(', '));
+      // Findings with one cause share an id, so it may list more than before.
+      const expected = parse(entry.id).map((items) => expect.arrayContaining(items));
+      const found = [failures, warnings]
+        .flatMap(listIds)
+        .map((id) => parse(id).slice(0, expected.length));
+      expect(found).toContainEqual(expected);
+    },
+  );
+});
 
 it('at most one twin in ten has a warning', () => {
   const warned = table.filter(({ twinWarnings }) => twinWarnings !== undefined);

@@ -13,6 +13,8 @@ export interface Entry {
   readonly setup?: string;
   readonly env?: Readonly<Record<string, string>>;
   readonly hasWorker?: boolean;
+  /** A parameter of a redirect, and its value after a failure. Only the user can tell dsys about it. */
+  readonly failureQuery?: readonly [string, string];
   readonly whyOnlyLive?: string;
 }
 
@@ -86,6 +88,7 @@ export const table: readonly Entry[] = [
   {
     bug: 'a swallowed error of a form that has its outcome in a redirect',
     id: 'POST /settings: no-effect: accounts',
+    failureQuery: ['status', 'failed'],
   },
   {
     bug: 'a swallowed error in the third of four similar INSERTs',

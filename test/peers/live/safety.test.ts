@@ -119,7 +119,8 @@ describe.concurrent('nothing is left', () => {
     await vi.waitUntil(() => existsSync(join(place, 'began')), limit);
     expect(listProcesses().length).toBeGreaterThan(3);
     child.kill(signal);
-    await ended;
+    const { stderr } = await ended;
+    if (signal === 'SIGINT') expect(stderr).toContain('interrupted after 1 run without a failure');
     await vi.waitFor(() => {
       expect(listProcesses()).toEqual([]);
       expect(readdirSync(join(place, 'tmp'))).toEqual([]);

@@ -236,7 +236,7 @@ describe('requests passes', () => {
       post().then(() => fetch('http://api/books')),
     );
     expect(failures).toEqual([]);
-    expect(text).toContain("'POST /lend: leftover, lost: books.copies, books.views'");
+    expect(text).toContain("'POST /lend: leftover, lost: books.views'");
   });
 
   it('a log of attempts that has refusals too', async () => {
