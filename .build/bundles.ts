@@ -42,6 +42,7 @@ const programs = [
   'database/client/platform/socket-process',
   'cluster/processes/reaper',
   'harness/maelstrom/simulated/worker',
+  'harness/mail/main',
   'harness/proxy/lookup-thread',
   'harness/proxy/main',
   'harness/servers/adapters/worker',

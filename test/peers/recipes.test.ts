@@ -231,7 +231,8 @@ async function copy(recipe: string, parent: string): Promise<string> {
 }
 
 describe('init --recipe, in a directory with spaces and quotes', () => {
-  const recipes = readdirSync(join(root, 'templates/recipes'));
+  // The mail sink has no workloads.
+  const recipes = readdirSync(join(root, 'templates/recipes')).filter((name) => name !== 'mail');
   const run = ['run', '--workload', 'set', '--duration', '1s', '--timeout', '5m', '--json'];
 
   test.for(recipes)('%s runs', async (recipe) => {

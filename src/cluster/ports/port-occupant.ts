@@ -187,7 +187,7 @@ export function readText(path: string): string {
   return readTextIfPossible(path) ?? '';
 }
 
-function listDirectory(path: string): string[] {
+export function listDirectory(path: string): string[] {
   try {
     return readdirSync(path);
   } catch {

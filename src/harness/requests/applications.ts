@@ -1,90 +1,71 @@
-// Starts, kills and restores the applications of a search on real processes, and reads their logs.
+// The applications of a search on real processes. Those without ports are workers.
 
 import { createReadStream, existsSync } from 'node:fs';
+import type { Socket } from 'node:net';
 import { createInterface } from 'node:readline';
 import type { Cluster } from '../../cluster/cluster.ts';
-import { killProcess, liveProcess } from '../../cluster/processes/node-process.ts';
-import { readPidFile } from '../../cluster/processes/processes.ts';
-import { exitOf, waitForExitStatus } from '../../cluster/processes/server-exit.ts';
-import { listens, nodesOfService, serviceOf, startOrder } from '../../cluster/services/layout.ts';
+import { listDirectory, listSockets, readText } from '../../cluster/ports/port-occupant.ts';
+import { nodesByPid } from '../../cluster/processes/node-process.ts';
+import { listens, nodesOfService, serviceOf } from '../../cluster/services/layout.ts';
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
+import { timeOf } from '../../foundation/faults/description.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import { applicationNodes } from '../servers/application.ts';
-import { dataDirectory, serversOf } from '../servers/endpoints.ts';
+import { serversOf } from '../servers/endpoints.ts';
 import { waitForServers } from '../servers/readiness.ts';
-import { setupName, startServer } from '../servers/server-program.ts';
+import { setupName } from '../servers/server-program.ts';
+import { startFailure } from '../servers/start-failure.ts';
 import type { Connections } from './connections.ts';
-import { Directory, type Snapshot } from './directory.ts';
+import { Programs } from './programs.ts';
+import { redisNode } from './servers.ts';
 import { liveTuning } from './tuning.ts';
 
 /** What the launcher prints. */
 const refusal = /dsys launcher: refused a connection to (.+)/;
 
-export class Applications {
-  readonly nodes: readonly string[];
-  readonly #cluster: Cluster;
-  readonly #limit: WaitLimit;
-  readonly #directories: readonly Directory[];
+export class Applications extends Programs {
+  readonly workers: readonly string[];
   readonly #connections: Connections;
   /** The workers that are ready once they have connected to something. */
-  #workers: readonly string[];
+  #awaited: readonly string[];
 
   constructor(cluster: Cluster, limit: WaitLimit, connections: Connections) {
+    super(cluster, limit, applicationNodes(serversOf(cluster)));
     this.#connections = connections;
-    this.#workers = serversOf(cluster)
-      .services.filter(
-        (each) => each.isApplication && !listens(each) && each.readyCommand === undefined,
-      )
+    this.workers = serversOf(cluster)
+      .services.filter((each) => each.isApplication && !listens(each))
       .flatMap(nodesOfService);
-    this.nodes = applicationNodes(serversOf(cluster));
-    this.#cluster = cluster;
-    this.#limit = limit;
-    this.#directories = this.nodes.map(
-      (node) =>
-        new Directory(
-          dataDirectory(cluster, node),
-          serviceOf(cluster, node)?.runsAsNobody === true,
-        ),
-    );
+    this.#awaited = this.workers.filter((node) => !serviceOf(cluster, node)?.readyCommand);
   }
 
-  /** A node that is not running, if there is one. */
-  get missing(): string | undefined {
-    return this.nodes.find((node) => liveProcess(this.#cluster.paths, node) === null);
-  }
-
-  async describeExit(node: string): Promise<string> {
-    const paths = nodePaths(this.#cluster.paths, node);
-    await waitForExitStatus(paths);
-    return `${node} ${exitOf(paths).text}`;
-  }
-
-  async start(): Promise<void> {
-    for (const services of startOrder(serversOf(this.#cluster))) {
-      const nodes = services.filter(({ isApplication }) => isApplication).flatMap(nodesOfService);
-      assertNotInterrupted(this.#limit);
-      for (const node of nodes) await startServer(this.#cluster, node, this.#limit);
-      await waitForServers(this.#cluster, nodes, this.#limit);
-    }
+  override async start(): Promise<void> {
+    await super.start();
     await this.#awaitWorkers();
   }
 
-  async kill(): Promise<void> {
-    const records = this.nodes.map((node) => readPidFile(nodePaths(this.#cluster.paths, node)));
-    await Promise.all(records.map(killProcess));
+  /** Returns the worker that has opened this connection to the proxy, if it is one. */
+  findWorker({ localPort, remotePort }: Socket): string | undefined {
+    if (this.workers.length === 0) return undefined;
+    const { sockets } = listSockets(nodesByPid(this.cluster), ['tcp']);
+    const { owner } =
+      sockets.find(({ local, remote }) => local === remotePort && remote === localPort) ?? {};
+    return this.workers.find((node) => node === owner);
   }
 
-  saveFiles(): readonly Snapshot[] {
-    return this.#directories.map((directory) => directory.takeSnapshot());
-  }
-
-  restoreFiles(snapshots: readonly Snapshot[]): void {
-    for (const [at, snapshot] of snapshots.entries()) this.#directories[at]?.restore(snapshot);
+  /** True if a thread of a worker is running, or waits for a processor. Its job may then still write. */
+  isWorkerBusy(): boolean {
+    const isRunnable = (pid: number, thread: string) =>
+      /\) R [^)]*$/.test(readText(`/proc/${pid}/task/${thread}/stat`));
+    return [...nodesByPid(this.cluster)].some(
+      ([pid, node]) =>
+        this.workers.includes(node) &&
+        listDirectory(`/proc/${pid}/task`).some((thread) => isRunnable(pid, thread)),
+    );
   }
 
   /** The addresses to which the setup or an application has tried to connect in vain. */
   async listRefusals(): Promise<readonly string[]> {
-    const logs = [setupName, ...this.nodes].map((node) => nodePaths(this.#cluster.paths, node).log);
+    const logs = [setupName, ...this.nodes].map((node) => nodePaths(this.cluster.paths, node).log);
     const addresses = new Set<string>();
     for (const log of logs.filter((each) => existsSync(each)))
       for await (const line of createInterface({ input: createReadStream(log) })) {
@@ -98,11 +79,19 @@ export class Applications {
     const hasConnected = (node: string) => this.#connections.hasConnected(node);
     const ask = async () => {
       // This rejects if a worker has exited.
-      await waitForServers(this.#cluster, this.#workers, this.#limit);
-      return this.#workers.every(hasConnected) || null;
+      await waitForServers(this.cluster, this.#awaited, this.limit);
+      return this.#awaited.every(hasConnected) || null;
     };
-    if (await waitUntil({ ...this.#limit, everyMs: liveTuning.quietMs, ask })) return;
+    if (await waitUntil({ ...this.limit, everyMs: liveTuning.quietMs, ask })) return;
+    assertNotInterrupted(this.limit);
+    const node = this.#awaited.find((each) => !hasConnected(each));
+    if (node !== undefined && this.cluster.nodes.includes(redisNode))
+      throw startFailure(this.cluster, 'not-ready', {
+        node,
+        what: `has not connected to any server after ${timeOf(this.limit.timeoutMs)}`,
+        hint: 'let it use REDIS_URL, give it a `ready` command, or allow more time with --timeout',
+      });
     // A worker that connects only when it has a job must not cost the timeout at every start.
-    this.#workers = this.#workers.filter(hasConnected);
+    this.#awaited = this.#awaited.filter(hasConnected);
   }
 }

@@ -4,8 +4,8 @@
 
 import type { Message } from '../../verification/protocols/message.ts';
 import { control } from './database.ts';
+import type { Link, ServerProxy } from './server-proxy.ts';
 import { LiveSessions } from './sessions.ts';
-import type { Link, SqlProxy } from './sql-proxy.ts';
 import type { Traffic } from './traffic.ts';
 
 const standbyWait = 'SyncRep';
@@ -13,13 +13,13 @@ const listWaits = `SELECT client_port, wait_event FROM pg_stat_get_activity(NULL
   WHERE wait_event = '${standbyWait}' OR wait_event_type = 'Lock'`;
 
 export class CommitHold {
-  readonly #proxy: SqlProxy;
+  readonly #proxy: ServerProxy;
   readonly #traffic: Traffic;
   readonly #link: Link;
   readonly #sessions: LiveSessions;
 
   /** `link` is the connection whose commit is to be held. */
-  constructor(proxy: SqlProxy, traffic: Traffic, link: Link) {
+  constructor(proxy: ServerProxy, traffic: Traffic, link: Link) {
     this.#proxy = proxy;
     this.#traffic = traffic;
     this.#link = link;

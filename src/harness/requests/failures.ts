@@ -14,7 +14,8 @@ import {
 } from '../../verification/trace/finding-story.ts';
 import { eventsOfSteps } from '../../verification/trace/step-events.ts';
 import type { Steps } from './live-runs.ts';
-import { program, server } from './sql-proxy.ts';
+import type { LiveService } from './live-service.ts';
+import { program, server } from './server-proxy.ts';
 
 export interface LiveFailure extends RequestWarning {
   readonly advice: readonly string[];
@@ -22,7 +23,11 @@ export interface LiveFailure extends RequestWarning {
 }
 
 /** Throws if the path has failed without faults, because that is no verdict on the application. */
-export function explain(cause: Cause, run: Steps | undefined): LiveFailure {
+export function explain(
+  cause: Cause,
+  run: Steps | undefined,
+  { hosts, redis }: LiveService,
+): LiveFailure {
   const { id, example, findings } = cause;
   const message = formatFinding(example, ofCommand);
   if (trialOf(example) === null || run === undefined)
@@ -42,8 +47,8 @@ export function explain(cause: Cause, run: Steps | undefined): LiveFailure {
     sentMs: each.sentMs - firstMs,
     endedMs: each.endedMs - firstMs,
   }));
-  const advice = formatAdviceOn(cause, [], ofCommand);
-  const programs = ['test', program, server];
+  const advice = formatAdviceOn(cause, hosts, ofCommand);
+  const programs = ['test', program, server, ...(redis ? ['redis'] : []), ...hosts];
   const opening = {
     t: 0,
     kind: 'opening',

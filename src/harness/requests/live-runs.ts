@@ -61,6 +61,8 @@ export class LiveRuns implements RealRunners {
   readonly #settings: PathSettings;
   /** How to wait for each request, by its id. Its runs without faults show that. */
   readonly #patience = new Map<string, Patience>();
+  /** The queues in Redis that grow even without a fault, such as that of completed jobs. */
+  readonly #usualQueues = new Set<string>();
   /** The requests of the survey, with an asterisk for each segment that differs in the first run. */
   #known: readonly PathRequest[] = [];
   #baseline: readonly PathRequest[] = [];
@@ -68,7 +70,7 @@ export class LiveRuns implements RealRunners {
   /** The recording whose requests the running service has seen, or null if it needs a restart. */
   #current: Recording | null = null;
   #idleTables: ReadonlySet<string> = new Set();
-  /** When the latest run ended that a variant must differ from. */
+  /** The time of the last write from which a variant must differ. */
   #plainMs = 0;
   /** True while the path runs under the launcher, which leads all its requests through the proxy. */
   #redirectsPath: boolean;
@@ -109,6 +111,7 @@ export class LiveRuns implements RealRunners {
       const result = this.#turn
         .then(() => assertNotInterrupted(this.#service.limit))
         .then(() => run(plan))
+        .finally(() => this.#service.limit.signal.aborted || this.#service.expectMocks())
         .catch((error) => {
           if (typeof plan.experiment !== 'object' || !isStartFailure(error)) throw error;
           return { ...noRun, failure: error.message };
@@ -123,14 +126,15 @@ export class LiveRuns implements RealRunners {
   async #record(wanted?: readonly string[], afterStart?: () => Promise<void>): Promise<Recording> {
     const fallback = afterStart ? 'noticed' : 'ignored';
     const bypass = this.#redirectsPath ? 'redirected' : fallback;
-    const recording = new Recording(this.#service, { ...this.#settings, bypass }, this.#known);
+    const settings = { ...this.#settings, bypass, patience: this.#patience } as const;
+    const recording = new Recording(this.#service, settings, this.#known);
     this.#current = null;
     await this.#service.renew();
+    this.#service.mocks.begin(settings.options);
     await this.#service.restart();
     await afterStart?.();
     await recording.record(wanted);
     this.#current = recording;
-    this.#plainMs = wallMs();
     return recording;
   }
 
@@ -204,12 +208,12 @@ export class LiveRuns implements RealRunners {
 
   /** The service is idle before the path and after it. The first time shows what a start writes. */
   async #surveyOnce(): Promise<PathRun> {
-    const { traffic, database, startup } = this.#service;
+    const { traffic, database, mocks, startup } = this.#service;
     const { settleMs } = this.#settings.options;
     let writes: readonly TimedWrite[] = [];
     const observeIdle = async () => {
       await traffic.observeIdle(settleMs);
-      writes = [...writes, ...(await database.read('background work')).writes];
+      writes = [...writes, ...(await this.#service.readEffects('background work')).writes];
     };
     traffic.forgetRoutine();
     this.#known = [];
@@ -221,15 +225,15 @@ export class LiveRuns implements RealRunners {
     this.#surveyed = this.#current;
     this.#known = maskNames(run.requests, this.#baseline);
     await traffic.watch(settleMs);
-    const late = await database.read('background work');
+    const late = await this.#service.readEffects('background work');
     const ofPath = [...run.requests.flatMap((each) => each.writes), ...late.writes];
     await observeIdle();
     const idle: IdleObservations = {
       writes,
       shapes: [...traffic.routine.keys()],
       catalog: database.log.listTables(true),
-      mailServers: [],
-      outsidePlaces: [],
+      mailServers: [...mocks.effects.mailServers],
+      outsidePlaces: [...mocks.effects.places],
     };
     this.#idleTables = new Set(writes.map(({ table }) => table));
     database.backgroundTables = findBackgroundTables(writes, ofPath);
@@ -266,8 +270,10 @@ export class LiveRuns implements RealRunners {
     const hasEffect = writes?.some(isOwn) === true;
     const hasSuccess = attempts.some(({ isSuccess }) => isSuccess);
     // The fault may have left the service without connections or threads, which the next run must not see.
+    // A worker may also keep a delayed job in its memory.
     const isDamaged =
       openTransaction !== null ||
+      Boolean(trial.jobs?.waitingIn.length) ||
       attempts.some(({ status }) => status === 'timeout') ||
       (faults.length > 0 && !hasSuccess && !hasEffect);
     this.#current = isDamaged ? null : recording;
@@ -319,13 +325,22 @@ export class LiveRuns implements RealRunners {
     const requests = order.flatMap((each) => recording.find(each)?.request ?? []);
     const trial = new LiveTrial(this.#service, this.#settings, plan, requests, waiting);
     // The times that the request stores must differ from those of earlier requests, and of the plain run.
-    const recordedMs = Number(recording.find(experiment.at)?.sentMs) + tickMs;
+    const earlierMs = isConfirmation
+      ? recording.findLastVariableMs(this.#surveyed as Recording)
+      : recording.find(experiment.at)?.sentMs;
+    const recordedMs = Number(earlierMs) + tickMs;
     this.#service.connections.beginTrial();
+    this.#service.mocks.begin(this.#settings.options);
     this.#service.rowSecurity = new RowSecurity();
     const observed = await trial.run(
       variant ? Math.max(recordedMs, this.#plainMs) + tickMs : recordedMs,
     );
-    if (isPlain) this.#plainMs = wallMs();
+    const { beganWallMs, writes } = observed;
+    if (isPlain)
+      this.#plainMs = (writes ?? []).reduce(
+        (last, { atMs }) => Math.max(last, beganWallMs + atMs),
+        this.#plainMs,
+      );
     if (isSingle && waiting.isFull && observed.attempts[0]?.isSuccess)
       this.#patience.set(id, longestOf([waiting.patience, this.#service.traffic.needed]));
     this.steps.set(plan, { steps: trial.steps, trial: observed });
@@ -341,12 +356,13 @@ export class LiveRuns implements RealRunners {
     ids: readonly string[],
     { writes, limitations = [] }: TrialObservations,
   ): readonly Limitation[] {
-    const { connections, database, rowSecurity } = this.#service;
+    const { connections, database, mocks, rowSecurity } = this.#service;
     const own = (writes ?? []).filter(({ table }) => !database.backgroundTables.has(table));
     const isBypassed = this.#surveyed?.bypassed.some((id) => ids.every((each) => each === id));
     return [
       ...limitations,
       ...connections.listLimitations(),
+      ...mocks.listLimitations(),
       ...rowSecurity.listLimitations(database.log.listSecuredTables(), own),
       ...(isBypassed ? [{ kind: 'bypass' } as const] : []),
     ];
@@ -360,7 +376,11 @@ export class LiveRuns implements RealRunners {
     const patience = longestOf(order.map((id) => this.#patience.get(id) ?? leastPatience));
     // Work that a reference misses is not compared, so it waits in full if the request causes any.
     const mustSeeAll = kind === 'serial' ? patience.awaitsPolls : isConfirmation;
-    return { patience, isFull: isFirst || settleMs !== undefined || mustSeeAll };
+    return {
+      patience,
+      usualQueues: this.#usualQueues,
+      isFull: isFirst || settleMs !== undefined || mustSeeAll,
+    };
   }
 }
 

@@ -1,39 +1,53 @@
-// The service of a search on real processes: PostgreSQL, the applications, and dsys's proxies in front of
-// both. These take the place of the cluster's proxy, so every address in a placeholder leads through them.
+// The service of a search on real processes: PostgreSQL, Redis, the mocks, the applications, and dsys's
+// proxies. These take the place of the cluster's proxy, so every address in a placeholder leads through them.
 
 import { once } from 'node:events';
 import { createServer, type Server, type Socket } from 'node:net';
 import type { Cluster } from '../../cluster/cluster.ts';
-import { choosePorts, ownPorts, routesOf } from '../../cluster/processes/proxy-process.ts';
+import {
+  choosePorts,
+  ownPorts,
+  type Route,
+  routesOf,
+} from '../../cluster/processes/proxy-process.ts';
 import { listens, serviceOf } from '../../cluster/services/layout.ts';
 import { host } from '../../cluster/services/placeholders.ts';
 import type { WaitLimit } from '../../cluster/wait-until.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { RowSecurity } from '../../verification/postgres/row-security.ts';
+import type { OutsideObservations } from '../../verification/requests/observations.ts';
+import { backendNodes } from '../servers/application.ts';
 import { serversOf } from '../servers/endpoints.ts';
 import { installLauncher } from '../servers/launcher/launcher.ts';
 import { prepareForNobody } from '../servers/nobody-directory.ts';
-import { waitForServers } from '../servers/readiness.ts';
-import { runSetup, startServer } from '../servers/server-program.ts';
+import { runSetup } from '../servers/server-program.ts';
+import { withLogLine } from '../servers/start-failure.ts';
 import { Applications } from './applications.ts';
 import { Connections } from './connections.ts';
 import { Database, type DatabaseState } from './database.ts';
 import type { Snapshot } from './directory.ts';
 import { HttpProxy, relay } from './http-proxy.ts';
-import type { AllowedServers } from './servers.ts';
-import { type SqlObserver, SqlProxy } from './sql-proxy.ts';
+import { Mocks } from './mocks.ts';
+import { Programs } from './programs.ts';
+import { Redis } from './redis.ts';
+import { type Observer, ServerProxy } from './server-proxy.ts';
+import { type AllowedServers, databaseNode, redisNode } from './servers.ts';
 import { Startup } from './startup.ts';
 import { leastPatience, Traffic } from './traffic.ts';
 import { liveTuning } from './tuning.ts';
 
-export interface ServiceState extends DatabaseState {
+/** The state that is saved by copying it: the files of the applications, and the keys of Redis. */
+export interface Copies {
   readonly files: readonly Snapshot[];
+  readonly keys: Buffer | undefined;
 }
+
+export type ServiceState = DatabaseState & Copies;
 
 export type Limit = WaitLimit & { readonly signal: AbortSignal };
 
-const databaseNode = 'primary1';
+const stores = [databaseNode, redisNode];
 const undoTriesMax = 5;
 
 export class LiveService {
@@ -42,19 +56,23 @@ export class LiveService {
   /** The application that gets the requests of the path. */
   readonly entry: string;
   readonly applications: Applications;
+  readonly mocks: Mocks;
   readonly database: Database;
+  redis: Redis | null = null;
   readonly http: HttpProxy;
-  readonly sql: SqlProxy;
+  readonly proxy: ServerProxy;
   readonly traffic: Traffic;
   readonly connections: Connections;
   readonly startup: Startup;
   /** Gets the statements that belong neither to the routine nor to a start. */
   rowSecurity = new RowSecurity();
   /** Sees the statements during a trial. */
-  observer: SqlObserver | null = null;
+  observer: Observer | null = null;
   readonly #listeners: Server[] = [];
   readonly #sockets = new Set<Socket>();
-  #setupFiles: readonly Snapshot[] = [];
+  #setup: Copies = { files: [], keys: undefined };
+  #mockFiles: readonly Snapshot[] = [];
+  #tables: readonly string[] = [];
 
   static async create(
     cluster: Cluster,
@@ -80,42 +98,90 @@ export class LiveService {
         return service && listens(service);
       }),
     );
+    const others = backendNodes(serversOf(cluster)).filter((node) => !stores.includes(node));
+    this.mocks = new Mocks(cluster, limit, others);
     this.database = new Database(port, limit.signal);
     this.http = new HttpProxy(ownPorts(cluster, this.entry).client, limit.signal);
-    this.sql = new SqlProxy(port, scratch);
-    this.traffic = new Traffic(this.sql.links, limit.signal);
+    this.proxy = new ServerProxy(port, scratch);
+    this.traffic = new Traffic(this.proxy.links, limit.signal);
     this.startup = new Startup(this.traffic, limit.timeoutMs);
-    this.sql.observer = (message, link) => {
+    this.proxy.observer = (message, link) => {
       const { workCount } = this.traffic;
-      this.traffic.onMessage(message);
+      this.traffic.onMessage(message, link);
       if (this.traffic.workCount > workCount) this.rowSecurity.onMessage(message);
-      this.database.onMessage(
-        message.role !== 'request' && link.conversation.transactionSinceMs === null,
-      );
+      if (message.mail) this.mocks.effects.onMail(link.callee.peer, message.mail);
+      if (link.callee.kind === 'postgres')
+        this.database.onMessage(
+          message.role !== 'request' && link.conversation.transactionSinceMs === null,
+        );
       return this.observer?.(message, link) ?? null;
     };
   }
 
+  /** The names under which the calls to the mocks are compared. */
+  get hosts(): readonly string[] {
+    return [...new Set(this.mocks.nodes.map((node) => this.#nameMock(node)))];
+  }
+
   /** Runs the setup. An application may create its tables when it first starts, so that is part of it. */
   async setUp(settleMs: number): Promise<void> {
-    const { cluster, limit, applications, database } = this;
+    const { cluster, limit, applications, database, mocks } = this;
     await this.#listen();
-    await startServer(cluster, databaseNode, limit);
-    await waitForServers(cluster, [databaseNode], limit);
+    await new Programs(cluster, limit, backendNodes(serversOf(cluster))).start();
+    if (cluster.nodes.includes(redisNode) && !applications.nodes.includes(redisNode))
+      this.redis = await Redis.connect(ownPorts(cluster, redisNode).client);
     await database.open();
     await runSetup(cluster, serversOf(cluster).setup, limit);
     await this.restart();
     await this.#awaitFirstWrites(settleMs);
     await applications.kill();
-    this.#setupFiles = applications.saveFiles();
+    this.#setup = await this.takeCopies();
+    this.#mockFiles = mocks.saveFiles();
     await database.keepAsTemplates();
+    if (mocks.nodes.length > 0) await database.renew();
+    this.#tables = database.log.listTables(false).map(({ table }) => table);
   }
 
-  /** Kills the applications, and gives them new databases and the files of the setup. */
+  /** Kills the applications, restarts the mocks, and gives all of them the data of the setup. */
   async renew(): Promise<void> {
-    await this.applications.kill();
-    await this.database.renew();
-    this.applications.restoreFiles(this.#setupFiles);
+    const { applications, database, mocks } = this;
+    await applications.kill();
+    await this.expectMocks();
+    await mocks.kill();
+    mocks.restoreFiles(this.#mockFiles);
+    await mocks.start();
+    await database.renew();
+    await this.#restoreCopies(this.#setup);
+  }
+
+  /** Without its mock, a request would fail in the same way in all runs, or seem to have a bug. */
+  async expectMocks(): Promise<void> {
+    const { missing } = this.mocks;
+    if (missing === undefined) return;
+    throw new DsysError({
+      code: 'not-running',
+      message: withLogLine(
+        this.cluster,
+        `the mock ${await this.mocks.describeExit(missing)}`,
+        missing,
+      ),
+      hint: 'it must survive repeated calls and broken connections',
+    });
+  }
+
+  async takeCopies(): Promise<Copies> {
+    return { files: this.applications.saveFiles(), keys: await this.redis?.save() };
+  }
+
+  /** Returns the rows, calls and mails since the previous call. `cause` has been sent so many `times`. */
+  async readEffects(cause: string, times = 1): Promise<OutsideObservations> {
+    const own = await this.database.read(cause, times);
+    const { writes, exclusions, reusedKey } = await this.mocks.effects.take();
+    return {
+      writes: [...own.writes, ...writes],
+      exclusions: [...own.exclusions, ...exclusions],
+      reusedKey,
+    };
   }
 
   async restart(): Promise<void> {
@@ -139,7 +205,7 @@ export class LiveService {
     for (let tries = 0; tries < undoTriesMax; tries++) {
       // A worker that commits meanwhile would make a write that no later undo knows about.
       const restored = this.#restoreWhenIdle(state);
-      this.sql.gate = restored.catch(() => undefined);
+      this.proxy.gate = restored.catch(() => undefined);
       const isRestored = await restored;
       if (isRestored !== null) return isRestored;
       await this.traffic.settle(leastPatience, liveTuning.holdMsMax);
@@ -149,6 +215,7 @@ export class LiveService {
 
   close(): void {
     this.database.close();
+    this.redis?.close();
     for (const listener of this.#listeners) listener.close();
     for (const socket of this.#sockets) socket.destroy();
   }
@@ -168,25 +235,50 @@ export class LiveService {
 
   /** Returns null if PostgreSQL refuses it, as when a worker has locked a row. */
   async #restoreWhenIdle(state: ServiceState): Promise<boolean | null> {
-    const links = [...this.sql.links];
-    const isIdle = () => links.every(({ conversation }) => conversation.unanswered.length === 0);
+    const links = [...this.proxy.links];
+    const isIdle = () => !links.some(({ isRunning }) => isRunning);
     await this.traffic.waitFor(isIdle, liveTuning.quietMs);
-    this.applications.restoreFiles(state.files);
+    await this.#restoreCopies(state);
     return this.database.restore(state).catch((error) => {
       if (error instanceof DsysError && error.code === 'unavailable') return null;
       throw error;
     });
   }
 
+  async #restoreCopies({ files, keys }: Copies): Promise<void> {
+    this.applications.restoreFiles(files);
+    if (keys !== undefined) await this.redis?.restore(keys);
+  }
+
+  /** The calls to a mock `payments` must not be mixed with the rows of a table of that name. */
+  #nameMock(node: string): string {
+    const name = String(serviceOf(this.cluster, node)?.name);
+    return this.#tables.includes(name) ? `${name}-mock` : name;
+  }
+
+  async #accept(socket: Socket, { to, target: port }: Route): Promise<void> {
+    const { applications, cluster, entry, mocks, proxy } = this;
+    if (port === ownPorts(cluster, entry).client) return this.http.accept(socket);
+    if (applications.nodes.includes(to)) return relay(socket, port);
+    if (to === databaseNode) return proxy.accept(socket);
+    if (to === redisNode)
+      return proxy.accept(socket, {
+        kind: 'redis',
+        peer: 'redis',
+        port,
+        worker: applications.findWorker(socket),
+      });
+    const onBytes = mocks.onBytes.bind(mocks);
+    return proxy.accept(socket, { kind: 'mock', peer: this.#nameMock(to), port, onBytes });
+  }
+
   async #listen(): Promise<void> {
-    for (const { port, to, target } of routesOf(this.cluster)) {
-      const isEntry = target === ownPorts(this.cluster, this.entry).client;
-      const proxy = to === databaseNode ? this.sql : isEntry ? this.http : null;
+    for (const route of routesOf(this.cluster)) {
+      const { port } = route;
       const listener = createServer({ noDelay: true }, (socket) => {
         this.#sockets.add(socket);
         socket.on('error', () => undefined).on('close', () => this.#sockets.delete(socket));
-        if (proxy === null) relay(socket, target);
-        else proxy.accept(socket).catch(() => socket.destroy());
+        this.#accept(socket, route).catch(() => socket.destroy());
       });
       this.#listeners.push(listener);
       await once(listener.listen(port, host), 'listening').catch((cause) => {

@@ -1,5 +1,5 @@
 // Runs one trial against real processes whose data is as before its request. It injects the fault at the
-// proxy of PostgreSQL, and notes each step, so that a finding can be told without another run.
+// proxy of the servers, and notes each step, so that a finding can be told without another run.
 
 import { connect } from 'node:net';
 import { ownPorts } from '../../cluster/processes/proxy-process.ts';
@@ -18,6 +18,7 @@ import type { Exclusion } from '../../verification/requests/exclusions.ts';
 import type {
   Attempt,
   Call,
+  Jobs,
   Limitation,
   TrialObservations,
 } from '../../verification/requests/observations.ts';
@@ -27,7 +28,8 @@ import type { ProgramEvent, Step } from '../../verification/trace/steps.ts';
 import { CommitHold } from './commit-hold.ts';
 import type { LiveService } from './live-service.ts';
 import type { PathSettings } from './recording.ts';
-import { type Link, program, type SqlObserver } from './sql-proxy.ts';
+import { deliversJob, isBlocking, type Queue } from './redis.ts';
+import { type Link, type Observer, program } from './server-proxy.ts';
 import { type Patience, shapeOf } from './traffic.ts';
 import { liveTuning } from './tuning.ts';
 
@@ -35,11 +37,29 @@ export interface Waiting {
   readonly patience: Patience;
   /** If true, each wait takes its whole time, even if the service seems to have ended its work. */
   readonly isFull: boolean;
+  /** The queues that are not awaited. A control adds those that it leaves longer. */
+  readonly usualQueues: Set<string>;
 }
 
-export const faultKinds = ['reset', 'close', 'crash'];
+const kindsAt = {
+  postgres: ['reset', 'close', 'crash', 'slow-commit'],
+  redis: ['reset', 'crash', 'early-job'],
+  http: ['reset', 'close', 'crash', 'http-error'],
+  smtp: ['reset', 'crash'],
+};
+export const faultKinds = kindsAt.http;
 /** Whether these are sent depends on the connection that the pool has chosen, so they get no faults. */
 const incidental = [handshake, 'prepare', 'Sync', 'empty statement'];
+const incidentalCommands = [
+  handshake,
+  'PING',
+  'QUIT',
+  'SCRIPT',
+  'MULTI',
+  'EXEC',
+  'WATCH',
+  'UNWATCH',
+];
 
 /** If a commit is to be held, the other requests of the race must wait until its statement has run. */
 class Injector extends CallList {
@@ -74,6 +94,9 @@ export class LiveTrial implements TrialHost {
   readonly #previous = new Map<Link, string>();
   readonly #progress = new Map<Link, readonly string[]>();
   #responses = 0;
+  #running = 0;
+  #jobCount = 0;
+  #isHolding = false;
   #isHit = false;
   #killed: Promise<void> | null = null;
   /** Settles when the server has its usual settings again, after the hold of a commit. */
@@ -105,7 +128,8 @@ export class LiveTrial implements TrialHost {
       return this.#released;
     });
     const attempts = this.#attempts.all;
-    const { writes, exclusions } = await service.database.read(name, attempts.length || 1);
+    const jobs = await this.#observeJobs();
+    const { writes, exclusions, reusedKey } = await service.readEffects(name, attempts.length || 1);
     const own = writes.map((write) => ({ ...write, atMs: write.atMs - this.#beganMs }));
     return {
       location: null,
@@ -116,7 +140,8 @@ export class LiveTrial implements TrialHost {
       calls: kind === 'serial' || variant ? calls : [],
       exclusions: [...exclusions, ...this.#exclusions],
       hasEmptyCommit: false,
-      reusedKey: null,
+      reusedKey,
+      jobs,
       tables: service.database.log.listTables(false).map(({ table }) => table),
       openTransaction: this.#findOpenTransaction(),
       crashed: this.injector.crashed,
@@ -135,9 +160,10 @@ export class LiveTrial implements TrialHost {
     if (ms === 0) return;
     // The work that a crash has left can only be done after the restart.
     await this.untilServersListen();
-    if (isFull) await this.#service.traffic.watch(ms);
-    if (await this.#service.traffic.settle(patience, ms)) return;
-    if (ms >= this.options.settleMs && !this.#service.traffic.isQuietFor(ms / 2))
+    const { traffic } = this.#service;
+    if (isFull) await traffic.watch(ms);
+    if (await traffic.settle(patience, ms, () => this.#haveJobsEnded())) return;
+    if (ms >= this.options.settleMs && !traffic.isQuietFor(ms / 2))
       this.#exclusions.push({
         name: `the end of the work of ${this.#plan.experiment.name}`,
         reason: 'late',
@@ -159,6 +185,10 @@ export class LiveTrial implements TrialHost {
     await this.#restart();
   }
 
+  onSend(): void {
+    this.#running += 1;
+  }
+
   onAttempt(attempt: Attempt): void {
     const { label: text, sentMs } = attempt;
     const request = {
@@ -178,6 +208,7 @@ export class LiveTrial implements TrialHost {
     });
     this.#note('test', { kind: 'message', message: response });
     this.#responses += 1;
+    this.#running -= 1;
     this.#service.traffic.onResponse();
   }
 
@@ -213,7 +244,77 @@ export class LiveTrial implements TrialHost {
     }
   }
 
-  #onMessage(message: Message, link: Link): ReturnType<SqlObserver> {
+  /** A job in a queue may wait for a busy worker, or for its retry. A full wait has given it that time. */
+  async #haveJobsEnded(): Promise<boolean> {
+    if (!this.#waiting.isFull && (await this.#listQueues()).length > 0) return false;
+    return this.#jobCount === 0 || !this.#service.applications.isWorkerBusy();
+  }
+
+  async #listQueues(): Promise<readonly Queue[]> {
+    const grown = (await this.#service.redis?.listGrown()) ?? [];
+    return grown.filter(({ name }) => !this.#waiting.usualQueues.has(name));
+  }
+
+  async #observeJobs(): Promise<Jobs | undefined> {
+    const { redis } = this.#service;
+    const { kind, order, restarts } = this.#plan.experiment;
+    if (redis === null) return undefined;
+    const isPlain = kind === 'serial' && order.length === 1 && !restarts;
+    for (const { name, isList } of isPlain ? await redis.listGrown() : []) {
+      this.#waiting.usualQueues.add(name);
+      if (isList) this.#limitations.push({ kind: 'unread-list', detail: name });
+      else this.#exclude(`any jobs in ${name}`, 'late');
+    }
+    const names = (await this.#listQueues()).map(({ name }) => name);
+    return { count: this.#jobCount, waitingIn: [...new Set(names)].sort() };
+  }
+
+  #onMessage(message: Message, link: Link): ReturnType<Observer> {
+    const { kind } = link.callee;
+    if (kind === 'postgres') return this.#onStatement(message, link);
+    if (this.injector.phase === null) return null;
+    if (kind === 'redis') return this.#onCommand(message, link);
+    if (message.route !== undefined) return this.#visit(message, link, kindsAt.http);
+    // A mail is one call, from its DATA command to the reply that accepts it.
+    const isMail = message.mail !== undefined || /^"data"$/i.test(message.text);
+    return isMail ? this.#visit(message, link, kindsAt.smtp) : null;
+  }
+
+  /** Faults at the commands of a worker would test its library, and would not recur. */
+  #onCommand(message: Message, link: Link): ReturnType<Observer> {
+    const { role, name } = message;
+    const { worker } = link.callee;
+    if (deliversJob(message)) return () => this.#holdJob(message);
+    if (worker !== undefined) this.#exclude(worker, 'worker');
+    if (
+      worker !== undefined ||
+      role === 'data' ||
+      isBlocking(message) ||
+      incidentalCommands.includes(name)
+    )
+      return null;
+    if (this.#running === 0 && this.#service.traffic.isRoutine(message)) return null;
+    return this.#visit(
+      { ...message, name: name.replace(/^EVALSHA .*/, 'EVAL') },
+      link,
+      kindsAt.redis,
+    );
+  }
+
+  /** Otherwise chance would decide whether a job overtakes its request. One experiment lets it do so. */
+  async #holdJob(message: Message): Promise<void> {
+    const { traffic } = this.#service;
+    const { order } = this.#plan.experiment;
+    const mayPass = () =>
+      this.#running === 0 ||
+      (this.#isHolding ? order.length === 1 : traffic.isQuietFor(liveTuning.jobHoldMs));
+    this.#jobCount += 1;
+    await traffic.waitFor(mayPass, this.timeMs);
+    traffic.onRelease();
+    this.#note(program, { kind: 'message', message });
+  }
+
+  #onStatement(message: Message, link: Link): ReturnType<Observer> {
     const { role, name, isRead, sql } = message;
     if (name === 'notification') this.#exclude('notifications of NOTIFY', 'elsewhere');
     if (name === 'data')
@@ -238,7 +339,7 @@ export class LiveTrial implements TrialHost {
     };
   }
 
-  #visit(message: Message, link: Link): ReturnType<SqlObserver> {
+  #visit(message: Message, link: Link, kinds = kindsAt.postgres): ReturnType<Observer> {
     const { role, name } = message;
     const own = shapeOf(message);
     // All COMMITs have the same text, so the last write before one tells it from those of a worker.
@@ -246,7 +347,7 @@ export class LiveTrial implements TrialHost {
     if (role === 'response' && name !== 'COMMIT' && !message.isRead)
       this.#previous.set(link, shape);
     const point = `${program}: ${role === 'response' ? 'response to ' : ''}${name}`;
-    const kinds = [...faultKinds, 'slow-commit'];
+
     const site = { point, shape, caller: program, describe: () => own, kinds };
     const fault = this.injector.visit(message, site);
     if (fault === null) {
@@ -274,14 +375,16 @@ export class LiveTrial implements TrialHost {
       link.cut(false);
     } else if (effect.kind === 'connection' && effect.how === 'reset')
       link.cut(effect.isOrderly === true);
+    else if (effect.kind === 'connection' && effect.how === 'http-error')
+      link.refuse(effect.status);
     else event.fault = { ...fault, durationMs: await this.#hold(fault) };
   }
 
   /** `pass` sends the statement to the server. */
   async #holdCommit(fault: CallFault, message: Message, link: Link, pass: () => void) {
-    const { database, sql, traffic } = this.#service;
+    const { database, proxy, traffic } = this.#service;
     const before = await database.readSnapshot();
-    const hold = new CommitHold(sql, traffic, link);
+    const hold = new CommitHold(proxy, traffic, link);
     try {
       await hold.prepare();
       this.#note(program, { kind: 'message', message });
@@ -299,9 +402,21 @@ export class LiveTrial implements TrialHost {
     }
   }
 
-  /** Waits until the other requests have ended, or seem to wait for the held one. Returns how long. */
-  async #hold({ durationMs }: CallFault, commit?: CommitHold): Promise<number> {
-    const { cluster, entry, sql, traffic } = this.#service;
+  /** Returns how long the request was held. A single one is held while its job runs. */
+  async #hold(fault: CallFault, commit?: CommitHold): Promise<number> {
+    const beganMs = this.nowMs();
+    this.#isHolding = true;
+    if (this.#plan.experiment.order.length > 1) await this.#awaitOthers(fault, commit);
+    else await this.#service.traffic.watch(Math.min(this.options.settleMs, this.timeMs / 2));
+    // The hold itself is no sign that the request waits for its job.
+    this.#service.traffic.onRelease();
+    this.#isHolding = false;
+    return this.nowMs() - beganMs;
+  }
+
+  /** Waits until the other requests have ended, or seem to wait for the held one. */
+  async #awaitOthers({ durationMs }: CallFault, commit?: CommitHold): Promise<void> {
+    const { cluster, entry, proxy, traffic } = this.#service;
     const { name, order, pauseMs = 0 } = this.#plan.experiment;
     const quietMs = Math.max(durationMs, this.#waiting.isFull ? this.options.settleMs : 0);
     const beganMs = this.nowMs();
@@ -324,12 +439,11 @@ export class LiveTrial implements TrialHost {
     const hasRaced =
       countRunning() <= 0 ||
       this.steps.slice(length).some(isOther) ||
-      [...sql.links].some(isPreparing);
+      [...proxy.links].some(isPreparing);
     if (!hasRaced && probe.destroyed) this.#exclude(name, 'serialized');
     else if (!hasRaced) this.#limitations.push({ kind: 'no-race' });
     probe.destroy();
     await traffic.sleepUntil(wallMs() + pauseMs);
-    return this.nowMs() - beganMs;
   }
 
   /** The last wait has taken its whole time if a transaction of a request is still open. */
@@ -339,7 +453,7 @@ export class LiveTrial implements TrialHost {
         const atMs = (sinceMs ?? 0) - this.#beganMs;
         return atMs >= sentMs && atMs <= endedMs;
       });
-    return [...this.#service.sql.links].find(isOfRequest)?.name ?? null;
+    return [...this.#service.proxy.links].find(isOfRequest)?.name ?? null;
   }
 
   #note(who: string, event: ProgramEvent): void {

@@ -27,10 +27,9 @@ import { clientAddress, dataDirectory, launchOf } from '../servers/endpoints.ts'
 import { throughProxy } from '../servers/launcher/launcher.ts';
 import { spawnServer } from '../servers/server-program.ts';
 import type { DatabaseState } from './database.ts';
-import type { Snapshot } from './directory.ts';
 import type { HeldRequest } from './http-proxy.ts';
-import type { LiveService, ServiceState } from './live-service.ts';
-import { leastPatience } from './traffic.ts';
+import type { Copies, LiveService, ServiceState } from './live-service.ts';
+import { leastPatience, type Patience } from './traffic.ts';
 import { liveTuning } from './tuning.ts';
 
 export interface PathSettings {
@@ -45,14 +44,18 @@ export interface PathSettings {
 export interface RecordingSettings extends PathSettings {
   /** What happens to a request that the path sends to the application's own port. */
   readonly bypass: 'redirected' | 'noticed' | 'ignored';
+  /** How to wait for the work of each request, if that is known by now. */
+  readonly patience: ReadonlyMap<string, Patience>;
 }
+
+/** The copies and the names of the databases before a request. */
+type Before = Copies & Pick<DatabaseState, 'names'>;
 
 interface Recorded {
   readonly seen: PathRequest;
   readonly request: SendableRequest;
-  /** The files and the names of the databases before it, and its times of day. */
-  readonly files: readonly Snapshot[];
-  readonly names: readonly string[];
+  readonly before: Before;
+  /** These are times of day. */
   readonly sentMs: number;
   endedMs: number;
   /** The names of the queries of the service's tables that have come while it ran. */
@@ -78,6 +81,8 @@ export class Recording {
   readonly #exclusions: Exclusion[] = [];
   /** For each bypass, the number of requests before it. */
   readonly #bypasses: number[] = [];
+  /** The calls and mails. They are no part of the state. */
+  #outside: readonly TimedWrite[] = [];
   #knowsPort = false;
   /** The service's count of statements when it had finished the work of all requests so far. */
   #settledCount = Number.POSITIVE_INFINITY;
@@ -110,7 +115,7 @@ export class Recording {
 
   /** With `wanted`, the path ends as soon as it has sent all requests with these ids. */
   async record(wanted?: readonly string[]): Promise<void> {
-    const { cluster, http, database } = this.#service;
+    const { cluster, http, database, mocks } = this.#service;
     const waiting: HeldRequest[] = [];
     http.onRequest = (held) => waiting.push(held);
     this.#service.observer = (message) => this.#onMessage(message);
@@ -126,12 +131,13 @@ export class Recording {
     }
     await this.#readLog();
     this.#state = await database.getState();
+    this.#outside = (await mocks.effects.take()).writes;
     for (const { seen, sentMs, endedMs } of this.#all) {
       const onlyReads = this.#all.every(
         (each) => each.sentMs !== sentMs || each.seen.method === 'GET',
       );
       const untilMs = Math.min(endedMs + pathTuning.trailingMs, this.#findNextMs(sentMs));
-      seen.writes = seen.method !== 'GET' || onlyReads ? this.#listWrites(sentMs, untilMs) : [];
+      seen.writes = seen.method !== 'GET' || onlyReads ? this.#listEffects(sentMs, untilMs) : [];
       seen.exclusions = this.#exclusions;
     }
   }
@@ -143,7 +149,14 @@ export class Recording {
       each !== own && each.sentMs <= Number(own?.endedMs) && each.endedMs >= Number(own?.sentMs);
     return own === undefined || this.#all.some(overlaps)
       ? []
-      : this.#listWrites(own.sentMs, own.endedMs + 1);
+      : this.#listEffects(own.sentMs, own.endedMs + 1);
+  }
+
+  /** Returns the time of the last write that differs from the other recording, and so may store a time. */
+  findLastVariableMs(other: Recording): number {
+    const identify = ({ table, after }: TimedWrite) => JSON.stringify([table, after]);
+    const fixed = new Set(other.#state.writes.map(identify));
+    return this.#state.writes.findLast((write) => !fixed.has(identify(write)))?.atMs ?? 0;
   }
 
   async #readLog(): Promise<void> {
@@ -151,22 +164,24 @@ export class Recording {
     this.#exclusions.push(...exclusions);
   }
 
-  #listWrites(fromMs: number, untilMs: number): readonly TimedWrite[] {
-    return this.#state.writes.filter(({ atMs }) => atMs >= fromMs && atMs < untilMs);
+  #listEffects(fromMs: number, untilMs: number): readonly TimedWrite[] {
+    return this.#listWrites(fromMs, untilMs, [...this.#state.writes, ...this.#outside]);
+  }
+
+  #listWrites(fromMs: number, untilMs: number, all = this.#state.writes): readonly TimedWrite[] {
+    return all.filter(({ atMs }) => atMs >= fromMs && atMs < untilMs);
   }
 
   /** Returns the state in which a trial begins. A request that it moves has not been sent in that state. */
   findState({ at, moved, order }: Trial): ServiceState {
     const ids = [at, ...order.filter((id) => id !== moved)];
-    const { sentMs, files, names } = this.#all.find(({ seen }) =>
-      ids.includes(seen.id),
-    ) as Recorded;
+    const { sentMs, before } = this.#all.find(({ seen }) => ids.includes(seen.id)) as Recorded;
     const movedMs = (moved && this.find(moved)?.sentMs) || sentMs;
     const writes = [
       ...this.#listWrites(0, Math.min(movedMs, sentMs)),
       ...this.#listWrites(this.#findNextMs(movedMs), sentMs),
     ];
-    return { ...this.#state, writes, files, names };
+    return { ...this.#state, ...before, writes };
   }
 
   #onMessage(message: Message): null {
@@ -205,6 +220,7 @@ export class Recording {
   async #forwardAll(waiting: HeldRequest[], hasEnded: () => boolean, wanted?: readonly string[]) {
     const { database, traffic, limit } = this.#service;
     const running = new Set<Promise<unknown>>();
+    let { jobCount } = traffic;
     while (this.failure === null) {
       const hasNews = () =>
         waiting.length > 0 || this.failure !== null || (running.size === 0 && hasEnded());
@@ -219,10 +235,12 @@ export class Recording {
       const releaseMs = wallMs() + holdMsMax;
       await traffic.waitFor(() => running.size === 0, holdMsMax);
       await traffic.settle({ ...leastPatience, awaitsPolls: true }, releaseMs - wallMs());
-      const names = await database.listNames();
+      if (traffic.jobCount > jobCount) await this.#awaitJobs(releaseMs);
+      jobCount = traffic.jobCount;
+      const before = { names: await database.listNames(), ...(await this.#service.takeCopies()) };
       // All changes of the schema in one reading get the time of the last, and so belong to one request.
       if (database.hasNewSchema) await this.#readLog();
-      const batch = this.#register(waiting.splice(0), names);
+      const batch = this.#register(waiting.splice(0), before);
       if (wanted?.every((id) => this.find(id))) return;
       for (const [held, recorded] of batch) {
         const ended = this.#forward(held, recorded).finally(() => running.delete(ended));
@@ -231,12 +249,24 @@ export class Recording {
     }
   }
 
+  /** A job may pause between its statements. Until a run has shown for how long, it gets the whole time. */
+  async #awaitJobs(releaseMs: number): Promise<void> {
+    const { patience, options } = this.#settings;
+    const known = patience.get(String(this.#all.at(-1)?.seen.id));
+    const { applications, traffic } = this.#service;
+    const full = { quietMs: options.settleMs, awaitsPolls: true };
+    await traffic.settle(
+      known ?? full,
+      releaseMs - wallMs(),
+      async () => !applications.isWorkerBusy(),
+    );
+  }
+
   /** Requests that are sent at once arrive in any order, so they are sorted before they get their ids. */
   #register(
     batch: readonly HeldRequest[],
-    names: readonly string[],
+    before: Before,
   ): readonly (readonly [HeldRequest, Recorded])[] {
-    const files = this.#service.applications.saveFiles();
     const sentMs = wallMs();
     const number = (this.#all.at(-1)?.seen.batch ?? -1) + 1;
     const keyOf = ({ request }: HeldRequest) =>
@@ -251,8 +281,7 @@ export class Recording {
       const recorded: Recorded = {
         seen,
         request,
-        files,
-        names,
+        before,
         sentMs,
         endedMs: sentMs,
         reads: new Set(),

@@ -1,8 +1,9 @@
 // The search of `requests` on real processes: a happy path in any language, against an application in any
 // language. The rules and the report are those of the simulator; only the runs are made here.
 //
-//   path ──► http-proxy.ts ──► application ──► sql-proxy.ts ──► PostgreSQL ◄── database.ts (log, undo)
-//            recording.ts      applications.ts  live-trial.ts (faults), traffic.ts (waits)
+//   path ──► http-proxy.ts ──► application ──► server-proxy.ts ─┬─► PostgreSQL  database.ts (log, undo)
+//            recording.ts      applications.ts  live-trial.ts   ├─► Redis       redis.ts (copies, queues)
+//                                               traffic.ts      └─► mocks       mocks.ts (calls, mails)
 //
 //   RequestSearch ──► live-runs.ts: a plan goes in, and observations come out
 
@@ -65,7 +66,7 @@ export interface LiveResult {
   readonly cluster: Cluster;
 }
 
-const fixedSettings = { faults: faultKinds, hosts: [], instancesMax: 1, workers: 1 };
+const fixedSettings = { faults: faultKinds, instancesMax: 1, workers: 1 };
 const unobserved = [
   'files',
   'commits that change no rows',
@@ -79,7 +80,14 @@ export async function searchLive<Report>(
   { name, basePort, limit, progress, warn, timeMs = liveTuning.responseMs }: SearchOptions,
   report: (result: LiveResult) => Promise<Report>,
 ): Promise<Report> {
-  const { command, allow, durationMs = null, settleMs = trialTuning.realSettleMs, ...lists } = path;
+  const {
+    command,
+    allow,
+    bails = false,
+    durationMs = null,
+    settleMs = trialTuning.realSettleMs,
+    ...lists
+  } = path;
   const options = parseRequests({ ...lists, settleMs }, ofCommand);
   const selected = await selectServers(given);
   const allowed = await resolveAllowed(allow);
@@ -96,23 +104,23 @@ export async function searchLive<Report>(
       progress.begin('running the path without faults');
       if (durationMs !== null) setTimeout(() => deadline.abort(), durationMs).unref();
       const budget = { budgetMs: null, ...(durationMs !== null && { deadline: deadline.signal }) };
-      const settings = { ...fixedSettings, ...budget, options, timeMs, real: runs };
+      const settings = {
+        ...fixedSettings,
+        ...budget,
+        options,
+        timeMs,
+        bails,
+        hosts: service.hosts,
+        real: runs,
+      };
       const observer = createObserver(runs, progress, options.failOnWarnings);
       const search = await runSearch(() => new RequestSearch(settings, runs.run, observer), signal);
       const isOutOfTime = deadline.signal.aborted;
       if (limit.signal.aborted && search.causes.length === 0)
         throw interruptionOf(search, runs.count);
-      search.exclude([
-        ...exclude('unobserved', [
-          ...unobserved,
-          ...service.http.relayed,
-          ...(isConfined ? [] : ['outside connections']),
-        ]),
-        ...exclude('refused-connection', await service.applications.listRefusals()),
-        ...exclude('allowed-connection', allow),
-      ]);
+      search.exclude(await listExclusions(service, allow, isConfined));
       const [failures = [], warnings = []] = [search.causes, search.warnings].map((causes) =>
-        causes.map((cause) => explain(cause, runs.steps.get(cause.example.plan))),
+        causes.map((cause) => explain(cause, runs.steps.get(cause.example.plan), service)),
       );
       return await report({ search, runs: runs.count, failures, warnings, isOutOfTime, cluster });
     } catch (error) {
@@ -176,6 +184,23 @@ function createObserver(
         progress[finding.isWarning && !failOnWarnings ? 'warn' : 'fail'](message);
     },
   };
+}
+
+async function listExclusions(
+  { applications, http, redis }: LiveService,
+  allow: readonly string[],
+  isConfined: boolean,
+) {
+  return [
+    ...exclude('unobserved', [
+      ...unobserved,
+      ...http.relayed,
+      ...(isConfined ? [] : ['outside connections']),
+    ]),
+    ...exclude('elsewhere', redis ? ['Redis'] : []),
+    ...exclude('refused-connection', await applications.listRefusals()),
+    ...exclude('allowed-connection', allow),
+  ];
 }
 
 function exclude(reason: Exclusion['reason'], names: readonly string[]): readonly Exclusion[] {

@@ -12,6 +12,8 @@ import { readRecipe } from '../servers/config-file.ts';
 import { buildLauncher } from '../servers/launcher/installation.ts';
 import { findOtherDatabases } from '../servers/other-databases.ts';
 
+export const databaseNode = 'primary1';
+export const redisNode = 'redis1';
 /** The log must have rows. The data need not survive a power cut, and a long log would fill the disk. */
 const serverSettings = [
   'wal_level=logical',
@@ -22,7 +24,7 @@ const serverSettings = [
 /** The C library looks up users and hosts at these sockets. */
 export const nameServices = ['/run/nscd/*', '/var/run/nscd/*', '/run/systemd/*', '/var/lib/sss/*'];
 
-/** Returns one PostgreSQL and the applications. Throws if something else could keep state. */
+/** Returns one PostgreSQL, Redis, the mocks and the applications. */
 export async function selectServers(given: ServerFacts): Promise<ServerFacts> {
   const applications = given.services.filter(({ isApplication }) => isApplication);
   const ofRecipe = given.recipes?.find(({ services }) => services.includes('primary')) ?? given;
@@ -35,14 +37,6 @@ export async function selectServers(given: ServerFacts): Promise<ServerFacts> {
     throw refusal(
       '--requests needs an application',
       'add its command after --, such as: -- npm start',
-    );
-  const other = given.services.find(
-    ({ name, isApplication }) => !isApplication && !/^(primary|replica)$/.test(name),
-  );
-  if (other !== undefined)
-    throw refusal(
-      `--requests cannot restore the state of ${other.name} between runs`,
-      'give it `application: true` if it has no state outside {dir}, or run it yourself and use --allow',
     );
   const { servers } = await readRecipe('postgres', { ...ofRecipe.settings, replicas: '0' });
   const [primary] = servers.services as [Service];
@@ -64,7 +58,7 @@ export async function selectServers(given: ServerFacts): Promise<ServerFacts> {
   };
   const services = [
     database,
-    ...applications.map((each) => ({
+    ...[...selectOthers(given), ...applications].map((each) => ({
       ...each,
       dependsOn: each.dependsOn.filter((name) => name !== 'replica'),
     })),
@@ -77,6 +71,24 @@ export async function selectServers(given: ServerFacts): Promise<ServerFacts> {
     adapter: undefined,
     directory: given.recipes ? given.directory : process.cwd(),
   };
+}
+
+/** Throws for a server whose state dsys can neither restore nor reset by a restart. */
+function selectOthers({ services, recipes = [] }: ServerFacts): readonly Service[] {
+  return services
+    .filter(({ name, isApplication }) => !isApplication && !/^(primary|replica)$/.test(name))
+    .map((service) => {
+      const { name, upstreams, count, command } = service;
+      const isOfRecipe = recipes.some((each) => each.services.includes(name));
+      if (upstreams || (name === 'redis' ? count > 1 : isOfRecipe && name !== 'mail'))
+        throw refusal(
+          `--requests cannot restore the state of ${name} between runs`,
+          'use the recipes postgres, redis and mail, and your own mocks; any other server needs --allow',
+        );
+      if (name !== 'redis' || !isOfRecipe) return service;
+      const words = command.map((word) => fill(word, { 'settings.appendfsync': 'no' }));
+      return { ...service, command: [...words, '--appendonly', 'no'] };
+    });
 }
 
 /** Returns notices about variables that point to other databases. Throws if one of these can be reached. */

@@ -4,6 +4,8 @@
 //   - nothing but routine has come for a while,
 //   - no statement is running and no transaction is open, and
 //   - if workers matter, each poll has come again since, and has found the same as in an idle service.
+//
+// Calls and mails count like statements. Heartbeats reach Redis at any time, so there only a job counts.
 
 import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -11,7 +13,8 @@ import { assertNotInterrupted, waitUntil } from '../../cluster/wait-until.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { findsNothing, type Message } from '../../verification/protocols/message.ts';
 import { emptyMark, preliminary, withoutValues } from '../../verification/requests/call-list.ts';
-import type { Link } from './sql-proxy.ts';
+import { deliversJob, identifyCommand, isBlocking } from './redis.ts';
+import type { Link } from './server-proxy.ts';
 import { liveTuning } from './tuning.ts';
 
 const { quietMs, pauseFactor, pollMs } = liveTuning;
@@ -41,6 +44,8 @@ export class Traffic {
   needed = leastPatience;
   /** The number of statements, without those that only begin or give up the work of others. */
   count = 0;
+  /** The number of jobs that Redis has given to waiting workers. */
+  jobCount = 0;
   hasBackgroundWork = false;
   #polls = new Set<string>();
   #isIdle = false;
@@ -69,8 +74,31 @@ export class Traffic {
     this.#hasResponded = true;
   }
 
-  onMessage(message: Message): void {
-    if (message.role !== 'response') return;
+  onMessage(message: Message, { callee, conversation }: Link): void {
+    if (callee.kind === 'redis') this.#onCommand(message, callee.worker);
+    else if (message.role === 'response' || message.mail) this.#onResult(message);
+    else if (conversation.protocol === 'smtp')
+      this.#onWork(this.#hasResponded ? wallMs() - this.#activeMs : null);
+  }
+
+  /** Called when a request or a job goes on after a hold. */
+  onRelease(): void {
+    this.#activeMs = wallMs();
+  }
+
+  #onCommand(message: Message, worker = ''): void {
+    const times = { firstMs: wallMs(), lastMs: wallMs() };
+    const shape = shapeOf(message);
+    if (this.#isIdle) this.routine.set(shape, times);
+    // Like a LISTEN, this shows that the worker has started.
+    if (isBlocking(message) && !this.seen.has(worker + shape))
+      this.seen.set(worker + shape, { ...times, isListen: true });
+    if (!deliversJob(message)) return;
+    this.jobCount += 1;
+    this.#onWork(0);
+  }
+
+  #onResult(message: Message): void {
     const nowMs = wallMs();
     const own = shapeOf(message);
     const seen = this.seen.get(own) ?? { firstMs: nowMs, isListen: message.name === 'LISTEN' };
@@ -85,12 +113,16 @@ export class Traffic {
     if (message.sql !== undefined && !preliminary.test(message.name)) this.workCount += 1;
     // A poll that finds work explains the pause before it. Any other pause may be that of a timer.
     const isPolled = this.#polls.has(shape + emptyMark);
-    if (isPolled || (this.#hasResponded && !preliminary.test(message.name))) {
-      const pauseMs = isPolled ? 0 : nowMs - this.#activeMs;
-      const longest = Math.max(this.needed.quietMs, quietMs + pauseFactor * pauseMs);
-      this.needed = { quietMs: longest, awaitsPolls: true };
-    }
-    this.#activeMs = nowMs;
+    const isLater = this.#hasResponded && !preliminary.test(message.name);
+    this.#onWork(isPolled ? 0 : isLater ? nowMs - this.#activeMs : null);
+  }
+
+  /** `pauseMs` has preceded this work. It is null for the work of a request itself. */
+  #onWork(pauseMs: number | null): void {
+    this.#activeMs = wallMs();
+    if (pauseMs === null) return;
+    const longest = Math.max(this.needed.quietMs, quietMs + pauseFactor * pauseMs);
+    this.needed = { quietMs: longest, awaitsPolls: true };
   }
 
   /** Waits this long while no request is running, and notes whether the service does anything. */
@@ -114,7 +146,11 @@ export class Traffic {
   }
 
   /** Waits until the work has ended, but at most `timeoutMs`. Returns false if it has not. */
-  settle(patience: Patience, timeoutMs: number): Promise<boolean> {
+  settle(
+    patience: Patience,
+    timeoutMs: number,
+    haveJobsEnded = async () => true,
+  ): Promise<boolean> {
     const hasPolled = (shape: string) =>
       Number(this.routine.get(shape)?.lastMs) > this.#activeMs + quietMs;
     const hasEnded = () =>
@@ -125,7 +161,8 @@ export class Traffic {
     return this.waitFor(async () => {
       // Waking up costs processor time, so sleep until the work can have ended.
       await this.sleepUntil(Math.min(endMs, this.#activeMs + patience.quietMs));
-      return hasEnded();
+      // A worker may take a job while the queues are measured.
+      return hasEnded() && (await haveJobsEnded()) && hasEnded();
     }, timeoutMs);
   }
 
@@ -163,8 +200,8 @@ export class Traffic {
     assertNotInterrupted({ signal });
   }
 
-  #isBusy({ conversation: { unanswered, transactionSinceMs } }: Link): boolean {
-    return unanswered.length > 0 || (transactionSinceMs ?? 0) >= this.#beganMs;
+  #isBusy({ isRunning, conversation: { transactionSinceMs } }: Link): boolean {
+    return isRunning || (transactionSinceMs ?? 0) >= this.#beganMs;
   }
 }
 
@@ -172,8 +209,15 @@ export class Traffic {
  * Returns the same text for statements with the same words, apart from their values. Their order does not
  * count, because some libraries list the columns as a hash table happens to have them.
  */
-export function shapeOf({ sql, text }: Message): string {
-  const words = withoutValues((sql ?? text).slice(0, liveTuning.shapeLengthMax)).split(/[\s(),]+/);
+export function shapeOf(message: Message): string {
+  const { sql, route, mail, text, words: command } = message;
+  if (mail !== undefined) return 'mail';
+  if (command !== undefined && !isBlocking(message)) return identifyCommand(command);
+  // A worker may shuffle its queues, and vary its timeout.
+  const queues = command?.filter((word) => Number.isNaN(Number(word))).join(' ');
+  const words = withoutValues(
+    (sql ?? route ?? queues ?? text).slice(0, liveTuning.shapeLengthMax),
+  ).split(/[\s(),]+/);
   return createHash('md5')
     .update([...new Set(words)].sort().join(' '))
     .digest('hex');

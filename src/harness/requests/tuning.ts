@@ -24,4 +24,9 @@ export const liveTuning = {
   pollMs: 25,
   /** The versions of the files in the directories of the applications are kept in memory. */
   filesMiBMax: 512,
+  /** So is a copy of Redis for each request. */
+  redisKeysMax: 100_000,
+  redisMiBMax: 32,
+  /** A job is held until its request has ended. A request that is quiet for this long may be waiting for it. */
+  jobHoldMs: 1000,
 } as const;

@@ -21,6 +21,7 @@ import {
   variablesOf,
 } from '../../cluster/services/placeholders.ts';
 import { assert } from '../../core/model/assert.ts';
+import { packageRoot } from '../../foundation/package.ts';
 import type { CommandLine, ServerFacts, Texts } from '../../foundation/wire/server-facts.ts';
 import { applicationEnv } from './application.ts';
 import { placeForNobody } from './nobody-directory.ts';
@@ -100,9 +101,16 @@ export function launchOf(cluster: Cluster, command: CommandLine, node?: string):
   const place = service?.runsAsNobody ? placeForNobody(cluster, service, usual) : usual;
   return {
     ...place,
-    command: command.map((word) => fill(word, values)),
+    command: command.flatMap((word) =>
+      word === '{mail-sink}' ? locateMailSink() : fill(word, values),
+    ),
     env: { ...place.env, ...variablesOf(values), ...ofApplication, ...own },
   };
+}
+
+/** A copy of the recipe `mail` cannot know where dsys and Node.js are installed. */
+function locateMailSink(): CommandLine {
+  return [process.execPath, join(packageRoot(), 'dist/lib/harness/mail/main.js')];
 }
 
 export function fillAll(texts: Texts, values: Texts): Texts {

@@ -7,7 +7,7 @@ import { readCommand } from './command-line.ts';
 
 const listKeys = ['accept', 'ignore', 'atLeastOnce', 'except', 'idempotent', 'allow'] as const;
 /** A test checks that this list matches the JSON Schema. */
-export const pathKeys = ['command', ...listKeys, 'failOnWarnings', 'settle', 'duration'];
+export const pathKeys = ['command', ...listKeys, 'failOnWarnings', 'bail', 'settle', 'duration'];
 
 type ListKey = (typeof listKeys)[number];
 type Lists = Readonly<Record<ListKey, readonly string[]>>;
@@ -15,6 +15,7 @@ type Lists = Readonly<Record<ListKey, readonly string[]>>;
 export interface PathConfig extends Lists {
   readonly command: CommandLine;
   readonly failOnWarnings?: boolean;
+  readonly bails?: boolean;
   readonly settleMs?: number | undefined;
   readonly durationMs?: number | undefined;
 }
@@ -28,6 +29,7 @@ export function readPathConfig(found: YamlValue): PathConfig {
     ...collectLists(readList),
     command: command === null ? [] : readCommand(command),
     failOnWarnings: readBoolean(found.maybe('failOnWarnings')) ?? false,
+    bails: readBoolean(found.maybe('bail')) ?? false,
     settleMs: found.maybe('settle')?.parsed(parseDuration),
     durationMs: found.maybe('duration')?.parsed(parseDuration),
   };

@@ -127,3 +127,8 @@ export function placeOf({ table, column }: Pick<Change, 'table' | 'column'>): st
 export function subjectOf(change: Change): string {
   return `${change.kind} ${placeOf(change)}`;
 }
+
+/** True if the place is the other one, or one of its columns. */
+export function isWithin(place: string, other: string): boolean {
+  return `${place}.`.startsWith(`${other}.`);
+}

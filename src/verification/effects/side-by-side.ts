@@ -66,7 +66,10 @@ export function tabulate(
 
 /** Puts changes of the same row next to each other, and inserted rows of the same table. */
 export function pairDifferences(comparison: Comparison): readonly Pair[] {
-  const rowOf = (change: MaskedChange) => JSON.stringify([subjectOf(change), change.key]);
+  // After a clean start, the row that a request updates may have another generated key.
+  const keyOf = ({ kind, key, cells }: MaskedChange) =>
+    kind === 'update' ? cells.filter(({ isKey }) => isKey) : key;
+  const rowOf = (change: MaskedChange) => JSON.stringify([subjectOf(change), keyOf(change)]);
   const missing = groupBy(comparison.missing, rowOf);
   const extra = groupBy(comparison.extra, rowOf);
   return [...new Set(differencesIn(comparison).map(rowOf))].flatMap((row) => {

@@ -9,7 +9,7 @@ import type { CallClue } from './message.ts';
 import { type Content, excerptOf, type Message } from './message.ts';
 import { PostgresDialog, type PostgresMessage } from './postgres.ts';
 import { openingIn } from './postgres-frames.ts';
-import { beginsRedisCommand, redisCommandOf, redisRepliesIn } from './redis.ts';
+import { beginsRedisCommand, ReplyReader, redisCommandOf } from './redis.ts';
 import { beginsSmtpGreeting, SmtpDialog } from './smtp.ts';
 import { beginsHello } from './tls.ts';
 import { webSocketFrameIn } from './websocket.ts';
@@ -37,6 +37,7 @@ export class Conversation {
   #hasSentSql = false;
   readonly #shownHost: string;
   readonly #commands = new RequestReader();
+  readonly #replies = new ReplyReader();
   readonly #lastWriteMs = { requests: -1, responses: -1 };
 
   /** `shownHost` precedes the paths of HTTP requests. */
@@ -44,6 +45,10 @@ export class Conversation {
     this.#shownHost = shownHost;
     this.receivers = receivers;
     this.#connection = connection;
+  }
+
+  get protocol(): Protocol | null {
+    return this.#protocol;
   }
 
   get transactionSinceMs(): number | null {
@@ -106,7 +111,7 @@ export class Conversation {
   }
 
   #repliesIn(write: Write): readonly Message[] {
-    return redisRepliesIn(write.bytes).map(({ text, bytes, isPushed }) => ({
+    return this.#replies.repliesIn(write.bytes).map(({ text, bytes, isPushed }) => ({
       ...(isPushed
         ? this.#data(write, { name: 'message', text, isRead: false })
         : this.#response(write, text)),

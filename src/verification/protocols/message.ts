@@ -28,6 +28,8 @@ export interface Message {
   readonly bytes?: number;
   /** The TTL that the command sets, if any. */
   readonly ttlMs?: number;
+  /** The whole command to Redis. */
+  readonly words?: readonly string[];
   /** The whole text of an SQL statement. */
   readonly sql?: string;
   /** The name of its connection, such as `api#2`. Only for SQL, whose transactions belong to a connection. */
@@ -71,7 +73,10 @@ export interface SqlError {
 export const handshake = 'handshake';
 
 /** The fields of a message that can be derived from its bytes alone. */
-export type Content = Pick<Message, 'name' | 'route' | 'text' | 'isRead' | 'ttlMs' | 'sql'>;
+export type Content = Pick<
+  Message,
+  'name' | 'route' | 'text' | 'isRead' | 'ttlMs' | 'words' | 'sql'
+>;
 
 /** True for the response to a poll that has found no work. */
 export function findsNothing({ result = '' }: Message): boolean {

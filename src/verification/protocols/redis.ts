@@ -11,7 +11,8 @@ export function beginsRedisCommand(bytes: Buffer): boolean {
   return /^\*\d+\r\n\$\d+\r\n/.test(bytes.toString('latin1', 0, 32));
 }
 
-export function redisCommandOf([first = '', ...args]: Words): Content {
+export function redisCommandOf(all: Words): Content {
+  const [first = '', ...args] = all;
   const command = excerptOf(first, 24).toUpperCase();
   const hash = command === 'EVALSHA' ? ` ${args[0]?.slice(0, 7)}` : '';
   // For EVAL, skip the script and the key count, because the keys are more informative.
@@ -22,6 +23,7 @@ export function redisCommandOf([first = '', ...args]: Words): Content {
     name: handshakes.includes(command) ? handshake : `${command}${hash}`,
     text: [`${command}${hash}`, ...words, ...(shown.length > wordsShown ? ['…'] : [])].join(' '),
     isRead: reads.test(command),
+    words: all,
     ...(ttlMs > 0 && { ttlMs }),
   };
 }
@@ -40,42 +42,52 @@ export interface RedisReply {
   readonly isPushed: boolean;
 }
 
-/** Parses the replies in a write. Servers write whole replies, so a truncated one is treated as complete. */
-export function redisRepliesIn(bytes: Buffer): readonly RedisReply[] {
-  const text = bytes.toString('latin1');
-  const replies: RedisReply[] = [];
-  for (let at = 0; at < text.length; ) {
-    const { end, values } = readReply(text, at);
-    const shown = values.slice(0, wordsShown).map((value) => excerptOf(value, 40));
-    const isList = '*>~%'.includes(text.charAt(at)) && !text.startsWith('*-1', at);
-    const more = values.length > wordsShown ? ' …' : '';
-    replies.push({
-      text: isList ? `[${shown.join(' ')}${more}]` : shown.join(''),
-      bytes: Math.min(end, text.length) - at,
-      isPushed: isList && /^[ps]?message$/.test(values[0] ?? ''),
-    });
-    at = end;
-  }
-  return replies;
-}
+/** Finds the replies that begin in each chunk of a connection. A long reply continues in later chunks. */
+export class ReplyReader {
+  /** What the current reply still lacks: the bytes of a string, and then further values. */
+  #missingBytes = 0;
+  #missingValues = 0;
+  #partialLine = '';
 
-/** The values of nested lists are returned as one list. */
-function readReply(text: string, start: number): { end: number; values: readonly string[] } {
-  const values: string[] = [];
-  let at = start;
-  for (let missing = 1; missing > 0 && at < text.length; missing--) {
-    const lineEnd = text.indexOf('\r\n', at);
-    if (lineEnd < 0) return { end: text.length, values };
-    const type = text.charAt(at);
-    const line = text.slice(at + 1, lineEnd);
-    const size = Number(line) || 0;
-    at = lineEnd + 2;
-    if (type === '_' || ('$*'.includes(type) && size < 0)) values.push('nil');
-    else if ('*>~%'.includes(type)) missing += type === '%' ? 2 * size : size;
-    else if ('$=!'.includes(type)) {
-      values.push(text.slice(at, at + size));
-      at += Math.max(0, size) + 2;
-    } else values.push(line);
+  repliesIn(bytes: Buffer): readonly RedisReply[] {
+    const text = this.#partialLine + bytes.toString('latin1');
+    const replies: RedisReply[] = [];
+    for (let at = this.#read(text, this.#missingBytes).end; at < text.length; ) {
+      this.#missingValues = 1;
+      const { end, values } = this.#read(text, at);
+      const shown = values.slice(0, wordsShown).map((value) => excerptOf(value, 40));
+      const isList = '*>~%'.includes(text.charAt(at)) && !text.startsWith('*-1', at);
+      const more = values.length > wordsShown ? ' …' : '';
+      replies.push({
+        text: isList ? `[${shown.join(' ')}${more}]` : shown.join(''),
+        bytes: end - at,
+        isPushed: isList && /^[ps]?message$/.test(values[0] ?? ''),
+      });
+      at = end;
+    }
+    return replies;
   }
-  return { end: at, values };
+
+  /** Reads the missing values. Those of nested lists are returned as one list. */
+  #read(text: string, start: number): { end: number; values: readonly string[] } {
+    const values: string[] = [];
+    let at = start;
+    for (; this.#missingValues > 0; this.#missingValues--) {
+      const lineEnd = text.indexOf('\r\n', at);
+      if (lineEnd < 0) break;
+      const type = text.charAt(at);
+      const line = text.slice(at + 1, lineEnd);
+      const size = Number(line) || 0;
+      at = lineEnd + 2;
+      if (type === '_' || ('$*'.includes(type) && size < 0)) values.push('nil');
+      else if ('*>~%'.includes(type)) this.#missingValues += type === '%' ? 2 * size : size;
+      else if ('$=!'.includes(type)) {
+        values.push(text.slice(at, at + size));
+        at += Math.max(0, size) + 2;
+      } else values.push(line);
+    }
+    this.#missingBytes = Math.max(0, at - text.length);
+    this.#partialLine = this.#missingValues > 0 ? text.slice(at) : '';
+    return { end: Math.min(text.length, at + this.#partialLine.length), values };
+  }
 }

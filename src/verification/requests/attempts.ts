@@ -37,6 +37,7 @@ export interface TrialHost {
   /** Gives background work this much time. */
   wait(ms: number): Promise<unknown>;
   untilServersListen(): Promise<void>;
+  onSend?(): void;
   onAttempt(attempt: Attempt, request: SendableRequest, reply: Reply): void;
 }
 
@@ -105,6 +106,7 @@ export class Attempts {
     const { kind, redirect, fields = [] } = this.#trial;
     const sentMs = host.nowMs();
     let writtenMs = sentMs;
+    host.onSend?.();
     const reply = await request.send(host.timeMs, () => {
       writtenMs = host.nowMs();
     });

@@ -11,6 +11,7 @@ import { placeOf } from '../effects/changes.ts';
 import { differencesIn, type MaskedChange } from '../effects/reference.ts';
 import { listDifferentPlaces } from '../effects/side-by-side.ts';
 import {
+  concernsJob,
   type Finding,
   isLimitation,
   type Kind,
@@ -35,6 +36,7 @@ const families: readonly (readonly Kind[])[] = [
   ['wrong', 'leftover'],
   ['half-done', 'leftover'],
   ['race', 'two-winners'],
+  ['lost-job', 'failed-job'],
 ];
 /** The same damage, but the client is not told. Who accepts that, accepts the milder kind too. */
 const unreported: Partial<Record<Kind, Kind>> = { 'half-done': 'lost', leftover: 'wrong' };
@@ -136,6 +138,8 @@ function haveOneCause(one: Group, other: Group): boolean {
     const isSpecific = ours.match !== undefined || isLimitation(ours) || isShared(listRequests);
     return isSpecific && areOfOneFamily(ours, theirs) && isSame(listPlaces);
   }
+  // All requests of a service enqueue their jobs in the same way, and one worker runs them.
+  if (ours.kind !== 'early-job' && concernsJob(ours)) return areOfOneFamily(ours, theirs);
   // A swallowed error of a COMMIT loses whatever each request has written.
   const areSwallowed = [ours, theirs].every(({ kind }) => kind === 'no-effect' || kind === 'lost');
   if (areSwallowed && isSame(listPoints)) return true;
@@ -193,7 +197,8 @@ function listChanges(kind: Kind, { comparison }: Match): readonly MaskedChange[]
 function tablesOf(finding: Finding): readonly string[] {
   const { kind, match, detail = '' } = finding;
   if (match !== undefined) return sortUnique(listChanges(kind, match).map(({ table }) => table));
-  if (kind === 'unusual-response' || isLimitation(finding)) return detail === '' ? [] : [detail];
+  if (kind === 'unusual-response' || isLimitation(finding))
+    return detail === '' ? [] : detail.split(', ');
   // An error can contain generated values and line numbers.
   const error = detail.replaceAll(/[\w-]*\d[\w-]*/g, '*').replaceAll(/\s+/g, ' ');
   return kind === 'error' || kind === 'path' ? [error.trim()] : [];

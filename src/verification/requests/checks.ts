@@ -4,6 +4,7 @@ import { assert } from '../../core/model/assert.ts';
 import { checkFault, checkRecovery } from './fault-checks.ts';
 import type { Finding, Verdict } from './findings.ts';
 import { replacesField } from './http-exchange.ts';
+import { explainByJob } from './job-checks.ts';
 import { checkRace } from './race-checks.ts';
 import { distanceOf, effectOf, type References, type TrialResult } from './references.ts';
 import { checkData } from './shared-checks.ts';
@@ -19,7 +20,10 @@ export async function checkTrial(
     race: checkRace,
     fault: times > 1 ? checkRecovery : checkFault,
   };
-  return [...(await checks[kind](references, result)), ...noteAssumedFailures(result)];
+  const verdicts: Verdict[] = [];
+  for (const verdict of await checks[kind](references, result))
+    verdicts.push(await explainByJob(references, result, verdict));
+  return [...verdicts, ...noteAssumedFailures(result)];
 }
 
 /** If such a response is meant as a success, the retry that follows it hides a lost write. */

@@ -2,7 +2,7 @@
 // or a slow worker can then cause a false alarm, so a finding counts only if it recurs from a clean start.
 
 import { covers, groupByCause, identify } from './causes.ts';
-import { type Finding, isFailure, isFinding, type Verdict } from './findings.ts';
+import { concernsJob, type Finding, isFailure, isFinding, type Verdict } from './findings.ts';
 import { differsOnlyInValues, type References, type TrialResult } from './references.ts';
 import { noControl } from './shared-checks.ts';
 import { isUndecided } from './survey.ts';
@@ -17,12 +17,18 @@ export class Confirmation {
   /** The number of alarms that have not recurred. */
   refuted = 0;
   readonly #isAccepted: (finding: Finding) => boolean;
-  /** What the clean runs have found, and the alarms that have led to it. */
-  readonly #findings: Finding[] = [];
+  /** What the clean runs of all targets have found. A path may send one request several times. */
+  readonly #findings: Finding[];
+  /** The alarms that have led to such findings. */
   readonly #alarms: Finding[] = [];
 
-  constructor(references: References, isAccepted: (finding: Finding) => boolean) {
+  constructor(
+    references: References,
+    findings: Finding[],
+    isAccepted: (finding: Finding) => boolean,
+  ) {
     this.references = references;
+    this.#findings = findings;
     this.#isAccepted = isAccepted;
   }
 
@@ -56,6 +62,8 @@ export class Confirmation {
     const { experiment, faults } = plan;
     // If the request fails by itself, nothing can be learned about it.
     if (experiment.kind !== 'serial' || experiment.order.length > 1) await references.learn();
+    // The alarm has already withstood all variants, and each of them would now cost a start.
+    references.lastVariant = (references.lastVariant ?? 1) + 1;
     let previous = alarms;
     let doubt = '';
     let failures = 0;
@@ -63,8 +71,7 @@ export class Confirmation {
       const result = await references.runTrial(references.createPlan(experiment, faults));
       doubt = 'its fault finds no place after a clean start';
       if (result.hasMissedFault && !hasMissedFault) continue;
-      // The alarm has already withstood all variants, and each of them would now cost a start.
-      references.lastVariant = (references.lastVariant ?? 1) + 1;
+
       const verdicts = await judge(references, result);
       // A warning confirms no failure, and one that every run has would confirm any alarm.
       const findings = verdicts
@@ -105,7 +112,9 @@ export class Confirmation {
  * A service that chooses a value at random can make its usual choice in all runs without faults, and a rare
  * one in the alarm and in one clean run. A fault or a hold that causes the value does so in every run.
  */
-function mayBeRandom({ plan, match }: Finding): boolean {
+function mayBeRandom(finding: Finding): boolean {
+  const { plan, match } = finding;
+  if (concernsJob(finding) || finding.kind === 'partial') return false;
   return plan.faults.length > 0 && match !== undefined && differsOnlyInValues(match.comparison);
 }
 

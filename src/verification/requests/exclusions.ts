@@ -27,6 +27,8 @@ const describeReasons = (wording: Wording) => ({
   late: `later than ${wording.lateWork}`,
   loop: 'statements in the middle of a loop, which get no faults',
   'cached-read': 'queries without faults, because the service sends them only the first time',
+  worker: 'commands to Redis that get no faults, because a worker sends them',
+  'in-turn': 'no race, unless the path sends them at once',
   serialized: 'no race, because the service makes the second request wait',
   unobserved: 'not observed on real processes',
   'refused-connection': 'connections that dsys has refused',

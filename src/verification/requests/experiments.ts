@@ -51,7 +51,8 @@ export async function listRaces(references: References): Promise<Rounds> {
   );
   const held = firsts.map((id, at) => {
     const order = [id, ...all.toSpliced(all.indexOf(id), 1)];
-    const writes = selectCalls(references, alone[at] as TrialResult).filter(isWriteOfRequest);
+    const calls = selectCalls(references, alone[at] as TrialResult);
+    const writes = calls.filter(isWriteOfRequest);
     const hold = ({ request }: Call, sent: readonly string[], ms: number) =>
       references.createPlan({ kind: 'race', order: sent }, [
         createFault(request, { kind: 'connection', how: 'delay' }, ms),
@@ -70,6 +71,9 @@ export async function listRaces(references: References): Promise<Rounds> {
       hasWebhooks && requests.length === 1 && outsideAt >= 0 ? writes.slice(outsideAt + 1) : [];
     return {
       promising: [
+        ...(requests.length === 1 ? listWritesAfterJob(calls) : []).map((call) =>
+          hold(call, [id], holdMs),
+        ),
         ...firstAndLast(writes).map((call) => hold(call, order, holdMs)),
         ...firstAndLast(autocommits).map(holdCommit),
       ],
@@ -180,6 +184,15 @@ export function selectCalls(
   return selected.filter(({ isWrite, name }, at) =>
     isWrite ? table !== undefined && at >= firstNew : reads.includes(name),
   );
+}
+
+/** If work follows the response, any write to Redis may have enqueued it. It can then overtake these. */
+function listWritesAfterJob(calls: readonly Call[]): readonly Call[] {
+  const mayEnqueue = ({ kinds }: Call) => kinds.includes('early-job');
+  const writes = calls.filter(isWriteOfRequest);
+  const at = writes.findIndex(mayEnqueue);
+  if (at < 0 || calls.every(({ phase }) => phase === 'request')) return [];
+  return firstAndLast(writes.slice(at).filter((call) => !mayEnqueue(call)));
 }
 
 function firstAndLast(calls: readonly Call[]): readonly Call[] {

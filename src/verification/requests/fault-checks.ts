@@ -40,14 +40,15 @@ export async function checkFault(references: References, result: TrialResult): P
   // A deploy is planned, so the service has had the chance to finish the request.
   if (retry && plan.faults[0]?.effect.kind === 'deploy')
     return [{ kind: 'dropped', plan, detail: formatOutcome(first) }];
-  const check = (controls: readonly Serial[]) =>
-    checkData(references, result, controls, (match) => classify(result, match));
-  let verdicts = await check(retry ? [once, twice] : [once]);
+  const check = (serials: readonly Serial[]) =>
+    checkData(references, result, serials, (match) => classify(result, match));
+  const controls = retry ? [once, twice] : [once];
+  let verdicts = await check(controls);
   if (crashed.length > 0 && verdicts.some(isFinding)) {
     const restarted = { ...once, restarts: crashed };
     if (await succeeds(references, restarted)) {
       // A service may write something when it starts, such as a row for the new process.
-      const others = await check([restarted]);
+      const others = await check([...controls, restarted]);
       if (!others.some(isFailure)) verdicts = others;
     } else if (retry)
       // If sessions are kept in memory, the retry gets 401 or a redirect. A real client would log in again.

@@ -7,6 +7,7 @@ import { limitationKinds } from './observations.ts';
 import type { Plan, Trial } from './trial.ts';
 import type { Wording } from './wording.ts';
 
+const replaceServer = 'use the recipe redis or mail, or add a mock of that server to dsys.yaml';
 const kinds = {
   race: {
     text: 'leaves data that no serial order explains',
@@ -19,6 +20,18 @@ const kinds = {
   overtaken: {
     text: 'has a different effect if its webhook arrives early',
     fix: 'commit the row before the call, or refuse a webhook whose row does not exist yet',
+  },
+  'early-job': {
+    text: 'has a different effect if its job runs before the request has ended',
+    fix: 'enqueue the job after the last commit',
+  },
+  'lost-job': {
+    text: 'never enqueues its job after a fault',
+    fix: 'store the job in the transaction of its rows, or let a periodic task enqueue the unfinished ones',
+  },
+  'failed-job': {
+    text: 'has a job that stays unfinished after a fault',
+    fix: 'retry a job that fails, acknowledge it only when it is done, and make its writes in one transaction',
   },
   'no-effect': {
     text: 'reports success, but has no effect',
@@ -98,11 +111,11 @@ const kinds = {
   },
   'allowed-server': {
     text: 'uses a server whose state is neither restored nor compared',
-    fix: 'configure the application to work without that server, or test its use in another way',
+    fix: replaceServer,
   },
   'refused-server': {
     text: 'is tested without a server that dsys has refused',
-    fix: 'point the application to a mock of that server, and pass --allow HOST:PORT',
+    fix: replaceServer,
   },
   bypass: {
     text: 'is in a path that sends a request past the proxy, which is not tested',
@@ -111,6 +124,18 @@ const kinds = {
   'row-security': {
     text: 'runs as a superuser, to whom row-level security does not apply',
     fix: 'create an ordinary role in the setup, and let the application connect as that role',
+  },
+  'unreadable-server': {
+    text: 'uses a service whose calls are not compared, because they are neither plain HTTP/1 nor SMTP',
+    fix: 'turn off TLS and HTTP/2 between the application and its mock',
+  },
+  'unread-list': {
+    text: 'adds to a list in Redis from which no worker takes',
+    fix: 'if it is a queue, add its worker to dsys.yaml, with `application: true` and `ports: []`',
+  },
+  'waiting-job': {
+    text: 'is not checked after a fault, because its job is still in Redis',
+    fix: 'let the worker retry failed jobs, and in this test, do so sooner than --settle',
   },
   'broken-path': {
     text: 'the path fails without faults',
@@ -128,8 +153,9 @@ export const kindNames = Object.keys(kinds);
 const repeatedCall = [
   'The usual fix: send an Idempotency-Key that is the same in every attempt, such as an order id.',
   'If the host recognizes the repetition in another way, let it respond with Idempotent-Replayed: true.',
-  'If the call only reads, or replaces an earlier one, say so in requests.effectOf.',
 ];
+const partialCall =
+  'The usual fix: make the call or send the mail in a job, and store that job in the transaction of its rows.';
 
 /** A control: requests that are sent one after the other, without faults. */
 export type Serial = Pick<Trial, 'order'> & Partial<Pick<Trial, 'gapMs' | 'restarts' | 'variant'>>;
@@ -166,6 +192,10 @@ export function isFailure(verdict: Verdict): verdict is Finding {
 /** True if it says how the request was tested, and not what the request has done. */
 export function isLimitation({ kind }: Finding): boolean {
   return limitationKinds.some((each) => each === kind);
+}
+
+export function concernsJob({ kind }: Finding): boolean {
+  return kind === 'early-job' || kind === 'lost-job' || kind === 'failed-job';
 }
 
 export function trialOf({ plan: { experiment } }: Finding): Trial | null {
@@ -211,7 +241,7 @@ export function formatRemedies(
     const raise = `If that is soon enough, set ${wording.settleOption} to ${time}${rest}.`;
     return [`A longer wait helps. ${raise}`];
   }
-  const { missing = [], extra = [] } = match?.comparison ?? {};
+  const { equal = [], missing = [], extra = [] } = match?.comparison ?? {};
   const isCall = ({ table }: { readonly table: string }) => hosts.includes(table);
   // If a race has also doubled a row, a key for the call would fix only half of it.
   const repeatsCall =
@@ -219,8 +249,11 @@ export function formatRemedies(
     missing.length === 0 &&
     extra.some(isCall) &&
     (kind !== 'race' || extra.every(isCall));
+  const splitsCall = kind === 'partial' && [...equal, ...missing].some(isCall);
   return [
-    ...(repeatsCall ? repeatedCall : [fix]),
+    ...(repeatsCall
+      ? [...repeatedCall, wording.harmlessCallRemedy]
+      : [splitsCall ? partialCall : fix]),
     `If it is harmless, add its id to ${wording.accept}:`,
     `  ${wording.formatAccept(id)}`,
     ...formatWiderRemedy(finding, wording),
@@ -229,8 +262,7 @@ export function formatRemedies(
 
 function formatWiderRemedy({ kind, match }: Finding, wording: Wording): readonly string[] {
   if (kind === 'no-effect') return wording.hiddenFailureRemedy;
-  if (kind === 'reused-key')
-    return ['If the host accepts that difference, leave it out in requests.effectOf.'];
+  if (kind === 'reused-key') return wording.reusedKeyRemedy;
   if (match === undefined || kind === 'partial') return [];
   const { comparison } = match;
   const places = listDifferentPlaces(comparison).map((place) => inspect(place));

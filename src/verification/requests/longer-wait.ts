@@ -2,7 +2,7 @@
 // the same trial runs once more with a longer `settleMs`.
 
 import { ignoreFailure } from '../../foundation/errors.ts';
-import type { Write } from '../effects/changes.ts';
+import { isWithin, type Write } from '../effects/changes.ts';
 import { listDifferentPlaces } from '../effects/side-by-side.ts';
 import { type Finding, type Kind, trialOf } from './findings.ts';
 import { effectOf, type References } from './references.ts';
@@ -15,6 +15,9 @@ const unfinished: readonly Kind[] = [
   'half-done',
   'leftover',
   'no-recovery',
+  'early-job',
+  'lost-job',
+  'failed-job',
 ];
 
 /** Returns the finding, with the `settleMs` that helps, if there is one. Null if the time is up. */
@@ -53,8 +56,4 @@ export async function tryLongerWait(
   const isEnough = repaired.length === places.length;
   const unitMs = settings.real ? 1000 : 60_000;
   return { ...finding, wait: { settleMs: Math.ceil(neededMs / unitMs) * unitMs, isEnough } };
-}
-
-function isWithin(place: string, other: string): boolean {
-  return `${place}.`.startsWith(`${other}.`);
 }

@@ -102,6 +102,15 @@ export interface TrialObservations {
   /** What the request has done in the survey, but not after this undo. */
   readonly cached?: Cached;
   readonly limitations?: readonly Limitation[];
+  /** Only on real processes with Redis. */
+  readonly jobs?: Jobs | undefined;
+}
+
+export interface Jobs {
+  /** How many Redis has given to waiting workers. */
+  readonly count: number;
+  /** The lists and sorted sets that have grown, although they do not in any control. */
+  readonly waitingIn: readonly string[];
 }
 
 export const limitationKinds = [
@@ -110,6 +119,9 @@ export const limitationKinds = [
   'refused-server',
   'bypass',
   'row-security',
+  'unreadable-server',
+  'unread-list',
+  'waiting-job',
 ] as const;
 
 /** Something that keeps a request from being tested properly. Each is a warning. */

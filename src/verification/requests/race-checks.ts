@@ -29,7 +29,7 @@ export async function checkRace(references: References, result: TrialResult): Pr
     return isSuccess || (!alone?.isSuccess && status === alone?.status);
   });
   const controls = listSerialOrders(order, happened);
-  // A request that is held alone for its webhook can fail with a timeout of the service.
+  // A request that is held alone for its webhook or job can fail with a timeout of the service.
   if (order.length === 1)
     return happened[0]
       ? checkData(references, result, controls, () => 'overtaken')

@@ -10,7 +10,7 @@ import {
   subjectOf,
   type Write,
 } from '../effects/changes.ts';
-import { type Comparison, Reference } from '../effects/reference.ts';
+import { type Comparison, fingerprint, Reference } from '../effects/reference.ts';
 import type { Relation } from '../effects/relations.ts';
 import { pairDifferences } from '../effects/side-by-side.ts';
 import { parseTimeMs } from '../effects/times.ts';
@@ -63,7 +63,7 @@ export class References {
   };
   /**
    * If set, a difference in values gets only one further variant, with this number. A confirmation raises it
-   * after each of its runs, so that a value which has changed since the plain run differs there too.
+   * for each alarm, so that a value which has changed since the plain run differs there too.
    */
   lastVariant: number | null = null;
   /** If set, only the cached reads get faults, and the writes from the first unusual one on. */
@@ -256,14 +256,41 @@ export class References {
     for (const isThorough of [false, true])
       for (const serial of serials) {
         const earlier = matches.get(serial);
-        // Further variants can only show that a value is generated, not that a row is optional.
-        if (earlier && !differsOnlyInValues(earlier.comparison)) continue;
-        if ((await this.run(serial)).writes === null) continue;
+        if (isThorough && !(earlier && (await this.#mayBeGenerated(earlier)))) continue;
+        if (!isThorough && !(await this.#addsOutcome(serial, [...matches.keys()], options)))
+          continue;
         const match = await this.compare(effect, serial, { ...options, isThorough });
         if (distanceOf(match) === 0) return match;
         matches.set(serial, match);
       }
     return [...matches.values()].sort((a, b) => distanceOf(a) - distanceOf(b))[0] ?? null;
+  }
+
+  /** Jobs in Redis are held until the response, so what the control lacks at that time is their work. */
+  async compareBeforeJobs(): Promise<Comparison> {
+    const once = await this.run(this.once);
+    return (await this.compare(effectOf(once, once.attempts[0]?.endedMs), this.once)).comparison;
+  }
+
+  /** Further variants can only show that a value is generated. One that a job has yet to replace is not. */
+  async #mayBeGenerated({ comparison }: Match): Promise<boolean> {
+    if (!differsOnlyInValues(comparison)) return false;
+    if (!(await this.run(this.once)).jobs?.count) return true;
+    const unfinished = new Set((await this.compareBeforeJobs()).extra.map(fingerprint));
+    return !comparison.extra.every((change) => unfinished.has(fingerprint(change)));
+  }
+
+  /** On real processes, variants take seconds, so a control gets none if it only repeats an earlier one. */
+  async #addsOutcome(
+    serial: Serial,
+    earlier: readonly Serial[],
+    options: CompareOptions,
+  ): Promise<boolean> {
+    const result = await this.run(serial);
+    if (result.writes === null) return false;
+    for (const other of this.survey.settings.real ? earlier : [])
+      if (distanceOf(await this.compare(effectOf(result), other, options)) === 0) return false;
+    return true;
   }
 
   async #createReference(

@@ -99,6 +99,8 @@ export class RequestSearch {
   readonly #waited = new Map<Finding, Finding | null>();
   /** The number of runs that each entry of `accept` has accepted. */
   readonly #accepted: Map<string, number>;
+  readonly #confirmed: Finding[] = [];
+  #hasBailed = false;
 
   constructor(settings: SearchSettings, runner: Runner, observer: SearchObserver) {
     this.#settings = settings;
@@ -153,6 +155,8 @@ export class RequestSearch {
     for (const test of this.#tests)
       for (const note of noteMissedFaults(test)) this.#add(test, note);
     await this.conclude();
+    if (this.rows.filter(({ races }) => races > 0).length > 1)
+      this.#exclusions.add([{ name: 'different requests that both succeed', reason: 'in-turn' }]);
     const { settle, ignore } = this.wording;
     for (const table of this.#exclusions.namesFor('unfinished'))
       this.doubts.push(
@@ -178,11 +182,11 @@ export class RequestSearch {
   }
 
   get #outOfTime(): string {
-    return `${this.wording.budget} has ended`;
+    return this.#hasBailed ? '--bail has ended the search' : `${this.wording.budget} has ended`;
   }
 
   #hasTime(): boolean {
-    return monotonicMs() < this.#endMs && !this.#settings.deadline?.aborted;
+    return !this.#hasBailed && monotonicMs() < this.#endMs && !this.#settings.deadline?.aborted;
   }
 
   #hasFailed({ findings }: Test): boolean {
@@ -210,7 +214,9 @@ export class RequestSearch {
     const isAccepted = (finding: Finding) => this.#isAccepted(finding);
     const test: Test = {
       references,
-      confirmation: confirm ? new Confirmation(references.renew(confirm), isAccepted) : null,
+      confirmation: confirm
+        ? new Confirmation(references.renew(confirm), this.#confirmed, isAccepted)
+        : null,
       row: {
         request: target.name,
         skipped,
@@ -388,10 +394,18 @@ export class RequestSearch {
     // What has caused a false alarm, such as a new date, would cause one in every further run.
     if (confirmation?.refuted !== refuted) test.references = references.renew();
     for (const verdict of verdicts) this.#add(test, verdict);
-    // At the end of the search, no time may be left for this.
-    if (this.#settings.deadline && verdicts.some(isFailure))
-      for (const cause of groupByCause(test.findings)) await this.#waitLonger(cause);
+    if (verdicts.some(isFinding)) await this.#decideEarly(test);
     return verdicts;
+  }
+
+  /** A deadline may leave no time for the longer wait, and only a failure that outlasts it ends a search. */
+  async #decideEarly({ findings }: Test): Promise<void> {
+    const { deadline, bails = false, options } = this.#settings;
+    for (const cause of deadline || bails ? groupByCause(findings) : []) {
+      const example = await this.#waitLonger(cause);
+      if (example === null || example.wait?.isEnough) continue;
+      this.#hasBailed ||= bails && (options.failOnWarnings || isFailure(example));
+    }
   }
 
   async #judge(references: References, result: TrialResult): Promise<readonly Verdict[]> {

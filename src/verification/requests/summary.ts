@@ -47,7 +47,7 @@ function formatAccepted(
 ): readonly string[] {
   const unused = isComplete
     ? `No longer found, so remove it from ${wording.accept}:`
-    : `In ${wording.accept}, but not found before ${wording.budget} ended:`;
+    : `In ${wording.accept}, but not found before the search ended:`;
   // A new failure of a request can include the accepted one, which has then not gone away.
   const failing = [...causes, ...warnings].flatMap(({ findings }) => findings.map(requestOf));
   const known = accepted.filter(

@@ -24,6 +24,8 @@ export interface SearchSettings {
   readonly budgetMs: number | null;
   /** Once this has aborted, the runner rejects, even in the middle of a run. */
   readonly deadline?: AbortSignal;
+  /** If true, the search ends at its first failure. */
+  readonly bails?: boolean;
   /** The longest that a response may take. */
   readonly timeMs: number;
   /** Absent in the simulator, where every run has a clean start and can be repeated exactly. */

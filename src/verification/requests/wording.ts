@@ -27,6 +27,9 @@ export const ofLibrary = {
     'correct the request or the service, and reset the variables of the test in the option setup;\n' +
     'if this is intended, send it inside withoutFaults, or',
   hiddenFailureRemedy: ['If the response reports a failure, say so in requests.isSuccess.'],
+  harmlessCallRemedy:
+    'If the call only reads, or replaces an earlier one, say so in requests.effectOf.',
+  reusedKeyRemedy: ['If the host accepts that difference, leave it out in requests.effectOf.'],
 };
 
 export type Wording = Readonly<typeof ofLibrary>;
@@ -49,4 +52,7 @@ export const ofCommand: Wording = {
   noRequestHint: 'send its requests to the address in the variable URL, as in: curl "$URL/orders"',
   failingRequestHint: 'correct the request or the application; if this is intended,',
   hiddenFailureRemedy: [],
+  harmlessCallRemedy:
+    'If the call only reads, pass its service and path, as in --ignore search/query.',
+  reusedKeyRemedy: [],
 };

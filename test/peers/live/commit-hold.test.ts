@@ -6,8 +6,8 @@ import pg from 'pg';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { CommitHold } from '../../../src/harness/requests/commit-hold.ts';
 import { control } from '../../../src/harness/requests/database.ts';
+import { type Link, ServerProxy } from '../../../src/harness/requests/server-proxy.ts';
 import { LiveSessions } from '../../../src/harness/requests/sessions.ts';
-import { type Link, SqlProxy } from '../../../src/harness/requests/sql-proxy.ts';
 import { Traffic } from '../../../src/harness/requests/traffic.ts';
 import { startCluster, type TestCluster } from '../../../src/harness/testing/testing.ts';
 import type { Message } from '../../../src/verification/protocols/message.ts';
@@ -16,7 +16,7 @@ const insert = 'INSERT INTO items VALUES (1)';
 const listener = createServer((socket) => void proxy.accept(socket));
 let cluster: TestCluster;
 let sessions: LiveSessions;
-let proxy: SqlProxy;
+let proxy: ServerProxy;
 
 const run = async (text: string) => String(await sessions.run('postgres', text));
 const countItems = async () => Number(await run('SELECT count(*) FROM public.items'));
@@ -26,7 +26,7 @@ beforeAll(async () => {
   cluster = await startCluster({ recipe: 'postgres', settings });
   // The hold finds a session by the port of its client, so it must bypass the proxy of the cluster.
   sessions = new LiveSessions(Number(new URL(String(cluster.url)).port), () => undefined);
-  proxy = new SqlProxy(Number(await run('SHOW port')), '');
+  proxy = new ServerProxy(Number(await run('SHOW port')), '');
   await run(`CREATE DATABASE ${control}`);
   await run(`CREATE TABLE public.items (id int UNIQUE DEFERRABLE INITIALLY DEFERRED);
     CREATE PROCEDURE public.add_two() LANGUAGE plpgsql

@@ -171,7 +171,7 @@ describe.concurrent('a path from which nothing can be learned', () => {
     [['--ignore', 'team'], "unknown name in --ignore 'team'"],
     [['--except', 'POST /team'], "unknown request in --except 'POST /team'"],
     [['--accept', 'POST /teams: lots: x'], "unknown kind in --accept 'lots'"],
-    [['--recipe', 'redis'], 'cannot restore the state of'],
+    [['--recipe', 'redis-cluster'], 'cannot restore the state of'],
     [['--faults', 'kill'], 'takes no --faults'],
   ])('is refused with %s', async (flags, text) => {
     const { code, stderr } = await run(posts('teams'), { flags });

@@ -40,6 +40,7 @@ export const requestsFlags = {
   'fail-on-warnings': Flags.boolean({
     description: 'with --requests: fail on a warning that is not accepted',
   }),
+  bail: Flags.boolean({ description: 'with --requests: stop at the first confirmed failure' }),
   ignore: listFlag('TABLE', 'a table or column that is not compared'),
   'at-least-once': listFlag('TABLE', 'a table that may get further rows'),
   except: listFlag("'POST /PATH'", 'a request that is not disturbed'),
@@ -49,8 +50,11 @@ export const requestsFlags = {
 
 type Optional<Values> = { readonly [Name in keyof Values]: Values[Name] | undefined };
 type RequestsFlags = Optional<
-  Record<Exclude<keyof typeof requestsFlags, 'requests' | 'fail-on-warnings'>, readonly string[]> &
-    Record<'fail-on-warnings', boolean> &
+  Record<
+    Exclude<keyof typeof requestsFlags, 'requests' | 'fail-on-warnings' | 'bail'>,
+    readonly string[]
+  > &
+    Record<'fail-on-warnings' | 'bail', boolean> &
     Record<'requests' | 'name', string> &
     Record<'settle' | 'duration' | 'timeout' | 'base-port', number>
 >;
@@ -70,6 +74,7 @@ export function mergePath(
     ...collectLists((key) => [...(file?.[key] ?? []), ...(given[key] ?? [])]),
     command,
     failOnWarnings: flags['fail-on-warnings'] === true || file?.failOnWarnings === true,
+    bails: flags.bail === true || file?.bails === true,
     settleMs: flags.settle ?? file?.settleMs,
     durationMs: flags.duration ?? file?.durationMs,
   };

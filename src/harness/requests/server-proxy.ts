@@ -1,5 +1,5 @@
-// Relays the connections of an application to PostgreSQL. An observer sees each statement and each response
-// before it is passed on, and can hold it or cut its connection. TLS ends here, so that they can be read.
+// Relays the connections of the applications to PostgreSQL, Redis and the mocks. An observer sees each message
+// before it is passed on, and can hold it or cut its connection. TLS to PostgreSQL ends here.
 
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
@@ -19,13 +19,24 @@ export const program = 'app';
 export const server = 'postgres';
 
 /** Returns what to do before the message is passed on, if anything. */
-export type SqlObserver = (message: Message, link: Link) => (() => unknown) | null;
+export type Observer = (message: Message, link: Link) => (() => unknown) | null;
+
+export interface Callee {
+  readonly kind: 'postgres' | 'redis' | 'mock';
+  /** Its name in reports. */
+  readonly peer: string;
+  readonly port: number;
+  /** For Redis: the worker that has connected, unless it is another application. */
+  readonly worker?: string | undefined;
+  /** Gets what has reached the server and what it has sent, and null at the end. */
+  readonly onBytes?: (link: Link, direction: Direction, bytes: Buffer | null) => void;
+}
 
 const certificateMsMax = 30_000;
 
-export class SqlProxy {
+export class ServerProxy {
   readonly links = new Set<Link>();
-  observer: SqlObserver = () => null;
+  observer: Observer = () => null;
   /** While this is pending, nothing new reaches the server. */
   gate: Promise<unknown> | null = null;
   /** The port of PostgreSQL itself. */
@@ -40,9 +51,12 @@ export class SqlProxy {
     this.#directory = directory;
   }
 
-  async accept(socket: Socket): Promise<void> {
-    const client = await this.#negotiate(socket);
-    const link = new Link(`${program}#${++this.#count}`, socket, client, this.port);
+  async accept(
+    socket: Socket,
+    callee: Callee = { kind: 'postgres', peer: server, port: this.port },
+  ): Promise<void> {
+    const client = callee.kind === 'postgres' ? await this.#negotiate(socket) : socket;
+    const link = new Link(`${program}#${++this.#count}`, socket, client, callee);
     this.links.add(link);
     await link.relay(this).finally(() => this.links.delete(link));
   }
@@ -69,6 +83,7 @@ export class SqlProxy {
 /** One connection of the application, with its connection to the server. */
 export class Link {
   readonly name: string;
+  readonly callee: Callee;
   readonly conversation: Conversation;
   readonly #socket: Socket;
   readonly #client: Socket;
@@ -76,9 +91,11 @@ export class Link {
   #isCut = false;
 
   /** `client` is `socket`, or TLS on top of it. */
-  constructor(name: string, socket: Socket, client: Socket, port: number) {
+  constructor(name: string, socket: Socket, client: Socket, callee: Callee) {
+    const { peer, port } = callee;
     this.name = name;
-    this.conversation = new Conversation({ requests: server, responses: program }, name);
+    this.callee = callee;
+    this.conversation = new Conversation({ requests: peer, responses: program }, name, peer);
     this.#socket = socket;
     this.#client = client;
     this.#server = connect({ host, port, noDelay: true }).on('error', ignore);
@@ -89,6 +106,19 @@ export class Link {
     return this.#server.localPort ?? 0;
   }
 
+  /** True while the server works on a request. Redis does not, if a worker waits there for a job. */
+  get isRunning(): boolean {
+    return this.callee.kind !== 'redis' && this.conversation.unanswered.length > 0;
+  }
+
+  /** Responds to an HTTP request in place of the server. */
+  refuse(status: number): void {
+    this.#client.write(
+      `HTTP/1.1 ${status} Fault\r\nConnection: close\r\nContent-Length: 0\r\n\r\n`,
+    );
+    this.cut(true);
+  }
+
   /** Drivers tell these apart: some repeat a statement after an orderly close, but not after a reset. */
   cut(isOrderly: boolean): void {
     this.#isCut = true;
@@ -97,27 +127,30 @@ export class Link {
   }
 
   /** Resolves when one side has ended the connection. */
-  async relay(proxy: SqlProxy): Promise<void> {
+  async relay(proxy: ServerProxy): Promise<void> {
     await Promise.race([
       this.#pass(proxy, 'requests', this.#client, this.#server),
       this.#pass(proxy, 'responses', this.#server, this.#client),
     ]);
   }
 
-  async #pass(proxy: SqlProxy, direction: Direction, from: Socket, to: Socket): Promise<void> {
+  async #pass(proxy: ServerProxy, direction: Direction, from: Socket, to: Socket): Promise<void> {
     for await (const bytes of chunksOf(from)) {
       if (direction === 'requests') await proxy.gate;
       if (!this.#isCut) await this.#passChunk(proxy, direction, bytes, to);
     }
     to.end();
+    if (direction === 'responses') this.callee.onBytes?.(this, direction, null);
   }
 
-  async #passChunk(proxy: SqlProxy, direction: Direction, bytes: Buffer, to: Socket) {
+  async #passChunk(proxy: ServerProxy, direction: Direction, bytes: Buffer, to: Socket) {
     const write = { direction, bytes, atMs: wallMs(), originOf: () => null };
     const send = (part: Buffer) => new Promise((resolve) => to.write(part, resolve));
     let sent = 0;
     let at = 0;
-    for (const message of this.conversation.messagesIn(write)) {
+    const messages = this.conversation.messagesIn(write);
+    if (direction === 'responses') this.callee.onBytes?.(this, direction, bytes);
+    for (const message of messages) {
       const action = proxy.observer(message, this);
       if (action !== null) {
         // In a pipeline, the earlier messages are not affected.
@@ -128,6 +161,7 @@ export class Link {
       }
       at += message.bytes ?? 0;
     }
+    if (direction === 'requests') this.callee.onBytes?.(this, direction, bytes);
     await send(bytes.subarray(sent));
   }
 }

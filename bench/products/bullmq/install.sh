@@ -1,0 +1,2 @@
+# Installs the servers.
+need postgres redis-server cc curl

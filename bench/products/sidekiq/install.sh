@@ -1,0 +1,3 @@
+# Installs Debian's Sidekiq.
+need postgres redis-server cc curl
+apt_install ruby-sidekiq ruby-pg ruby-webrick

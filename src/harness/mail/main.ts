@@ -1,0 +1,73 @@
+// The server of the recipe `mail`. It keeps the mails that it accepts in memory, and lists them over HTTP.
+
+import { once } from 'node:events';
+import { createServer, type ServerResponse } from 'node:http';
+import { buffer } from 'node:stream/consumers';
+import { SMTPServer } from 'smtp-server';
+import { host } from '../../cluster/services/placeholders.ts';
+import { waitUntil } from '../../cluster/wait-until.ts';
+import { decodeMail, type Mail } from '../../verification/requests/mail.ts';
+
+const mailBytesMax = 25 << 20;
+const mailsMax = 1000;
+const waitMsMax = 20_000;
+const [smtpPort, httpPort] = process.argv.slice(2).map(Number);
+const mails: Awaited<ReturnType<typeof describe>>[] = [];
+
+async function describe(mail: Mail) {
+  const { from = '', subject = '', body: text = '', html = '' } = await decodeMail(mail);
+  const links = `${text} ${html.replaceAll('&amp;', '&')}`.match(
+    /https?:\/\/[^\s<>"']*[^\s<>"'.,)\]]/g,
+  );
+  return { to: mail.to, from, subject, text, html, links: [...new Set(links)] };
+}
+
+async function respond(query: URLSearchParams, response: ServerResponse): Promise<void> {
+  const { to, wait = '0', ...others } = Object.fromEntries(query);
+  const send = (status: number, body: object) =>
+    void response
+      .writeHead(status, { 'content-type': 'application/json' })
+      .end(`${JSON.stringify(body)}\n`);
+  if (!/^\d+$/.test(wait) || Object.keys(others).length > 0)
+    return send(400, { error: 'the parameters are to=ADDRESS and wait=COUNT' });
+  const isWanted = (address: string) =>
+    to === undefined || address.toLowerCase() === to.toLowerCase();
+  const ask = () => {
+    const found = mails.filter((mail) => mail.to.some(isWanted));
+    return found.length < Number(wait) ? null : found;
+  };
+  const found = await waitUntil({ ask, everyMs: 20, timeoutMs: waitMsMax });
+  send(
+    found ? 200 : 404,
+    found ?? { error: `too few mails have arrived in ${waitMsMax / 1000} s` },
+  );
+}
+
+// A plus sign belongs to an address, as in ann+test@shop.test, and does not stand for a space.
+const http = createServer(({ url = '' }, response) =>
+  respond(new URLSearchParams(url.split('?')[1]?.replaceAll('+', '%2B')), response),
+);
+await once(http.listen(httpPort, host), 'listening');
+
+new SMTPServer({
+  // The proxy of `--requests` must be able to read each command by itself.
+  disabledCommands: ['STARTTLS'],
+  hidePIPELINING: true,
+  disableReverseLookup: true,
+  authOptional: true,
+  size: mailBytesMax,
+  rejectOversized: true,
+  onAuth: (_, __, done) => done(null, { user: 'anyone' }),
+  onData(stream, { envelope }, done) {
+    const to = envelope.rcptTo.map(({ address }) => address);
+    const keep = async (bytes: Buffer) => {
+      if (!stream.sizeExceeded && mails.push(await describe({ to, bytes })) > mailsMax)
+        mails.shift();
+      done();
+    };
+    buffer(stream).then(keep, done);
+  },
+})
+  // A client that resets its connection causes an error, which must not end the server.
+  .on('error', ({ message }) => console.error(message))
+  .listen(smtpPort, host);

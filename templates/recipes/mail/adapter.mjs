@@ -1,0 +1,3 @@
+// The sink has no leader and no workloads.
+
+export default () => ({ open: () => null, close: () => null, workloads: {} });
