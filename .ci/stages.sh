@@ -204,12 +204,12 @@ stage_postgres() {
 }
 
 stage_live() {
-  need postgres cc curl openssl psycopg2
+  need postgres redis-server cc curl openssl psycopg2
   vitest test/peers/vitest.config.ts test/peers/live/ --maxWorkers 2
 }
 
 stage_corpus() {
-  need postgres cc curl
+  need postgres redis-server cc curl
   vitest test/peers/vitest.config.ts test/peers/corpus/ --maxWorkers 1 --maxConcurrency 3
 }
 

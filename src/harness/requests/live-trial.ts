@@ -27,6 +27,7 @@ import type { TrialPlan } from '../../verification/requests/trial.ts';
 import type { ProgramEvent, Step } from '../../verification/trace/steps.ts';
 import { CommitHold } from './commit-hold.ts';
 import type { LiveService } from './live-service.ts';
+import { describeMail } from './mocks.ts';
 import type { PathSettings } from './recording.ts';
 import { deliversJob, isBlocking, type Queue } from './redis.ts';
 import { type Link, type Observer, program } from './server-proxy.ts';
@@ -275,9 +276,8 @@ export class LiveTrial implements TrialHost {
     if (this.injector.phase === null) return null;
     if (kind === 'redis') return this.#onCommand(message, link);
     if (message.route !== undefined) return this.#visit(message, link, kindsAt.http);
-    // A mail is one call, from its DATA command to the reply that accepts it.
-    const isMail = message.mail !== undefined || /^"data"$/i.test(message.text);
-    return isMail ? this.#visit(message, link, kindsAt.smtp) : null;
+    const part = describeMail(message, link.callee.peer);
+    return part && this.#visit(part, link, kindsAt.smtp);
   }
 
   /** Faults at the commands of a worker would test its library, and would not recur. */
@@ -407,11 +407,20 @@ export class LiveTrial implements TrialHost {
     const beganMs = this.nowMs();
     this.#isHolding = true;
     if (this.#plan.experiment.order.length > 1) await this.#awaitOthers(fault, commit);
-    else await this.#service.traffic.watch(Math.min(this.options.settleMs, this.timeMs / 2));
+    else await this.#awaitJob();
     // The hold itself is no sign that the request waits for its job.
     this.#service.traffic.onRelease();
     this.#isHolding = false;
     return this.nowMs() - beganMs;
+  }
+
+  async #awaitJob(): Promise<void> {
+    const { applications, traffic } = this.#service;
+    await traffic.sleepUntil(wallMs() + Math.min(this.options.settleMs, this.timeMs / 3));
+    await traffic.waitFor(
+      () => traffic.isQuietFor(liveTuning.quietMs) && !applications.isWorkerBusy(),
+      this.timeMs / 3,
+    );
   }
 
   /** Waits until the other requests have ended, or seem to wait for the held one. */

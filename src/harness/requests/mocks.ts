@@ -5,6 +5,7 @@ import type { Direction } from '../../foundation/faults/proxy/connection.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { httpHeadIn } from '../../verification/protocols/http.ts';
 import { HttpReader } from '../../verification/protocols/http-reader.ts';
+import { excerptOf, type Message } from '../../verification/protocols/message.ts';
 import { beginsHello } from '../../verification/protocols/tls.ts';
 import type { HttpMessage } from '../../verification/requests/http-message.ts';
 import type { Limitation } from '../../verification/requests/observations.ts';
@@ -73,4 +74,19 @@ export class Mocks extends Programs {
     const isReplayed = isRepeated && headers.get('idempotent-replayed') === 'true';
     this.effects.onCall(host, { ...request, method, url, status, isReplayed });
   }
+}
+
+/** A mail is one call, from its DATA command to the reply that accepts it. Other messages give null. */
+export function describeMail(message: Message, peer: string): Message | null {
+  const { mail, text } = message;
+  if (mail === undefined)
+    return /^"data"$/i.test(text) ? { ...message, role: 'request', text: 'a mail' } : null;
+  const recipients = excerptOf(mail.to.join(', '), 60);
+  return {
+    ...message,
+    role: 'response',
+    peer,
+    text: `a mail to ${recipients}`,
+    result: 'accepted',
+  };
 }

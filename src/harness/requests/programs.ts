@@ -14,8 +14,8 @@ import { Directory, type Snapshot } from './directory.ts';
 
 export class Programs {
   readonly nodes: readonly string[];
-  protected readonly cluster: Cluster;
-  protected readonly limit: WaitLimit;
+  readonly cluster: Cluster;
+  readonly limit: WaitLimit;
   readonly #directories: readonly Directory[];
 
   constructor(cluster: Cluster, limit: WaitLimit, nodes: readonly string[]) {

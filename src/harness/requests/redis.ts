@@ -1,5 +1,5 @@
-// The Redis of a search on real processes. One script copies all keys, and one puts them back, so workers keep
-// their connections and never see half of a state. Nothing here knows a particular library for jobs.
+// The Redis of a search on real processes. One script copies all keys, and one puts them back, so workers
+// keep their connections and never see half of a state. Nothing here knows a particular library for jobs.
 
 import { createHash } from 'node:crypto';
 import type { Redis as Client } from 'ioredis';

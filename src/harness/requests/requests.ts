@@ -80,15 +80,9 @@ export async function searchLive<Report>(
   { name, basePort, limit, progress, warn, timeMs = liveTuning.responseMs }: SearchOptions,
   report: (result: LiveResult) => Promise<Report>,
 ): Promise<Report> {
-  const {
-    command,
-    allow,
-    bails = false,
-    durationMs = null,
-    settleMs = trialTuning.realSettleMs,
-    ...lists
-  } = path;
-  const options = parseRequests({ ...lists, settleMs }, ofCommand);
+  const { command, allow, bails = false, durationMs = null, ...others } = path;
+  const { settleMs = trialTuning.realSettleMs } = others;
+  const options = parseRequests({ ...others, settleMs }, ofCommand);
   const selected = await selectServers(given);
   const allowed = await resolveAllowed(allow);
   const scratch = new TemporaryDirectory(join(tmpdir(), 'dsys-path-'));

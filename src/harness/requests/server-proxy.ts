@@ -1,5 +1,5 @@
-// Relays the connections of the applications to PostgreSQL, Redis and the mocks. An observer sees each message
-// before it is passed on, and can hold it or cut its connection. TLS to PostgreSQL ends here.
+// Relays the connections of the applications to PostgreSQL, Redis and the mocks. An observer sees each
+// message before it is passed on, and can hold it or cut its connection. TLS to PostgreSQL ends here.
 
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';

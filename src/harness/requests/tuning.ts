@@ -27,6 +27,6 @@ export const liveTuning = {
   /** So is a copy of Redis for each request. */
   redisKeysMax: 100_000,
   redisMiBMax: 32,
-  /** A job is held until its request has ended. A request that is quiet for this long may be waiting for it. */
+  /** A job is held until its request has ended. If that is quiet for this long, it may need the job. */
   jobHoldMs: 1000,
 } as const;

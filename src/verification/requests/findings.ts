@@ -31,7 +31,7 @@ const kinds = {
   },
   'failed-job': {
     text: 'has a job that stays unfinished after a fault',
-    fix: 'retry a job that fails, acknowledge it only when it is done, and make its writes in one transaction',
+    fix: 'retry a job that fails, acknowledge it only when it is done, and write in one transaction',
   },
   'no-effect': {
     text: 'reports success, but has no effect',
@@ -95,7 +95,7 @@ const kinds = {
   },
   partial: {
     text: 'fails, and leaves part of its effect until it is retried',
-    fix: 'make its writes in one transaction',
+    fix: 'make its writes in one transaction, and store any jobs in it too',
   },
   'refusal-writes': {
     text: 'is refused, but still changes data',
@@ -155,7 +155,7 @@ const repeatedCall = [
   'If the host recognizes the repetition in another way, let it respond with Idempotent-Replayed: true.',
 ];
 const partialCall =
-  'The usual fix: make the call or send the mail in a job, and store that job in the transaction of its rows.';
+  'The usual fix: make the call or send the mail in a job, and commit that job together with its rows.';
 
 /** A control: requests that are sent one after the other, without faults. */
 export type Serial = Pick<Trial, 'order'> & Partial<Pick<Trial, 'gapMs' | 'restarts' | 'variant'>>;
@@ -256,7 +256,7 @@ export function formatRemedies(
       : [splitsCall ? partialCall : fix]),
     `If it is harmless, add its id to ${wording.accept}:`,
     `  ${wording.formatAccept(id)}`,
-    ...formatWiderRemedy(finding, wording),
+    ...(concernsJob(finding) ? [] : formatWiderRemedy(finding, wording)),
   ];
 }
 

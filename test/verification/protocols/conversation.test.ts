@@ -202,3 +202,16 @@ test('SMTP: an accepted mail is whole, and has only its own recipients', () => {
     { to: ['eve@a'], bytes: Buffer.from(text) },
   ]);
 });
+
+test('Redis: a reply may be split at any byte', () => {
+  const reply = '*3\r\n$6\r\n+a\r\n:1\r\n*1\r\n:7\r\n$-1\r\n';
+  const sent = `>${command('EXEC')}${command('PING')}`;
+  const splits = Array.from(reply.slice(1), (_, at) => [
+    reply.slice(0, at + 1),
+    reply.slice(at + 1),
+  ]);
+  for (const parts of [...splits, [...reply]])
+    expect(
+      messagesOf(sent, ...[...parts, '+PONG\r\n'].map((part) => `<${part}`)).slice(2),
+    ).toMatchObject([{ name: 'EXEC' }, { name: 'PING', result: 'PONG' }]);
+});

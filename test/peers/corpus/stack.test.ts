@@ -1,0 +1,48 @@
+// The bugs that need Redis, a worker or a mock, and their corrected twins, on real processes.
+
+import { describe, expect, it } from 'vitest';
+import { payments, type Stack, searchDepot, worker } from '../live/depot.ts';
+import { posts } from '../live/shop.ts';
+
+const slow = { ...worker, command: [...worker.command, '2000'], count: 2 };
+const FIXED = '1';
+
+describe.concurrent('the usual stack', { timeout: 900_000 }, () => {
+  it.each<[string, string, Stack]>([
+    ['event', 'no-effect: items', {}],
+    ['notify', 'no-effect: payments', { services: { payments } }],
+    ['lost', 'lost-job: items.is_done', { services: { slow, worker: slow } }],
+    [
+      'lost',
+      'failed-job: items.is_done',
+      { services: { worker }, env: { FIXED, ON_ERROR: 'drop' } },
+    ],
+  ])('POST /%s fails with %s', async (route, id, stack) => {
+    const { failures } = await searchDepot(posts(route), stack);
+    expect(failures).toEqual([`POST /${route}: ${id}`]);
+  });
+
+  it.each<[string, string, Stack]>([
+    ['lost', 'waiting-job: retries', { services: { worker }, env: { FIXED, ON_ERROR: 'delay' } }],
+    ['lost', 'unread-list: jobs', { env: { FIXED } }],
+    ['secure', 'unreadable-server: payments', { services: { payments } }],
+  ])('POST /%s gets the warning %s', async (route, id, stack) => {
+    const { verdict, warnings } = await searchDepot(posts(route), stack);
+    expect([verdict, warnings]).toEqual([
+      'valid',
+      expect.arrayContaining([`POST /${route}: ${id}`]),
+    ]);
+  });
+
+  it('passes after the fixes', async () => {
+    const stack = { services: { payments, worker }, env: { FIXED } };
+    const result = await searchDepot(posts('early', 'event', 'pay', 'notify'), stack);
+    expect(result).toMatchObject({ verdict: 'valid', requests: Array(4).fill({ skipped: null }) });
+  });
+
+  it('ends with an error if a worker never connects', async () => {
+    const services = { worker: { ...worker, command: 'sleep 600' } };
+    const { error } = await searchDepot(posts('early'), { services });
+    expect(error.message).toContain('worker1 has not connected to any server');
+  });
+});

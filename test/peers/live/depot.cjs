@@ -1,0 +1,101 @@
+// A service with Redis, a worker, mail and a payment API. Its argument chooses the worker or the API's mock.
+// Each route has one bug, and with FIXED=1, it has the usual fix.
+
+const { execFile } = require('node:child_process');
+const { randomUUID } = require('node:crypto');
+const http = require('node:http');
+const https = require('node:https');
+const { setTimeout: sleep } = require('node:timers/promises');
+const { promisify } = require('node:util');
+
+const { DATABASE_URL, FIXED, ON_ERROR, PAYMENTS_URL, PORT, REDIS_URL, SMTP_PORT } = process.env;
+const [role, argument] = process.argv.slice(2);
+const ignore = () => undefined;
+const redis = role !== 'mock' && new (require('ioredis'))(REDIS_URL).on('error', ignore);
+
+async function transaction(work) {
+  const client = new (require('pg').Client)(DATABASE_URL).on('error', ignore);
+  await client.connect();
+  try {
+    await client.query('BEGIN');
+    const result = await work(async (text, ...values) => (await client.query(text, values)).rows);
+    await client.query('COMMIT');
+    return result;
+  } finally {
+    await client.end();
+  }
+}
+
+const add = async (sql, name) =>
+  (await sql('INSERT INTO items VALUES ($1) ON CONFLICT DO NOTHING RETURNING *', name))[0];
+const finish = (name) =>
+  transaction((sql) => sql('UPDATE items SET is_done = true WHERE name = $1 RETURNING 1', name));
+
+function sendMail(text) {
+  const words = `-fsS smtp://127.0.0.1:${SMTP_PORT} --mail-rcpt bob@depot.test -T -`.split(' ');
+  const sent = promisify(execFile)('curl', words);
+  sent.child.stdin.end(`Subject: Welcome\r\n\r\n${text}\r\n`);
+  return sent;
+}
+
+const routes = {
+  async early() {
+    await transaction((sql) => add(sql, 'early').then(() => FIXED || redis.lpush('jobs', 'early')));
+    if (FIXED) await redis.lpush('jobs', 'early');
+  },
+  async lost() {
+    if (!(await transaction((sql) => add(sql, 'lost'))) && !FIXED) return 409;
+    await redis.lpush('jobs', 'lost');
+  },
+  async event() {
+    if (await (FIXED ? redis.get('seen') : redis.getset('seen', 1))) return;
+    await transaction((sql) => add(sql, 'event'));
+    if (FIXED) await redis.set('seen', 1);
+  },
+  pay: () =>
+    transaction(async (sql) => {
+      if (!(await add(sql, 'pay'))) return;
+      const headers = FIXED ? { 'Idempotency-Key': 'pay' } : {};
+      const { ok } = await fetch(`${PAYMENTS_URL}/charges`, { method: 'POST', headers, body: '5' });
+      if (!ok) throw new Error('not charged');
+    }),
+  async notify() {
+    const { ok } = await fetch(`${PAYMENTS_URL}/notes`, { method: 'POST' });
+    return ok || !FIXED ? 200 : 502;
+  },
+  invite: ({ headers }) =>
+    transaction(async (sql) => {
+      if (await add(sql, 'invite')) await sendMail(`Open http://${headers.host}/join.`);
+    }),
+  join: async () => ((await finish('invite')).length > 0 ? 200 : 404),
+  async secure() {
+    await new Promise((resolve) => https.get(PAYMENTS_URL.replace('http', 'https')).on('error', resolve));
+    await transaction((sql) => add(sql, 'secure'));
+  },
+};
+
+/** It connects at once, but takes jobs only after a while. A crash loses its job, so it begins with those. */
+async function work() {
+  await sleep(Number(argument ?? 0));
+  await transaction((sql) => sql(`UPDATE items SET is_done = true WHERE name IN ('early', 'lost')`));
+  const reactions = { drop: ignore, delay: (name) => redis.zadd('retries', Date.now(), name) };
+  const onError = reactions[ON_ERROR] ?? ((name) => redis.lpush('jobs', name));
+  for (;;) {
+    const [, name] = await redis.brpop('jobs', 0);
+    await finish(name).catch(() => onError(name));
+  }
+}
+
+let calls = 0;
+function charge(_, response) {
+  if (++calls > Number(process.env.CALLS_MAX)) throw new Error('too many calls');
+  response.end(randomUUID());
+}
+
+async function serve(request, response) {
+  const route = routes[request.url.slice(1)] ?? (async () => 404);
+  response.writeHead((await route(request).catch(() => 500)) ?? 200).end();
+}
+
+if (role === 'worker') work();
+else http.createServer(role === 'mock' ? charge : serve).listen(argument ?? PORT, '127.0.0.1');
