@@ -69,9 +69,10 @@ export function accepts(id: string, finding: Finding): boolean {
   );
 }
 
-/** True if `other` would add nothing to the report of `one`. */
+/** True if `other` would add nothing to the report of `one`, except perhaps a further request. */
 export function covers(one: Finding, other: Finding): boolean {
-  return accepts(identify([one]), other) && groupByCause([one, other]).length === 1;
+  const id = identify([{ ...one, plan: other.plan }]);
+  return accepts(id, other) && groupByCause([one, other]).length === 1;
 }
 
 export function expectId(id: string, option: string): void {
