@@ -33,6 +33,7 @@ import type { LiveService } from './live-service.ts';
 import { isStartFailure, LiveTrial, type Waiting } from './live-trial.ts';
 import { type PathSettings, Recording } from './recording.ts';
 import { leastPatience, type Patience } from './traffic.ts';
+import type { UsualQueues } from './trial-jobs.ts';
 import { liveTuning } from './tuning.ts';
 
 export interface Steps {
@@ -61,8 +62,7 @@ export class LiveRuns implements RealRunners {
   readonly #settings: PathSettings;
   /** How to wait for each request, by its id. Its runs without faults show that. */
   readonly #patience = new Map<string, Patience>();
-  /** The queues in Redis that grow even without a fault, such as that of completed jobs. */
-  readonly #usualQueues = new Set<string>();
+  readonly #usualQueues: UsualQueues = new Map();
   /** The requests of the survey, with an asterisk for each segment that differs in the first run. */
   #known: readonly PathRequest[] = [];
   #baseline: readonly PathRequest[] = [];
@@ -153,7 +153,7 @@ export class LiveRuns implements RealRunners {
 
   async #runPath(afterStart?: () => Promise<void>): Promise<PathRun> {
     const { applications, cluster, entry, traffic } = this.#service;
-    const { count } = traffic;
+    const { sqlCount } = traffic;
     const { requests, failure, beganMs } = await this.#record(undefined, afterStart);
     const { missing } = applications;
     const last = requests.findLast(({ outcome }) => outcome?.isSuccess === false);
@@ -183,7 +183,7 @@ export class LiveRuns implements RealRunners {
         'send what it expects, such as the header X-Forwarded-Proto: https, a login or the final URL; ' +
           'if it redirects after a success, let it use DATABASE_URL',
       );
-    if (traffic.count === count && hasResponse)
+    if (traffic.sqlCount === sqlCount && hasResponse)
       throw provesNothing(
         explain(`the application has not connected to dsys's database`),
         'let it take the address from DATABASE_URL, or from PGHOST and PGPORT',
@@ -232,7 +232,7 @@ export class LiveRuns implements RealRunners {
       writes,
       shapes: [...traffic.routine.keys()],
       catalog: database.log.listTables(true),
-      mailServers: [...mocks.effects.mailServers],
+      mailServers: this.#service.mailServers,
       outsidePlaces: [...mocks.effects.places],
     };
     this.#idleTables = new Set(writes.map(({ table }) => table));

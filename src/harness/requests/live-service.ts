@@ -123,6 +123,19 @@ export class LiveService {
     return [...new Set(this.mocks.nodes.map((node) => this.#nameMock(node)))];
   }
 
+  /** The path may send no mail at all, although a fault makes the service mail its administrators. */
+  get mailServers(): readonly string[] {
+    const declared = this.mocks.nodes.filter((node) =>
+      serviceOf(this.cluster, node)?.ports.includes('smtp'),
+    );
+    return [
+      ...new Set([
+        ...declared.map((node) => this.#nameMock(node)),
+        ...this.mocks.effects.mailServers,
+      ]),
+    ];
+  }
+
   /** Runs the setup. An application may create its tables when it first starts, so that is part of it. */
   async setUp(settleMs: number): Promise<void> {
     const { cluster, limit, applications, database, mocks } = this;

@@ -18,7 +18,6 @@ import type { Exclusion } from '../../verification/requests/exclusions.ts';
 import type {
   Attempt,
   Call,
-  Jobs,
   Limitation,
   TrialObservations,
 } from '../../verification/requests/observations.ts';
@@ -29,17 +28,17 @@ import { CommitHold } from './commit-hold.ts';
 import type { LiveService } from './live-service.ts';
 import { describeMail } from './mocks.ts';
 import type { PathSettings } from './recording.ts';
-import { deliversJob, isBlocking, type Queue } from './redis.ts';
+import { deliversJob, isBlocking } from './redis.ts';
 import { type Link, type Observer, program } from './server-proxy.ts';
 import { type Patience, shapeOf } from './traffic.ts';
+import { TrialJobs, type UsualQueues } from './trial-jobs.ts';
 import { liveTuning } from './tuning.ts';
 
 export interface Waiting {
   readonly patience: Patience;
   /** If true, each wait takes its whole time, even if the service seems to have ended its work. */
   readonly isFull: boolean;
-  /** The queues that are not awaited. A control adds those that it leaves longer. */
-  readonly usualQueues: Set<string>;
+  readonly usualQueues: UsualQueues;
 }
 
 const kindsAt = {
@@ -51,16 +50,7 @@ const kindsAt = {
 export const faultKinds = kindsAt.http;
 /** Whether these are sent depends on the connection that the pool has chosen, so they get no faults. */
 const incidental = [handshake, 'prepare', 'Sync', 'empty statement'];
-const incidentalCommands = [
-  handshake,
-  'PING',
-  'QUIT',
-  'SCRIPT',
-  'MULTI',
-  'EXEC',
-  'WATCH',
-  'UNWATCH',
-];
+const incidentalCommand = /^(handshake|PING|QUIT|SCRIPT|MULTI|EXEC|(UN)?WATCH)$/;
 
 /** If a commit is to be held, the other requests of the race must wait until its statement has run. */
 class Injector extends CallList {
@@ -88,6 +78,7 @@ export class LiveTrial implements TrialHost {
   readonly #plan: TrialPlan;
   readonly #waiting: Waiting;
   readonly #attempts: Attempts;
+  readonly #jobs: TrialJobs;
   readonly #beganMs = wallMs();
   readonly #exclusions: Exclusion[] = [];
   readonly #limitations: Limitation[] = [];
@@ -95,9 +86,7 @@ export class LiveTrial implements TrialHost {
   readonly #previous = new Map<Link, string>();
   readonly #progress = new Map<Link, readonly string[]>();
   #responses = 0;
-  #running = 0;
-  #jobCount = 0;
-  #isHolding = false;
+
   #isHit = false;
   #killed: Promise<void> | null = null;
   /** Settles when the server has its usual settings again, after the hold of a commit. */
@@ -115,6 +104,7 @@ export class LiveTrial implements TrialHost {
     this.#service = service;
     this.#plan = plan;
     this.#waiting = waiting;
+    this.#jobs = new TrialJobs(service, plan.experiment, waiting.usualQueues);
     this.#attempts = new Attempts(this, plan.experiment, requests);
   }
 
@@ -129,7 +119,10 @@ export class LiveTrial implements TrialHost {
       return this.#released;
     });
     const attempts = this.#attempts.all;
-    const jobs = await this.#observeJobs();
+    for (const queue of await this.#jobs.learnQueues())
+      if (queue.isList) this.#limitations.push({ kind: 'unread-list', detail: queue.name });
+      else this.#exclude(`any jobs in ${queue.name}`, 'late');
+    const jobs = await this.#jobs.observe();
     const { writes, exclusions, reusedKey } = await service.readEffects(name, attempts.length || 1);
     const own = writes.map((write) => ({ ...write, atMs: write.atMs - this.#beganMs }));
     return {
@@ -163,7 +156,10 @@ export class LiveTrial implements TrialHost {
     await this.untilServersListen();
     const { traffic } = this.#service;
     if (isFull) await traffic.watch(ms);
-    if (await traffic.settle(patience, ms, () => this.#haveJobsEnded())) return;
+    // A job in a queue may wait for a busy worker, or for its retry. A full wait has given it that time.
+    const haveJobsEnded = async () =>
+      (isFull || !(await this.#jobs.observe())?.waitingIn.length) && this.#jobs.areIdle();
+    if (await traffic.settle(patience, ms, haveJobsEnded)) return;
     if (ms >= this.options.settleMs && !traffic.isQuietFor(ms / 2))
       this.#exclusions.push({
         name: `the end of the work of ${this.#plan.experiment.name}`,
@@ -187,7 +183,7 @@ export class LiveTrial implements TrialHost {
   }
 
   onSend(): void {
-    this.#running += 1;
+    this.#jobs.runningRequests += 1;
   }
 
   onAttempt(attempt: Attempt): void {
@@ -209,7 +205,7 @@ export class LiveTrial implements TrialHost {
     });
     this.#note('test', { kind: 'message', message: response });
     this.#responses += 1;
-    this.#running -= 1;
+    this.#jobs.runningRequests -= 1;
     this.#service.traffic.onResponse();
   }
 
@@ -224,6 +220,7 @@ export class LiveTrial implements TrialHost {
     await this.#service.traffic.sleepUntil(earliestMs);
     const before = [...this.injector.calls];
     if (restarts.length > 0) await this.#restart();
+    await this.#service.redis?.markQueues();
     traffic.begin();
     await this.#attempts.sendAll(faults[0]);
     await this.wait(settleMs);
@@ -245,31 +242,6 @@ export class LiveTrial implements TrialHost {
     }
   }
 
-  /** A job in a queue may wait for a busy worker, or for its retry. A full wait has given it that time. */
-  async #haveJobsEnded(): Promise<boolean> {
-    if (!this.#waiting.isFull && (await this.#listQueues()).length > 0) return false;
-    return this.#jobCount === 0 || !this.#service.applications.isWorkerBusy();
-  }
-
-  async #listQueues(): Promise<readonly Queue[]> {
-    const grown = (await this.#service.redis?.listGrown()) ?? [];
-    return grown.filter(({ name }) => !this.#waiting.usualQueues.has(name));
-  }
-
-  async #observeJobs(): Promise<Jobs | undefined> {
-    const { redis } = this.#service;
-    const { kind, order, restarts } = this.#plan.experiment;
-    if (redis === null) return undefined;
-    const isPlain = kind === 'serial' && order.length === 1 && !restarts;
-    for (const { name, isList } of isPlain ? await redis.listGrown() : []) {
-      this.#waiting.usualQueues.add(name);
-      if (isList) this.#limitations.push({ kind: 'unread-list', detail: name });
-      else this.#exclude(`any jobs in ${name}`, 'late');
-    }
-    const names = (await this.#listQueues()).map(({ name }) => name);
-    return { count: this.#jobCount, waitingIn: [...new Set(names)].sort() };
-  }
-
   #onMessage(message: Message, link: Link): ReturnType<Observer> {
     const { kind } = link.callee;
     if (kind === 'postgres') return this.#onStatement(message, link);
@@ -284,34 +256,15 @@ export class LiveTrial implements TrialHost {
   #onCommand(message: Message, link: Link): ReturnType<Observer> {
     const { role, name } = message;
     const { worker } = link.callee;
-    if (deliversJob(message)) return () => this.#holdJob(message);
+    if (deliversJob(message))
+      return () =>
+        this.#jobs.hold(this.timeMs).then(() => this.#note(program, { kind: 'message', message }));
     if (worker !== undefined) this.#exclude(worker, 'worker');
-    if (
-      worker !== undefined ||
-      role === 'data' ||
-      isBlocking(message) ||
-      incidentalCommands.includes(name)
-    )
-      return null;
-    if (this.#running === 0 && this.#service.traffic.isRoutine(message)) return null;
-    return this.#visit(
-      { ...message, name: name.replace(/^EVALSHA .*/, 'EVAL') },
-      link,
-      kindsAt.redis,
-    );
-  }
-
-  /** Otherwise chance would decide whether a job overtakes its request. One experiment lets it do so. */
-  async #holdJob(message: Message): Promise<void> {
-    const { traffic } = this.#service;
-    const { order } = this.#plan.experiment;
-    const mayPass = () =>
-      this.#running === 0 ||
-      (this.#isHolding ? order.length === 1 : traffic.isQuietFor(liveTuning.jobHoldMs));
-    this.#jobCount += 1;
-    await traffic.waitFor(mayPass, this.timeMs);
-    traffic.onRelease();
-    this.#note(program, { kind: 'message', message });
+    const isRoutine = this.#jobs.runningRequests === 0 && this.#service.traffic.isRoutine(message);
+    const isIncidental = role === 'data' || incidentalCommand.test(name) || isBlocking(message);
+    if (worker !== undefined || isRoutine || isIncidental) return null;
+    const named = { ...message, name: name.replace(/^EVALSHA .*/, 'EVAL') };
+    return this.#visit(named, link, kindsAt.redis);
   }
 
   #onStatement(message: Message, link: Link): ReturnType<Observer> {
@@ -405,22 +358,13 @@ export class LiveTrial implements TrialHost {
   /** Returns how long the request was held. A single one is held while its job runs. */
   async #hold(fault: CallFault, commit?: CommitHold): Promise<number> {
     const beganMs = this.nowMs();
-    this.#isHolding = true;
+    this.#jobs.isRequestHeld = true;
     if (this.#plan.experiment.order.length > 1) await this.#awaitOthers(fault, commit);
-    else await this.#awaitJob();
+    else await this.#jobs.letRun(Math.min(this.options.settleMs, this.timeMs / 3), this.timeMs / 3);
     // The hold itself is no sign that the request waits for its job.
     this.#service.traffic.onRelease();
-    this.#isHolding = false;
+    this.#jobs.isRequestHeld = false;
     return this.nowMs() - beganMs;
-  }
-
-  async #awaitJob(): Promise<void> {
-    const { applications, traffic } = this.#service;
-    await traffic.sleepUntil(wallMs() + Math.min(this.options.settleMs, this.timeMs / 3));
-    await traffic.waitFor(
-      () => traffic.isQuietFor(liveTuning.quietMs) && !applications.isWorkerBusy(),
-      this.timeMs / 3,
-    );
   }
 
   /** Waits until the other requests have ended, or seem to wait for the held one. */

@@ -43,7 +43,8 @@ export class Mocks extends Programs {
     const { protocol } = link.conversation;
     if (bytes && (beginsHello(bytes) || (protocol !== 'http' && protocol !== 'smtp')))
       this.#unreadable.add(link.callee.peer);
-    const head = bytes && protocol === 'http' && !this.#exchanges.has(link) && httpHeadIn(bytes);
+    const head =
+      bytes && direction === 'requests' && !this.#exchanges.has(link) && httpHeadIn(bytes);
     // Only the head of the response matters, so it is read like the response to HEAD.
     if (head)
       this.#exchanges.set(link, {

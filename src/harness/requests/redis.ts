@@ -65,10 +65,13 @@ export class Redis {
   /** Each key gets the time to live that it had when it was saved. */
   async restore(keys: Buffer): Promise<void> {
     await this.#run(restore, keys);
+  }
+
+  async markQueues(): Promise<void> {
     this.#sizes = new Map((await this.#measure()).map(([key, size]) => [String(key), size]));
   }
 
-  /** Returns the queues that are longer than after the latest `restore`. */
+  /** Returns the queues that are longer than at the latest `markQueues`. */
   async listGrown(): Promise<readonly Queue[]> {
     return (await this.#measure())
       .filter(([key, size]) => size > (this.#sizes.get(String(key)) ?? 0))

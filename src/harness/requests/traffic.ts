@@ -44,6 +44,8 @@ export class Traffic {
   needed = leastPatience;
   /** The number of statements, without those that only begin or give up the work of others. */
   count = 0;
+  /** The same without calls and mails. */
+  sqlCount = 0;
   /** The number of jobs that Redis has given to waiting workers. */
   jobCount = 0;
   hasBackgroundWork = false;
@@ -75,10 +77,12 @@ export class Traffic {
   }
 
   onMessage(message: Message, { callee, conversation }: Link): void {
+    const { count } = this;
     if (callee.kind === 'redis') this.#onCommand(message, callee.worker);
     else if (message.role === 'response' || message.mail) this.#onResult(message);
     else if (conversation.protocol === 'smtp')
       this.#onWork(this.#hasResponded ? wallMs() - this.#activeMs : null);
+    if (callee.kind === 'postgres') this.sqlCount += this.count - count;
   }
 
   /** Called when a request or a job goes on after a hold. */

@@ -29,6 +29,7 @@ it('restores all databases of Redis, with binary keys and expiry, while a worker
   const job = worker.brpop('jobs', 0);
   await client.multi().del(key).set('new', 1).exec();
   await redis.restore(saved);
+  await redis.markQueues();
   expect(await client.mgetBuffer(key, 'new')).toEqual([key, null]);
   expect(await client.ttl(key)).toBeGreaterThan(0);
   await client
