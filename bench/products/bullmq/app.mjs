@@ -15,7 +15,9 @@ async function connected(work) {
 
 async function create(db, queue, name) {
   await db.query('BEGIN');
-  const { rowCount } = await db.query('INSERT INTO reports VALUES ($1) ON CONFLICT DO NOTHING', [name]);
+  const { rowCount } = await db.query('INSERT INTO reports VALUES ($1) ON CONFLICT DO NOTHING', [
+    name,
+  ]);
   if (name === 'early') await queue.add(name, {});
   await db.query('COMMIT');
   if (name === 'lost' && rowCount === 0) return 409;

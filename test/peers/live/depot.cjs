@@ -60,6 +60,7 @@ const routes = {
       if (!ok) throw new Error('not charged');
     }),
   async notify() {
+    await transaction((sql) => sql('TABLE items'));
     const { ok } = await fetch(`${PAYMENTS_URL}/notes`, { method: 'POST' });
     return ok || !FIXED ? 200 : 502;
   },
@@ -69,7 +70,9 @@ const routes = {
     }),
   join: async () => ((await finish('invite')).length > 0 ? 200 : 404),
   async secure() {
-    await new Promise((resolve) => https.get(PAYMENTS_URL.replace('http', 'https')).on('error', resolve));
+    await new Promise((resolve) =>
+      https.get(PAYMENTS_URL.replace('http', 'https')).on('error', resolve),
+    );
     await transaction((sql) => add(sql, 'secure'));
   },
 };
@@ -77,7 +80,9 @@ const routes = {
 /** It connects at once, but takes jobs only after a while. A crash loses its job, so it begins with those. */
 async function work() {
   await sleep(Number(argument ?? 0));
-  await transaction((sql) => sql(`UPDATE items SET is_done = true WHERE name IN ('early', 'lost')`));
+  await transaction((sql) =>
+    sql(`UPDATE items SET is_done = true WHERE name IN ('early', 'lost')`),
+  );
   const reactions = { drop: ignore, delay: (name) => redis.zadd('retries', Date.now(), name) };
   const onError = reactions[ON_ERROR] ?? ((name) => redis.lpush('jobs', name));
   for (;;) {
