@@ -31,7 +31,7 @@ export interface HeldRequest {
 export class HttpProxy {
   /** While this is null, requests are only passed on. */
   onRequest: ((held: HeldRequest) => void) | null = null;
-  /** The connections of the path whose requests are not seen. */
+  /** The connections whose requests are not seen. */
   readonly relayed = new Set<string>();
   readonly #port: number;
   readonly #signal: AbortSignal;

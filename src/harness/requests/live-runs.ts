@@ -226,6 +226,7 @@ export class LiveRuns implements RealRunners {
     this.#known = maskNames(run.requests, this.#baseline);
     await traffic.watch(settleMs);
     const late = await this.#service.readEffects('background work');
+    this.#surveyed?.addLateEffects(late.writes);
     const ofPath = [...run.requests.flatMap((each) => each.writes), ...late.writes];
     await observeIdle();
     const idle: IdleObservations = {
@@ -285,13 +286,16 @@ export class LiveRuns implements RealRunners {
     const isExpected = order.some((id) => this.#surveyed?.find(id)?.seen.outcome?.isSuccess);
     if (isExpected && !(kind === 'race' ? hasSuccess : attempts[0]?.isSuccess))
       return { ...noRun, failure: `it gets ${attempts.map(formatOutcome)[0]}` };
-    const direct = this.#surveyed?.listDirectWrites(String(order[0])).filter(isOwn) ?? [];
+    const [direct = [], all = []] = (['response', 'next request'] as const).map((until) =>
+      this.#surveyed?.listEffectsOf(String(order[0]), until).filter(isOwn),
+    );
     if (direct.length > 0 && !hasEffect) return { ...noRun, failure: 'it no longer changes rows' };
     const tables = new Set([
       ...this.#settings.options.ignore,
       ...(writes ?? []).map(({ table }) => table),
     ]);
-    const lacking = direct.find(({ table }) => !tables.has(table));
+    // The service may also remember that it has enqueued a job, as with a limit for mails.
+    const lacking = all.find(({ table }) => !tables.has(table));
     const sent = new Set(trial.calls.map(({ name }) => name));
     const reads = [...(this.#surveyed?.find(String(order[0]))?.reads ?? [])].filter(
       (name) => !sent.has(name),
@@ -342,7 +346,7 @@ export class LiveRuns implements RealRunners {
         this.#plainMs,
       );
     if (isSingle && waiting.isFull && observed.attempts[0]?.isSuccess)
-      this.#patience.set(id, longestOf([waiting.patience, this.#service.traffic.needed]));
+      this.#patience.set(id, longestOf([waiting.patience, this.#findPatience(observed)]));
     this.steps.set(plan, { steps: trial.steps, trial: observed });
     return {
       ...noRun,
@@ -350,6 +354,14 @@ export class LiveRuns implements RealRunners {
       failure: trial.failure,
       crashes: trial.crashes,
     };
+  }
+
+  /** A poll such as `SELECT run_jobs()` looks the same when it finds work, so only the log shows that work. */
+  #findPatience({ writes, attempts }: TrialObservations): Patience {
+    const { needed } = this.#service.traffic;
+    const isLater = ({ table, atMs }: TimedWrite) =>
+      atMs > Number(attempts[0]?.endedMs) + 1 && !this.#idleTables.has(table);
+    return writes?.some(isLater) ? { ...needed, awaitsPolls: true } : needed;
   }
 
   #listLimitations(

@@ -178,7 +178,7 @@ export class LiveService {
         `the mock ${await this.mocks.describeExit(missing)}`,
         missing,
       ),
-      hint: 'it must survive repeated calls and broken connections',
+      hint: 'a mock must survive repeated calls and broken connections; a worker needs `application: true`',
     });
   }
 
@@ -272,7 +272,10 @@ export class LiveService {
   async #accept(socket: Socket, { to, target: port }: Route): Promise<void> {
     const { applications, cluster, entry, mocks, proxy } = this;
     if (port === ownPorts(cluster, entry).client) return this.http.accept(socket);
-    if (applications.nodes.includes(to)) return relay(socket, port);
+    if (applications.nodes.includes(to)) {
+      this.http.relayed.add(`calls to ${to}, which is an application and not a mock`);
+      return relay(socket, port);
+    }
     if (to === databaseNode) return proxy.accept(socket);
     if (to === redisNode)
       return proxy.accept(socket, {

@@ -19,6 +19,7 @@ import type {
   Attempt,
   Call,
   Limitation,
+  OutsideObservations,
   TrialObservations,
 } from '../../verification/requests/observations.ts';
 import { formatOutcome } from '../../verification/requests/survey.ts';
@@ -112,18 +113,17 @@ export class LiveTrial implements TrialHost {
   async run(earliestMs: number): Promise<TrialObservations> {
     const service = this.#service;
     const { experiment, faults } = this.#plan;
-    const { kind, name, variant } = experiment;
+    const { kind, name, order, restarts, variant } = experiment;
     service.observer = (message, link) => this.#onMessage(message, link);
     const calls = await this.#send(earliestMs).finally(() => {
       service.observer = null;
       return this.#released;
     });
     const attempts = this.#attempts.all;
-    for (const queue of await this.#jobs.learnQueues())
-      if (queue.isList) this.#limitations.push({ kind: 'unread-list', detail: queue.name });
-      else this.#exclude(`any jobs in ${queue.name}`, 'late');
+    const effects = await service.readEffects(name, attempts.length || 1);
+    const { writes, exclusions, reusedKey } = effects;
+    if (kind === 'serial' && order.length === 1 && !restarts) await this.#examineControl(effects);
     const jobs = await this.#jobs.observe();
-    const { writes, exclusions, reusedKey } = await service.readEffects(name, attempts.length || 1);
     const own = writes.map((write) => ({ ...write, atMs: write.atMs - this.#beganMs }));
     return {
       location: null,
@@ -242,6 +242,20 @@ export class LiveTrial implements TrialHost {
     }
   }
 
+  /** What does not work even without faults is the same in all runs, so no comparison would show it. */
+  async #examineControl({ writes, exclusions }: OutsideObservations): Promise<void> {
+    const { releasedMs } = this.#jobs;
+    if (releasedMs && writes.every(({ atMs }) => atMs < releasedMs))
+      this.#limitations.push({ kind: 'empty-job' });
+    for (const queue of await this.#jobs.learnQueues())
+      if (this.#jobs.isUnread(queue))
+        this.#limitations.push({ kind: 'unread-list', detail: queue.name });
+      else this.#exclude(`any jobs in ${queue.name}`, 'late');
+    for (const { name, reason } of exclusions)
+      if (reason === 'refused-call' && !/^(GET|HEAD) /.test(name))
+        this.#limitations.push({ kind: reason, detail: name });
+  }
+
   #onMessage(message: Message, link: Link): ReturnType<Observer> {
     const { kind } = link.callee;
     if (kind === 'postgres') return this.#onStatement(message, link);
@@ -260,7 +274,9 @@ export class LiveTrial implements TrialHost {
       return () =>
         this.#jobs.hold(this.timeMs).then(() => this.#note(program, { kind: 'message', message }));
     if (worker !== undefined) this.#exclude(worker, 'worker');
-    const isRoutine = this.#jobs.runningRequests === 0 && this.#service.traffic.isRoutine(message);
+    const { traffic } = this.#service;
+    const isRoutine =
+      this.#jobs.runningRequests === 0 ? traffic.isRoutine(message) : traffic.looksForWork(message);
     const isIncidental = role === 'data' || incidentalCommand.test(name) || isBlocking(message);
     if (worker !== undefined || isRoutine || isIncidental) return null;
     const named = { ...message, name: name.replace(/^EVALSHA .*/, 'EVAL') };

@@ -81,8 +81,8 @@ export class Recording {
   readonly #exclusions: Exclusion[] = [];
   /** For each bypass, the number of requests before it. */
   readonly #bypasses: number[] = [];
-  /** The calls and mails. They are no part of the state. */
-  #outside: readonly TimedWrite[] = [];
+  /** The effects that are no part of the state, such as calls and mails. */
+  #others: readonly TimedWrite[] = [];
   #knowsPort = false;
   /** The service's count of statements when it had finished the work of all requests so far. */
   #settledCount = Number.POSITIVE_INFINITY;
@@ -131,7 +131,7 @@ export class Recording {
     }
     await this.#readLog();
     this.#state = await database.getState();
-    this.#outside = (await mocks.effects.take()).writes;
+    this.#others = (await mocks.effects.take()).writes;
     for (const { seen, sentMs, endedMs } of this.#all) {
       const onlyReads = this.#all.every(
         (each) => each.sentMs !== sentMs || each.seen.method === 'GET',
@@ -142,14 +142,19 @@ export class Recording {
     }
   }
 
-  /** Returns what a request has written before its response, unless others were running with it. */
-  listDirectWrites(id: string): readonly TimedWrite[] {
+  /** Adds the effects that have followed the end of the path. */
+  addLateEffects(writes: readonly TimedWrite[]): void {
+    this.#others = [...this.#others, ...writes];
+  }
+
+  /** Returns the effects of a request, unless others were running with it. */
+  listEffectsOf(id: string, until: 'response' | 'next request'): readonly TimedWrite[] {
     const own = this.find(id);
     const overlaps = (each: Recorded) =>
       each !== own && each.sentMs <= Number(own?.endedMs) && each.endedMs >= Number(own?.sentMs);
-    return own === undefined || this.#all.some(overlaps)
-      ? []
-      : this.#listEffects(own.sentMs, own.endedMs + 1);
+    if (own === undefined || this.#all.some(overlaps)) return [];
+    const untilMs = until === 'response' ? own.endedMs + 1 : this.#findNextMs(own.sentMs);
+    return this.#listEffects(own.sentMs, untilMs);
   }
 
   /** Returns the time of the last write that differs from the other recording, and so may store a time. */
@@ -165,7 +170,7 @@ export class Recording {
   }
 
   #listEffects(fromMs: number, untilMs: number): readonly TimedWrite[] {
-    return this.#listWrites(fromMs, untilMs, [...this.#state.writes, ...this.#outside]);
+    return this.#listWrites(fromMs, untilMs, [...this.#state.writes, ...this.#others]);
   }
 
   #listWrites(fromMs: number, untilMs: number, all = this.#state.writes): readonly TimedWrite[] {

@@ -29,18 +29,19 @@ const restore = `redis.call('FLUSHALL')
     redis.call('SELECT', each[1])
     redis.call('RESTORE', each[2], each[3], each[4])
   end`;
-/** Jobs wait in lists and sorted sets. Those that expire hold something else, such as a rate limit. */
+/** Jobs wait in lists, sorted sets and streams. Those that expire hold something else, such as a rate limit. */
 const measureQueues = `local all = {}
-  ${forEachKey(`local command = ({ list = 'LLEN', zset = 'ZCARD' })[redis.call('TYPE', key).ok]
+  ${forEachKey(`local type = redis.call('TYPE', key).ok
+    local command = ({ list = 'LLEN', zset = 'ZCARD', stream = 'XLEN' })[type]
     if command and redis.call('PTTL', key) < 0 then
-      all[#all + 1] = { db .. ' ' .. key, redis.call(command, key), command }
+      all[#all + 1] = { db .. ' ' .. key, redis.call(command, key), type }
     end`)}
   return all`;
 
-/** A list or a sorted set. Its name has an asterisk for each generated part. */
+/** A list, a sorted set or a stream. Its name has an asterisk for each generated part. */
 export interface Queue {
   readonly name: string;
-  readonly isList: boolean;
+  readonly type: string;
 }
 
 export class Redis {
@@ -75,9 +76,9 @@ export class Redis {
   async listGrown(): Promise<readonly Queue[]> {
     return (await this.#measure())
       .filter(([key, size]) => size > (this.#sizes.get(String(key)) ?? 0))
-      .map(([key, , command]) => ({
+      .map(([key, , type]) => ({
         name: withoutValues(String(key).replace(/^\d+ /, '')).replaceAll(/[?\s,\p{Cc}]+/gu, '*'),
-        isList: String(command) === 'LLEN',
+        type: String(type),
       }));
   }
 
@@ -85,7 +86,7 @@ export class Redis {
     this.#client.disconnect();
   }
 
-  #measure(): Promise<readonly [key: Buffer, size: number, command: Buffer][]> {
+  #measure(): Promise<readonly [key: Buffer, size: number, type: Buffer][]> {
     return this.#run(measureQueues);
   }
 

@@ -93,7 +93,8 @@ export class Traffic {
   #onCommand(message: Message, worker = ''): void {
     const times = { firstMs: wallMs(), lastMs: wallMs() };
     const shape = shapeOf(message);
-    if (this.#isIdle) this.routine.set(shape, times);
+    if (this.#isIdle && worker === '')
+      this.routine.set(shape + (findsNothing(message) ? emptyMark : ''), times);
     // Like a LISTEN, this shows that the worker has started.
     if (isBlocking(message) && !this.seen.has(worker + shape))
       this.seen.set(worker + shape, { ...times, isListen: true });
@@ -182,6 +183,11 @@ export class Traffic {
   isRoutine(message: Message): boolean {
     const shape = shapeOf(message);
     return this.routine.has(shape) || this.routine.has(shape + emptyMark);
+  }
+
+  /** True if the idle service sends this too, and then finds nothing. */
+  looksForWork(message: Message): boolean {
+    return this.routine.has(shapeOf(message) + emptyMark);
   }
 
   isQuietFor(ms: number): boolean {

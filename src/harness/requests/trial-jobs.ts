@@ -14,6 +14,8 @@ export type UsualQueues = Map<string, readonly Queue[]>;
 export class TrialJobs {
   runningRequests = 0;
   isRequestHeld = false;
+  /** The time of day at which a worker got the first job of a request. */
+  releasedMs: number | undefined;
   #count = 0;
   readonly #service: LiveService;
   readonly #trial: Trial;
@@ -32,7 +34,9 @@ export class TrialJobs {
         ? this.#trial.order.length === 1
         : traffic.isQuietFor(liveTuning.jobHoldMs);
     this.#count += 1;
+    const isOfRequest = this.runningRequests > 0;
     await traffic.waitFor(() => this.runningRequests === 0 || mayGoAhead(), timeoutMs);
+    if (isOfRequest) this.releasedMs ??= wallMs();
     traffic.onRelease();
   }
 
@@ -43,16 +47,19 @@ export class TrialJobs {
     await traffic.waitFor(() => traffic.isQuietFor(liveTuning.quietMs) && this.areIdle(), extraMs);
   }
 
+  /** A stream keeps the entries that a worker has read, and a sorted set may hold jobs for tomorrow. */
+  isUnread({ type }: Queue): boolean {
+    return type === 'list' || (type === 'stream' && this.#count === 0);
+  }
+
   areIdle(): boolean {
     return this.#count === 0 || !this.#service.applications.isWorkerBusy();
   }
 
   /** Returns the queues that a plain control has left longer. Later trials do not wait for them. */
   async learnQueues(): Promise<readonly Queue[]> {
-    const { kind, order, restarts } = this.#trial;
-    if (kind !== 'serial' || order.length !== 1 || restarts) return [];
     const grown = (await this.#service.redis?.listGrown()) ?? [];
-    this.#usual.set(String(order), grown);
+    this.#usual.set(String(this.#trial.order), grown);
     return grown;
   }
 

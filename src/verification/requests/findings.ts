@@ -7,7 +7,8 @@ import { limitationKinds } from './observations.ts';
 import type { Plan, Trial } from './trial.ts';
 import type { Wording } from './wording.ts';
 
-const replaceServer = 'use the recipe redis or mail, or add a mock of that server to dsys.yaml';
+const replaceServer =
+  'use the recipe redis or mail, or a mock in dsys.yaml on {port}, and call it at {NAME1.address}';
 const kinds = {
   race: {
     text: 'leaves data that no serial order explains',
@@ -67,7 +68,7 @@ const kinds = {
   },
   'no-recovery': {
     text: 'keeps failing after the faults have ended',
-    fix: 'release connections and locks in a finally block, and replace a broken connection',
+    fix: 'release connections and locks in a finally block, replace a broken connection, and let locks expire',
   },
   'open-transaction': {
     text: 'leaves a connection idle in a transaction',
@@ -130,8 +131,16 @@ const kinds = {
     fix: 'turn off TLS and HTTP/2 between the application and its mock',
   },
   'unread-list': {
-    text: 'adds to a list in Redis from which no worker takes',
+    text: 'adds to a list or stream in Redis from which no worker takes',
     fix: 'if it is a queue, add its worker to dsys.yaml, with `application: true` and `ports: []`',
+  },
+  'empty-job': {
+    text: 'has a job that changes nothing in time, even without faults',
+    fix: 'raise --settle if the job takes longer, or look for its error in the log of the worker',
+  },
+  'refused-call': {
+    text: 'makes a call that its mock does not accept, even without faults',
+    fix: 'add that route to the mock, because only the calls that succeed are compared',
   },
   'waiting-job': {
     text: 'is not checked after a fault, because its job is still in Redis',
@@ -249,7 +258,8 @@ export function formatRemedies(
     missing.length === 0 &&
     extra.some(isCall) &&
     (kind !== 'race' || extra.every(isCall));
-  const splitsCall = kind === 'partial' && [...equal, ...missing].some(isCall);
+  const splitsCall =
+    kind === 'partial' && (missing.some(isCall) || [...equal, ...extra].every(isCall));
   return [
     ...(repeatsCall
       ? [...repeatedCall, wording.harmlessCallRemedy]

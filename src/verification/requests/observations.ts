@@ -121,6 +121,8 @@ export const limitationKinds = [
   'row-security',
   'unreadable-server',
   'unread-list',
+  'empty-job',
+  'refused-call',
   'waiting-job',
 ] as const;
 

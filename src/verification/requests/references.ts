@@ -325,7 +325,8 @@ export class References {
   /** If a control lacks the end of the request's job, it would also excuse a run that loses that job. */
   #findUnfinished(controls: readonly TrialResult[]): readonly Exclusion[] {
     const { ignore } = this.survey.options;
-    for (const change of controls.flatMap(listLaterWork))
+    const periodic = new Set(this.#background.map(subjectOf));
+    for (const change of controls.flatMap((run) => listLaterWork(run, periodic)))
       if (!ignore.includes(change.table) && !ignore.includes(placeOf(change)))
         this.#laterWork.set(subjectOf(change), change);
     const done = controls.map(({ writes }) => new Set(separately(writes ?? []).map(subjectOf)));
@@ -457,12 +458,14 @@ export function differsOnlyInValues({ missing, extra }: Comparison): boolean {
   return missing.map(subjectOf).sort().join() === extra.map(subjectOf).sort().join();
 }
 
-/** What happens to the rows of a request after its response, such as the end of its job. */
-function listLaterWork(run: TrialResult): readonly Change[] {
+/** What happens after a response: to the rows of its request, or with a job in Redis, to any rows. */
+function listLaterWork(run: TrialResult, periodic: ReadonlySet<string>): readonly Change[] {
   const { sentMs = 0, endedMs = 0 } = run.attempts.at(-1) ?? {};
   const ownRows = new Set(writesBetween(run, sentMs, endedMs).flatMap(identifyRows));
-  const later = writesBetween(run, endedMs).filter((write) =>
-    identifyRows(write).some((row) => ownRows.has(row)),
+  const isOfJob = (change: Change) => run.jobs?.count && !periodic.has(subjectOf(change));
+  const later = writesBetween(run, endedMs).filter(
+    (write) =>
+      netChanges([write]).some(isOfJob) || identifyRows(write).some((row) => ownRows.has(row)),
   );
   // Whether a time in whole seconds changes depends on when the work is done.
   return separately(later).filter(({ previous = '' }) => Number.isNaN(parseTimeMs(previous)));

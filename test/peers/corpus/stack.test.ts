@@ -10,7 +10,8 @@ const FIXED = '1';
 describe.concurrent('the usual stack', { timeout: 900_000 }, () => {
   it.each<[string, string, Stack]>([
     ['event', 'no-effect: items', {}],
-    ['notify', 'no-effect: payments', { services: { payments } }],
+    ['remind', 'lost: mail', { hasMail: true, flags: ['--settle', '1s'] }],
+    ['notify', 'lost: payments', { services: { payments } }],
     ['lost', 'lost-job: items.is_done', { services: { slow, worker: slow } }],
     [
       'lost',
@@ -25,6 +26,12 @@ describe.concurrent('the usual stack', { timeout: 900_000 }, () => {
   it.each<[string, string, Stack]>([
     ['lost', 'waiting-job: retries', { services: { worker }, env: { FIXED, ON_ERROR: 'delay' } }],
     ['lost', 'unread-list: jobs', { env: { FIXED } }],
+    ['lost', 'empty-job', { services: { worker }, env: { FIXED, WRONG_NAME: 'none' } }],
+    [
+      'notify',
+      'refused-call: POST payments/notes',
+      { services: { payments }, env: { STATUS: '404' } },
+    ],
     ['secure', 'unreadable-server: payments', { services: { payments } }],
   ])('POST /%s gets the warning %s', async (route, id, stack) => {
     const { verdict, warnings } = await searchDepot(posts(route), stack);
@@ -38,6 +45,19 @@ describe.concurrent('the usual stack', { timeout: 900_000 }, () => {
     const stack = { services: { payments, worker }, env: { FIXED } };
     const result = await searchDepot(posts('early', 'event', 'pay', 'notify'), stack);
     expect(result).toMatchObject({ verdict: 'valid', requests: Array(4).fill({ skipped: null }) });
+  });
+
+  it('passes with a worker whose poll looks the same when it finds work', async () => {
+    const schema =
+      'CREATE FUNCTION work() RETURNS void BEGIN ATOMIC UPDATE items SET is_done = true WHERE NOT is_done; END';
+    const command = ['sh', '-c', `echo 'SELECT work() \\watch 0.5' | psql`];
+    const { verdict, notCompared } = await searchDepot(posts('event'), {
+      services: { worker: { ...worker, command } },
+      schema,
+      env: { FIXED },
+    });
+    expect(verdict).toBe('valid');
+    expect(JSON.stringify(notCompared)).not.toContain('is_done');
   });
 
   it('ends with an error if a worker never connects', async () => {

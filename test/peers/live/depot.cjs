@@ -29,7 +29,7 @@ async function transaction(work) {
 const add = async (sql, name) =>
   (await sql('INSERT INTO items VALUES ($1) ON CONFLICT DO NOTHING RETURNING *', name))[0];
 const finish = (name) =>
-  transaction((sql) => sql('UPDATE items SET is_done = true WHERE name = $1 RETURNING 1', name));
+  transaction((sql) => sql('UPDATE items SET is_done = true WHERE name = $1 RETURNING 1', process.env.WRONG_NAME ?? name));
 
 function sendMail(text) {
   const words = `-fsS smtp://127.0.0.1:${SMTP_PORT} --mail-rcpt bob@depot.test -T -`.split(' ');
@@ -38,6 +38,7 @@ function sendMail(text) {
   return sent;
 }
 
+let hasReminded = false;
 const routes = {
   async early() {
     await transaction((sql) => add(sql, 'early').then(() => FIXED || redis.lpush('jobs', 'early')));
@@ -60,7 +61,7 @@ const routes = {
       if (!ok) throw new Error('not charged');
     }),
   async notify() {
-    await transaction((sql) => sql('TABLE items'));
+    await transaction((sql) => add(sql, 'notify'));
     const { ok } = await fetch(`${PAYMENTS_URL}/notes`, { method: 'POST' });
     return ok || !FIXED ? 200 : 502;
   },
@@ -69,7 +70,12 @@ const routes = {
       if (await add(sql, 'invite')) await sendMail(`Open http://${headers.host}/join.`);
     }),
   join: async () => ((await finish('invite')).length > 0 ? 200 : 404),
-  async secure() {
+  async remind() {
+await transaction((sql) => add(sql, 'remind'));
+if (!hasReminded) sendMail('Please pay.').catch(ignore);
+hasReminded = true;
+},
+async secure() {
     await new Promise((resolve) =>
       https.get(PAYMENTS_URL.replace('http', 'https')).on('error', resolve),
     );
@@ -80,9 +86,7 @@ const routes = {
 /** It connects at once, but takes jobs only after a while. A crash loses its job, so it begins with those. */
 async function work() {
   await sleep(Number(argument ?? 0));
-  await transaction((sql) =>
-    sql(`UPDATE items SET is_done = true WHERE name IN ('early', 'lost')`),
-  );
+  for (const name of ['early', 'lost']) await finish(name);
   const reactions = { drop: ignore, delay: (name) => redis.zadd('retries', Date.now(), name) };
   const onError = reactions[ON_ERROR] ?? ((name) => redis.lpush('jobs', name));
   for (;;) {
@@ -94,7 +98,7 @@ async function work() {
 let calls = 0;
 function charge(_, response) {
   if (++calls > Number(process.env.CALLS_MAX)) throw new Error('too many calls');
-  response.end(randomUUID());
+  response.writeHead(Number(process.env.STATUS ?? 200)).end(randomUUID());
 }
 
 async function serve(request, response) {

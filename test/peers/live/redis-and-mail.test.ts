@@ -40,7 +40,7 @@ it('restores all databases of Redis, with binary keys and expiry, while a worker
     .expire('rate', 9000)
     .exec();
   expect(await job).toEqual(['jobs', 'a']);
-  expect(await redis.listGrown()).toEqual([{ name: 'retry:*', isList: false }]);
+  expect(await redis.listGrown()).toEqual([{ name: 'retry:*', type: 'zset' }]);
 });
 
 it('refuses a Redis with too many keys', async () => {

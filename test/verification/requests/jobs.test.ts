@@ -63,3 +63,12 @@ it('a control that only repeats another gets no variants on real processes', asy
   expect((await search(script, { confirm: script })).kinds).toEqual(['race']);
   expect([...gaps]).toEqual([72_000]);
 });
+
+it('a job that adds its row in only some controls does not pass', async () => {
+  const script: Script = {
+    first: (variant) => (variant ? [200, order, late(insert('log', {}))] : [200, order]),
+    always: () => ({ jobs: { count: 1, waitingIn: [] } }),
+  };
+  const { doubts } = await search(script, { confirm: script });
+  expect(doubts.join()).toContain('background work on log ends in only some runs');
+});
