@@ -296,6 +296,9 @@ export class LiveRuns implements RealRunners {
     ]);
     // The service may also remember that it has enqueued a job, as with a limit for mails.
     const lacking = all.find(({ table }) => !tables.has(table));
+    // The runs after an undo cannot show how long such a job takes, so the controls must wait in full.
+    if (lacking && !direct.includes(lacking))
+      this.#extendPatience(String(order[0]), { ...leastPatience, awaitsPolls: true });
     const sent = new Set(trial.calls.map(({ name }) => name));
     const reads = [...(this.#surveyed?.find(String(order[0]))?.reads ?? [])].filter(
       (name) => !sent.has(name),
@@ -346,7 +349,7 @@ export class LiveRuns implements RealRunners {
         this.#plainMs,
       );
     if (isSingle && waiting.isFull && observed.attempts[0]?.isSuccess)
-      this.#patience.set(id, longestOf([waiting.patience, this.#findPatience(observed)]));
+      this.#extendPatience(id, this.#findPatience(observed));
     this.steps.set(plan, { steps: trial.steps, trial: observed });
     return {
       ...noRun,
@@ -354,6 +357,10 @@ export class LiveRuns implements RealRunners {
       failure: trial.failure,
       crashes: trial.crashes,
     };
+  }
+
+  #extendPatience(id: string, needed: Patience): void {
+    this.#patience.set(id, longestOf([this.#patience.get(id) ?? leastPatience, needed]));
   }
 
   /** A poll such as `SELECT run_jobs()` looks the same when it finds work, so only the log shows that work. */

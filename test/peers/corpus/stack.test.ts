@@ -10,7 +10,7 @@ const FIXED = '1';
 describe.concurrent('the usual stack', { timeout: 900_000 }, () => {
   it.each<[string, string, Stack]>([
     ['event', 'no-effect: items', {}],
-    ['remind', 'lost: mail', { hasMail: true, flags: ['--settle', '1s'] }],
+    ['remind', 'lost: mail', { hasMail: true, flags: ['--settle', '2s'] }],
     ['notify', 'lost: payments', { services: { payments } }],
     ['lost', 'lost-job: items.is_done', { services: { slow, worker: slow } }],
     [

@@ -72,7 +72,7 @@ const routes = {
   join: async () => ((await finish('invite')).length > 0 ? 200 : 404),
   async remind() {
 await transaction((sql) => add(sql, 'remind'));
-if (!hasReminded) sendMail('Please pay.').catch(ignore);
+if (!hasReminded) setTimeout(() => sendMail('Please pay.').catch(ignore), 300);
 hasReminded = true;
 },
 async secure() {
