@@ -1,6 +1,5 @@
 # Gitea keeps its queues in Redis, and mails a link to each new user. Its workers are in the same process.
-# A limit in its memory stops the mail of a repeated sign-up. To let dsys restore that limit, add a
-# section [cache] with ADAPTER = redis and HOST = redis://{redis1.address}/1.
+# A limit in its memory stops the mail of a repeated sign-up, so some runs need a restart.
 recipes: [postgres, redis, mail]
 services:
   app:

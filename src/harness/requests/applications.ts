@@ -10,7 +10,7 @@ import { listens, nodesOfService, serviceOf } from '../../cluster/services/layou
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
 import { timeOf } from '../../foundation/faults/description.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
-import { applicationNodes } from '../servers/application.ts';
+import { applicationNodes, backendNodes } from '../servers/application.ts';
 import { serversOf } from '../servers/endpoints.ts';
 import { waitForServers } from '../servers/readiness.ts';
 import { setupName } from '../servers/server-program.ts';
@@ -28,6 +28,7 @@ export class Applications extends Programs {
   readonly #connections: Connections;
   /** The workers that are ready once they have connected to something. */
   #awaited: readonly string[];
+  #silent: readonly string[] = [];
 
   constructor(cluster: Cluster, limit: WaitLimit, connections: Connections) {
     super(cluster, limit, applicationNodes(serversOf(cluster)));
@@ -41,6 +42,12 @@ export class Applications extends Programs {
   override async start(): Promise<void> {
     await super.start();
     await this.#awaitWorkers();
+  }
+
+  /** Returns the workers that have connected neither at a start, nor before any call of this method. */
+  listSilentWorkers(): readonly string[] {
+    this.#silent = this.#silent.filter((node) => !this.#connections.hasConnected(node));
+    return this.#silent;
   }
 
   /** Returns the worker that has opened this connection to the proxy, if it is one. */
@@ -84,8 +91,9 @@ export class Applications extends Programs {
     };
     if (await waitUntil({ ...this.limit, everyMs: liveTuning.quietMs, ask })) return;
     assertNotInterrupted(this.limit);
-    const node = this.#awaited.find((each) => !hasConnected(each));
-    if (node !== undefined && this.cluster.nodes.includes(redisNode))
+    this.#silent = this.#awaited.filter((each) => !hasConnected(each));
+    const [node] = this.#silent;
+    if (node !== undefined && backendNodes(serversOf(this.cluster)).includes(redisNode))
       throw startFailure(this.cluster, 'not-ready', {
         node,
         what: `has not connected to any server after ${timeOf(this.limit.timeoutMs)}`,

@@ -375,13 +375,14 @@ export class LiveRuns implements RealRunners {
     ids: readonly string[],
     { writes, limitations = [] }: TrialObservations,
   ): readonly Limitation[] {
-    const { connections, database, mocks, rowSecurity } = this.#service;
+    const { applications, connections, database, mocks, rowSecurity } = this.#service;
     const own = (writes ?? []).filter(({ table }) => !database.backgroundTables.has(table));
     const isBypassed = this.#surveyed?.bypassed.some((id) => ids.every((each) => each === id));
     return [
       ...limitations,
       ...connections.listLimitations(),
       ...mocks.listLimitations(),
+      ...applications.listSilentWorkers().map((detail) => ({ kind: 'no-worker', detail }) as const),
       ...rowSecurity.listLimitations(database.log.listSecuredTables(), own),
       ...(isBypassed ? [{ kind: 'bypass' } as const] : []),
     ];

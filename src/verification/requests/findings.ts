@@ -130,6 +130,10 @@ const kinds = {
     text: 'uses a service whose calls are not compared, because they are neither plain HTTP/1 nor SMTP',
     fix: 'turn off TLS and HTTP/2 between the application and its mock',
   },
+  'no-worker': {
+    text: 'is tested while a worker has never connected to any server',
+    fix: 'let the worker use DATABASE_URL, or allow it more time with --timeout',
+  },
   'unread-list': {
     text: 'adds to a list or stream in Redis from which no worker takes',
     fix: 'if it is a queue, add its worker to dsys.yaml, with `application: true` and `ports: []`',

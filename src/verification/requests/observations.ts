@@ -120,6 +120,7 @@ export const limitationKinds = [
   'bypass',
   'row-security',
   'unreadable-server',
+  'no-worker',
   'unread-list',
   'empty-job',
   'refused-call',

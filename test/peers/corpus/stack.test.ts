@@ -10,7 +10,7 @@ const FIXED = '1';
 describe.concurrent('the usual stack', { timeout: 900_000 }, () => {
   it.each<[string, string, Stack]>([
     ['event', 'no-effect: items', {}],
-    ['remind', 'lost: mail', { hasMail: true, flags: ['--settle', '2s'] }],
+    ['remind', 'lost: mail', { recipes: ['mail'], flags: ['--settle', '2s'] }],
     ['notify', 'lost: payments', { services: { payments } }],
     ['lost', 'lost-job: items.is_done', { services: { slow, worker: slow } }],
     [
@@ -58,6 +58,16 @@ describe.concurrent('the usual stack', { timeout: 900_000 }, () => {
     });
     expect(verdict).toBe('valid');
     expect(JSON.stringify(notCompared)).not.toContain('is_done');
+  });
+
+  it('warns of a worker that never connects, if there is no Redis', async () => {
+    const services = { worker: { ...worker, command: 'sleep 600' }, payments };
+    const { warnings } = await searchDepot(posts('notify'), {
+      services,
+      recipes: [],
+      env: { FIXED },
+    });
+    expect(warnings).toContain('POST /notify: no-worker: worker1');
   });
 
   it('ends with an error if a worker never connects', async () => {

@@ -11,7 +11,7 @@ const { promisify } = require('node:util');
 const { DATABASE_URL, FIXED, ON_ERROR, PAYMENTS_URL, PORT, REDIS_URL, SMTP_PORT } = process.env;
 const [role, argument] = process.argv.slice(2);
 const ignore = () => undefined;
-const redis = role !== 'mock' && new (require('ioredis'))(REDIS_URL).on('error', ignore);
+const redis = REDIS_URL && new (require('ioredis'))(REDIS_URL).on('error', ignore);
 
 async function transaction(work) {
   const client = new (require('pg').Client)(DATABASE_URL).on('error', ignore);

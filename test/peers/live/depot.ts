@@ -11,17 +11,18 @@ export const worker = { application: true, ports: [], command: [...program, 'wor
 
 export interface Stack {
   readonly services?: Readonly<Record<string, object>>;
-  readonly hasMail?: boolean;
+  /** Those besides postgres. */
+  readonly recipes?: readonly string[];
   readonly schema?: string;
   readonly env?: NodeJS.ProcessEnv;
   readonly flags?: readonly string[];
 }
 
 export async function searchDepot(path: string, stack: Stack = {}) {
-  const { services = {}, hasMail, schema = '', env = {}, flags = [] } = stack;
+  const { services = {}, recipes = ['redis'], schema = '', env = {}, flags = [] } = stack;
   const place = createPlace();
   const config = {
-    recipes: ['postgres', 'redis', ...(hasMail ? ['mail'] : [])],
+    recipes: ['postgres', ...recipes],
     setup: [
       [
         'psql',

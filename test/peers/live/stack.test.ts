@@ -23,7 +23,7 @@ describe.concurrent('the usual stack', { timeout: 900_000 }, () => {
   it('shows a mail before a rollback, and lets the path follow its link', async () => {
     const link = `curl -fsS "$MAIL_URL?wait=1" | sed 's/.*"links":."//; s/".*//'`;
     const result = await searchDepot(`${posts('invite')} && curl -fsS "$(${link})"`, {
-      hasMail: true,
+      recipes: ['mail'],
     });
     expect(result).toMatchObject({ verdict: 'valid', warnings: ['POST /invite: partial: mail'] });
     expect(result.requests[1]).toMatchObject({ request: 'GET /join', skipped: null });
