@@ -14,7 +14,8 @@ function formatStep(step: Subject['steps'][number]): string {
 
 // A search mostly waits, so several can run at once.
 describe.concurrent('on real processes', { timeout: 900_000 }, () => {
-  testEntries(table, ({ setup, env, hasWorker, steps, failureQuery: [name] = [] }) => {
+  testEntries(table, ({ setup, env, hasWorker, steps, failureQuery }) => {
+    const name = failureQuery?.[0];
     const unusual = `POST ${steps[0]?.[0]?.target}: unusual-response: ${name}`;
     const place = createPlace();
     writeFileSync(join(place, 'setup.sql'), setup);

@@ -29,7 +29,12 @@ async function transaction(work) {
 const add = async (sql, name) =>
   (await sql('INSERT INTO items VALUES ($1) ON CONFLICT DO NOTHING RETURNING *', name))[0];
 const finish = (name) =>
-  transaction((sql) => sql('UPDATE items SET is_done = true WHERE name = $1 RETURNING 1', process.env.WRONG_NAME ?? name));
+  transaction((sql) =>
+    sql(
+      'UPDATE items SET is_done = true WHERE name = $1 RETURNING 1',
+      process.env.WRONG_NAME ?? name,
+    ),
+  );
 
 function sendMail(text) {
   const words = `-fsS smtp://127.0.0.1:${SMTP_PORT} --mail-rcpt bob@depot.test -T -`.split(' ');
@@ -71,11 +76,11 @@ const routes = {
     }),
   join: async () => ((await finish('invite')).length > 0 ? 200 : 404),
   async remind() {
-await transaction((sql) => add(sql, 'remind'));
-if (!hasReminded) setTimeout(() => sendMail('Please pay.').catch(ignore), 300);
-hasReminded = true;
-},
-async secure() {
+    await transaction((sql) => add(sql, 'remind'));
+    if (!hasReminded) setTimeout(() => sendMail('Please pay.').catch(ignore), 300);
+    hasReminded = true;
+  },
+  async secure() {
     await new Promise((resolve) =>
       https.get(PAYMENTS_URL.replace('http', 'https')).on('error', resolve),
     );
@@ -106,5 +111,5 @@ async function serve(request, response) {
   response.writeHead((await route(request).catch(() => 500)) ?? 200).end();
 }
 
-if (role === 'worker') work();
+if (role === 'worker') void work();
 else http.createServer(role === 'mock' ? charge : serve).listen(argument ?? PORT, '127.0.0.1');

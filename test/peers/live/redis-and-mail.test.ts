@@ -49,8 +49,8 @@ it('refuses a Redis with too many keys', async () => {
 });
 
 it('lists the decoded mails of one recipient, and waits for them', async () => {
-  const address = (await cluster.status()).nodes.find(({ name }) => name === 'mail1')?.addresses;
-  const read = (query: string) => fetch(`http://${address?.http}?${query}`);
+  const node = (await cluster.status()).nodes.find(({ name }) => name === 'mail1');
+  const read = (query: string) => fetch(`http://${Object(node).addresses.http}?${query}`);
   const waiting = read('to=Ann+x@a.test&wait=1');
   const input = [
     'Subject: =?utf-8?Q?Gr=C3=BC=C3=9Fe?=',
