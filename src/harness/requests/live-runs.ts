@@ -363,7 +363,7 @@ export class LiveRuns implements RealRunners {
     this.#patience.set(id, longestOf([this.#patience.get(id) ?? leastPatience, needed]));
   }
 
-  /** A poll such as `SELECT run_jobs()` looks the same when it finds work, so only the log shows that work. */
+  /** A poll such as `SELECT run_jobs()` looks the same when it finds work, so only the log shows that. */
   #findPatience({ writes, attempts }: TrialObservations): Patience {
     const { needed } = this.#service.traffic;
     const isLater = ({ table, atMs }: TimedWrite) =>

@@ -29,7 +29,7 @@ const restore = `redis.call('FLUSHALL')
     redis.call('SELECT', each[1])
     redis.call('RESTORE', each[2], each[3], each[4])
   end`;
-/** Jobs wait in lists, sorted sets and streams. Those that expire hold something else, such as a rate limit. */
+/** Jobs wait in lists, sorted sets and streams. Those that expire hold something else, like a rate limit. */
 const measureQueues = `local all = {}
   ${forEachKey(`local type = redis.call('TYPE', key).ok
     local command = ({ list = 'LLEN', zset = 'ZCARD', stream = 'XLEN' })[type]

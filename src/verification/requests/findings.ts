@@ -68,7 +68,7 @@ const kinds = {
   },
   'no-recovery': {
     text: 'keeps failing after the faults have ended',
-    fix: 'release connections and locks in a finally block, replace a broken connection, and let locks expire',
+    fix: 'release connections and locks in a finally block, replace broken connections, and let locks expire',
   },
   'open-transaction': {
     text: 'leaves a connection idle in a transaction',
