@@ -91,7 +91,7 @@ export class Applications extends Programs {
     };
     if (await waitUntil({ ...this.limit, everyMs: liveTuning.quietMs, ask })) return;
     assertNotInterrupted(this.limit);
-    this.#silent = this.#awaited.filter((each) => !hasConnected(each));
+    this.#silent = [...this.#silent, ...this.#awaited].filter((each) => !hasConnected(each));
     const [node] = this.#silent;
     if (node !== undefined && backendNodes(serversOf(this.cluster)).includes(redisNode))
       throw startFailure(this.cluster, 'not-ready', {

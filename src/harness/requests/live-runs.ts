@@ -295,15 +295,15 @@ export class LiveRuns implements RealRunners {
       ...(writes ?? []).map(({ table }) => table),
     ]);
     // The service may also remember that it has enqueued a job, as with a limit for mails.
-    const lacking = all.find(({ table }) => !tables.has(table));
+    const lacking = all.filter(({ table }) => !tables.has(table));
     // The runs after an undo cannot show how long such a job takes, so the controls must wait in full.
-    if (lacking && !direct.includes(lacking))
+    if (lacking.length > direct.filter(({ table }) => !tables.has(table)).length)
       this.#extendPatience(String(order[0]), { ...leastPatience, awaitsPolls: true });
     const sent = new Set(trial.calls.map(({ name }) => name));
     const reads = [...(this.#surveyed?.find(String(order[0]))?.reads ?? [])].filter(
       (name) => !sent.has(name),
     );
-    return { ...run, trial: { ...trial, cached: { table: lacking?.table, reads } } };
+    return { ...run, trial: { ...trial, cached: { table: lacking[0]?.table, reads } } };
   }
 
   async #runFromStart(plan: TrialPlan, isConfirmation: boolean): Promise<PathRun> {

@@ -245,7 +245,8 @@ export class LiveTrial implements TrialHost {
   /** What does not work even without faults is the same in all runs, so no comparison would show it. */
   async #examineControl({ writes, exclusions }: OutsideObservations): Promise<void> {
     const { releasedMs } = this.#jobs;
-    if (releasedMs && writes.every(({ atMs }) => atMs < releasedMs))
+    const own = writes.filter(({ table }) => !this.#service.database.backgroundTables.has(table));
+    if (releasedMs && own.every(({ atMs }) => atMs < releasedMs))
       this.#limitations.push({ kind: 'empty-job' });
     for (const queue of await this.#jobs.learnQueues())
       if (this.#jobs.isUnread(queue))
@@ -278,6 +279,7 @@ export class LiveTrial implements TrialHost {
     const isRoutine =
       this.#jobs.runningRequests === 0 ? traffic.isRoutine(message) : traffic.looksForWork(message);
     const isIncidental = role === 'data' || incidentalCommand.test(name) || isBlocking(message);
+    if (isRoutine && !isIncidental) this.#exclude(name, 'routine');
     if (worker !== undefined || isRoutine || isIncidental) return null;
     const named = { ...message, name: name.replace(/^EVALSHA .*/, 'EVAL') };
     return this.#visit(named, link, kindsAt.redis);

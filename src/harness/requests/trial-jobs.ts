@@ -67,7 +67,9 @@ export class TrialJobs {
     const usual = new Set(
       this.#trial.order.flatMap((id) => this.#usual.get(id) ?? []).map(({ name }) => name),
     );
-    const names = (await this.#service.redis?.listGrown())?.map(({ name }) => name);
+    const grown = await this.#service.redis?.listGrown();
+    // The length of a stream does not say whether anything in it is still to be done.
+    const names = grown?.filter(({ type }) => type !== 'stream').map(({ name }) => name);
     const waitingIn = [...new Set(names)].filter((name) => !usual.has(name)).sort();
     return names && { count: this.#count, waitingIn };
   }

@@ -41,6 +41,23 @@ describe.concurrent('the usual stack', { timeout: 900_000 }, () => {
     ]);
   });
 
+  it('does not take a stream of errors for a queue of retries', async () => {
+    const stack = { services: { worker }, env: { FIXED, ON_ERROR: 'log' }, flags: ['--bail'] };
+    const { failures } = await searchDepot(posts('lost'), stack);
+    expect(failures).toEqual(['POST /lost: failed-job: items.is_done']);
+  });
+
+  it('does not take a heartbeat for the effect of a job, and names its commands', async () => {
+    const { warnings, notCompared } = await searchDepot(posts('lost'), {
+      services: { worker },
+      schema: 'CREATE TABLE beats (id serial PRIMARY KEY)',
+      env: { FIXED, WRONG_NAME: 'none', HEARTBEAT: '1' },
+      flags: ['--timeout', '20s', '--bail', '--fail-on-warnings'],
+    });
+    expect.soft(warnings).toContain('POST /lost: empty-job');
+    expect(notCompared).toContainEqual(expect.objectContaining({ name: 'LPOP' }));
+  });
+
   it('passes after the fixes', async () => {
     const stack = { services: { payments, worker }, env: { FIXED } };
     const result = await searchDepot(posts('early', 'event', 'pay', 'notify'), stack);

@@ -92,7 +92,11 @@ const routes = {
 async function work() {
   await sleep(Number(argument ?? 0));
   for (const name of ['early', 'lost']) await finish(name);
-  const reactions = { drop: ignore, delay: (name) => redis.zadd('retries', Date.now(), name) };
+  const reactions = {
+    drop: ignore,
+    log: (name) => redis.xadd('errors', '*', 'job', name),
+    delay: (name) => redis.zadd('retries', Date.now(), name),
+  };
   const onError = reactions[ON_ERROR] ?? ((name) => redis.lpush('jobs', name));
   for (;;) {
     const [, name] = await redis.brpop('jobs', 0);
@@ -111,5 +115,10 @@ async function serve(request, response) {
   response.writeHead((await route(request).catch(() => 500)) ?? 200).end();
 }
 
+if (process.env.HEARTBEAT && role === undefined)
+  setInterval(() => {
+    redis.lpop('commands').catch(ignore);
+    transaction((sql) => sql('INSERT INTO beats DEFAULT VALUES')).catch(ignore);
+  }, 300);
 if (role === 'worker') void work();
 else http.createServer(role === 'mock' ? charge : serve).listen(argument ?? PORT, '127.0.0.1');
