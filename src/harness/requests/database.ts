@@ -131,7 +131,7 @@ export class Database {
     this.#sharedVersion = String(await run(selectSharedVersion));
   }
 
-  /** Returns the effects since the previous call. `cause` names the request, sent so many `times`. */
+  /** Returns the effects since the previous call. `times` is how often the request `cause` was sent. */
   async read(cause: string, times = 1): Promise<DatabaseEffects> {
     await this.#checkShared();
     this.#hasNewSchema = false;

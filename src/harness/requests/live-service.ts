@@ -186,7 +186,7 @@ export class LiveService {
     return { files: this.applications.saveFiles(), keys: await this.redis?.save() };
   }
 
-  /** Returns the rows, calls and mails since the previous call. `cause` has been sent so many `times`. */
+  /** Returns the rows, calls and mails since the previous call. `times` is how often `cause` was sent. */
   async readEffects(cause: string, times = 1): Promise<OutsideObservations> {
     const own = await this.database.read(cause, times);
     const { writes, exclusions, reusedKey } = await this.mocks.effects.take();

@@ -13,7 +13,7 @@ export const liveTuning = {
   tickMs: 1050,
   /** How long a response may take, unless --timeout says otherwise. */
   responseMs: 10_000,
-  /** So much of a statement decides its shape. */
+  /** Statements are compared by their first 100,000 characters. */
   shapeLengthMax: 100_000,
   /** A start may take this multiple of the time that one was seen to take. */
   startFactor: 1.5,
@@ -24,7 +24,7 @@ export const liveTuning = {
   pollMs: 25,
   /** The versions of the files in the directories of the applications are kept in memory. */
   filesMiBMax: 512,
-  /** So is a copy of Redis for each request. */
+  /** dsys keeps a copy of Redis in memory for each request of the path. */
   redisKeysMax: 100_000,
   redisMiBMax: 32,
   /** A job is held until its request has ended. If that is quiet for this long, it may need the job. */

@@ -12,7 +12,7 @@ import type { StoredTable } from '../../verification/postgres/write-log.ts';
  */
 const settings = `SET LOCAL lock_timeout = '50ms'; SET LOCAL search_path = public;
   SET LOCAL enable_nestloop = off; SET LOCAL jit = off`;
-/** A table without a key is first searched in so many of its last pages, where new rows usually are. */
+/** A table without a key is first searched in this many of its last pages, where new rows usually are. */
 const lastPages = 64;
 
 /**

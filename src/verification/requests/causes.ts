@@ -148,7 +148,7 @@ function haveOneCause(one: Group, other: Group): boolean {
   // Two routes may each lose updates of their own column of one table.
   if (tablesOf(ours).length > 0 && !isShared(listPlaces)) return false;
   if (ours.kind === 'error' || isShared(listRequests)) return true;
-  // Both may lose a token at one INSERT, but if one has also deleted the old token, its bug is another.
+  // Merge two findings only if they fail at the same statement and use the table in the same way.
   return isShared(listPoints) && isSame(listUses);
 }
 

@@ -23,7 +23,7 @@ export const pathTuning = {
 export const experimentTuning = {
   /** Four requests have 64 serial orders, if any of them may be left out. */
   raceSizeMax: 4,
-  /** A refused request is tried before so many earlier successes, until it succeeds. */
+  /** The number of earlier successes before which a refused request is tried, until it succeeds. */
   rivalsMax: 3,
   /** A request of a race is held at least this long, so that the others end before it goes on. */
   raceHoldMsMin: 700,
@@ -37,7 +37,7 @@ export const experimentTuning = {
   repeatedFaults: 12,
   /** The time between repeated faults. It is too short for a pool to close its idle connections. */
   repeatMs: 400,
-  /** So many statements at the beginning of a loop get faults, besides its last one. */
+  /** The number of statements at the beginning of a loop that get faults. The last one does too. */
   loopStart: 4,
   /** A read that a real service caches needs a restart for each fault. If there are more, they are named. */
   cachedReadsMax: 3,
@@ -58,7 +58,7 @@ export const trialTuning = {
   /** Real processes take real time, so they get these in place of `settleMs` and `longSettleMs`. */
   realSettleMs: 3000,
   realLongSettleMs: 30_000,
-  /** An alarm on real processes is undecided if so many runs from a clean start cannot settle it. */
+  /** An alarm on real processes is undecided if this many runs from a clean start cannot settle it. */
   cleanRunsMax: 3,
 } as const;
 
@@ -66,7 +66,7 @@ export const trialTuning = {
 export const variantTuning = {
   /** A random value from a small range can be the same in one variant by chance. */
   variantsMax: 5,
-  /** Two values can be equal in a race by chance, so it must repeat a value in so many variants too. */
+  /** Two values can be equal in a race by chance, so it must repeat a value in this many variants too. */
   confirmations: 2,
   /** In those, the requests are this far apart, so that a value made from the current second differs. */
   pauseMs: 1050,
@@ -92,7 +92,7 @@ export const variantTuning = {
 export const textTuning = {
   /** A longer text is masked as a whole. */
   lengthMax: 256 << 10,
-  /** A text with an unexpected number of words is matched against so many of the expected ones. */
+  /** A text with an unexpected number of words is matched against this many of the expected ones. */
   templatesMax: 100,
   /** A longer value is linked only to a cell that is equal to it, not to one that contains it. */
   containedLengthMax: 2048,
@@ -106,7 +106,7 @@ export const limits = {
   settleMsMax: 86_400_000,
   /** For a response, and for a body after decompression. */
   messageMiBMax: 64,
-  /** So much of a response decides whether the path may go on with it. */
+  /** Only the first values of a response decide whether the path may go on with it. */
   responseValuesMax: 200,
   responseValueLengthMax: 70,
   /** Statements that begin with the same text of this length count as the same one. */
