@@ -25,6 +25,7 @@ import { type ReportingOutput, withArtifacts } from '../src/ui/cli/artifacts.ts'
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import {
   artifactsFlag,
+  inHelpGroup,
   numberFlag,
   recipeFlag,
   timeFlag,
@@ -64,17 +65,19 @@ const serverFaults = possibleFaults('servers');
 
 export default class Run extends DsysCommand<typeof Run> {
   static override summary = 'run real servers as a cluster, to inject faults';
-  static override description =
+  static override description = [
     'The nodes come from a recipe, from the services of a configuration file, or from SERVER. Each runs ' +
-    'behind a proxy, so kill, split, slow and clients work on it. With --workload, dsys adds clients and ' +
-    'faults, checks the history, and exits like dsys check. Otherwise Ctrl-C deletes the cluster. ' +
+      'behind a proxy, so kill, split, slow and clients work on it. Ctrl-C deletes the cluster.',
+    'With --workload, dsys adds clients and faults, checks the history, and exits like dsys check.',
     'Beside a recipe or file, SERVER is your application, which gets PORT and the URL of the database. ' +
-    'With --faults and --duration, dsys checks that it passes --ready again after the faults. ' +
-    'With --requests, it disturbs each request of a happy path, and compares what PostgreSQL stores. ' +
+      'With --faults and --duration, dsys checks that it passes --ready again after the faults.',
+    'With --requests, dsys disturbs each request of a happy path, and compares what PostgreSQL stores. ' +
+      'The other HAPPY PATH flags need it.',
     'In the arguments of SERVER, {port} is where it must listen, {peers} the addresses of the other nodes, ' +
-    '{node} its name, {index} its number and {dir} its directory. Servers with a second port or a ' +
-    'shared list of members use {peer-port}, {address}, {peer-address}, {members} and {member-urls}. ' +
-    'All are also in the environment, as DSYS_PORT and so on.';
+      '{node} its name, {index} its number and {dir} its directory. Servers with a second port or a ' +
+      'shared list of members use {peer-port}, {address}, {peer-address}, {members} and {member-urls}. ' +
+      'All are also in the environment, as DSYS_PORT and so on.',
+  ].join('\n\n');
   static override usage = 'run [FLAGS] [-- SERVER...]';
   static override group = 'code';
   static override args = {
@@ -121,30 +124,36 @@ export default class Run extends DsysCommand<typeof Run> {
         'runs once before the application starts, with its variables, such as a migration',
       helpValue: 'COMMAND',
     }),
-    ...requestsFlags,
-    workload: Flags.string({
-      description: 'run this workload, and check it',
-      helpValue: 'WORKLOAD',
-      options: workloadNames.filter((name) => name !== 'lock'),
+    ...inHelpGroup('HAPPY PATH', requestsFlags),
+    ...inHelpGroup('WORKLOAD AND FAULT', {
+      workload: Flags.string({
+        description: 'run this workload, and check it',
+        helpValue: 'WORKLOAD',
+        options: workloadNames.filter((name) => name !== 'lock'),
+      }),
+      ...workloadFlags,
+      rate: rateFlag(`; to an application, ${applicationRateDefault}`),
+      faults: faultsFlag(serverFaults, 'power-cut'),
+      'power-cuts': Flags.boolean({
+        description: 'follow what the servers write and sync, so that kill --lose-unsynced works',
+      }),
+      isolation: isolationFlag,
     }),
-    ...workloadFlags,
-    duration: timeFlag({
-      description: 'how long it runs (default 10s; with --requests, no limit)',
-      aliases: ['time'],
+    ...inHelpGroup('TIME AND REPORT', {
+      duration: timeFlag({
+        description: 'how long it runs (default 10s; with --requests, no limit)',
+        aliases: ['time'],
+      }),
+      settle: timeFlag({
+        description: `${workloadFlags.settle.description}; ${settleWithRequests}`,
+      }),
+      timeout: timeFlag({
+        description: 'how long to wait for each step of the start (default 30s)',
+      }),
+      ...artifactsFlag,
+      ...verboseFlag,
     }),
-    settle: timeFlag({
-      description: `${workloadFlags.settle.description}; ${settleWithRequests}`,
-    }),
-    rate: rateFlag(`; to an application, ${applicationRateDefault}`),
-    faults: faultsFlag(serverFaults, 'power-cut'),
-    'power-cuts': Flags.boolean({
-      description: 'follow what the servers write and sync, so that kill --lose-unsynced works',
-    }),
-    isolation: isolationFlag,
     'base-port': numberFlag({ description: 'first port (default: any)', ...ranges.basePort })(),
-    timeout: timeFlag({ description: 'how long to wait for each step of the start (default 30s)' }),
-    ...artifactsFlag,
-    ...verboseFlag,
   };
   static override completions = {
     server: 'files',

@@ -5,6 +5,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { limits } from '../src/core/model/limits.ts';
+import { settingNames } from '../src/foundation/home/settings.ts';
 import { apiReference } from './docs/api.ts';
 import { anchorsOf, targetsOf } from './docs/links.ts';
 import { readCommands } from './docs/manifest.ts';
@@ -14,6 +15,7 @@ import {
   errorTable,
   exitTable,
   faultPlaceTable,
+  settingTable,
   withBlock,
 } from './docs/reference.ts';
 import { root } from './tidy/tree.ts';
@@ -39,6 +41,7 @@ const generated = [
     render: () => commandReference(readCommands()),
   },
   { page: 'docs/reference/fault-kinds.md', name: 'faults', render: faultPlaceTable },
+  { page: 'docs/reference/settings.md', name: 'settings', render: settingTable },
   { page: 'docs/reference/api.md', name: 'api', render: apiReference },
 ];
 
@@ -55,6 +58,28 @@ it.each(generated)(
 it('the help of every command has an example', () => {
   const without = readCommands().filter(({ examples = [] }) => examples.length === 0);
   expect(without.map(({ id }) => id)).toEqual([]);
+});
+
+describe('docs/reference/settings.md', () => {
+  const text = read('docs/reference/settings.md');
+
+  it("has every key of a cluster's dsys.yaml", () => {
+    expect(settingNames.filter((name) => !text.includes(`| \`${name}: `))).toEqual([]);
+  });
+
+  it('has every variable that the source names', () => {
+    // dsys passes these between its own processes, or its build replaces them.
+    const internal = /^DSYS_(CARRIED_|FEATURE_LEVEL|KEEP_DEFAULT|LOCKSTEP|REPLAY|WORKER_SOCKET)$/;
+    const names = ['src', 'commands'].flatMap((folder) =>
+      readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' })
+        .filter((name) => name.endsWith('.ts'))
+        .flatMap((name) => read(`${folder}/${name}`).match(/\bDSYS_\w+/g) ?? []),
+    );
+    expect(names).toContain('DSYS_LOCK_TOKEN');
+    expect(names.filter((name) => !internal.test(name) && !text.includes(`\`${name}\``))).toEqual(
+      [],
+    );
+  });
 });
 
 describe('README.md', () => {

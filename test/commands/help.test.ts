@@ -13,7 +13,9 @@ import { readManifest, visibleFlags } from '../../src/ui/terminal/manifest.ts';
 const manifest = readManifest();
 const helpOf = (name: string) =>
   commandHelp(manifest.commands.find(({ id }) => id === name) ?? expect.unreachable());
-const tooWide = (text: string) => text.split('\n').filter((line) => line.length > 80);
+/** The path of the manual depends on where dsys is installed. */
+const tooWide = (text: string) =>
+  text.split('\n').filter((line) => line.length > 80 && !line.startsWith('The manual: '));
 const wordsOf = (text: string) => text.split(/\s+/).filter(Boolean);
 
 it('the first screen fits 24 lines of 80 columns, with a prompt before and after it', () => {
@@ -70,6 +72,12 @@ describe('the list of the main commands', () => {
     expect(text).toMatch(new RegExp(`^ {2}(\\w+, )?${name}\\b`, 'm'));
   });
 
+  it('names --requests, and ends with the path of the manual', () => {
+    expect(text).toContain('  run --requests ');
+    const [, path = ''] = /^The manual: (.*)\n$/m.exec(text) ?? [];
+    expect(readFileSync(path, 'utf8')).toMatch(/^# The dsys manual/);
+  });
+
   it('names only flags that exist', () => {
     const modes = [...text.matchAll(/^ {2}(\w+) --(\S+)/gm)];
     expect(modes).not.toEqual([]);
@@ -121,6 +129,20 @@ describe('the help of a command', () => {
     expect(helpOf('sim')).toContain('USAGE\n  $ dsys sim [FLAGS]\n');
     expect(helpOf('put')).toContain('  $ dsys put KEY [VALUE] [FLAGS]\n');
     expect(helpOf('drop')).toContain('  $ dsys drop LINK... --kind KIND [FLAGS]\n');
+  });
+
+  it('groups the flags of run by their purpose, and keeps the paragraphs of its description', () => {
+    const sections = helpOf('run').split('\n\n');
+    const headingOf = (flag: string) =>
+      sections.find((section) => section.includes(`\n  ${flag} `))?.split('\n')[0];
+    expect(['--recipe', '--accept', '--settle', '--faults', '--json'].map(headingOf)).toEqual([
+      'FLAGS',
+      'HAPPY PATH FLAGS',
+      'TIME AND REPORT FLAGS',
+      'WORKLOAD AND FAULT FLAGS',
+      'GLOBAL FLAGS',
+    ]);
+    expect(sections).toContainEqual(expect.stringMatching(/^ {2}With --requests, /));
   });
 
   it('continues a long example with a backslash', () => {

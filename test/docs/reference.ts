@@ -1,7 +1,8 @@
-// Generates parts of the documentation from tables in the code: errors, exit codes and the command
-// reference.
+// Generates parts of the documentation from tables in the code: errors, exit codes, settings and the
+// command reference.
 
 import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { errorCodes, exitCodes } from '../../src/foundation/errors.ts';
 import {
@@ -107,17 +108,41 @@ const isCommon = ({ name, description = '' }: { name: string; description?: stri
 
 function section(command: ManifestCommand): string {
   const usage = ['dsys', command.id, ...Object.values(command.args).map(argumentText)].join(' ');
-  const flags = visibleFlags(command)
-    .filter((flag) => !isCommon(flag))
-    .map((flag) => `| \`${flagText(flag).replaceAll('|', '\\|')}\` | ${aboutFlag(flag)} |`);
-  const table = flags.length === 0 ? [] : ['', '| flag | meaning |', '| --- | --- |', ...flags];
-  const summary = firstLine(command.summary ?? command.description ?? '');
+  const flags = visibleFlags(command).filter((flag) => !isCommon(flag));
+  const tables = [...new Set(flags.map(({ helpGroup = '' }) => helpGroup))].sort().map((group) => {
+    const rows = flags
+      .filter(({ helpGroup = '' }) => helpGroup === group)
+      .map((flag) => `| \`${flagText(flag).replaceAll('|', '\\|')}\` | ${aboutFlag(flag)} |`);
+    const heading = `${group.slice(0, 1)}${group.slice(1).toLowerCase()} flag`;
+    return [`| ${heading.trim()} | meaning |`, '| --- | --- |', ...rows].join('\n');
+  });
+  const summary = firstLine(command.summary ?? '');
   const examples = (command.examples ?? []).map((example) =>
     example.replaceAll('<%= config.bin %>', 'dsys').replace(/^/gm, '    '),
   );
-  return [`### dsys ${command.id}`, '', `\`${usage}\`: ${summary}`, '', ...examples, ...table].join(
-    '\n',
-  );
+  // A dollar sign or a tilde would begin a formula or a deletion on GitHub.
+  const description = command.description?.replaceAll(/[$~]/g, '\\$&') ?? [];
+  return [
+    `### dsys ${command.id}`,
+    `\`${usage}\`: ${summary}`,
+    examples.join('\n'),
+    description,
+    tables,
+  ]
+    .flat()
+    .join('\n\n');
+}
+
+/** The template of `dsys init` has a comment above each key, and then the key with an example. */
+export function settingTable(): string {
+  const [, ...entries] = readFileSync(join(root, 'templates/dsys.yaml'), 'utf8')
+    .trim()
+    .split('\n\n');
+  const rows = entries.map((entry) => {
+    const lines = entry.split('\n').map((line) => line.replace(/^# /, ''));
+    return `| \`${lines.pop()}\` | ${lines.join(' ')} |`;
+  });
+  return ['| key, with an example | meaning |', '| --- | --- |', ...rows].join('\n');
 }
 
 const firstLine = (text: string): string => (text.split('\n')[0] ?? '').replaceAll('|', '\\|');

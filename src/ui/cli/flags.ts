@@ -34,6 +34,15 @@ export const artifactsFlag = {
 export const recipeFlag = () =>
   Flags.string({ description: `real servers: ${recipeNames().join(', ')}`, helpValue: 'NAME' });
 
+/** Lists the flags under a heading of their own in the help, such as `WORKLOAD FLAGS`. */
+export function inHelpGroup<All extends Record<string, object>>(
+  helpGroup: string,
+  flags: All,
+): All {
+  const entries = Object.entries(flags).map(([name, flag]) => [name, { ...flag, helpGroup }]);
+  return Object.fromEntries(entries);
+}
+
 /** Creates the `-q` flag for commands in which it prints something other than names. */
 export const quietFlag = (description: string) => ({
   quiet: Flags.boolean({ char: 'q', description, helpGroup: 'GLOBAL' }),

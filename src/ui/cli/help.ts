@@ -1,7 +1,9 @@
 // Output of `dsys`, `dsys --help`, `dsys --help --all` and `dsys COMMAND --help`. Lines end between words,
 // and have at most 80 columns.
 
+import { join } from 'node:path';
 import { assert } from '../../core/model/assert.ts';
+import { packageRoot } from '../../foundation/package.ts';
 import { terminalWidth, wrapWords } from '../../foundation/wrapping.ts';
 import {
   type CommandDescription,
@@ -75,9 +77,9 @@ const uses: readonly Use[] = [
       'test',
       'run',
       ['run --recipe', 'test PostgreSQL, Redis, MongoDB or etcd under faults'],
+      ['run --requests', 'find races and half-done requests in your service'],
       'init',
-      'workload',
-      'check',
+      ['workload, check', 'run clients and faults, and check their history'],
     ],
     note: 'In a Node.js test, import dsys/testing to start a cluster and inject faults.',
   },
@@ -91,8 +93,8 @@ const uses: readonly Use[] = [
   },
 ];
 
-const helpOfOneCommand =
-  'dsys COMMAND --help shows its flags. Every command accepts --json and -q.';
+/** The path is never wrapped, so that it can be copied. */
+const locateManual = (): string => `The manual: ${join(packageRoot(), 'docs/README.md')}`;
 
 /** Output of `dsys --help`. It leaves out the commands that a new user does not need yet. */
 export function mainCommandsHelp({ commands }: Manifest): string {
@@ -106,13 +108,8 @@ export function mainCommandsHelp({ commands }: Manifest): string {
     return section(heading, [...table(rows), ...(note === undefined ? [] : [wrapped(note, '  ')])]);
   });
   const count = commands.filter(({ hidden }) => !hidden).length;
-  const ending = [`dsys --help --all lists all ${count} commands.`, helpOfOneCommand];
-  return page([
-    introduction,
-    firstCommands,
-    ...sections,
-    ending.map((line) => wrapped(line)).join('\n'),
-  ]);
+  const more = `dsys --help --all lists all ${count} commands, and dsys COMMAND --help describes one.`;
+  return page([introduction, firstCommands, ...sections, `${wrapped(more)}\n${locateManual()}`]);
 }
 
 const headings: Readonly<Record<string, string>> = {
@@ -137,13 +134,16 @@ export function allCommandsHelp({ commands }: Manifest): string {
       .map(({ id, summary }): Row => [id.padEnd(nameWidth), summary]);
     return section(heading, table(rows));
   });
-  return page([wrapped(title), ...sections, wrapped(helpOfOneCommand)]);
+  const more = 'dsys COMMAND --help shows its flags. Every command accepts --json and -q.';
+  return page([wrapped(title), ...sections, `${wrapped(more)}\n${locateManual()}`]);
 }
 
 export function commandHelp(command: CommandDescription): string {
   const { summary, description, usage = usageOf(command), examples = [] } = command;
   const flags = visibleFlags(command);
-  const groups = new Set([undefined, ...flags.map(({ helpGroup }) => helpGroup).sort()]);
+  const named = flags.map(({ helpGroup }) => helpGroup).filter((group) => group !== 'GLOBAL');
+  const groups = new Set([undefined, ...named.sort(), 'GLOBAL']);
+  const paragraphs = description?.split('\n').map((line) => line && wrapped(line, '  '));
   return page([
     wrapped(summary),
     section('USAGE', [shellLine(`dsys ${usage}`)]),
@@ -154,7 +154,7 @@ export function commandHelp(command: CommandDescription): string {
         table(flags.filter(({ helpGroup }) => helpGroup === group).map(flagRow)),
       ),
     ),
-    section('DESCRIPTION', description === undefined ? [] : [wrapped(description, '  ')]),
+    section('DESCRIPTION', paragraphs ?? []),
     section(
       'EXAMPLES',
       examples.map((example) => shellLine(example.replaceAll('<%= config.bin %>', 'dsys'))),

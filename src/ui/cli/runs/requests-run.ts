@@ -24,7 +24,7 @@ import { type CommandResult, verdictCodes } from '../output.ts';
 
 const listFlag = (helpValue: string, description: string) =>
   Flags.string({
-    description: `with --requests: ${description}; can be repeated`,
+    description: `${description}; can be repeated`,
     helpValue,
     multiple: true,
     multipleNonGreedy: true,
@@ -38,9 +38,9 @@ export const requestsFlags = {
   }),
   accept: listFlag('ID', 'a finding that does not fail the run'),
   'fail-on-warnings': Flags.boolean({
-    description: 'with --requests: fail on a warning that is not accepted',
+    description: 'fail on a warning that is not accepted',
   }),
-  bail: Flags.boolean({ description: 'with --requests: stop at the first confirmed failure' }),
+  bail: Flags.boolean({ description: 'stop at the first confirmed failure' }),
   ignore: listFlag('TABLE', 'a table or column that is not compared'),
   'at-least-once': listFlag('TABLE', 'a table that may get further rows'),
   except: listFlag("'POST /PATH'", 'a request that is not disturbed'),
