@@ -1,4 +1,4 @@
-// Runs every example of docs/guide/library.md. It must print what its comments say.
+// Runs every example of docs/guide/library.md and the README. It must print what its comments say.
 
 import { readFileSync } from 'node:fs';
 import { execa } from 'execa';
@@ -6,7 +6,9 @@ import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../commands/lab.ts';
 
 const root = new URL('../..', import.meta.url).pathname;
-const page = readFileSync(`${root}/docs/guide/library.md`, 'utf8');
+const page = ['docs/guide/library.md', 'README.md']
+  .map((path) => readFileSync(`${root}/${path}`, 'utf8'))
+  .join('\n');
 const examples = [...page.matchAll(/^```js\n(.*?)^```$/gms)].map(([, code = '']) => code);
 
 /** `console.log(text); // Alice` */

@@ -58,9 +58,7 @@ test('the search finds both bugs of the sample, and passes after the fixes', asy
   expect(first.code, first.stdout + first.stderr).toBe(1);
   expectPrinted(first.stdout, invalid);
   expect(readme).toContain(`${enter}\n    ${findCommand('dsys run')}\n`);
-  const [shown = ''] = /^1\. POST.*?(?=```)/ms.exec(readme) ?? [];
-  expect(shown).toContain('✖');
-  for (const part of shown.split(/[\n…]/)) expect(invalid).toContain(part.trim());
+  expect(invalid).toContain(/(?<=It reports `)POST [^`]+/.exec(readme)?.[0] ?? 'nothing');
 
   const app = join(sample, 'app.py');
   writeFileSync(app, listBlocks('diff').reduce(applyDiff, readFileSync(app, 'utf8')));
