@@ -123,7 +123,8 @@ export class Reference {
     const likelyOwn = this.#withoutNoise(wanted, noise);
     this.#learn([likelyOwn, ...variants]);
     const own = this.#withoutNoise(likelyOwn, noise);
-    this.#ownRows = new Set(own.map((change) => this.#identify(change)));
+    const inNoisyPlaces = own.filter((change) => this.#noisySubjects.has(subjectOf(change)));
+    this.#ownRows = new Set(inNoisyPlaces.map((change) => this.#identify(change)));
     this.#expected = this.#select(own);
     const generated = this.#listGenerated(this.#expected);
     const ofVariants = variants.map((variant) => this.#listGenerated(this.#select(variant)));
@@ -247,9 +248,11 @@ export class Reference {
 
   #withoutNoise(changes: readonly Change[], noise: readonly Change[]): readonly Change[] {
     const rows = new Set(noise.map((change) => this.#identify(change)));
-    for (const change of changes)
-      if (this.#noisySubjects.has(subjectOf(change))) this.masks.set(placeOf(change), 'background');
-    return changes.filter((change) => !rows.has(this.#identify(change)));
+    return changes.filter((change) => {
+      if (!this.#noisySubjects.has(subjectOf(change))) return true;
+      this.masks.set(placeOf(change), 'background');
+      return !rows.has(this.#identify(change));
+    });
   }
 
   #learn(effects: readonly (readonly Change[])[]): void {
@@ -350,6 +353,7 @@ export class Reference {
   }
 
   #listGenerated(changes: readonly MaskedChange[]): readonly Generated[] {
+    if (this.#volatile.size === 0) return [];
     return changes.flatMap((change) => {
       const before = new Map(change.previous ? splitIntoLeaves(change.previous) : []);
       return this.#listCells(change)
