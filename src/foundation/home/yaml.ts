@@ -125,7 +125,9 @@ function resolvedValue(document: Document, file: string, hint: string): unknown 
 function invalidYaml(cause: Error, file: string, hint: string): DsysError {
   const [reason = ''] = cause.message.split('\n');
   const message = `${file}: invalid YAML: ${reason.replace(/:$/, '')}`;
-  return new DsysError({ code: 'config-invalid', message, hint, cause });
+  const hasColon = Object(cause).code === 'BLOCK_AS_IMPLICIT_KEY';
+  const quotes = 'put quotes around a value that contains ": ", or correct the indentation';
+  return new DsysError({ code: 'config-invalid', message, hint: hasColon ? quotes : hint, cause });
 }
 
 function circularAlias(name: string, file: string, line: number): DsysError {

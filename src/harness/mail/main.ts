@@ -7,6 +7,7 @@ import { SMTPServer } from 'smtp-server';
 import { host } from '../../cluster/services/placeholders.ts';
 import { waitUntil } from '../../cluster/wait-until.ts';
 import { decodeMail, type Mail } from '../../verification/requests/mail.ts';
+import { listLinks } from './links.ts';
 
 const mailBytesMax = 25 << 20;
 const mailsMax = 1000;
@@ -16,10 +17,7 @@ const mails: Awaited<ReturnType<typeof describe>>[] = [];
 
 async function describe(mail: Mail) {
   const { from = '', subject = '', body: text = '', html = '' } = await decodeMail(mail);
-  const links = `${text} ${html.replaceAll('&amp;', '&')}`.match(
-    /https?:\/\/[^\s<>"']*[^\s<>"'.,)\]]/g,
-  );
-  return { to: mail.to, from, subject, text, html, links: [...new Set(links)] };
+  return { to: mail.to, from, subject, text, html, links: listLinks(text, html) };
 }
 
 async function respond(query: URLSearchParams, response: ServerResponse): Promise<void> {

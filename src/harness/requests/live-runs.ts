@@ -152,7 +152,7 @@ export class LiveRuns implements RealRunners {
   }
 
   async #runPath(afterStart?: () => Promise<void>): Promise<PathRun> {
-    const { applications, cluster, entry, traffic } = this.#service;
+    const { applications, cluster, entry, mocks, traffic } = this.#service;
     const { sqlCount } = traffic;
     const { requests, failure, beganMs } = await this.#record(undefined, afterStart);
     const { missing } = applications;
@@ -161,6 +161,7 @@ export class LiveRuns implements RealRunners {
     const problems = [
       missing && (await applications.describeExit(missing)),
       refused.length > 0 && `dsys has refused connections to ${refused.join(', ')} (see --allow)`,
+      (failure || last) && mocks.refusal,
       last?.outcome &&
         withLogLine(cluster, `${last.name} gets ${formatOutcome(last.outcome)}`, entry),
     ].filter(Boolean);

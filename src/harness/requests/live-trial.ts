@@ -29,7 +29,7 @@ import { CommitHold } from './commit-hold.ts';
 import type { LiveService } from './live-service.ts';
 import { describeMail } from './mocks.ts';
 import type { PathSettings } from './recording.ts';
-import { deliversJob, isBlocking } from './redis.ts';
+import { deliversJob, findUnheardChannel, isBlocking } from './redis.ts';
 import { type Link, type Observer, program } from './server-proxy.ts';
 import { type Patience, shapeOf } from './traffic.ts';
 import { TrialJobs, type UsualQueues } from './trial-jobs.ts';
@@ -86,6 +86,7 @@ export class LiveTrial implements TrialHost {
   /** For each connection, the shape of its latest write, and the server's progress before a read. */
   readonly #previous = new Map<Link, string>();
   readonly #progress = new Map<Link, readonly string[]>();
+  readonly #unheardChannels = new Set<string>();
   #responses = 0;
 
   #isHit = false;
@@ -252,6 +253,10 @@ export class LiveTrial implements TrialHost {
       if (this.#jobs.isUnread(queue))
         this.#limitations.push({ kind: 'unread-list', detail: queue.name });
       else this.#exclude(`any jobs in ${queue.name}`, 'late');
+    // Without workers, the messages are meant for somebody else, such as a browser with a WebSocket.
+    if (this.#service.applications.workers.length > 0)
+      for (const detail of this.#unheardChannels)
+        this.#limitations.push({ kind: 'unread-list', detail });
     for (const { name, reason } of exclusions)
       if (reason === 'refused-call' && !/^(GET|HEAD) /.test(name))
         this.#limitations.push({ kind: reason, detail: name });
@@ -281,6 +286,8 @@ export class LiveTrial implements TrialHost {
     const isIncidental = role === 'data' || incidentalCommand.test(name) || isBlocking(message);
     if (isRoutine && !isIncidental) this.#exclude(name, 'routine');
     if (worker !== undefined || isRoutine || isIncidental) return null;
+    const channel = findUnheardChannel(message);
+    if (channel !== null) this.#unheardChannels.add(channel);
     const named = { ...message, name: name.replace(/^EVALSHA .*/, 'EVAL') };
     return this.#visit(named, link, kindsAt.redis);
   }

@@ -23,6 +23,8 @@ interface Exchange {
 
 export class Mocks extends Programs {
   effects = new OutsideEffects({ ignore: [] }, wallMs);
+  /** The latest call that got a status of 400 or above. It may explain why the path has failed. */
+  refusal: string | null = null;
   readonly #exchanges = new Map<Link, Exchange>();
   readonly #calls = new Set<string>();
   readonly #unreadable = new Set<string>();
@@ -30,6 +32,7 @@ export class Mocks extends Programs {
   /** Forgets the calls and idempotency keys of earlier runs. */
   begin(options: RequestsSettings): void {
     this.effects = new OutsideEffects(options, wallMs);
+    this.refusal = null;
     this.#calls.clear();
     this.#unreadable.clear();
   }
@@ -69,6 +72,8 @@ export class Mocks extends Programs {
   ) {
     const { method = '', target = '' } = httpHeadIn(request.bytes) ?? {};
     const url = `http://${host}/${target.replace(/^\//, '')}`;
+    if (Number(status) >= 400)
+      this.refusal = `the mock ${host} has responded to ${method} ${excerptOf(target, 100)} with ${status}`;
     // An undo does not reset a mock, so it may also be replaying the call of an earlier run.
     const isRepeated =
       this.#calls.size === this.#calls.add(`${method} ${url} ${request.body}`).size;

@@ -77,7 +77,7 @@ export class Redis {
     return (await this.#measure())
       .filter(([key, size]) => size > (this.#sizes.get(String(key)) ?? 0))
       .map(([key, , type]) => ({
-        name: withoutValues(String(key).replace(/^\d+ /, '')).replaceAll(/[?\s,\p{Cc}]+/gu, '*'),
+        name: nameQueue(String(key).replace(/^\d+ /, '')),
         type: String(type),
       }));
   }
@@ -97,6 +97,15 @@ export class Redis {
       throw new DsysError({ code: 'unsupported', message, hint, cause });
     })) as Reply;
   }
+}
+
+function nameQueue(key: string): string {
+  return withoutValues(key).replaceAll(/[?\s,\p{Cc}]+/gu, '*');
+}
+
+/** Redis responds to PUBLISH with the number of receivers. Returns the channel if there were none. */
+export function findUnheardChannel({ name, result, words = [] }: Message): string | null {
+  return /^S?PUBLISH\b/.test(name) && result === '0' ? nameQueue(String(words[1])) : null;
 }
 
 /** True for a command with which a worker waits for a job, and for its reply. */

@@ -13,6 +13,7 @@ import type { Cluster } from '../../cluster/cluster.ts';
 import { withKeptLogs } from '../../cluster/processes/kept-logs.ts';
 import type { WaitProgress } from '../../cluster/wait-until.ts';
 import { DsysError } from '../../foundation/errors.ts';
+import { timeOf } from '../../foundation/faults/description.ts';
 import { count } from '../../foundation/phrases.ts';
 import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
 import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
@@ -92,10 +93,10 @@ export async function searchLive<Report>(
     const service = await LiveService.create(cluster, { ...limit, signal }, scratch.path, allowed);
     const runs = new LiveRuns(service, { command, options, timeMs, scratch: scratch.path });
     try {
-      progress.begin('running the setup');
+      progress.report('running the setup', [`then waiting up to ${timeOf(settleMs)} (--settle)`]);
       await service.setUp(settleMs);
       progress.done('PostgreSQL and the application are ready');
-      progress.begin('running the path without faults');
+      progress.report('running the path without faults', []);
       if (durationMs !== null) setTimeout(() => deadline.abort(), durationMs).unref();
       const budget = { budgetMs: null, ...(durationMs !== null && { deadline: deadline.signal }) };
       const settings = {

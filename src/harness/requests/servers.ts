@@ -85,7 +85,8 @@ function selectOthers({ services, recipes = [] }: ServerFacts): readonly Service
           `--requests cannot restore the state of ${name} between runs`,
           'use the recipes postgres, redis and mail, and your own mocks; any other server needs --allow',
         );
-      if (name !== 'redis' || !isOfRecipe) return service;
+      // A mock that does not listen would fail every call, and the application would get the blame.
+      if (name !== 'redis' || !isOfRecipe) return { ...service, isPortOptional: undefined };
       const words = command.map((word) => fill(word, { 'settings.appendfsync': 'no' }));
       return { ...service, command: [...words, '--appendonly', 'no'] };
     });

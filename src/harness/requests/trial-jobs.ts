@@ -47,9 +47,9 @@ export class TrialJobs {
     await traffic.waitFor(() => traffic.isQuietFor(liveTuning.quietMs) && this.areIdle(), extraMs);
   }
 
-  /** A stream keeps the entries that a worker has read, and a sorted set may hold jobs for tomorrow. */
+  /** If a worker has got a job, a stream may just keep what was read, and a sorted set what is done. */
   isUnread({ type }: Queue): boolean {
-    return type === 'list' || (type === 'stream' && this.#count === 0);
+    return type === 'list' || this.#count === 0;
   }
 
   areIdle(): boolean {

@@ -135,8 +135,8 @@ const kinds = {
     fix: 'let the worker use DATABASE_URL, or allow it more time with --timeout',
   },
   'unread-list': {
-    text: 'adds to a list or stream in Redis from which no worker takes',
-    fix: 'if it is a queue, add its worker to dsys.yaml, with `application: true` and `ports: []`',
+    text: 'adds to a key or channel in Redis from which no worker takes',
+    fix: 'if it is a queue, let a worker in dsys.yaml listen to that name; it needs `ports: []`',
   },
   'empty-job': {
     text: 'has a job that changes nothing in time, even without faults',

@@ -155,7 +155,7 @@ export class RequestSearch {
     for (const test of this.#tests)
       for (const note of noteMissedFaults(test)) this.#add(test, note);
     await this.conclude();
-    if (this.rows.filter(({ races }) => races > 0).length > 1)
+    if (this.rows.some(({ races }) => races > 0))
       this.#exclusions.add([{ name: 'different requests that both succeed', reason: 'in-turn' }]);
     const { settle, ignore } = this.wording;
     for (const table of this.#exclusions.namesFor('unfinished'))

@@ -1,4 +1,4 @@
-// Anchors in YAML files. Every file of dsys is read by `parseYaml`.
+// Anchors and syntax errors in YAML files. Every file of dsys is read by `parseYaml`.
 
 import { expect, test } from 'vitest';
 import { parseYaml } from '../../../src/foundation/home/yaml.ts';
@@ -18,4 +18,10 @@ test.each([
 test('an alias means the latest anchor of its name', async () => {
   const { value } = await parseYaml('a: &x\n  b: &x 1\n  c: *x\n', 'a.yaml');
   expect(value).toEqual({ a: { b: 1, c: 1 } });
+});
+
+test('the hint for an id without quotes says to add them', async () => {
+  await expect(parseYaml('accept:\n  - POST /pay: lost: audit\n', 'a.yaml')).rejects.toMatchObject({
+    hint: expect.stringContaining('put quotes around'),
+  });
 });

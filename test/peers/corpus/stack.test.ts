@@ -41,6 +41,27 @@ describe.concurrent('the usual stack', { timeout: 900_000 }, () => {
     ]);
   });
 
+  it('warns of a sorted set and a channel to which no worker listens', async () => {
+    const stack = { services: { worker }, flags: ['--bail', '--fail-on-warnings'] };
+    const { warnings } = await searchDepot(posts('misdirected'), stack);
+    expect(warnings).toEqual([
+      'POST /misdirected: unread-list: sorted',
+      'POST /misdirected: unread-list: channel',
+    ]);
+  });
+
+  it('ends with an error if a mock does not listen', async () => {
+    const services = { payments: { command: 'sleep 600' } };
+    const { error } = await searchDepot(posts('notify'), { services, flags: ['--timeout', '20s'] });
+    expect(error.message).toMatch(/payments1 is not ready.*nothing listens/);
+  });
+
+  it('names the call of a path that has asked the mail server in vain', async () => {
+    const path = `${posts('invite')} && curl -fsS "$MAIL_URL?to=bop@depot.test&wait=1"`;
+    const { why } = await searchDepot(path, { recipes: ['mail'] });
+    expect(why).toContain('mail has responded to GET /?to=bop@depot.test&wait=1 with 404');
+  });
+
   it('does not take a stream of errors for a queue of retries', async () => {
     const stack = { services: { worker }, env: { FIXED, ON_ERROR: 'log' }, flags: ['--bail'] };
     const { failures } = await searchDepot(posts('lost'), stack);

@@ -53,6 +53,11 @@ const routes = {
     if (!(await transaction((sql) => add(sql, 'lost'))) && !FIXED) return 409;
     await redis.lpush('jobs', 'lost');
   },
+  async misdirected() {
+    await transaction((sql) => add(sql, 'misdirected'));
+    await redis.zadd('sorted', 1, 'misdirected');
+    await redis.publish('channel', 'misdirected');
+  },
   async event() {
     if (await (FIXED ? redis.get('seen') : redis.getset('seen', 1))) return;
     await transaction((sql) => add(sql, 'event'));
