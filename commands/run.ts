@@ -148,7 +148,8 @@ export default class Run extends DsysCommand<typeof Run> {
         description: `${workloadFlags.settle.description}; ${settleWithRequests}`,
       }),
       timeout: timeFlag({
-        description: 'how long to wait for each step of the start (default 30s)',
+        description:
+          'how long to wait for each step of the start (default 30s); with --requests, also for each response (10s)',
       }),
       ...artifactsFlag,
       ...verboseFlag,
