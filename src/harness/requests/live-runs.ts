@@ -336,7 +336,9 @@ export class LiveRuns implements RealRunners {
     const earlierMs = isConfirmation
       ? recording.findLastVariableMs(this.#surveyed as Recording)
       : recording.find(experiment.at)?.sentMs;
-    const recordedMs = Number(earlierMs) + tickMs;
+    const sentMs = waiting.patience.awaitsPolls && this.#surveyed?.find(id)?.sentMs;
+    const readyMs = sentMs ? this.#service.startup.findReadyMs(sentMs) : 0;
+    const recordedMs = Math.max(Number(earlierMs) + tickMs, readyMs);
     this.#service.connections.beginTrial();
     this.#service.mocks.begin(this.#settings.options);
     this.#service.rowSecurity = new RowSecurity();

@@ -28,6 +28,8 @@ export class Startup {
   /** The shapes that a start waits for, with how long they have taken, and the longest wait. */
   #signs: { readonly shape: string; readonly seenMs: number; waitMs: number }[] = [];
   #pauseMs = 0;
+  /** The time of day at which the applications of the latest survey have started. */
+  #surveyMs = 0;
   /** What the previous survey has seen late, with its times since the start and since the path. */
   #late = new Map<string, { readonly seenMs: number; readonly lagMs: number }>();
   readonly #known = new Set<string>();
@@ -56,6 +58,7 @@ export class Startup {
    */
   learn({ beganMs, endedMs }: PathTimes, settleMs: number): boolean {
     const traffic = this.#traffic;
+    this.#surveyMs = traffic.startedMs;
     const all = Array.from(traffic.seen, ([shape, { firstMs, isListen }]) => ({
       shape,
       seenMs: firstMs - traffic.startedMs,
@@ -82,6 +85,14 @@ export class Startup {
     this.#late = new Map(late.map((each) => [each.shape, each]));
     this.leadMs = this.#extend(Math.max(...late.map(({ seenMs }) => seenMs)));
     return false;
+  }
+
+  /**
+   * A loop over a queue in memory shows no sign of its start. It is only known to have been running when the
+   * survey sent its request at `sentMs`, so this returns the same moment after the latest start.
+   */
+  findReadyMs(sentMs: number): number {
+    return this.#signs.length > 0 ? 0 : this.#traffic.startedMs + sentMs - this.#surveyMs;
   }
 
   /** Called after a trial, while the service keeps running. Throws `LateStart` at most once. */

@@ -15,6 +15,8 @@ const cases = [
   { place: 'the web process', worker: 'poll', min: 4000, max: 7000 },
   { place: 'the web process', worker: 'listen', min: 1000, max: 7000 },
   { place: 'the web process', worker: 'memory', min: 2000, max: 3000 },
+  // On a busy machine, the survey's path may come so late that it does not notice the slow start.
+  { place: 'the web process', worker: 'memory', min: 4000, max: 5000, isSurveyLate: true },
 ].map((each, at) => ({
   ...each,
   startMs: fc.sample(fc.noBias(fc.integer(each)), { seed: seed + at, numRuns: 1 })[0],
@@ -23,7 +25,8 @@ const cases = [
 it.concurrent.each(cases)(
   `finds the lost job of a $worker worker in $place that starts after $startMs ms (seed ${seed})`,
   { timeout: 1_200_000 },
-  async ({ place: where, worker, startMs }) => {
+  async ({ place: where, worker, startMs, isSurveyLate }) => {
+    const pause = isSurveyLate ? 'echo >>runs; [ $(wc -l <runs) != 2 ] || sleep 5;' : '';
     const place = createPlace();
     const web = { application: true, command: office.command };
     const env = { WORKER: worker, START_MS: String(startMs) };
@@ -32,7 +35,7 @@ it.concurrent.each(cases)(
       recipes: ['postgres'],
       setup: office.setup,
       services: where === 'its own process' ? { web, worker: separate } : { web: { ...web, env } },
-      requests: { command: ['sh', '-c', posts('jobs')], settle: '1s' },
+      requests: { command: ['sh', '-c', pause + posts('jobs')], settle: '1s' },
     };
     writeFileSync(join(place, 'dsys.yaml'), JSON.stringify(config));
     const { stdout, stderr } = await start(['--json', '--timeout', '60s'], { place }).ended;
