@@ -71,7 +71,7 @@ export default class Run extends DsysCommand<typeof Run> {
     'With --workload, dsys adds clients and faults, checks the history, and exits like dsys check.',
     'Beside a recipe or file, SERVER is your application, which gets PORT and the URL of the database. ' +
       'With --faults and --duration, dsys checks that it passes --ready again after the faults.',
-    'With --requests, dsys disturbs each request of a happy path, and compares what PostgreSQL stores. ' +
+    'With --requests, it disturbs each request of a happy path, and compares what PostgreSQL stores. ' +
       'The other HAPPY PATH flags need it.',
     'In the arguments of SERVER, {port} is where it must listen, {peers} the addresses of the other nodes, ' +
       '{node} its name, {index} its number and {dir} its directory. Servers with a second port or a ' +
@@ -149,7 +149,7 @@ export default class Run extends DsysCommand<typeof Run> {
       }),
       timeout: timeFlag({
         description:
-          'how long to wait for each step of the start (default 30s); with --requests, also for each response (10s)',
+          'how long a step of the start may take (default 30s); with --requests, also a response (10s)',
       }),
       ...artifactsFlag,
       ...verboseFlag,

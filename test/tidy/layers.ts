@@ -35,6 +35,7 @@ export const folderOrders: Readonly<Partial<Record<Layer, readonly string[]>>> =
   'src/harness': [
     'servers',
     'node-managers.ts',
+    'mail',
     'proxy',
     'inspection',
     'runs',

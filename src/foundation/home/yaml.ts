@@ -126,8 +126,8 @@ function invalidYaml(cause: Error, file: string, hint: string): DsysError {
   const [reason = ''] = cause.message.split('\n');
   const message = `${file}: invalid YAML: ${reason.replace(/:$/, '')}`;
   const hasColon = Object(cause).code === 'BLOCK_AS_IMPLICIT_KEY';
-  const quotes = 'put quotes around a value that contains ": ", or correct the indentation';
-  return new DsysError({ code: 'config-invalid', message, hint: hasColon ? quotes : hint, cause });
+  const hints = [hasColon && 'put quotes around a value that contains ": "', hint].filter(Boolean);
+  return new DsysError({ code: 'config-invalid', message, hint: hints.join('; '), cause });
 }
 
 function circularAlias(name: string, file: string, line: number): DsysError {

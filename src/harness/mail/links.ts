@@ -1,4 +1,4 @@
-// Finds the links that the reader of a mail could follow. The addresses of images and namespaces are not links.
+// Finds the links that the reader of a mail could follow. Images and namespaces are left out.
 
 const url = /https?:\/\/[^\s<>"']*[^\s<>"'.,)\]]/g;
 const anchor = /<a\s(?:[^<>]*?\s)?href\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s>]+))/gi;
