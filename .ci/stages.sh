@@ -195,10 +195,14 @@ stage_programs() {
 
 sanitizers='cc -fsanitize=address,undefined -fno-sanitize-recover=all'
 
+# These take a third of the time of their stage, so they run at night, with the corpus.
+slowest_requests_tests=(test/peers/requests/{paths,effects}.test.ts)
+
 stage_postgres() {
   need postgres cc
   cc -O2 -Wall -Wextra -Werror -fPIC -shared -o /dev/null src/simulation/postgres/*.c
-  vitest test/peers/vitest.config.ts test/peers/postgres/ test/peers/requests/
+  vitest test/peers/vitest.config.ts test/peers/postgres/ test/peers/requests/ \
+    "${slowest_requests_tests[@]/#/--exclude=}"
   CC=$sanitizers vitest test/peers/vitest.config.ts test/peers/postgres/lockstep
   bench correctness/classic-bugs --rounds 10 --only postgres
 }
@@ -211,6 +215,7 @@ stage_live() {
 stage_corpus() {
   need postgres redis-server cc curl
   vitest test/peers/vitest.config.ts test/peers/corpus/ --maxWorkers 1 --maxConcurrency 3
+  vitest test/peers/vitest.config.ts "${slowest_requests_tests[@]}"
 }
 
 stage_launcher() {
