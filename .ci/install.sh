@@ -67,6 +67,13 @@ install_program() {
   esac
 }
 
+# `use_node VERSION` puts that version of Node.js first on the PATH.
+use_node() {
+  npm install --no-save --no-audit --no-fund --prefix "$work/node-$1" "node@$1"
+  PATH=$work/node-$1/node_modules/.bin:$PATH
+  node --version
+}
+
 # For the programs that Debian does not have.
 conda_install() {
   command -v micromamba >/dev/null || { echo "install $1 or micromamba first" >&2; return 1; }

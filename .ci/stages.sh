@@ -32,6 +32,7 @@ peers        nightly  Redis, etcd, PostgreSQL, Prometheus and other languages
 newer-etcd   nightly  the etcd tests on version 3.5
 npm-packages nightly  published bugs of npm packages, and their fixes
 versions     nightly  tests and equal traces on Node.js 22, 24 and 26
+tutorials    nightly  the tutorials as printed, on Node.js 20 and 24
 examples     nightly  the manual's examples, with several test runners
 exports      nightly  files of psql, sqlite3, etcdctl, Consul and LibreOffice
 archive      nightly  the archive for classrooms, without npm and network
@@ -208,7 +209,7 @@ stage_postgres() {
 }
 
 stage_live() {
-  need postgres redis-server cc curl openssl psycopg2
+  need postgres redis-server cc curl openssl
   vitest test/peers/vitest.config.ts test/peers/live/ --maxWorkers 2
 }
 
@@ -334,11 +335,9 @@ same_traces() {
 # known to the simulator. The newest one also runs the quick tests.
 stage_versions() {
   same_traces first
-  local version tests newest=26 path=$PATH
+  local version tests newest=26
   for version in 22 24 "$newest"; do
-    PATH=$path npm install --no-save --no-audit --no-fund --prefix "$work/node-$version" "node@$version"
-    PATH=$work/node-$version/node_modules/.bin:$path
-    node --version
+    use_node "$version"
     tests=(test/simulation/network/ test/simulation/files/contract)
     tests+=(test/simulation/{guest/built-ins,runtime/process/process.,runtime/modules/common-js})
     if [ "$version" = "$newest" ]; then
@@ -353,10 +352,25 @@ stage_versions() {
   done
 }
 
-stage_examples() {
-  need postgres cc redis-server
+# Prints the path of the package.
+pack() {
+  echo "$work/$(npm pack --silent --pack-destination "$work" | tail -n 1)"
+}
+
+stage_tutorials() {
+  need postgres cc redis-server curl psycopg2
   local tarball
-  tarball=$work/$(npm pack --silent --pack-destination "$work" | tail -n 1)
+  tarball=$(pack)
+  node test/docs/tutorials.mjs "$tarball"
+  chmod a+x "$work"
+  use_node 24
+  node test/docs/tutorials.mjs "$tarball"
+}
+
+stage_examples() {
+  need postgres cc
+  local tarball
+  tarball=$(pack)
   cd "$work"
   node "$root/test/harness/testing/examples.mjs" "$tarball"
 }

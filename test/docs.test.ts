@@ -87,6 +87,13 @@ describe('README.md', () => {
     expect(read('README.md').split('\n').length).toBeLessThan(140);
   });
 
+  it('has the search of the tutorial, and one of its findings', () => {
+    const [text, tutorial] = [read('README.md'), read('docs/guide/any-language.md')];
+    const shown = /^( {4}cd .*\n)((?: {4}.*\n)+)\nIt reports `([^`]+)/m.exec(text)?.slice(1);
+    expect(shown).toHaveLength(3);
+    for (const part of shown ?? []) expect(tutorial).toContain(part);
+  });
+
   it('states the limits that users encounter', () => {
     const text = read('README.md');
     expect(text).toContain(`${limits.keyBytesMax / 1024} KiB`);

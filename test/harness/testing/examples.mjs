@@ -144,20 +144,6 @@ function followGuide(name, beforeFix = () => undefined) {
   run(process.execPath, [path], env);
 }
 
-/** Runs the commands of a tutorial. A comment says if one must fail, and what it must print. */
-function followTutorial(name) {
-  const text = readGuide(name);
-  const dsys = (line) =>
-    spawnSync(`npx ${line}`, { cwd: project, env, shell: true, encoding: 'utf8' });
-  for (const [, line] of text.replaceAll('\\\n', '').matchAll(/^ {4}(dsys .*)/gm)) {
-    const { status, output } = dsys(line);
-    const [, word = ''] = /# .*prints (\w+)/.exec(line) ?? [];
-    if ((status !== 0) === line.includes('# fails') && output.join('').includes(word)) continue;
-    dsys('dsys down');
-    throw new Error(`${line}: ${output.join('')}`);
-  }
-}
-
 function failInEachRunner(test) {
   const wrapped = test
     .replace('await simulate(', `test('teams', () => simulate(`)
@@ -224,7 +210,6 @@ try {
   run('npx', ['jest', 'src/counter.test.mjs'], { NODE_OPTIONS: '--experimental-vm-modules' });
   simulateEverywhere();
   followServiceGuides();
-  for (const name of ['first-cluster', 'first-servers']) followTutorial(name);
   compileEverywhere();
   installWithPnpm();
 } finally {
