@@ -4,28 +4,30 @@
 
 source .ci/install.sh
 
-# `commit` stages run without arguments, and `nightly` ones only by name or with `all`. Stages that leave a core
-# idle come before `long`, which does not, so that the simulator can use that core.
+# `commit` stages run without arguments, and `nightly` ones only by name or with `all`. A commit tests the cluster in
+# depth, and each test tool from end to end. Stages that leave a core idle come before `long`, which does not, so that
+# the simulator can use that core.
 list_stages() {
   cat <<'STAGES'
 tests        commit   npm test: build, types, linter, quick tests; unused code
 package      commit   the README's first commands, from a clone and a package
 redis        commit   the gateway's Lua, compared with a real Redis
-page         commit   the page in Chromium: failures, keys, placement, the tour
-programs     commit   bugs in users' programs are found, and correct ones pass
-postgres     commit   PostgreSQL in the simulator, with its bugs and their fixes
+page         commit   the page in Chromium: keys, placement, the tour
+postgres     commit   PostgreSQL and happy paths in the simulator
 live         commit   happy paths on real processes: bugs, their fixes, safety
 launcher     commit   power cuts and redirection, through real system calls
 seeds        commit   the simulator, with seeds that are new for each commit
-mutants      commit   a fifth of the mutants, chosen by the commit
+mutants      commit   a tenth of the mutants, chosen by the commit
 recipe       commit   one anomaly of a real server, and its control
 long         commit   the long tests, most of them with real processes
 torture      commit   real clusters under load, faults and random commands
 slow         nightly  the slowest of our own tests, and the large benchmarks
+programs     nightly  bugs in users' programs are found, and correct ones pass
+more-tools   nightly  the slower tests of postgres, live and launcher
 stalls       nightly  the quick tests, with workers stopped at random moments
 more-seeds   nightly  more new seeds, and known ones that cover every event
 all-mutants  nightly  the simulator or a test finds every mutant
-more-pages   nightly  the page in Chromium: lessons, diagrams and large runs
+more-pages   nightly  the page in Chromium: failures, lessons and large runs
 more-postgres nightly PostgreSQL 16 to 18 in the simulator
 corpus       nightly  small bugs and their corrected twins, simulated and live
 peers        nightly  Redis, etcd, PostgreSQL, Prometheus and other languages
@@ -46,7 +48,8 @@ STAGES
 start_stage() {
   stage=$1 work=$2 root=$PWD
   # Node.js reads these certificates at every start, and only npm needs them.
-  [[ ! $stage =~ ^(page|more-pages|postgres|live|corpus|launcher|(all-)?mutants|recipe|torture|lasting-faults)$ ]] || unset NODE_EXTRA_CA_CERTS
+  [[ ! $stage =~ ^(page|more-.*|postgres|live|corpus|launcher|.*mutants|seeds|recipe|torture|lasting-faults)$ ]] ||
+    unset NODE_EXTRA_CA_CERTS
   "stage_${stage//-/_}"
 }
 
@@ -177,7 +180,7 @@ stage_redis() {
   vitest test/peers/vitest.config.ts "${redis_tests[@]}"
 }
 
-page_tests=(test/browser/{failures,keys,replicas,live,placement,tour}.test.ts)
+page_tests=(test/browser/{keys,replicas,live,placement,tour}.test.ts)
 
 stage_page() {
   need chromium
@@ -196,34 +199,40 @@ stage_programs() {
 
 sanitizers='cc -fsanitize=address,undefined -fno-sanitize-recover=all'
 
-# These take a third of the time of their stage, so they run at night, with the corpus.
-slowest_requests_tests=(test/peers/requests/{paths,effects}.test.ts)
+# These take most of the time of their folders, so the stage more-tools runs them at night.
+slower_tests=(test/peers/requests/{paths,effects,races,database,surroundings}.test.ts test/peers/live/findings.test.ts)
+slower_launcher_tests=(test/peers/launcher/runs.test.ts)
 
 stage_postgres() {
   need postgres cc
   cc -O2 -Wall -Wextra -Werror -fPIC -shared -o /dev/null src/simulation/postgres/*.c
-  vitest test/peers/vitest.config.ts test/peers/postgres/ test/peers/requests/ \
-    "${slowest_requests_tests[@]/#/--exclude=}"
+  vitest test/peers/vitest.config.ts test/peers/{postgres,requests}/ "${slower_tests[@]/#/--exclude=}" --maxWorkers 2
   CC=$sanitizers vitest test/peers/vitest.config.ts test/peers/postgres/lockstep
-  bench correctness/classic-bugs --rounds 10 --only postgres
 }
 
 stage_live() {
   need postgres redis-server cc curl openssl
-  vitest test/peers/vitest.config.ts test/peers/live/ --maxWorkers 2
-}
-
-stage_corpus() {
-  need postgres redis-server cc curl
-  vitest test/peers/vitest.config.ts test/peers/corpus/ --maxWorkers 1 --maxConcurrency 3
-  vitest test/peers/vitest.config.ts "${slowest_requests_tests[@]}"
+  vitest test/peers/vitest.config.ts test/peers/live/ "${slower_tests[@]/#/--exclude=}" --maxWorkers 2
 }
 
 stage_launcher() {
   need cc redis-server
   cc -O2 -Wall -Wextra -Werror -pthread -o /dev/null src/harness/servers/launcher/*.c
-  CC=$sanitizers vitest test/peers/vitest.config.ts test/peers/launcher/
+  CC=$sanitizers vitest test/peers/vitest.config.ts test/peers/launcher/ "${slower_launcher_tests[@]/#/--exclude=}" \
+    --maxWorkers 2
   bench harness/launcher --rounds 1 --seconds 0.2
+}
+
+stage_more_tools() {
+  need postgres redis-server cc curl
+  vitest test/peers/vitest.config.ts "${slower_tests[@]}" --maxWorkers 2
+  CC=$sanitizers vitest test/peers/vitest.config.ts "${slower_launcher_tests[@]}"
+  bench correctness/classic-bugs --rounds 10 --only postgres
+}
+
+stage_corpus() {
+  need postgres redis-server cc curl
+  vitest test/peers/vitest.config.ts test/peers/corpus/ --maxWorkers 1 --maxConcurrency 3
 }
 
 # Debian has only one version.
@@ -247,7 +256,7 @@ stage_seeds() {
 
 stage_mutants() {
   need postgres cc
-  npm run --silent test:mutants -- --shard "$(($(.ci/simulate --print-seed) % 5 + 1))/5"
+  npm run --silent test:mutants -- --shard "$(($(.ci/simulate --print-seed) % 10 + 1))/10"
 }
 
 stage_all_mutants() {

@@ -36,7 +36,7 @@ const replacesModules = (path: string): boolean =>
 /** Files that import dist/. Its modules cannot be replaced, and it has the page only as a bundle. */
 const built = files.filter(
   (path) =>
-    durationOf(path) === 'long' && !path.includes('/viewer/page/') && !replacesModules(path),
+    durationOf(path) !== 'quick' && !path.includes('/viewer/page/') && !replacesModules(path),
 );
 
 /**

@@ -40,13 +40,17 @@ describe('a new cluster', () => {
   );
 
   it('reports its status in schema 1', async () => {
-    const { code, json } = await lab.json(['status']);
-    expect(code).toBe(0);
-    expect(json.value).toMatchObject({
-      schema: 1,
-      cluster: { name: 'lab', nodes: 3, replicationFactor: 3, partitions: 64 },
-      data: { bytes: 0, underReplicated: 0, unavailable: 0, pendingOneWrites: 0, conflicts: 0 },
-      faults: [],
+    // On a busy machine, a late heartbeat can start an election at any time, and the status shows it.
+    const json = await vi.waitFor(async () => {
+      const { code, json } = await lab.json(['status']);
+      expect(code).toBe(0);
+      expect(json.value).toMatchObject({
+        schema: 1,
+        cluster: { name: 'lab', nodes: 3, replicationFactor: 3, partitions: 64 },
+        data: { bytes: 0, underReplicated: 0, unavailable: 0, pendingOneWrites: 0, conflicts: 0 },
+        faults: [],
+      });
+      return json;
     });
     expect(json.at('nodes')).toHaveLength(3);
     for (const index of [0, 1, 2]) {

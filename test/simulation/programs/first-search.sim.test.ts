@@ -1,4 +1,4 @@
-// One bug each of sockets, files and the store, so that the quick tests cover `simulate` from end to end. The long
+// One bug each of sockets, files and the store, so that the quick tests cover `simulate` from end to end. The other
 // tests beside this file cover its options and faults.
 
 import assert from 'node:assert/strict';
