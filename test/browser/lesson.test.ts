@@ -66,7 +66,11 @@ it('shows both sides of a split, is solved without a terminal, and leads to the 
       page.locator('.replicas').evaluate((list) => list.scrollHeight - list.clientHeight);
     await expect.poll(hidden, patient).toBe(0);
   }
-  if (process.env.DSYS_WRITE_DOCS === '1') await page.screenshot({ path: picture });
+  if (process.env.DSYS_WRITE_DOCS === '1') {
+    const hint = 'a retry or a second election would confuse readers; take the picture again';
+    expect(await page.locator('.replica .entry').count(), hint).toBe(2 + 4 + 4);
+    await page.screenshot({ path: picture });
+  }
   expect(await page.locator('.cluster').innerText()).toMatch(
     /terms in the control group.*terms of partition \d/s,
   );

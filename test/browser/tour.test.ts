@@ -50,6 +50,8 @@ it('writes, kills the leader, reads, restarts, adds and removes a node, and stop
   await button('Read').click();
   await see('.result span', 'Alice');
   await see('.list', 'Alice');
+  await see('[aria-live]', 'Page 1');
+  await page.getByPlaceholder('loading…').waitFor({ state: 'detached' });
   if (process.env.DSYS_WRITE_DOCS === '1') await page.screenshot({ path: picture });
 
   await page.getByLabel('What to do').getByRole('button', { name: 'dsys start' }).click();
