@@ -72,6 +72,10 @@ test('nodes whose directories are deleted while they run can still be saved and 
   for (const node of ['node2', 'node3']) renameSync(pathOf(node), join(lab.home, `.${node}`));
   expect(await pidsOf()).toEqual(pids);
   await expect.poll(() => outputOf('status'), { timeout: timeoutMs }).toMatch(/save rescued$/m);
+  expect(await lab.run(['status', '--exit-code'])).toMatchObject({ code: 1 });
+  const restart = await outputOf('rolling-restart --wait-healthy --timeout 2m');
+  expect(restart).toMatch(/node2, node3 could not start again.*save the data before they stop/s);
+  expect(await pidsOf()).toEqual(pids);
   expect((await dsys('down')).stdout).toContain('stopped node3');
   expect(await outputOf('status')).toContain('dsys snapshot save rescued --from node1');
 });

@@ -14,6 +14,7 @@ import { diagnosed } from '../faults/cluster-facts.ts';
 import { storeManagerOf } from '../nodes/store-nodes.ts';
 import { liveProcess, stopNode } from '../processes/node-process.ts';
 import { probeCluster } from '../status/probe.ts';
+import { recoverySteps } from '../status/recovery.ts';
 import type { ClusterReport } from '../status/report.ts';
 import {
   assertNotInterrupted,
@@ -152,6 +153,18 @@ function unhealthy({ nodes, data, consensus }: ClusterReport): string[] {
   ];
 }
 
+/** A node whose directory was deleted works until it stops. */
+function assertHasDisks(report: ClusterReport): void {
+  const { diskLoss } = report;
+  if (diskLoss === undefined) return;
+  throw new DsysError({
+    code: 'storage-wiped',
+    message: `without a disk, ${diskLoss.lost.join(', ')} could not start again`,
+    hint: recoverySteps(report)[0] ?? '',
+    details: { lost: diskLoss.lost },
+  });
+}
+
 async function expectHealthy(cluster: Cluster, options: RollingOptions): Promise<void> {
   const { waitHealthy, limit } = options;
   let missing: string[] = [];
@@ -159,6 +172,7 @@ async function expectHealthy(cluster: Cluster, options: RollingOptions): Promise
     const ask = async (): Promise<true | null> => {
       const report = await probeCluster(cluster, db);
       missing = unhealthy(report);
+      if (missing.length === 0) assertHasDisks(report);
       return missing.length === 0 || null;
     };
     const timeoutMs = waitHealthy ? limit.timeoutMs : unhealthyMsMax;

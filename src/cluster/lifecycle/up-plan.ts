@@ -339,10 +339,19 @@ function assertSameShape(cluster: Cluster, asked: UpOptions, config: ClusterConf
   if (nodes !== undefined && nodes !== cluster.nodes.length)
     throw wrongSize(cluster, { nodes, isFlag: asked.nodes !== undefined });
   assertHasLabels(cluster, asked.labels ?? {});
+  assertHasZones(cluster, asked.zones ?? config.zones ?? [], asked.zones !== undefined);
   const initial = birth.settings;
-  const { replication = unlessInitial(config.replication, initial.replicationFactor) } = asked;
+  const {
+    replication = unlessInitial(config.replication, initial.replicationFactor),
+    deadNodeTimeout = unlessInitial(config.deadNodeTimeout, initial.deadNodeTimeoutMs),
+  } = asked;
   const pairs = [
     ['replication', replication, settings.replicationFactor],
+    [
+      'deadNodeTimeout',
+      deadNodeTimeout && timeoutText(deadNodeTimeout),
+      timeoutText(settings.deadNodeTimeoutMs),
+    ],
     ['partitions', asked.partitions ?? config.partitions, settings.partitions],
     ['leaders', asked.leaders ?? config.leaders, settings.leaders ?? defaults.leaders],
     ['engine', asked.engine ?? config.engine, cluster.file.etcd ? 'etcd' : 'dsys'],
@@ -356,6 +365,19 @@ function assertSameShape(cluster: Cluster, asked: UpOptions, config: ClusterConf
     if (value === undefined || value === has) continue;
     throw otherSetting(name, { flag, value, has, isFlag: asked[flag] !== undefined });
   }
+}
+
+/** As the flag takes it, with a single unit. */
+const timeoutText = (ms: number): string =>
+  ms % 60_000 === 0 ? `${ms / 60_000}m` : `${ms / 1000}s`;
+
+/** The zones of the first nodes still count after those nodes have left. */
+function assertHasZones({ file }: Cluster, wanted: readonly string[], isFlag: boolean): void {
+  const { name, members, birth } = file;
+  const found = new Set([...birth.members, ...members].flatMap(({ zone }) => zone || []));
+  if (wanted.slice(0, birth.members.length).every((zone) => found.has(zone))) return;
+  const has = [...found].join() || 'none';
+  throw otherSetting(name, { flag: 'zones', value: wanted.join(), has, isFlag });
 }
 
 /** Only new nodes get labels, so a flag with a label that no node has would be lost unnoticed. */
@@ -397,9 +419,8 @@ function keepHint(
   name: string,
   { flag, has, isFlag }: { flag: string; has: string | number; isFlag: boolean },
 ): Advice {
-  return isFlag
-    ? advice`start it unchanged: ${dsys`up --name ${name}`}`
-    : `set ${flag}: ${has} in dsys.yaml`;
+  if (isFlag) return advice`start it unchanged: ${dsys`up --name ${name}`}`;
+  return has === 'none' ? `remove ${flag} from dsys.yaml` : `set ${flag}: ${has} in dsys.yaml`;
 }
 
 function wrongSize(
@@ -439,9 +460,10 @@ function otherSetting(
     readonly isFlag: boolean;
   },
 ): DsysError {
-  const { flag, value, has } = setting;
-  const change =
-    flag === 'replication' ? advice`change it: ${dsys`configure --replication ${value}`}; ` : '';
+  const { value, has } = setting;
+  const flag = setting.flag === 'deadNodeTimeout' ? 'dead-node-timeout' : setting.flag;
+  const canChange = ['replication', 'dead-node-timeout'].includes(flag);
+  const change = canChange ? advice`change it: ${dsys`configure --${flag} ${value}`}; ` : '';
   return new DsysError({
     code: 'already-exists',
     message: `cluster ${name} already exists with ${flag} ${has}, not ${value}`,

@@ -255,6 +255,7 @@ function reportFrom(
     }),
     ...(etcd && { endpoints: members.map(({ addresses }) => endpointOf(addresses.client)) }),
   };
+  const diskLoss = readDiskLoss(cluster.paths, cluster.file);
   const report = clusterReport({
     cluster: facts,
     algorithm: consensusOf(cluster),
@@ -271,9 +272,10 @@ function reportFrom(
     hasQuorum: etcd !== undefined && control !== null,
     isEtcd: etcd !== undefined,
     effects,
+    lostDisks: diskLoss?.lost,
     ...gatewayReports(cluster.paths),
   });
-  return withDiskLoss(report, readDiskLoss(cluster.paths, cluster.file), [...answers.values()]);
+  return withDiskLoss(report, diskLoss, [...answers.values()]);
 }
 
 function endpointOf(address: string): string {

@@ -251,6 +251,7 @@ interface ReportInput extends ReachabilityFacts {
   readonly isNewcomer?: (node: string) => boolean;
   readonly locks?: readonly LockInfo[];
   readonly faults?: readonly FaultReport[];
+  readonly lostDisks?: readonly string[] | undefined;
   readonly aheadMs?: number;
   readonly faultsProblem?: string | null;
   readonly warnings?: readonly FaultWarning[];

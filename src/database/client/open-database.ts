@@ -82,6 +82,7 @@ function knownFacts({ pbft, partitions, readFacts }: ClusterAccess): Partial<Hea
   return {
     algorithm: pbft ? 'pbft' : 'raft',
     effects: readFacts?.().faults.map(({ effect }) => effect) ?? [],
+    lostDisks: readFacts?.().diskLoss?.lost,
     ...(partitions !== null && { partitions }),
   };
 }

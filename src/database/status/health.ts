@@ -41,6 +41,8 @@ export interface HealthFacts extends ReachabilityFacts {
   readonly replicas?: number;
   /** The nodes that should hold each group. */
   readonly placement?: readonly (readonly string[])[] | undefined;
+  /** The nodes that could not start again. One that still runs goes on with its open files. */
+  readonly lostDisks?: readonly string[] | undefined;
   /** What corrupt nodes can do, if the cluster does not tolerate them. */
   readonly warning?: string | null;
 }
@@ -194,11 +196,13 @@ function describeNodes(facts: HealthFacts, groups: readonly GroupHealth[]): stri
 
 type Node = HealthFacts['nodes'][number];
 
-function ownProblem({ name, state }: Node, { effects = [] }: HealthFacts): string | null {
+function ownProblem({ name, state }: Node, facts: HealthFacts): string | null {
+  const { effects = [], lostDisks = [] } = facts;
   if (isDown(state)) return state === 'paused' ? state : 'down';
   if (effects.some((each) => each.kind === 'corrupt' && each.node === name)) return 'corrupt';
   if (state === 'unreachable' || isHidden(effects, name)) return 'unreachable';
   if (state === 'starting') return state;
+  if (lostDisks.includes(name)) return 'running without a disk';
   const disk = diskProblem(effects, name);
   if (disk === null) return null;
   return disk === 'full' ? 'out of disk space' : 'stalled on disk writes';

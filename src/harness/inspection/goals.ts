@@ -157,7 +157,9 @@ async function divergence(
   if (possible.length > 0) {
     const { remaining, surplus } = movesOf(row, views);
     const reasons = [
-      `${remaining} replicas are still to be added and ${surplus} to be removed`,
+      remaining + surplus > 0
+        ? `${remaining} replicas are still to be added and ${surplus} to be removed`
+        : `the members of ${count(possible.length, 'group are', 'groups are')} not confirmed yet`,
       ...row.departures.map(({ node }) => `${node} has not finished leaving`),
       ...findBlockers(seen, possible).map(({ text }) => text),
     ];

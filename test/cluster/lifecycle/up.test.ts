@@ -130,6 +130,23 @@ describe('up', () => {
     });
   });
 
+  it.each([
+    [{ zones: ['a', 'b'] }, 'zones none, not a,b', 'up --name NAME --zones a,b'],
+    [{ deadNodeTimeout: 90_000 }, 'dead-node-timeout 10m, not 90s', 'configure --dead-node'],
+  ])('does not ignore %j for a cluster that exists', async (other, message, hint) => {
+    await createCluster((await planUp(options)).create as NewCluster);
+    await expect(planUp({ ...options, ...other })).rejects.toMatchObject({
+      message: `cluster lab already exists with ${message}`,
+      hint: expect.stringContaining(hint),
+    });
+  });
+
+  it('accepts the zones and the timeout with which the cluster was created', async () => {
+    const same = { ...options, zones: ['a', 'b', 'c', 'unused'], deadNodeTimeout: 90_000 };
+    await createCluster((await planUp(same)).create as NewCluster);
+    expect((await planUp(same)).create).toBeNull();
+  });
+
   it('does not remove its new cluster if another command has started the nodes first', async () => {
     const paths = clusterPaths('lab');
     const { pid } = process;

@@ -43,6 +43,7 @@ it.each<[string, Partial<HealthFacts>]>([
     'degraded: node3 is paused, all data is available',
     { nodes: states('up', 'up', 'paused'), answers: raft.answers.slice(0, 2) },
   ],
+  ['degraded: all nodes are running without a disk, all data is available', { lostDisks: names }],
   ['degraded: too few replicas of 2 of 2 partitions, all data is available', { replicas: 4 }],
   [
     'degraded: locks and changes of members fail, all data is available',

@@ -1,6 +1,7 @@
 // Reads dsys's own format: one operation per line, with the times of its call and return. Also
 // reads replica reports, from which convergence is checked.
 
+import { didYouMean } from '../../../foundation/did-you-mean.ts';
 import { isLargeInteger } from '../../../foundation/input/exact-json.ts';
 import { parseEdn, type Row, strayIn } from './file-rows.ts';
 import {
@@ -133,6 +134,10 @@ const isStep = (step: Json): boolean =>
   (step[0] === 'r' || step[0] === 'w') &&
   typeof step[1] === 'string';
 
+/** A read without a value has found nothing, so a misspelled field would look like a stale read. */
+const misspellsValue = (out: JsonMap): boolean =>
+  out.value === undefined && Object.keys(out).some((field) => didYouMean(field, ['value']));
+
 function faultOfValue({ f, value, old, out }: JsonMap, invalid: Invalid): Malformed | null {
   if (f === 'txn' && !(isList(value) && value.every(isStep)))
     return invalid('"value" to be a list of ["r", KEY, VALUE] and ["w", KEY, VALUE]', value);
@@ -140,6 +145,8 @@ function faultOfValue({ f, value, old, out }: JsonMap, invalid: Invalid): Malfor
     return invalid(`"value" to be the integer to add${rangeOf(value)}`, value);
   if (f === 'incr' && isMap(out) && out.ok === true && !Number.isSafeInteger(out.value))
     return invalid(`the new number${rangeOf(out.value)} as "value" in "out"`, out);
+  if ((f === 'read' || f === 'read-one') && isMap(out) && misspellsValue(out))
+    return invalid('the result as "value" in "out"', out);
   if (f === 'append' && typeof value !== 'string')
     return invalid('"value" to be the string to append', value);
   if ((f === 'write' || f === 'cas') && value === undefined)

@@ -65,11 +65,14 @@ describe('dsys JSON lines', () => {
   });
 
   it('are refused with the line of any other error', () => {
+    const read = write.replace('"write"', '"read"');
     const wrong: readonly (readonly [string, RegExp])[] = [
       [write.replace('"write"', '"swap"'), /"f" to be one of read, write, cas, append, delete/],
       [write.replace('"key":"k0",', ''), /"key" to be a string/],
       [write.replace('"call":3', '"call":"3"'), /"call" to be an integer/],
       [write.replace('"return":14', '"return":null'), /both null/],
+      [read.replace('"value":null', '"val":"1"'), /the result as "value" in "out"/],
+      [read.replace('"value":null', '"Value":"1"'), /the result as "value" in "out"/],
       [write.replace('{"ok":true,"value":null}', 'true'), /"out" to be null or to have "ok"/],
       [open.replace('"old":"v",', ''), /"old", the value that the cas expects/],
       [
