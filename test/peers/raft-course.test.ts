@@ -29,11 +29,15 @@ it.each([1, 2, 3, 5])(
     const name = stages[number - 1]?.bug.name;
     const { flags = '', program = '' } =
       lastCommands.find((each) => each.program.endsWith(`main.py ${name}`)) ?? {};
-    const control = course.test(flags, course.solution(number));
-    let { verdict } = await course.test(flags, program);
-    for (let runs = 1; runs < runsMax && ['valid', 'unknown'].includes(verdict); runs++)
-      ({ verdict } = await course.test(flags, program));
-    expect(verdict).toBe('invalid');
+    const repeatWhile = async (command: string, verdicts: string[]) => {
+      let result = await course.test(flags, command);
+      for (let runs = 1; runs < runsMax && verdicts.includes(result.verdict); runs++)
+        result = await course.test(flags, command);
+      return result;
+    };
+    // On a busy machine, a run may end before it has a leader, and then shows nothing.
+    const control = repeatWhile(course.solution(number), ['unknown']);
+    expect((await repeatWhile(program, ['valid', 'unknown'])).verdict).toBe('invalid');
     expect(await control).toEqual({ verdict: 'valid' });
   },
 );
