@@ -52,9 +52,14 @@ const findMissing = (output, shown) =>
     .find((part) => !normalize(output).includes(part.trim()));
 
 class Reader {
-  #folder = project;
+  #folder;
   #files = [];
   #last = { command: '', output: '' };
+
+  constructor(folder) {
+    fs.mkdirSync(folder, { recursive: true });
+    this.#folder = folder;
+  }
 
   command(command, mustFail = command.includes('# fails')) {
     console.log(`$ ${command}`);
@@ -115,7 +120,7 @@ function follow(name) {
   const steps = parseSteps(tutorials[name] ? page.split(tutorials[name])[0] : page);
   assert(steps.length > 4, `${name} has only ${steps.length} steps`);
   const last = (wantedKind) => steps.findLast(({ kind }) => kind === wantedKind);
-  const reader = new Reader();
+  const reader = new Reader(join(project, name));
   for (const step of steps)
     if (step.kind === 'diff') reader.diff(step.text, step === last('diff'));
     else if (step === last('command') && last('diff')) reader.command(step.text, true);
@@ -137,7 +142,7 @@ const env = { ...inherited, PATH, HOME: project, TMPDIR: project };
 const shell = (line, cwd) => spawnSync(line, { cwd, env, shell: true, encoding: 'utf8' });
 
 try {
-  new Reader().command('npm install --prefix . ./dsys.tgz');
+  new Reader(project).command('npm install --prefix . ./dsys.tgz');
   for (const name of wanted.length > 0 ? wanted : Object.keys(tutorials)) follow(name);
 } finally {
   shell('dsys down --all', project);
