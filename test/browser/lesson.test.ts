@@ -67,8 +67,8 @@ it('shows both sides of a split, is solved without a terminal, and leads to the 
     await expect.poll(hidden, patient).toBe(0);
   }
   if (process.env.DSYS_WRITE_DOCS === '1') {
-    const hint = 'a retry or a second election would confuse readers; take the picture again';
-    expect(await page.locator('.replica .entry').count(), hint).toBe(2 + 4 + 4);
+    const hint = 'docs/guide/teaching.md explains two entries of 40; take the picture again';
+    expect(await page.locator('.entry', { hasText: '40' }).count(), hint).toBe(2 * 2);
     await page.screenshot({ path: picture });
   }
   expect(await page.locator('.cluster').innerText()).toMatch(
