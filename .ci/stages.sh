@@ -78,7 +78,7 @@ stage_tests() {
 }
 
 stage_long() {
-  need lsof
+  need lsof curl
   DSYS_TESTS=long vitest test/vitest.config.ts
 }
 

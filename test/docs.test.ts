@@ -88,7 +88,8 @@ describe('README.md', () => {
   });
 
   it('has the search of the tutorial, and one of its findings', () => {
-    const [text, tutorial] = [read('README.md'), read('docs/guide/any-language.md')];
+    const text = read('README.md');
+    const tutorial = read('docs/guide/any-language.md');
     const shown = /^( {4}cd .*\n)((?: {4}.*\n)+)\nIt reports `([^`]+)/m.exec(text)?.slice(1);
     expect(shown).toHaveLength(3);
     for (const part of shown ?? []) expect(tutorial).toContain(part);

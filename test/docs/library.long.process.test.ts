@@ -3,6 +3,7 @@
 import { readFileSync } from 'node:fs';
 import { execa } from 'execa';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import { randomBlock } from '../../src/cluster/ports/port-blocks.ts';
 import { Lab } from '../commands/lab.ts';
 
 const root = new URL('../..', import.meta.url).pathname;
@@ -35,4 +36,12 @@ describe('the examples of docs/guide/library.md', () => {
     });
     expect(stdout.split('\n')).toEqual(expectedOutput(code));
   });
+});
+
+it('the curl commands of the README write a value and read it', async () => {
+  const port = `${await randomBlock(1, { owner: lab.home })}`;
+  expect((await lab.up('--http', port)).code).toBe(0);
+  const [lines = 'false'] = /^ {4}auth=.*\n(?: {4}curl .*\n)+/m.exec(page) ?? [];
+  const script = lines.replaceAll('8080', port).replace('~/.dsys', lab.home);
+  expect((await lab.shell(script)).stdout).toContain('Carol');
 });
