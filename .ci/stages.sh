@@ -9,7 +9,7 @@ source .ci/install.sh
 # the simulator can use that core.
 list_stages() {
   cat <<'STAGES'
-tests        commit   npm test: build, types, linter, quick tests; unused code
+tests        commit   npm test; the types of the tests, the linter, unused code
 package      commit   the README's first commands, from a clone and a package
 redis        commit   the gateway's Lua, compared with a real Redis
 page         commit   the page in Chromium: keys, placement, the tour
@@ -73,6 +73,7 @@ external_data_tests() {
 
 stage_tests() {
   counted npm test
+  npm run --silent check
   npm run --silent check:unused
   npm run --silent check:unused -- --production --exclude exports
 }
@@ -377,7 +378,7 @@ stage_tutorials() {
 }
 
 stage_examples() {
-  need postgres cc
+  need postgres cc redis-server
   local tarball
   tarball=$(pack)
   cd "$work"
