@@ -33,10 +33,17 @@ const files = readdirSync(join(root, 'test'), { recursive: true, encoding: 'utf8
 const replacesModules = (path: string): boolean =>
   /\bvi\.(mock|doMock|resetModules)\(/.test(readFileSync(join(root, path), 'utf8'));
 
+/** Only the module runner of vitest lets `vi.spyOn` replace an export. */
+const mayReplaceExports = (path: string): boolean =>
+  /^import \* as .*\/src\//m.test(readFileSync(join(root, path), 'utf8'));
+
 /** Files that import dist/. Its modules cannot be replaced, and it has the page only as a bundle. */
 const built = files.filter(
   (path) =>
-    durationOf(path) !== 'quick' && !path.includes('/viewer/page/') && !replacesModules(path),
+    durationOf(path) !== 'quick' &&
+    !path.includes('/viewer/page/') &&
+    !replacesModules(path) &&
+    !mayReplaceExports(path),
 );
 
 /**
