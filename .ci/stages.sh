@@ -4,9 +4,9 @@
 
 source .ci/install.sh
 
-# `commit` stages run without arguments, and `nightly` ones only by name or with `all`. A commit tests the cluster in
-# depth, and each test tool from end to end. Stages that leave a core idle come before `long`, which does not, so that
-# the simulator can use that core.
+# `commit` stages run without arguments, and `nightly` ones only by name or with `all`. To stay within 45 minutes, the
+# slower tests of the test tools run at night. Stages that leave a core idle come before `long`, which does not, so
+# that the simulator can use that core.
 list_stages() {
   cat <<'STAGES'
 tests        commit   npm test; the types of the tests, the linter, unused code

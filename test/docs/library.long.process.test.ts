@@ -43,5 +43,7 @@ it('the curl commands of the README write a value and read it', async () => {
   expect((await lab.up('--http', port)).code).toBe(0);
   const [lines = 'false'] = /^ {4}auth=.*\n(?: {4}curl .*\n)+/m.exec(page) ?? [];
   const script = lines.replaceAll('8080', port).replace('~/.dsys', lab.home);
-  expect((await lab.shell(script)).stdout).toContain('Carol');
+  // Only the last command keeps its output, so that the response to the write cannot pass for the read.
+  const { stdout } = await lab.shell(script.replace(/-X PUT.*/, '$& >/dev/null'));
+  expect(stdout).toBe('Carol');
 });
