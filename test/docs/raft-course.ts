@@ -35,7 +35,7 @@ export const stages = sections
 
 type Stage = (typeof stages)[number];
 
-interface TestResult {
+export interface TestResult {
   readonly verdict: string;
   readonly why?: string;
 }

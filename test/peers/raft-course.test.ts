@@ -3,7 +3,7 @@
 
 import { afterAll, expect, it } from 'vitest';
 import { Lab } from '../commands/lab.ts';
-import { Course, lastCommands, stages } from '../docs/raft-course.ts';
+import { Course, lastCommands, stages, type TestResult } from '../docs/raft-course.ts';
 
 const lab = await Lab.open();
 afterAll(() => lab.close());
@@ -23,21 +23,24 @@ it('the last solution passes the test with all faults', async () => {
 /** Whether a live run meets a bug depends on which node wins an election. */
 const runsMax = 20;
 
+/** On a busy machine, a workload of a few seconds can end before the nodes have elected a leader. */
+const endedBeforeElection = ({ why = '' }: TestResult) => /^no \w+ succeeded: .*leader/.test(why);
+
 it.each([1, 2, 3, 5])(
   'live runs find the bug of stage %d, and none in its solution',
   async (number) => {
     const name = stages[number - 1]?.bug.name;
     const { flags = '', program = '' } =
       lastCommands.find((each) => each.program.endsWith(`main.py ${name}`)) ?? {};
-    const repeatWhile = async (command: string, verdicts: string[]) => {
+    const repeatWhile = async (command: string, isOpen: (result: TestResult) => boolean) => {
       let result = await course.test(flags, command);
-      for (let runs = 1; runs < runsMax && verdicts.includes(result.verdict); runs++)
+      for (let runs = 1; runs < runsMax && isOpen(result); runs++)
         result = await course.test(flags, command);
       return result;
     };
-    // On a busy machine, a run may end before it has a leader, and then shows nothing.
-    const control = repeatWhile(course.solution(number), ['unknown']);
-    expect((await repeatWhile(program, ['valid', 'unknown'])).verdict).toBe('invalid');
+    const control = repeatWhile(course.solution(number), endedBeforeElection);
+    const found = await repeatWhile(program, ({ verdict }) => /^(valid|unknown)$/.test(verdict));
+    expect(found.verdict).toBe('invalid');
     expect(await control).toEqual({ verdict: 'valid' });
   },
 );
