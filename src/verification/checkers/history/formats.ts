@@ -1,7 +1,6 @@
 // Reads dsys's own format: one operation per line, with the times of its call and return. Also
 // reads replica reports, from which convergence is checked.
 
-import { didYouMean } from '../../../foundation/did-you-mean.ts';
 import { isLargeInteger } from '../../../foundation/input/exact-json.ts';
 import { parseEdn, type Row, strayIn } from './file-rows.ts';
 import {
@@ -19,6 +18,7 @@ import {
 } from './history.ts';
 import { Interner, isList, isMap, type Json, type JsonMap, show } from './json.ts';
 import { timeOriginOf, withShiftedTimes } from './large-integers.ts';
+import { MisplacedResults } from './misplaced-results.ts';
 
 const functions = ['read', 'write', 'cas', 'append', 'delete', 'incr', 'txn', 'read-one'];
 
@@ -35,6 +35,7 @@ export function operationsOfIntervals(
 ): readonly Operation[] | Malformed {
   const timed: Unranked[] = [];
   const keys = new Interner();
+  const misplaced = new MisplacedResults();
   let origin: bigint | undefined;
   for (const given of rows) {
     if ('kind' in given) return given;
@@ -43,11 +44,12 @@ export function operationsOfIntervals(
     const row = withShiftedTimes(given, timeFields, origin);
     const fault = faultOf(row);
     if (fault !== null) return fault;
+    misplaced.add(row);
     // All operations on a key share one string.
     const key = row.map.f === 'txn' ? null : String(keys.valueOf(keys.idOf(String(row.map.key))));
     timed.push(operationOfInterval(row, key, timed.length));
   }
-  return repeatedId(timed, ({ client, id }) => [client, id]) ?? ranked(timed);
+  return misplaced.first ?? repeatedId(timed, ({ client, id }) => [client, id]) ?? ranked(timed);
 }
 
 /**
@@ -134,10 +136,6 @@ const isStep = (step: Json): boolean =>
   (step[0] === 'r' || step[0] === 'w') &&
   typeof step[1] === 'string';
 
-/** A read without a value has found nothing, so a misspelled field would look like a stale read. */
-const misspellsValue = (out: JsonMap): boolean =>
-  out.value === undefined && Object.keys(out).some((field) => didYouMean(field, ['value']));
-
 function faultOfValue({ f, value, old, out }: JsonMap, invalid: Invalid): Malformed | null {
   if (f === 'txn' && !(isList(value) && value.every(isStep)))
     return invalid('"value" to be a list of ["r", KEY, VALUE] and ["w", KEY, VALUE]', value);
@@ -145,8 +143,6 @@ function faultOfValue({ f, value, old, out }: JsonMap, invalid: Invalid): Malfor
     return invalid(`"value" to be the integer to add${rangeOf(value)}`, value);
   if (f === 'incr' && isMap(out) && out.ok === true && !Number.isSafeInteger(out.value))
     return invalid(`the new number${rangeOf(out.value)} as "value" in "out"`, out);
-  if ((f === 'read' || f === 'read-one') && isMap(out) && misspellsValue(out))
-    return invalid('the result as "value" in "out"', out);
   if (f === 'append' && typeof value !== 'string')
     return invalid('"value" to be the string to append', value);
   if ((f === 'write' || f === 'cas') && value === undefined)
@@ -245,11 +241,14 @@ const outcomes: Readonly<Record<EventType, Outcome>> = {
 /** The operations in the order of their calls. */
 export function operationsOfRows(rows: readonly Row[]): readonly Operation[] | Malformed {
   const events: Event[] = [];
+  const misplaced = new MisplacedResults();
   for (const row of rows) {
     const event = eventOf(row, events.length);
     if ('kind' in event) return event;
+    misplaced.add(row);
     events.push(event);
   }
+  if (misplaced.first !== null) return misplaced.first;
   const operations = hasCalls(rows) ? pairEvents(events) : operationsWithoutCalls(events);
   if ('kind' in operations) return operations;
   return repeatedId(events, ({ process, index }) => [process, index]) ?? operations;

@@ -90,6 +90,39 @@ describe('dsys JSON lines', () => {
   });
 });
 
+describe('a read without "value"', () => {
+  const interval = (out: object, beside = {}) =>
+    JSON.stringify({ f: 'read', key: 'k0', call: 20, return: 21, out, ...beside });
+  const pair = (end: object) =>
+    [{ type: 'invoke' }, { type: 'ok', ...end }]
+      .map((event) => JSON.stringify({ process: 0, f: 'read', time: 1, ...event }))
+      .join('\n');
+
+  it.each([
+    [write, interval({ ok: true, result: 'v' })],
+    [write, interval({ ok: true }, { value: 'v' })],
+    [interval({ ok: true }), interval({ ok: true, data: 'v' })],
+    [interval({ ok: true, value: 'v' }), interval({ ok: true, vaule: 'v' })],
+    [pair({ result: 1 })],
+  ])('is refused if its result may be in another field: case %#', (...lines) => {
+    expect(fault(lines.join('\n'))).toMatchObject({
+      line: 2,
+      expected: expect.stringContaining('the result as "value"'),
+    });
+  });
+
+  it.each([
+    [interval({ ok: true, version: 0 })],
+    [interval({ ok: true, found: false })],
+    [interval({ ok: false, error: 'timeout' })],
+    [interval({ ok: true, server: 'a' }), interval({ ok: true, server: 'a', value: 'v' })],
+    [pair({ node: 'n1' })],
+    [pair({ server: 'a' }), pair({ server: 'a', value: 1 })],
+  ])('has found nothing otherwise: case %#', (...lines) => {
+    expect(operations(lines.join('\n')).operations[0]?.output).toBeNull();
+  });
+});
+
 const events = [
   '{"index":0,"type":"invoke","process":0,"f":"txn","value":[["append",1,1],["r",1,null]]}',
   '{"index":1,"type":"invoke","process":1,"f":"txn","value":[["r",1,null]]}',
