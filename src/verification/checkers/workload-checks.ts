@@ -170,9 +170,8 @@ function checkBalances(read: Operation, expectation: Expected): readonly Anomaly
     name: string,
     why: string,
     witness: readonly Operation[],
-  ): readonly Anomaly[] => [
-    { name, why: `the read on line ${read.line} ${why}`, story: [], witness },
-  ];
+    story: readonly string[] = [],
+  ): readonly Anomaly[] => [{ name, why: `the read on line ${read.line} ${why}`, story, witness }];
   const balances = read.output;
   if (!isMap(balances)) return violation('no-balances', `returned ${show(balances)}`, [read]);
   const accounts = Object.keys(balances);
@@ -195,9 +194,13 @@ function checkBalances(read: Operation, expectation: Expected): readonly Anomaly
     ]);
   const overdrawn = accounts.find((account) => Number(balances[account]) < 0);
   if (overdrawn === undefined || expectation.allowNegative) return [];
-  const balance = Number(balances[overdrawn]);
-  return violation('negative-balance', `returned ${balance} for account ${overdrawn}`, [read]);
+  const why = `returned ${balances[overdrawn]} for account ${overdrawn}`;
+  return violation('negative-balance', why, [read], [overdraftRule]);
 }
+
+const overdraftRule =
+  'a transfer must do nothing if the balance is too low; ' +
+  'if overdrafts are allowed, check the history with --allow-negative';
 
 function totalOf(balances: JsonMap): number {
   return Object.values(balances).reduce<number>((sum, each) => sum + Number(each), 0);

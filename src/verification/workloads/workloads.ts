@@ -1,7 +1,7 @@
 // The workloads: what their clients do on a system under test, and which model checks the history.
 
 import { assert } from '../../core/model/assert.ts';
-import { type Random, seededRandom } from '../../core/model/random.ts';
+import { pick, type Random, seededRandom } from '../../core/model/random.ts';
 import { can } from '../../database/client/capabilities.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { isList, type Json } from '../checkers/history/json.ts';
@@ -241,13 +241,23 @@ function append(prefix: string): ReadableWorkload {
 }
 
 const accounts = Array.from({ length: 20 }, (_, number) => String(number));
-const firstBalance = 100;
+
+/**
+ * A transfer from an account without enough money does nothing, so it looks like a lost one, and leaves the
+ * balance of its target uncertain too. Money therefore moves only within a group. The large accounts do not
+ * run out, and show lost transfers. The small ones do, and show overdrafts.
+ */
+const smallAccounts = { names: accounts.slice(0, 4), balance: 100 };
+const largeAccounts = { names: accounts.slice(4), balance: 10_000 };
+
+const groupOf = (account: string) =>
+  smallAccounts.names.includes(account) ? smallAccounts : largeAccounts;
 
 /** Transfers between accounts, and reads of all accounts at one moment. */
 function bank(prefix: string): ReadableWorkload {
   const read = (client: WorkloadClient): Promise<unknown> =>
     client.execute({ f: 'read', input: null }, () => client.operations.bank.read(prefix, accounts));
-  const balances = Object.fromEntries(accounts.map((account) => [account, firstBalance]));
+  const balances = Object.fromEntries(accounts.map((name) => [name, groupOf(name).balance]));
   return {
     format: 'events',
     model: 'bank',
@@ -255,8 +265,8 @@ function bank(prefix: string): ReadableWorkload {
     async step(client) {
       const { operations, random } = client;
       if (random.chance(0.3)) return read(client);
-      const from = accounts[random.below(20)] ?? '';
-      const to = accounts[random.below(20)] ?? '';
+      const from = pick(random, accounts);
+      const to = pick(random, groupOf(from).names);
       const value = { from, to, amount: random.between(1, 5) };
       const transfer = () => giving(value, operations.bank.transfer(prefix, value));
       return client.execute({ f: 'transfer', input: value }, transfer);

@@ -1,6 +1,7 @@
 // Checks that the final balances of a bank follow from its transfers. A transfer does nothing if the balance
 // is too low, and does not say so. It therefore counts as certain only if the account must have had enough.
 
+import { count } from '../../../foundation/phrases.ts';
 import type { Operation } from '../history/history.ts';
 import { isMap } from '../history/json.ts';
 import type { Anomaly } from '../result.ts';
@@ -22,6 +23,8 @@ class Account {
   /** The lower and upper bounds of the account's final balance. */
   least: number;
   most: number;
+  /** The number of its acknowledged payments that may have done nothing. */
+  uncertain = 0;
   /** The initial balance, minus all outgoing transfers that have begun so far. */
   #left: number;
   /** The running sum of the incoming transfers that certainly took effect, in acknowledgment order. */
@@ -68,6 +71,17 @@ export function findWrongBalances(
   });
 }
 
+/** Returns a warning if `findWrongBalances` cannot notice the loss of some acknowledged transfers. */
+export function warnOfUncertainTransfers(operations: readonly Operation[]): readonly string[] {
+  const accounts = [...accountsAfter(operations).values()];
+  const total = accounts.reduce((sum, { uncertain }) => sum + uncertain, 0);
+  if (total === 0) return [];
+  return [
+    `${count(total, 'transfer')} came from an account that may have had too little money; ` +
+      'the loss of such a transfer would not have been noticed',
+  ];
+}
+
 /**
  * Returns each account with the bounds of its final balance. Empty unless the history begins with a read of
  * the balances.
@@ -96,7 +110,7 @@ function accountsAfter(operations: readonly Operation[]): ReadonlyMap<string, Ac
     } else if (from.lowestSince(operation.call) >= reserve) {
       from.most -= amount;
       to.receive(amount, at);
-    }
+    } else from.uncertain += 1;
   }
   return accounts;
 }
