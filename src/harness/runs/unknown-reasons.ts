@@ -32,6 +32,8 @@ interface WorkloadFacts {
   readonly lastCutAt: number | null;
   /** The errors of the clients, the most frequent first. */
   readonly errors: readonly ClientError[];
+  /** Describes a function of the adapter that never succeeded, and so was not tested. */
+  readonly failingFunction?: string | undefined;
   /** Why the power cuts could not have lost anything. */
   readonly powerCutDoubt: string | null;
 }
@@ -50,6 +52,7 @@ type Doubt = string | false | null | undefined;
 const reasons: readonly ((run: RunFacts) => Doubt | Promise<Doubt>)[] = [
   ({ problems }) => problems?.find(Boolean),
   ({ workload }) => workload && tooFewOperations(workload),
+  ({ workload }) => workload?.failingFunction,
   ({ application, faults }) => application && missedPhase(application, faults),
   ({ bypass }) => bypass,
   ({ workload }) => workload?.powerCutDoubt,

@@ -51,6 +51,8 @@ export class ServerClients {
   readonly #settings: ClientSettings;
   readonly #readers = new Map<string, NodeClient>();
   readonly #errors = new Map<string, ClientError>();
+  /** For each function of the adapter that was called: its first error, or null once a call has succeeded. */
+  readonly #firstErrors = new Map<string, string | null>();
   #countsErrors = true;
 
   constructor(settings: ClientSettings) {
@@ -71,6 +73,12 @@ export class ServerClients {
   /** The most frequent errors. */
   get errors(): readonly ClientError[] {
     return [...this.#errors.values()].sort((a, b) => b.count - a.count).slice(0, errorsShown);
+  }
+
+  /** Describes a function of the adapter that has failed in every call, if there is one. */
+  get failingFunction(): string | undefined {
+    const [name, error] = [...this.#firstErrors].find(([, each]) => each !== null) ?? [];
+    return name && `every call of the adapter's ${name} failed; the first error: ${error}`;
   }
 
   readerAt(node: string): NodeClient {
@@ -95,10 +103,18 @@ export class ServerClients {
     const { cluster, adapter, plan, recorder } = this.#settings;
     const connection = new AdapterConnection(adapter, cluster, node);
     const call = <Result>(name: string, args: readonly unknown[]) =>
-      connection.call<Result>(name, args, timeoutMs).catch((cause: DsysError) => {
-        if (this.#countsErrors) this.#count(cause.message, cause.outcome);
-        throw cause;
-      });
+      connection.call<Result>(name, args, timeoutMs).then(
+        (result) => {
+          this.#firstErrors.set(name, null);
+          return result;
+        },
+        (cause: DsysError) => {
+          if (!this.#countsErrors) throw cause;
+          this.#count(cause.message, cause.outcome);
+          if (!this.#firstErrors.has(name)) this.#firstErrors.set(name, cause.message);
+          throw cause;
+        },
+      );
     let made: Recorded[] | null = null;
     const client = new WorkloadClient(
       {

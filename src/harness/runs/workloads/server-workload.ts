@@ -264,7 +264,7 @@ class ServerWorkload {
 
   async #result(): Promise<ServerRun> {
     const { cluster, adapter, plan, recorder, signal } = this.#work;
-    const { errors, nodes, all } = this.#clients;
+    const { errors, failingFunction, nodes, all } = this.#clients;
     const [crashed] = crashedNodes(cluster);
     const cuts = this.#describePowerCuts();
     const problems = [
@@ -284,6 +284,7 @@ class ServerWorkload {
         period: this.#period,
         lastCutAt: this.#system.lastCutAt,
         errors,
+        failingFunction,
         powerCutDoubt: cuts.doubt,
       },
     });

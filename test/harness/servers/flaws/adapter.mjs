@@ -1,4 +1,4 @@
-// The adapter of server.mjs. The setting `mistake` makes it wrong in the two usual ways.
+// The adapter of server.mjs. The setting `mistake` makes it wrong in the usual ways.
 
 export default ({ settings: { mistake, read } }) => {
   const post = async (url, request) => {
@@ -26,7 +26,11 @@ export default ({ settings: { mistake, read } }) => {
     hadNoEffect: ({ message }) =>
       mistake === 'no-effect' || ['no leader', 'out of order'].includes(message),
     workloads: {
-      register: { read: call('get', null), write: call('put') },
+      register: {
+        read: call('get', null),
+        write: call('put'),
+        ...(mistake === 'broken-cas' && { cas: () => Promise.reject(new Error('syntax error')) }),
+      },
       set: { add: call('push'), read: readSet },
       counter: { add: call('add'), read: call('get', 0) },
       append: { transact: call('transact') },

@@ -93,6 +93,14 @@ test('an adapter that swallows errors is named, and not the server', async () =>
   });
 });
 
+test('a register whose cas always fails gets no verdict', async () => {
+  const { result } = await run('--workload register --set mistake=broken-cas --time 3s');
+  expect(result).toMatchObject({
+    verdict: 'unknown',
+    why: expect.stringMatching(/^every call of the adapter's register.cas failed; .*syntax error/),
+  });
+});
+
 test.each(['set', 'counter', 'bank'])('%s names a hadNoEffect that is wrong', async (name) => {
   const lost = { set: 'push', counter: 'add', bank: 'transfer' }[name];
   const { result } = await run(
