@@ -128,7 +128,11 @@ async function commandObstacle(
   const end = exitCode === null ? `takes over ${commandMsMax / 1000} s` : `exits with ${exitCode}`;
   const last = output.trim().split('\n').at(-1);
   const what = `${command[0]} ${end}${last ? `: ${last}` : ''}`;
-  return { node, what, hint: 'give `ready` a command that exits with 0' };
+  return {
+    node,
+    what,
+    hint: 'give `ready` a command that exits with 0, or a request such as GET /health',
+  };
 }
 
 /** Opens a connection without sending anything. Returns why that failed, or null on success. */

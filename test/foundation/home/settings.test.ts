@@ -98,6 +98,7 @@ describe('dsys.yaml', () => {
       'use a number in this range',
     ],
     ['nodes: 31', 'nodes: "31" is not a whole number', 'use a number in this range'],
+    ['zones: [a, b]', 'zones must be text', 'use `zones: a,b,c`'],
     ['nodes: [3]', 'nodes must be text or a number', 'see dsys up --help'],
     ['leaders: all', 'leaders: "all" is not a valid choice', 'use together or spread'],
     ['basePort: 80', 'basePort: "80" is not a whole number', 'use a number in this range'],
