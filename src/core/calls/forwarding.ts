@@ -159,9 +159,8 @@ export class Forwarding {
     forwarded.ids.push(id);
     forwarded.current = { id, target: leader, sentAt: calls.now };
     call.unresolved += 1;
-    // The leader responds to a poll at its deadline, which must leave time for the way back.
-    const share = ['watch', 'observe'].includes(call.request.operation.kind) ? 0.5 : 1;
-    const timeoutMs = Math.max(1, call.deadline - calls.now) * limits.tickMs * share;
+    const leftMs = Math.max(1, call.deadline - calls.now) * limits.tickMs;
+    const timeoutMs = Math.ceil(leftMs * leaderShareOf(call.request));
     const request: Request = { ...call.request, id, timeoutMs, forward: false };
     outbox.send(leader, { kind: 'forward', request });
   }
@@ -199,8 +198,17 @@ export class Forwarding {
   }
 }
 
+/**
+ * The share of the remaining time that the leader gets. It responds to an idle poll at its deadline, and so it
+ * does at `all` if a replica is behind. These responses need time for the way back.
+ */
+function leaderShareOf({ operation, consistency }: Request): number {
+  if (operation.kind === 'watch' || operation.kind === 'observe') return 0.5;
+  return consistency === 'all' ? 0.9 : 1;
+}
+
 /** True when the log has decided: every other attempt has the same outcome. */
-function isFinal({ reason, effect }: Refusal): boolean {
+export function isFinal({ reason, effect }: Refusal): boolean {
   return effect === 'committed' || isDecidedByLog(reason);
 }
 

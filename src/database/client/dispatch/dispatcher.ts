@@ -8,7 +8,7 @@
 // Guarantees: a retried write carries the same session; a `one` write is never sent twice; a call
 // ends once.
 
-import { isDecidedByLog } from '../../../core/calls/calls.ts';
+import { isFinal } from '../../../core/calls/forwarding.ts';
 import type { NodeId } from '../../../core/model/ids.ts';
 import type { Refusal, Request, Result } from '../../../core/model/operation.ts';
 import type { DsysError } from '../../../foundation/errors.ts';
@@ -267,8 +267,9 @@ export class Dispatcher implements Engine {
     if (isEarlier) {
       call.earlier.splice(call.earlier.indexOf(attempt), 1);
       if (refusal.missing.length > 0) call.lastRefusal = refusal;
-      if (isDecidedByLog(refusal.reason)) this.#reject(call, refused(call, refusal));
-      else if (call.attempt !== null && !isTemporary(refusal)) call.attempt.expectsRefusal = true;
+      if (isFinal(refusal)) this.#reject(call, refused(call, refusal));
+      else if (call.attempt !== null && !isTemporary(call, refusal))
+        call.attempt.expectsRefusal = true;
       return;
     }
     call.attempt = null;

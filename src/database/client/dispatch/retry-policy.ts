@@ -3,7 +3,7 @@
 // the session prevents a second execution.
 
 import type { NodeId, Timestamp } from '../../../core/model/ids.ts';
-import { needsCoordination, type Refusal } from '../../../core/model/operation.ts';
+import { isOf, needsCoordination, type Refusal } from '../../../core/model/operation.ts';
 import type { DsysError } from '../../../foundation/errors.ts';
 import { type Attempt, type Call, isAdministration, isRepeatable, mayHaveEffect } from './call.ts';
 import { lacksReplicas, outcomeUnknown, refused, unavailable } from './failures.ts';
@@ -146,7 +146,10 @@ function fail(error: DsysError): RetryDecision {
 }
 
 /** True if the refusal depends on the node or the moment, so that the next attempt may well succeed. */
-export function isTemporary({ reason }: Refusal): boolean {
+export function isTemporary(call: Call, refusal: Refusal): boolean {
+  // At `all`, no other node can make up for a replica that is down.
+  if (call.consistency === 'all' && lacksReplicas(call, refusal)) return false;
+  const { reason } = refusal;
   return ['not-leader', 'unavailable', 'timeout', 'overloaded', 'stopping'].includes(reason);
 }
 
@@ -162,7 +165,12 @@ export function isPatient(attempt: Attempt, replicas: number, now: number): bool
   return sent && (mayBeRefused || isClusterSlow) && now - startedAt < 4 * forwardMs;
 }
 
+/**
+ * True if a forwarded request should be sent again. At `one`, only reads are: a write would be applied twice,
+ * and the chosen node serves queries and watches itself.
+ */
 export function isForwardLate({ request, call, startedAt }: Attempt, now: number): boolean {
-  if (!request.forward || call.consistency !== 'quorum') return false;
+  const isRepeated = call.consistency !== 'one' || isOf(call.operation, 'read');
+  if (!request.forward || !isRepeated) return false;
   return now - startedAt >= forwardMs * 2 ** Math.min(call.earlier.length, 2);
 }
