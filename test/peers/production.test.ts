@@ -130,8 +130,19 @@ test('del --prefix needs a confirmation', async () => {
 
 const loads = [[['workload', 'register']], [['bench', '--keys', '50', '--clients', '4']]];
 
+/** On a busy machine, a short workload can end before its first write. It is then repeated for longer. */
+async function runLongEnough<Run extends { readonly stdout: string }>(
+  start: (flags: string[]) => Promise<Run>,
+  seconds = 1,
+): Promise<Run> {
+  const run = await start(['--duration', `${seconds}s`]);
+  const wasIdle = /UNKNOWN +no (operation|write) succeeded/.test(run.stdout);
+  return wasIdle && seconds < 64 ? runLongEnough(start, 4 * seconds) : run;
+}
+
 test.each(loads)('%j runs without a terminal, and removes only its keys', async (words) => {
-  expect((await lab.succeed([...words, '--duration', '1s'])).stderr).toMatch(notice);
+  const run = await runLongEnough((flags) => lab.run([...words, ...flags]));
+  expect(run).toMatchObject({ code: 0, stderr: expect.stringMatching(notice) });
   await expectOnlyUsersKeys();
 });
 
@@ -142,7 +153,10 @@ test.each(loads)('%j asks on a terminal, and stops at no', async (words) => {
   await eventually(() => screen.includes('put load on cluster prod?') || running.exitCode !== null);
   running.stdin.write('n\r');
   expect((await running).stdout).toContain('nothing was written');
-  expect((await lab.startOnTerminal([...words, '--duration', '1s', '--yes'])).exitCode).toBe(0);
+  const confirmed = await runLongEnough((flags) =>
+    lab.startOnTerminal([...words, ...flags, '--yes']),
+  );
+  expect(confirmed.exitCode).toBe(0);
 });
 
 test.each(loads)('%j removes its keys after Ctrl-C', async (words) => {
