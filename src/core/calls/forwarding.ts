@@ -199,8 +199,8 @@ export class Forwarding {
 }
 
 /**
- * The share of the remaining time that the leader gets. It responds to an idle poll at its deadline, and so it
- * does at `all` if a replica is behind. These responses need time for the way back.
+ * The share of the remaining time that the leader gets. It responds only at its deadline to an idle poll, and
+ * at `all` if a replica is behind. These responses need time for the way back.
  */
 function leaderShareOf({ operation, consistency }: Request): number {
   if (operation.kind === 'watch' || operation.kind === 'observe') return 0.5;
