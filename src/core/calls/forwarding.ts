@@ -15,7 +15,7 @@ import { type Call, type Calls, isChange, isDecidedByLog } from './calls.ts';
 
 /** How long to wait before looking for the leader again. */
 const retryTicks = 5;
-/** A request at `quorum` waits this long for a leader. Another node may know one, so the client is told. */
+/** A request that needs a leader waits this long for one. The client is then told, and may ask elsewhere. */
 const leaderlessTicksMax = 40;
 /** A node that is only presumed to lead gets this long to respond. It may send, but not receive. */
 const guessTicksMax = 100;
@@ -125,7 +125,7 @@ export class Forwarding {
       const { leader } = route;
       if (leader !== null && forwarded.current !== null) forwarded.ledAt = now;
       const isLate = now - forwarded.ledAt >= leaderlessTicksMax;
-      if (isLate && forwarded.call.request.consistency === 'quorum') this.#timeOut(forwarded);
+      if (isLate && forwarded.call.request.consistency !== 'one') this.#timeOut(forwarded);
       else if (leader !== forwarded.current?.target) this.#send(forwarded, leader);
     }
   }

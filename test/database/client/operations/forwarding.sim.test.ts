@@ -115,3 +115,17 @@ describe.each([0, 150, 270])('at all, with a delay of %i ms', (delayMs) => {
     ),
   );
 });
+
+it.each(['quorum', 'all'] as const)(
+  'a node that is cut off refuses a read at %s early',
+  (consistency) =>
+    inCluster(
+      async (db, { sleep, now }) => {
+        await sleep(2000);
+        const read = db.get('k', { via, consistency, timeoutMs });
+        await expect(read).rejects.toMatchObject({ code: 'unavailable' });
+        expect(now()).toBeLessThan(6000);
+      },
+      { partitions: 1, faults: [{ kind: 'isolate', node: node2, breaks: false, ...during(100) }] },
+    ),
+);
