@@ -95,6 +95,21 @@ describe('dsys get --replicas', () => {
       expect(replica).toMatchObject({ value: 'milk', unmerged: [] });
   });
 
+  it('does not count as converged while a write at one is unmerged', async () => {
+    await lab.succeed(['drop', '--kind', 'propose-merge', 'all']);
+    // A leader merges its own writes without a message, so every node gets one.
+    for (const node of ['node1', 'node2', 'node3'])
+      await put('basket', node, '--via', node, '--consistency', 'one');
+    await eventually(async () => {
+      const { code, stderr } = await lab.run(['wait', '--for', 'converged', '--timeout', '3s']);
+      expect(code).toBe(3);
+      return /at one (is|are) not merged/.test(stderr);
+    });
+    await lab.succeed(['heal']);
+    await settle();
+    expect(new Set(await valuesOf('basket')).size).toBe(1);
+  });
+
   it('lists replicas that are paused or killed, also if no node runs', async () => {
     await put('seat', 'Ann', '--consistency', 'all');
     await lab.succeed(['pause', 'node2']);

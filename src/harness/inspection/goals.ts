@@ -1,5 +1,5 @@
-// `dsys wait` waits for a condition. A cluster has converged when every replica is in place, and all
-// replicas of a group have the same state hash at the same applied index.
+// `dsys wait` waits for a condition. A cluster has converged when every replica is in place, every write at
+// `one` is merged, and all replicas of a group have the same state hash at the same applied index.
 
 import { type Cluster, kindOf, readCluster } from '../../cluster/cluster.ts';
 import { withConnection } from '../../cluster/connection.ts';
@@ -165,6 +165,10 @@ async function divergence(
     ];
     return { missing: reasons.join('; ') };
   }
+  // The hashes cover only what is in the log.
+  const unmerged = report.data.pendingOneWrites;
+  if (unmerged > 0)
+    return { missing: `${count(unmerged, 'write at one is', 'writes at one are')} not merged yet` };
   const hashes = await readHashes();
   const missing = disagreement(
     hashes.filter(({ node }) => !excused.some(({ name }) => name === node)),
