@@ -193,7 +193,7 @@ export function outcomeUnknown(call: Call, reason: string, details = {}): DsysEr
     message: `${verbOf(call)} was sent${nodeOf(call, 'to')}, but ${reason}: it may still take effect`,
     hint: isAdministration(call)
       ? 'run it again: a change that was already made is not made twice'
-      : 'read the key before you write it again',
+      : 'it can arrive even after a read, so repeat it only if applying it twice is safe',
     details: { timeoutMs: call.timeoutMs, ...details },
   });
 }
