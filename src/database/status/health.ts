@@ -16,6 +16,7 @@ import {
   getsRequests,
   isDown,
   isHidden,
+  isNetworkTooSlow,
   type ReachabilityFacts,
   usableVoters,
   withSilentLeader,
@@ -69,6 +70,8 @@ export function assessHealth(facts: HealthFacts): HealthReport & { groups: Group
   const causes = describeNodes(facts, groups);
   if (facts.algorithm !== 'pbft' && facts.effects?.some(dropsHeartbeats))
     causes.push('heartbeats are dropped');
+  // Late messages keep refuting the suspicion of a slow node, so the nodes' beliefs show it only at times.
+  if (facts.partitions > 0 && isNetworkTooSlow(facts)) causes.push('the network is too slow');
   const report =
     facts.partitions === 0 ? assessServers(facts, causes) : assessData(facts, groups, causes);
   return { ...report, groups };

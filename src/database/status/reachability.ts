@@ -3,7 +3,7 @@
 // does not notice that it can no longer store or send log entries.
 
 import { type ConsensusName, majority, quorumOf } from '../../core/model/configuration.ts';
-import { nodeId } from '../../core/model/ids.ts';
+import { type NodeId, nodeId } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
 import type { NodeStatus, PeerStatus } from '../../core/model/status.ts';
 import { isStreamEffect, type MessageKind } from '../../foundation/faults/fault.ts';
@@ -38,8 +38,8 @@ export interface ReachabilityFacts {
 }
 
 const silenceMs = limits.silenceTicks * limits.tickMs;
-/** With this delay, a disk cannot complete a write within the default timeout. */
-const stalledDiskMs = 2000;
+/** A disk write or a round trip that takes this long does not complete within the default timeout. */
+const stalledMs = 2000;
 
 export function isDown(state: NodeState): boolean {
   return ['paused', 'stopped', 'killed', 'crashed'].includes(state);
@@ -184,7 +184,7 @@ export function diskProblem(
     (sum, each) => sum + (each.kind === 'disk-slow' ? each.delayMs : 0),
     0,
   );
-  return delayMs >= stalledDiskMs ? 'too slow' : null;
+  return delayMs >= stalledMs ? 'too slow' : null;
 }
 
 /** Do the faults let the leader's entries, or its snapshots, reach the node and be acknowledged? */
@@ -266,4 +266,14 @@ export function areCut(active: readonly LiveEffect[], one: string, other: string
   const isCut = (from: string, to: string): boolean =>
     linkState(effects, { from: nodeId(from), to: nodeId(to) }).isCut;
   return one !== other && effects.length > 0 && (isCut(one, other) || isCut(other, one));
+}
+
+/** Do the faults delay a round trip between some two nodes by the default timeout or more? */
+export function isNetworkTooSlow({ effects = [], nodes }: ReachabilityFacts): boolean {
+  const delays = effects.filter((effect) => effect.kind === 'slow');
+  const names = nodes.map(({ name }) => nodeId(name));
+  const delayMs = (from: NodeId, to: NodeId) => linkState(delays, { from, to }).delayMs;
+  return names.some((one, at) =>
+    names.slice(0, at).some((other) => delayMs(one, other) + delayMs(other, one) >= stalledMs),
+  );
 }

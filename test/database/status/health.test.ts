@@ -34,11 +34,24 @@ const drop = (message: MessageKind): LiveEffect[] => [
 ];
 const slowDisks = (delayMs: number) =>
   four.slice(1, 3).map((node): LiveEffect => ({ kind: 'disk-slow', node, delayMs }));
+const slowLinks = (delayMs: number): LiveEffect => ({
+  kind: 'slow',
+  from: [nodeId('node2')],
+  to: [],
+  oneWay: false,
+  delayMs,
+  jitterMs: 0,
+});
 const isolated: LiveEffect[] = [{ kind: 'isolate', node: nodeId('node1'), breaks: false }];
 
 it.each<[string, Partial<HealthFacts>]>([
   ['healthy: all data is available', {}],
   ['healthy: all data is available, but 2 faults are active', { effects: slowDisks(100) }],
+  ['healthy: all data is available, but 1 fault is active', { effects: [slowLinks(600)] }],
+  [
+    'degraded: the network is too slow, all data is available',
+    { effects: [slowLinks(600), slowLinks(400)] },
+  ],
   [
     'degraded: node3 is paused, all data is available',
     { nodes: states('up', 'up', 'paused'), answers: raft.answers.slice(0, 2) },
