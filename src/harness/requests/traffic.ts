@@ -82,7 +82,10 @@ export class Traffic {
     else if (message.role === 'response' || message.mail) this.#onResult(message);
     else if (conversation.protocol === 'smtp')
       this.#onWork(this.#hasResponded ? wallMs() - this.#activeMs : null);
-    if (callee.kind === 'postgres') this.sqlCount += this.count - count;
+    if (callee.kind !== 'postgres') return;
+    this.sqlCount += this.count - count;
+    if (!this.#hasResponded && this.#mayHideWork(message))
+      this.needed = { ...this.needed, awaitsPolls: true };
   }
 
   /** Called when a request or a job goes on after a hold. */
@@ -208,6 +211,15 @@ export class Traffic {
     // A timer may fire a millisecond early.
     if (atMs > wallMs()) await sleep(atMs - wallMs() + 1, null, { signal }).catch(() => null);
     assertNotInterrupted({ signal });
+  }
+
+  /**
+   * A poll such as `SELECT run_jobs()` looks the same when it finds work. If it runs before the response, its
+   * writes pass for those of the request, although they come later in most runs.
+   */
+  #mayHideWork(message: Message): boolean {
+    const { name } = message;
+    return name !== 'COMMIT' && !preliminary.test(name) && this.#polls.has(shapeOf(message));
   }
 
   #isBusy({ isRunning, conversation: { transactionSinceMs } }: Link): boolean {

@@ -89,12 +89,12 @@ describe.concurrent('the usual stack', { timeout: 900_000 }, () => {
     const schema =
       'CREATE FUNCTION work() RETURNS void BEGIN ATOMIC UPDATE items SET is_done = true WHERE NOT is_done; END';
     const command = ['sh', '-c', `echo 'SELECT work() \\watch 0.5' | psql`];
-    const { verdict, notCompared } = await searchDepot(posts('event'), {
+    const { verdict, why, notCompared } = await searchDepot(posts('event'), {
       services: { worker: { ...worker, command } },
       schema,
       env: { FIXED },
     });
-    expect(verdict).toBe('valid');
+    expect(verdict, why).toBe('valid');
     expect(JSON.stringify(notCompared)).not.toContain('is_done');
   });
 
