@@ -94,6 +94,20 @@ describe('a simulated run', () => {
     expect(errors).toEqual([]);
   });
 
+  it('has its whole length on the slider as soon as it is shown', async () => {
+    // Without an election, the page opens at the very start.
+    const events = story.filter(({ kind }) => kind !== 'role');
+    const { page } = await openPage(browser, await serve(finished(events)));
+    // All frames get the same time, so nothing that the page refreshes at intervals is ever due.
+    await page.addInitScript(`{
+      const requestFrame = requestAnimationFrame;
+      requestAnimationFrame = (callback) => requestFrame(() => callback(0));
+    }`);
+    await page.reload();
+    await page.getByText('Waiting for the first events').waitFor({ state: 'detached' });
+    expect(Number(await page.getByLabel('Moment').getAttribute('max'))).toBe(events.at(-1)?.t);
+  });
+
   it('shows both sides of a partition, with the former leader', async () => {
     const address = await serve(finished(story));
     const former = leaderAt(12_000);

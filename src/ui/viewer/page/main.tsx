@@ -77,9 +77,10 @@ function onFrame(now: number): void {
 }
 
 function draw(now: number, elapsed: number): void {
-  // Refresh the slowly changing values at intervals. Do so at once if the playhead has passed the end of the
-  // window, because the slider could not show its position.
-  if (now > slowAt + slowMs || state.playhead.t > slow.window.end) {
+  // Refresh the slowly changing values at intervals. Do so at once if the slider would be unusable: its window
+  // is still empty, or the playhead has passed its end.
+  const { start, end } = slow.window;
+  if (now > slowAt + slowMs || start === end || state.playhead.t > end) {
     slowAt = now;
     slow = { version: state.version, window: state.window };
   }
