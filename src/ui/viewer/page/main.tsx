@@ -77,8 +77,8 @@ function onFrame(now: number): void {
 }
 
 function draw(now: number, elapsed: number): void {
-  // Refresh the slowly changing values at intervals. Do so at once if the slider would be unusable: its window
-  // is still empty, or the playhead has passed its end.
+  // Refresh the slowly changing values at intervals. Do so at once if the slider would be unusable: its
+  // window is still empty, or the playhead has passed its end.
   const { start, end } = slow.window;
   if (now > slowAt + slowMs || start === end || state.playhead.t > end) {
     slowAt = now;
