@@ -26,7 +26,7 @@ const ruleFlags = {
 const ruleNames = Object.keys(ruleFlags) as (keyof typeof ruleFlags)[];
 
 function usage(message: string): DsysError {
-  const hint = advice`for example: ${dsys`clients refuse node1`}, or ${dsys`clients lose --times 1`}`;
+  const hint = advice`for example: ${dsys`clients refuse all`}, or ${dsys`clients lose --times 1`}`;
   return usageError(message, hint);
 }
 

@@ -118,7 +118,7 @@ function expectStreams(cluster: Cluster, effect: LiveEffect): void {
     throw unsupported(
       kindOf(cluster),
       'faults of byte streams at its Redis gateway, which has no proxy',
-      'name a node, such as node1',
+      `name a node, such as ${cluster.nodes[0]}`,
     );
 }
 

@@ -16,6 +16,7 @@ import {
   usageError,
 } from '../../foundation/errors.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
+import { count } from '../../foundation/phrases.ts';
 import { type Cluster, consensusOf } from '../cluster.ts';
 import type { NodeManager } from '../nodes/node-manager.ts';
 import { nodesByService } from '../services/layout.ts';
@@ -167,8 +168,7 @@ function nodesOfRole(role: Role, facts: TargetFacts): readonly string[] {
 function selectQuantity(quantity: Quantity, facts: TargetFacts, random: Random): readonly string[] {
   const { candidates } = facts;
   if (quantity === 'all') return candidates;
-  const count = quantityCount(quantity, facts);
-  return shuffled(random.stream(quantity), candidates).slice(0, count);
+  return shuffled(random.stream(quantity), candidates).slice(0, quantityCount(quantity, facts));
 }
 
 function quantityCount(quantity: Exclude<Quantity, 'all'>, facts: TargetFacts): number {
@@ -177,7 +177,10 @@ function quantityCount(quantity: Exclude<Quantity, 'all'>, facts: TargetFacts): 
   if (quantity === 'majority') return facts.quorum;
   const minority = size - facts.quorum;
   if (minority > 0) return minority;
-  throw argumentError(`a cluster of ${size} nodes has no minority`, 'name a node, or use "one"');
+  throw argumentError(
+    `a cluster of ${count(size, 'node')} has no minority`,
+    'name a node, or use "one"',
+  );
 }
 
 function split(words: readonly string[]): string[] {
@@ -313,24 +316,29 @@ function groupsOfShape(shape: Shape, nodes: readonly NodeId[], quorum: number): 
 /** Returns overlapping groups, in which every node reaches a different quorum. */
 function ringOf(nodes: readonly NodeId[], quorum: number): NodeId[][] {
   const size = Math.floor(quorum / 2) + 1;
-  if (nodes.length < 4) throw tooSmall('ring', 4, nodes.length);
+  if (nodes.length < 4) throw tooSmall('ring', 4, nodes);
   const twice = [...nodes, ...nodes];
   return nodes.map((_, at) => twice.slice(at, at + size));
 }
 
 /** Two halves that only the node between them connects. */
 function bridgeOf(nodes: readonly NodeId[]): NodeId[][] {
-  if (nodes.length < 3) throw tooSmall('bridge', 3, nodes.length);
+  if (nodes.length < 3) throw tooSmall('bridge', 3, nodes);
   const middle = Math.floor(nodes.length / 2);
   return [nodes.slice(0, middle + 1), nodes.slice(middle)];
 }
 
-function tooSmall(shape: Shape, needed: number, nodes: number): DsysError {
+function tooSmall(shape: Shape, needed: number, nodes: readonly string[]): DsysError {
+  const [first = ''] = nodes;
   return argumentError(
-    `the split "${shape}" needs at least ${needed} nodes; this cluster has ${nodes}`,
-    advice`name the nodes to separate: ${dsys`split node1`}`,
+    `the split "${shape}" needs at least ${needed} nodes; this cluster has ${nodes.length}`,
+    nodes.length === 1
+      ? singleNodeHint
+      : advice`name the nodes to separate: ${dsys`split ${first}`}`,
   );
 }
+
+const singleNodeHint = 'a split needs a cluster of at least two nodes';
 
 /** Creates a split from named groups, which must not overlap. */
 export function partitionOf(
@@ -341,13 +349,22 @@ export function partitionOf(
     readonly breaks: boolean;
   },
 ): LiveEffect {
+  const { nodes, oneWay, breaks } = options;
   const named = sets.flat();
   const twice = named.find((node, at) => named.indexOf(node) !== at);
-  if (twice !== undefined) throw contradiction(`${twice} is in two groups`);
-  if (sets.length === 1 && named.length === options.nodes.length)
-    throw contradiction('one group contains all nodes, so there is nothing to separate');
-  const { oneWay, breaks } = options;
+  if (twice !== undefined) throw invalidGroups(`${twice} is in two groups`, nodes);
+  if (sets.length === 1 && named.length === nodes.length)
+    throw invalidGroups('one group contains all nodes, so there is nothing to separate', nodes);
   return { kind: 'partition', groups: sets, oneWay, breaks };
+}
+
+function invalidGroups(message: string, nodes: readonly string[]): DsysError {
+  if (nodes.length === 1) return argumentError(message, singleNodeHint);
+  const example = `${nodes.slice(0, -1).slice(0, 2).join(',')} ${nodes.at(-1)}`;
+  return argumentError(
+    message,
+    `separate the nodes of a group with commas, and groups with spaces: ${example}`,
+  );
 }
 
 /** One argument: all links of these nodes. Two: the links between them. */
@@ -357,14 +374,10 @@ export function linksOf(
 ): { readonly from: readonly NodeId[]; readonly to: readonly NodeId[]; readonly oneWay: boolean } {
   const [from = [], to = []] = sets;
   const both = from.find((node) => to.includes(node));
-  if (both !== undefined) throw contradiction(`${both} is at both ends of the link`);
-  return { from, to, oneWay };
-}
-
-function contradiction(message: string): DsysError {
-  return argumentError(
-    message,
-    'separate the nodes of a group with commas, and groups with spaces: node1,node2 node3',
+  if (both === undefined) return { from, to, oneWay };
+  throw argumentError(
+    `${both} is at both ends of the link`,
+    `name ${both} once for all its links, or two different nodes for the link between them`,
   );
 }
 

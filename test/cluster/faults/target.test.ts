@@ -3,11 +3,15 @@
 import { describe, expect, it } from 'vitest';
 import {
   expectNode,
+  linksOf,
   needsLeader,
+  partitionOf,
   selectTargets,
+  shapedSplit,
   type TargetFacts,
 } from '../../../src/cluster/faults/target.ts';
 import { quorumOf } from '../../../src/core/model/configuration.ts';
+import { nodeId } from '../../../src/core/model/ids.ts';
 import { DsysError } from '../../../src/foundation/errors.ts';
 
 const five: TargetFacts = {
@@ -126,5 +130,39 @@ describe('quantities', () => {
     const nodes = ['node1', 'node2'];
     const two = { nodes, candidates: nodes, leader: 'node1', quorum: 2 };
     expect(codeOf(() => selectTargets(['minority'], two, 's'))).toContain('invalid-argument');
+  });
+});
+
+describe('a refused split or link', () => {
+  const how = { oneWay: false, breaks: false };
+  const split = (nodes: string[], ...sets: string[][]) => {
+    const groups = sets.map((set) => set.map(nodeId));
+    return codeOf(() => partitionOf(groups, { nodes, ...how }));
+  };
+  const shape = (name: 'ring' | 'bridge', nodes: string[]) =>
+    codeOf(() => shapedSplit(name, { nodes, file: { birth: {} } } as never, how));
+  const nodes = ['node4', 'node5', 'node6'];
+
+  it('has an example with nodes that exist', () => {
+    const example = 'groups with spaces: node4,node5 node6';
+    expect(split(nodes, nodes)).toContain(example);
+    expect(split(nodes, ['node4'], ['node4'])).toContain(example);
+    expect(split(['db1', 'db2'], ['db1', 'db2'])).toMatch(/groups with spaces: db1 db2$/);
+    expect(shape('ring', nodes)).toMatch(/dsys split node4$/);
+    expect(shape('bridge', ['db1', 'db2'])).toMatch(/dsys split db1$/);
+  });
+
+  it('suggests no other split if there is only one node', () => {
+    const refusal = 'invalid-argument: a split needs a cluster of at least two nodes';
+    expect(split(['node2'], ['node2'])).toBe(refusal);
+    expect(split(['node2'], ['node2'], ['node2'])).toBe(refusal);
+    expect(shape('ring', ['node2'])).toBe(refusal);
+    expect(shape('bridge', ['node2'])).toBe(refusal);
+  });
+
+  it('says how to select all links of a node that is named twice', () => {
+    expect(codeOf(() => linksOf([[nodeId('node4')], [nodeId('node4')]], false))).toBe(
+      'invalid-argument: name node4 once for all its links, or two different nodes for the link between them',
+    );
   });
 });

@@ -187,6 +187,6 @@ export function expectLink(words: readonly string[]): readonly string[] {
   if (words.length === 1 || words.length === 2) return words;
   throw usageError(
     `expected one or two nodes, found ${words.length === 0 ? 'none' : words.join(' ')}`,
-    'use node1 for all its links, or node1 node3 for the links between them',
+    'name one node for all its links, or two for the links between them',
   );
 }
