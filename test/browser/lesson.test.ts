@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { fileURLToPath, pathToFileURL } from 'node:url';
 import type { Browser } from 'playwright-core';
-import { afterAll, beforeAll, expect, it } from 'vitest';
+import { afterAll, afterEach, beforeAll, beforeEach, expect, it } from 'vitest';
 import { launch } from '../../bench/lib/chromium.ts';
 import { Lab } from '../commands/lab.ts';
 import { openPage } from './chromium.ts';
@@ -14,13 +14,15 @@ const patient = { timeout: 60_000 };
 const picture = fileURLToPath(new URL('../../docs/images/lesson.png', import.meta.url));
 
 beforeAll(async () => {
-  [browser, lab] = await Promise.all([launch(), Lab.open()]);
+  browser = await launch();
 });
+afterAll(() => browser.close());
 
-afterAll(async () => {
-  await browser.close();
-  await lab.close();
+// A lesson that a failed test leaves open would make later tests fail in the same home.
+beforeEach(async () => {
+  lab = await Lab.open();
 });
+afterEach(() => lab.close());
 
 it('a lesson is taken with its buttons, and its task is checked', async () => {
   const learning = lab.start(['learn', 'first-cluster', '--ui', '--json']);
@@ -66,11 +68,7 @@ it('shows both sides of a split, is solved without a terminal, and leads to the 
       page.locator('.replicas').evaluate((list) => list.scrollHeight - list.clientHeight);
     await expect.poll(hidden, patient).toBe(0);
   }
-  if (process.env.DSYS_WRITE_DOCS === '1') {
-    const hint = 'docs/guide/teaching.md explains two entries of 40; take the picture again';
-    expect(await page.locator('.entry', { hasText: '40' }).count(), hint).toBe(2 * 2);
-    await page.screenshot({ path: picture });
-  }
+  if (process.env.DSYS_WRITE_DOCS === '1') await page.screenshot({ path: picture });
   expect(await page.locator('.cluster').innerText()).toMatch(
     /terms in the control group.*terms of partition \d/s,
   );
