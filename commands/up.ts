@@ -17,6 +17,7 @@ import {
   ranges,
 } from '../src/foundation/home/settings.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
+import { count } from '../src/foundation/phrases.ts';
 import { wrapWords } from '../src/foundation/wrapping.ts';
 import { type FaultNotice, faultNotice } from '../src/ui/cli/cluster/active-faults.ts';
 import { presentStatus } from '../src/ui/cli/cluster/status.ts';
@@ -213,7 +214,7 @@ function presentPlan(plan: UpPlan): CommandResult {
   return {
     json: { cluster: { name, nodes }, action, basePort, start },
     text: () => [
-      `would ${action} cluster ${name}: ${nodes} nodes, ports from ${basePort}`,
+      `would ${action} cluster ${name}: ${count(nodes, 'node')}, ports from ${basePort}`,
       start.length === 0 ? 'all nodes are already running' : `would start ${start.join(' ')}`,
     ],
     names: start,

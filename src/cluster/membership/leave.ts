@@ -305,9 +305,10 @@ function tooFew(facts: {
   readonly replicationFactor: number;
 }): DsysError {
   const { node, staying, replicationFactor } = facts;
+  const rest = count(staying, 'node');
   return new DsysError({
     code: 'member-needed',
-    message: `without ${node}, ${staying} nodes remain for ${replicationFactor} copies of each partition`,
+    message: `without ${node}, ${rest} would remain for ${replicationFactor} copies of each partition`,
     hint: [
       advice`add another node first (${dsys`join`}), reduce the number of copies `,
       advice`(${dsys`configure --replication ${staying}`})`,
