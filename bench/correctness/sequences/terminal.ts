@@ -55,6 +55,7 @@ export class Terminal {
 
   async run(line: string): Promise<Ran> {
     const removed = this.#removed();
+    const newName = line.startsWith('join') ? this.#firstFreeName() : null;
     const ran = await this.#execute(line.split(' '));
     this.history.push(ran);
     const { exitCode, output, words } = ran;
@@ -62,7 +63,9 @@ export class Terminal {
     if (exitCode === exitCodes.bug || /^\s+at .+:\d+:\d+\)?$/m.test(output))
       throw new Violation(`dsys ${line} crashed`);
     // `join` may give the name to a new node, and every command may repeat what the user has typed.
-    const gone = this.#removed().filter((node) => removed.includes(node) && !words.includes(node));
+    const gone = this.#removed().filter(
+      (node) => removed.includes(node) && node !== newName && !words.includes(node),
+    );
     const advice = exitCode === 0 ? hintsIn(output).join('\n') : errorIn(output);
     const named = gone.find((node) => new RegExp(`\\b${node}\\b`).test(advice));
     if (named !== undefined) throw new Violation(`dsys ${line} names the removed ${named}`);
@@ -78,6 +81,13 @@ export class Terminal {
     const { file, nodes, paths } = readCluster(this.paths);
     const isReused = (node: string) => nodes.includes(node) || existsSync(`${paths.root}/${node}`);
     return file.removed.map(({ node }) => node).filter((node) => !isReused(node));
+  }
+
+  #firstFreeName(): string {
+    const { members } = this;
+    let number = 1;
+    while (members.includes(`node${number}`)) number += 1;
+    return `node${number}`;
   }
 
   #checkStartHints({ words, output }: Ran): void {

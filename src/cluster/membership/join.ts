@@ -230,9 +230,10 @@ function obstacleToJoin(state: ClusterState, member: Member): PendingWork | null
     return nodes.includes(node) ? { group, receivers: [node], wanted: isLast ? nodes : [] } : [];
   });
   const isBlocked = findBlockers(state, needs).length > 0;
+  const error = { code: 'unavailable', details: { joining: node } } as const;
   return (
     unavailableGroups(state, node, (id) => needs.some(({ group }) => group === id)) ??
-    (isBlocked ? { text: `${node} could not get its replicas`, needs } : null)
+    (isBlocked ? { text: `${node} could not get its replicas`, needs, error } : null)
   );
 }
 

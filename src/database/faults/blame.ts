@@ -35,6 +35,8 @@ export interface Symptom {
   readonly suspects: readonly string[] | null;
   /** The name of a server that has exited, possibly because it could not reach another one. */
   readonly exited?: unknown;
+  /** A node whose join was refused. It is not in cluster.json, but faults would affect its links. */
+  readonly joining?: readonly string[];
 }
 
 const betweenNodes: readonly Part[] = ['links', 'slow disk', 'full disk'];
@@ -49,7 +51,8 @@ export function symptomOf({ code, details }: DsysError): Symptom | null {
     case 'unavailable': {
       // Without `replicas`, any part may have failed. With them, a node has responded to the client, so the
       // problem lies between the nodes.
-      if (!('replicas' in details)) return { parts: anywhere, suspects: null };
+      if (!('replicas' in details))
+        return { parts: anywhere, suspects: null, joining: namesIn(details.joining) ?? [] };
       const reachable = namesIn(details.reachable) ?? [];
       const replicas = namesIn(details.replicas);
       // The node reaches enough replicas, but they may not hear it.
@@ -156,7 +159,8 @@ function isSuspect(node: string, { symptom }: Incident): boolean {
 }
 
 function runs(node: string, { symptom, facts }: Incident): boolean {
-  return node === symptom.exited || ['running', 'unknown'].includes(facts.nodes.get(node) ?? '');
+  if (node === symptom.exited || symptom.joining?.includes(node)) return true;
+  return ['running', 'unknown'].includes(facts.nodes.get(node) ?? '');
 }
 
 /**
@@ -165,7 +169,8 @@ function runs(node: string, { symptom, facts }: Incident): boolean {
  */
 function disturbsSuspect(effect: LiveEffect, incident: Incident): boolean {
   if (!isNetworkEffect(effect)) return false;
-  const running = [...incident.facts.nodes.keys()].filter((node) => runs(node, incident));
+  const nodes = [...incident.facts.nodes.keys(), ...(incident.symptom.joining ?? [])];
+  const running = nodes.filter((node) => runs(node, incident));
   const disturbs = (from: string, to: string): boolean =>
     linkState([effect], { from: nodeId(from), to: nodeId(to) }) !== healthyLink;
   return running
