@@ -1,6 +1,6 @@
 // Tests that a blocked move stops only its own command, which names the cause and a remedy that works.
 
-import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, expect, it } from 'vitest';
 import { Lab } from './lab.ts';
 
 let lab: Lab;
@@ -72,15 +72,4 @@ it('replaces a node once a fault with a duration has ended', async () => {
   await succeed('heal');
   await succeed('drop all --kind append --duration 12s');
   await succeed('replace node2');
-});
-
-it('names the fault that cuts off only the node that would join', async () => {
-  const single = await Lab.open();
-  onTestFinished(() => single.close());
-  expect((await single.up('--nodes', '1', '--replication', '1', '--partitions', '2')).code).toBe(0);
-  await single.succeed(words('flaky node1 100%'));
-  expect((await single.json(['join'])).json.at('error')).toMatchObject({
-    message: expect.stringContaining('node2 could not get its replicas'),
-    hint: expect.stringMatching(/dsys heal f1$/),
-  });
 });

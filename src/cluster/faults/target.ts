@@ -243,6 +243,8 @@ export async function selectNodes(
   };
   const select = async () => words.map((word) => selectTargets([word], facts, seed));
   const drawn = await withDiagnosis(manager.cluster, select);
+  const empty = words.find((_, at) => drawn[at]?.nodes.length === 0);
+  if (empty !== undefined) throw selectsNone(empty, '');
   return {
     sets: drawn.map((each) => each.nodes.map(nodeId)),
     seed: drawn.some((each) => each.seed !== null) ? seed : null,
@@ -273,17 +275,21 @@ export async function selectMember(
   );
   const [node, ...others] = selection.nodes;
   if (node === undefined)
-    throw new DsysError({
-      code: 'node-not-found',
-      message: `${word} selects no node, because none is ${command === 'leave' ? 'running' : 'down'}`,
-      hint: advice`${dsys`status`} shows the state of each node`,
-    });
+    throw selectsNone(word, `, because none is ${command === 'leave' ? 'running' : 'down'}`);
   if (others.length === 0) return { node, named: selection.named, seed: selection.seed };
   throw new DsysError({
     code: 'invalid-argument',
     message: `${word} selects ${selection.nodes.join(', ')}, but ${command} changes one node at a time`,
     hint: advice`begin with one of them: ${dsys`${command} ${node}`}`,
     details: { nodes: selection.nodes },
+  });
+}
+
+function selectsNone(word: string, why: string): DsysError {
+  return new DsysError({
+    code: 'node-not-found',
+    message: `${word} selects no node${why}`,
+    hint: advice`${dsys`status`} shows the state of each node`,
   });
 }
 
@@ -338,7 +344,7 @@ function tooSmall(shape: Shape, needed: number, nodes: readonly string[]): DsysE
   );
 }
 
-const singleNodeHint = 'a split needs a cluster of at least two nodes';
+const singleNodeHint = 'use a cluster with more nodes';
 
 /** Creates a split from named groups, which must not overlap. */
 export function partitionOf(

@@ -4,7 +4,14 @@
 import type { ControlRow } from '../../core/model/control-row.ts';
 import type { Db } from '../../database/client/api.ts';
 import { inOrder, nodeSteps } from '../../database/faults/diagnosis.ts';
-import { type Advice, advice, type Command, DsysError, dsys } from '../../foundation/errors.ts';
+import {
+  type Advice,
+  advice,
+  adviceForFlags,
+  type Command,
+  DsysError,
+  dsys,
+} from '../../foundation/errors.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { type Cluster, readCluster } from '../cluster.ts';
 import { clusterFacts } from '../faults/cluster-facts.ts';
@@ -70,11 +77,16 @@ export async function waitToBegin(
   if (!('pending' in end)) return end;
   assertNotInterrupted(context.limit);
   // If no node responds, this throws the client's error, which has the reason for each node.
-  if (end.seen.row === null) await context.db.control({ timeoutMs: queryMsMin });
+  if (end.seen.row === null) await context.db.control({ timeoutMs: queryMsMin }).catch(omitFlags);
   // The diagnosis of the error adds the faults.
   const [step = advice`see ${dsys`status`}`] = recoverySteps({ ...end.seen.report, faults: [] });
   const steps = end.blockers.length > 0 ? remedies(context, end) : [step];
   throw createError('unavailable', end, steps);
+}
+
+/** The timeout of a query does not depend on --timeout, so its hint must not suggest that flag. */
+function omitFlags(cause: unknown): never {
+  throw cause instanceof DsysError ? cause.with({ hint: adviceForFlags(cause.advice, []) }) : cause;
 }
 
 /** Waits for a change that the cluster has accepted. `again` is the command that continues it. */

@@ -96,6 +96,8 @@ const removalSeenMs = 2_000;
 /** Three probe periods of the failure detector. */
 const refutedMs = 3_000;
 const statusMs = 100;
+/** The directories that `setAside` keeps have a dot in their names, and so do not match. */
+const nodeName = /^[a-z][a-z0-9_-]{0,31}$/i;
 
 export async function joinNode(
   cluster: Cluster,
@@ -340,7 +342,9 @@ export function isJoining(paths: ClusterPaths, name: string): boolean {
 /** Sorted names of nodes that are joining or whose join was interrupted. */
 function joiningNodes(paths: ClusterPaths): string[] {
   return readdirSync(paths.root, { withFileTypes: true })
-    .filter((entry) => entry.isDirectory() && isJoining(paths, entry.name))
+    .filter(
+      (entry) => entry.isDirectory() && nodeName.test(entry.name) && isJoining(paths, entry.name),
+    )
     .map((entry) => entry.name)
     .sort();
 }
@@ -523,7 +527,7 @@ const reserved: readonly string[] = ['client', 'keys', 'starts'];
 /** Expands `4` to `node4`; throws if the name is invalid or taken. */
 function expectFree({ nodes, paths }: Cluster, word: string): string {
   const name = /^\d+$/.test(word) ? `node${Number(word)}` : word;
-  if (!/^[a-z][a-z0-9_-]{0,31}$/i.test(name)) throw invalidName(word);
+  if (!nodeName.test(name)) throw invalidName(word);
   // Compare names in lower case, because some file systems ignore case.
   const lowerCase = name.toLowerCase();
   if (isTargetWord(lowerCase) || reserved.includes(lowerCase)) throw reservedName(word);

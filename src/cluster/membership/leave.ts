@@ -206,7 +206,7 @@ function obstacleToLeave(request: DepartRequest, state: ClusterState): PendingWo
     return unavailableGroups(state, node, () => false);
   const staying = otherMembers(row, node).length;
   if (staying === 0) throw lastMember(cluster, node);
-  if (!force && !isRunning(cluster.paths, node)) throw notRunning(cluster, node);
+  if (!force && !isRunning(cluster.paths, node)) throw notRunning(cluster, node, state);
   const unavailable = unavailableGroups(state, node);
   if (unavailable !== null) return unavailable;
   const blocked = isRunning(cluster.paths, node) ? blockedHandover(state, node) : null;
@@ -230,9 +230,15 @@ function blockedHandover(state: ClusterState, node: string): PendingWork | null 
   const blockers = findBlockers(state, needs);
   if (blockers.length === 0) return null;
   const pending = { text: `${node} cannot hand its replicas over`, needs };
-  if (blockers.some((blocker) => blocker.node !== node)) return pending;
+  if (blockers.some((blocker) => blocker.node !== node) || isIndispensable(state, node))
+    return pending;
   const giveUp = advice`${dsys`kill ${node}`}, then ${dsys`leave ${node} --force`}`;
   return { ...pending, alternative: advice`to remove it anyway: ${giveUp}` };
+}
+
+/** A group of one or two voters has no majority without the node, and so cannot replace it. */
+function isIndispensable({ views }: ClusterState, node: string): boolean {
+  return views.some(({ voters }) => voters.length <= 2 && voters.includes(node));
 }
 
 function missingCopies({ row, report }: ClusterState, node: string): PendingWork | null {
@@ -272,16 +278,20 @@ async function forget(cluster: Cluster, node: string, keep: boolean): Promise<st
   return kept;
 }
 
-function notRunning({ paths }: Cluster, node: string): DsysError {
+function notRunning({ paths }: Cluster, node: string, state: ClusterState): DsysError {
   const isPaused = liveProcess(paths, node) !== null;
+  const others = [
+    isPaused ? '' : advice`; if its disk is lost: ${dsys`replace ${node}`}`,
+    advice`; or give up its data: ${dsys`leave ${node} --force`}`,
+  ];
   return new DsysError({
     code: 'not-running',
     message: `${node} is ${isPaused ? 'paused' : 'not running'}, so its data cannot be moved and may be lost`,
     hint: [
       isPaused
         ? advice`resume it: ${dsys`resume ${node}`}`
-        : advice`start it: ${dsys`start ${node}`}; if its disk is lost: ${dsys`replace ${node}`}`,
-      advice`; or give up its data: ${dsys`leave ${node} --force`}`,
+        : advice`start it: ${dsys`start ${node}`}`,
+      isIndispensable(state, node) ? '' : others,
     ],
     details: { node, reason: 'not-running' },
   });

@@ -248,9 +248,10 @@ export function dataLines(report: ClusterReport): string[] {
     return [`DATA   ${keys}  checkpoint after ${checkpoint} of ${executed} batches  ${lies}`];
   }
   if (algorithm === 'pbft') return [`DATA   ${keys}`];
+  const isTooSmall = cluster.nodes < cluster.replicationFactor;
   const facts = [
     `DATA   ${count(cluster.partitions, 'partition')}`,
-    `RF ${cluster.replicationFactor}`,
+    `RF ${cluster.replicationFactor}${isTooSmall ? ` (only ${count(cluster.nodes, 'node')})` : ''}`,
     keys,
     `under-replicated ${data.underReplicated}`,
     `unavailable ${data.unavailable}`,

@@ -153,7 +153,7 @@ describe('a refused split or link', () => {
   });
 
   it('suggests no other split if there is only one node', () => {
-    const refusal = 'invalid-argument: a split needs a cluster of at least two nodes';
+    const refusal = 'invalid-argument: use a cluster with more nodes';
     expect(split(['node2'], ['node2'])).toBe(refusal);
     expect(split(['node2'], ['node2'], ['node2'])).toBe(refusal);
     expect(shape('ring', ['node2'])).toBe(refusal);
