@@ -24,6 +24,7 @@ const unfinished: readonly Kind[] = [
 export async function tryLongerWait(
   references: References,
   finding: Finding,
+  runs = 1,
 ): Promise<Finding | null> {
   const { kind, plan, match, isRetryRefused } = finding;
   const trial = trialOf(finding);
@@ -52,7 +53,12 @@ export async function tryLongerWait(
   if (repaired.length === 0) return finding;
   const isRepair = ({ table }: Write) => repaired.some((place) => isWithin(place, table));
   const lastMs = result.writes.findLast(isRepair)?.atMs ?? settleMs;
-  const neededMs = isRetryAccepted ? settleMs : Math.min(settleMs, lastMs);
+  // On real processes, the fault may hit a poll that finds no work. Such a run needs no longer wait.
+  const usualEndMs = Number(result.attempts.at(-1)?.endedMs) + options.settleMs;
+  const wasHarmless = Boolean(settings.real) && !isRetryAccepted && lastMs <= usualEndMs;
+  if (wasHarmless && runs < trialTuning.cleanRunsMax)
+    return tryLongerWait(references, finding, runs + 1);
+  const neededMs = isRetryAccepted || wasHarmless ? settleMs : Math.min(settleMs, lastMs);
   const isEnough = repaired.length === places.length;
   const unitMs = settings.real ? 1000 : 60_000;
   return { ...finding, wait: { settleMs: Math.ceil(neededMs / unitMs) * unitMs, isEnough } };

@@ -61,6 +61,13 @@ describe('an alarm', () => {
     expect(doubts.join()).toContain('set --settle to');
   });
 
+  it('fails if only one run with a longer wait has ended its work, and in the usual time', async () => {
+    const runs: Script['fault'][] = [[[200, order, log]]];
+    const get = () => runs.pop();
+    const confirm = Object.defineProperty({ ...losing }, 'afterLongerWait', { get });
+    expect((await search(losing, { confirm })).ids).toEqual(['POST /orders: lost: log']);
+  });
+
   it('needs no clean start if it is accepted', async () => {
     const options = { accept: ['POST /orders: lost: log'] };
     const { ids, doubts } = await search({ ...losing, options }, { confirm: { first: [500] } });

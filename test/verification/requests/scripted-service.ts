@@ -113,7 +113,8 @@ function toRequest(method: string, batch: number, writes: readonly Write[]): Pat
 
 function listSteps(script: Script, trial: Trial) {
   const { kind, order, times = 1, variant, restarts, settleMs } = trial;
-  if (settleMs && script.afterLongerWait) return script.afterLongerWait;
+  const longer = settleMs && script.afterLongerWait;
+  if (longer) return longer;
   const usual = [script.first, script.second ?? ([409] as const)].map((step) =>
     typeof step === 'function' ? step(variant) : step,
   );
