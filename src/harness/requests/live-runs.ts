@@ -271,13 +271,13 @@ export class LiveRuns implements RealRunners {
     const isOwn = ({ table }: TimedWrite) => !this.#idleTables.has(table);
     const hasEffect = writes?.some(isOwn) === true;
     const hasSuccess = attempts.some(({ isSuccess }) => isSuccess);
-    // The fault may have left the service without connections or threads, which the next run must not see.
-    // A worker may also keep a delayed job in its memory.
+    // The fault may have left the service without connections, threads or polls, which the next run must not
+    // see. A worker may also keep a delayed job in its memory.
     const isDamaged =
       openTransaction !== null ||
       Boolean(trial.jobs?.waitingIn.length) ||
       attempts.some(({ status }) => status === 'timeout') ||
-      (faults.length > 0 && !hasSuccess && !hasEffect);
+      (faults.length > 0 && (trial.hasStalled || (!hasSuccess && !hasEffect)));
     this.#current = isDamaged ? null : recording;
     // A limit in the service's memory has counted the requests of earlier runs too.
     if (times === 1 && attempts.some(({ status }) => status === tooManyRequests))

@@ -90,6 +90,7 @@ export class LiveTrial implements TrialHost {
   #responses = 0;
 
   #isHit = false;
+  #hasStalled = false;
   #killed: Promise<void> | null = null;
   /** Settles when the server has its usual settings again, after the hold of a commit. */
   #released: Promise<void> | null = null;
@@ -141,6 +142,7 @@ export class LiveTrial implements TrialHost {
       openTransaction: this.#findOpenTransaction(),
       crashed: this.injector.crashed,
       hasResumed: false,
+      hasStalled: this.#hasStalled,
       hasMissedFault: faults.length > 0 && !this.#isHit,
       limitations: this.#limitations,
     };
@@ -161,11 +163,9 @@ export class LiveTrial implements TrialHost {
     const haveJobsEnded = async () =>
       (isFull || !(await this.#jobs.observe())?.waitingIn.length) && this.#jobs.areIdle();
     if (await traffic.settle(patience, ms, haveJobsEnded)) return;
-    if (ms >= this.options.settleMs && !traffic.isQuietFor(ms / 2))
-      this.#exclusions.push({
-        name: `the end of the work of ${this.#plan.experiment.name}`,
-        reason: 'late',
-      });
+    if (ms < this.options.settleMs) return;
+    if (traffic.isQuietFor(ms / 2)) this.#hasStalled = true;
+    else this.#exclude(`the end of the work of ${this.#plan.experiment.name}`, 'late');
   }
 
   async untilServersListen(): Promise<void> {
@@ -300,7 +300,8 @@ export class LiveTrial implements TrialHost {
     if (this.injector.phase === null || role === 'data' || incidental.includes(name)) return null;
     const { kind, order, variant } = this.#plan.experiment;
     // This run lists the calls for the experiments, so only here it matters whether a query writes.
-    if (kind !== 'serial' || order.length > 1 || variant || !isRead || sql === undefined)
+    const isUnclear = isRead || this.#service.traffic.mayHideWork(message);
+    if (kind !== 'serial' || order.length > 1 || variant || !isUnclear || sql === undefined)
       return this.#visit(message, link);
     return async () => {
       const progress = await this.#service.database.readProgress(link.localPort);

@@ -84,7 +84,8 @@ export class Traffic {
       this.#onWork(this.#hasResponded ? wallMs() - this.#activeMs : null);
     if (callee.kind !== 'postgres') return;
     this.sqlCount += this.count - count;
-    if (!this.#hasResponded && this.#mayHideWork(message))
+    // The writes of a poll before the response pass for those of the request, but come later in most runs.
+    if (!this.#hasResponded && this.mayHideWork(message))
       this.needed = { ...this.needed, awaitsPolls: true };
   }
 
@@ -193,6 +194,12 @@ export class Traffic {
     return this.routine.has(shapeOf(message) + emptyMark);
   }
 
+  /** True for a poll such as `SELECT run_jobs()`, which looks the same when it finds work. */
+  mayHideWork(message: Message): boolean {
+    const { name } = message;
+    return name !== 'COMMIT' && !preliminary.test(name) && this.#polls.has(shapeOf(message));
+  }
+
   isQuietFor(ms: number): boolean {
     return wallMs() - this.#activeMs >= ms;
   }
@@ -211,15 +218,6 @@ export class Traffic {
     // A timer may fire a millisecond early.
     if (atMs > wallMs()) await sleep(atMs - wallMs() + 1, null, { signal }).catch(() => null);
     assertNotInterrupted({ signal });
-  }
-
-  /**
-   * A poll such as `SELECT run_jobs()` looks the same when it finds work. If it runs before the response, its
-   * writes pass for those of the request, although they come later in most runs.
-   */
-  #mayHideWork(message: Message): boolean {
-    const { name } = message;
-    return name !== 'COMMIT' && !preliminary.test(name) && this.#polls.has(shapeOf(message));
   }
 
   #isBusy({ isRunning, conversation: { transactionSinceMs } }: Link): boolean {

@@ -101,7 +101,7 @@ export function withoutValues(text: string): string {
 function onResponse(call: Call, response: Message, place: Place): void {
   const { sql, isRead, effect, confirmsCommit } = response;
   if (findsNothing(response)) call.shape += emptyMark;
-  if (effect !== undefined) call.isWrite = true;
+  if (effect !== undefined) Object.assign(call, { isWrite: true, hasWritten: true });
   if (sql === undefined ? !isRead : effect === 'committed' || confirmsCommit)
     call.confirmation = place;
 }

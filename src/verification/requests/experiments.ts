@@ -155,10 +155,20 @@ export function selectCalls(
   const idle = calls.filter(({ phase }) => phase === 'idle').map(({ shape }) => shape);
   const routine = new Set([...survey.idle.shapes, ...idle]);
   const anyway = groupBy(without.calls, ({ shape }) => shape);
+  // A poll such as `SELECT run_jobs()` has one shape, but it writes only if it finds work.
+  const unwritten = new Set(
+    calls.filter(({ hasWritten }) => !hasWritten).map(({ shape }) => shape),
+  );
+  const findsWork = ({ hasWritten, shape }: Call) =>
+    hasWritten === true &&
+    routine.has(shape) &&
+    (unwritten.has(shape) || survey.idle.writes.length === 0);
   const working = new Set<string>();
-  const caused = calls.filter(({ phase, name, shape, connection }) => {
+  const caused = calls.filter((call) => {
+    const { phase, name, shape, connection } = call;
     if (name === 'COMMIT') return working.delete(connection) || phase === 'request';
-    const isCaused = phase === 'request' || !(routine.has(shape) || anyway.get(shape)?.pop());
+    const isCaused =
+      phase === 'request' || findsWork(call) || !(routine.has(shape) || anyway.get(shape)?.pop());
     if (isCaused) working.add(connection);
     return isCaused;
   });

@@ -99,6 +99,8 @@ export interface TrialObservations {
   hasResumed: boolean;
   /** True if the run has not come to the place of its fault. */
   readonly hasMissedFault?: boolean;
+  /** True if real processes have become quiet before their work has ended, as when a worker stops polling. */
+  readonly hasStalled?: boolean;
   /** What the request has done in the survey, but not after this undo. */
   readonly cached?: Cached;
   readonly limitations?: readonly Limitation[];
@@ -193,6 +195,8 @@ export interface Call {
   readonly connection: string;
   /** True if it has written, or might in another run, like an UPDATE that has found no row. */
   isWrite: boolean;
+  /** True if the server has said that it has written. Real servers are asked only if the text is unclear. */
+  hasWritten?: boolean;
   readonly request: Place;
   /** The faults that are possible there. */
   readonly kinds: readonly string[];

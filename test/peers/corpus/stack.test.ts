@@ -85,6 +85,20 @@ describe.concurrent('the usual stack', { timeout: 900_000 }, () => {
     expect(result).toMatchObject({ verdict: 'valid', requests: Array(4).fill({ skipped: null }) });
   });
 
+  it('injects faults into a poll that looks the same when it finds work', async () => {
+    const schema =
+      'CREATE FUNCTION work() RETURNS void BEGIN ATOMIC UPDATE items SET is_done = true WHERE NOT is_done; END';
+    // After an error, this worker no longer polls.
+    const command = ['sh', '-c', `echo 'SELECT work() \\watch 0.5' | psql; exec sleep 3600`];
+    const { failures } = await searchDepot(posts('event'), {
+      services: { worker: { ...worker, command } },
+      schema,
+      env: { FIXED },
+      flags: ['--bail'],
+    });
+    expect(failures).toEqual(['POST /event: wrong: items.is_done']);
+  });
+
   it('passes with a worker whose poll looks the same when it finds work', async () => {
     const schema =
       'CREATE FUNCTION work() RETURNS void BEGIN ATOMIC UPDATE items SET is_done = true WHERE NOT is_done; END';

@@ -272,6 +272,19 @@ describe('the option', () => {
     expect((await run('1 year')).text).not.toContain('requests.settleMs');
   });
 
+  it('a poll that looks the same when it finds work gets faults', async () => {
+    const take = 'WITH taken AS (DELETE FROM loans RETURNING id) SELECT count(*)::int FROM taken';
+    const worker = poll(async ({ sql }) => {
+      if ((await sql(take)).count === 0) return;
+      // Only the lost response of the poll can lose the job, because this is repeated until it succeeds.
+      const finish = (): unknown => sql('UPDATE books SET views = 1').catch(finish);
+      await finish();
+    });
+    const lend: Route = ({ sql }) => sql('INSERT INTO loans DEFAULT VALUES');
+    const { ids } = await check({ lend }, { programs: { worker }, faults: ['reset'] });
+    expect(ids).toContain('POST /lend: no-effect: books');
+  });
+
   it('except allows a request that changes too many rows', async () => {
     const options = { ...racesOnly, requests: { except: ['POST /flood'] } };
     expect(
