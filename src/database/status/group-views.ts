@@ -1,10 +1,11 @@
 // Combines the nodes' reports about one Raft group: the highest term counts, and only a node that reports
-// itself as leader in that term is the leader.
+// itself as leader in that term is the leader. If there is none, an older one counts while a majority
+// follows it, because a candidate with a stalled disk cannot tell anyone of its term.
 //
 // In a PBFT cluster, terms are views. A node that lies or is alone may claim any of them, so the view is
 // the highest one that enough nodes have reached.
 
-import { liarsMax } from '../../core/model/configuration.ts';
+import { liarsMax, majority } from '../../core/model/configuration.ts';
 import type { GroupStatus, NodeStatus } from '../../core/model/status.ts';
 
 export interface GroupView {
@@ -36,7 +37,7 @@ export function reached(numbers: readonly number[], doubted: number): number {
 
 function groupView(reports: ReadonlyMap<string, GroupStatus>, doubted: number): GroupView {
   const terms = [...reports.values()].map((status) => status.term);
-  const term = reached(terms, doubted);
+  const term = (doubted === 0 ? termInOffice(reports) : undefined) ?? reached(terms, doubted);
   const ofTerm = [...reports].filter(([, status]) => status.term === term);
   const leading = ofTerm.find(([, status]) => status.role === 'leader');
   const freshest = leading?.[1] ?? mostCommitted(ofTerm.map(([, status]) => status));
@@ -49,6 +50,18 @@ function groupView(reports: ReadonlyMap<string, GroupStatus>, doubted: number): 
     keys: freshest?.keys ?? 0,
     reports,
   };
+}
+
+/** The term of the newest leader, if a majority of its voters still follow it. */
+function termInOffice(reports: ReadonlyMap<string, GroupStatus>): number | undefined {
+  const leaders = [...reports.values()].filter(({ role }) => role === 'leader');
+  const [newest] = leaders.sort((a, b) => b.term - a.term);
+  if (newest === undefined) return undefined;
+  const { term, leader, voters } = newest;
+  const following = voters
+    .map((voter) => reports.get(voter))
+    .filter((report) => report?.term === term && report.leader === leader);
+  return following.length >= majority(voters.length) ? term : undefined;
 }
 
 /** Fills in the leader from its followers' reports if it did not respond itself. */
