@@ -47,10 +47,14 @@ it('suggests no longer timeout for a join if no node responds', async () => {
 });
 
 it('does not suggest giving up a node without which a group has no majority', async () => {
+  // With three nodes, the control group keeps its majority, so only the handover is blocked.
+  await succeed('join');
   await succeed('join');
   await succeed('wait --for converged --timeout 2m');
   await succeed('isolate node2');
+  await succeed('wait --for leader --timeout 2m');
   expect(await errorOf('leave node2')).toMatchObject({
+    message: expect.stringContaining('node2 cannot hand its replicas over'),
     hint: expect.not.stringContaining('--force'),
   });
   await succeed('heal');

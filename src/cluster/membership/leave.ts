@@ -237,8 +237,11 @@ function blockedHandover(state: ClusterState, node: string): PendingWork | null 
 }
 
 /** A group of one or two voters has no majority without the node, and so cannot replace it. */
-function isIndispensable({ views }: ClusterState, node: string): boolean {
-  return views.some(({ voters }) => voters.length <= 2 && voters.includes(node));
+function isIndispensable({ row, views }: ClusterState, node: string): boolean {
+  // Nobody reports the voters of a group whose replicas are all down.
+  return views
+    .map(({ voters }, group) => (voters.length > 0 ? voters : (row.placement[group] ?? [])))
+    .some((voters) => voters.length <= 2 && voters.some((voter) => voter === node));
 }
 
 function missingCopies({ row, report }: ClusterState, node: string): PendingWork | null {

@@ -37,7 +37,8 @@ export function reached(numbers: readonly number[], doubted: number): number {
 
 function groupView(reports: ReadonlyMap<string, GroupStatus>, doubted: number): GroupView {
   const terms = [...reports.values()].map((status) => status.term);
-  const term = (doubted === 0 ? termInOffice(reports) : undefined) ?? reached(terms, doubted);
+  const term =
+    (doubted === 0 ? termOfFollowedLeader(reports) : undefined) ?? reached(terms, doubted);
   const ofTerm = [...reports].filter(([, status]) => status.term === term);
   const leading = ofTerm.find(([, status]) => status.role === 'leader');
   const freshest = leading?.[1] ?? mostCommitted(ofTerm.map(([, status]) => status));
@@ -53,7 +54,7 @@ function groupView(reports: ReadonlyMap<string, GroupStatus>, doubted: number): 
 }
 
 /** The term of the newest leader, if a majority of its voters still follow it. */
-function termInOffice(reports: ReadonlyMap<string, GroupStatus>): number | undefined {
+function termOfFollowedLeader(reports: ReadonlyMap<string, GroupStatus>): number | undefined {
   const leaders = [...reports.values()].filter(({ role }) => role === 'leader');
   const [newest] = leaders.sort((a, b) => b.term - a.term);
   if (newest === undefined) return undefined;
