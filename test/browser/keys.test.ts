@@ -246,6 +246,14 @@ describe('a Raft cluster', () => {
   });
 
   it('says why it cannot read without a majority, and reads again when that is back', async () => {
+    // The page knows only of recorded operations, and a node that has just started is too busy to record all.
+    const readAndCountEvents = async () => {
+      await db.get('item:10', slowly);
+      return page.locator('.keys .events li').count();
+    };
+    await select('item:10');
+    await expect.poll(readAndCountEvents, patient).toBeGreaterThan(0);
+    await select('item:11');
     await lab.succeed(['kill', 'leader']);
     await button('Refresh').click();
     await page.getByText(/Could not list the keys: .*partition/).waitFor();
