@@ -188,7 +188,12 @@ export interface Finding {
   readonly match?: Match;
   readonly isRetryRefused?: boolean;
   /** A longer `settleMs` that ends some of the differences, or all of them. */
-  readonly wait?: { readonly settleMs: number; readonly isEnough: boolean };
+  readonly wait?: {
+    readonly settleMs: number;
+    readonly isEnough: boolean;
+    /** True if those runs have not needed the longer wait, so that they do not show what has helped. */
+    readonly wasUnused?: boolean;
+  };
 }
 
 /** A note is reported, but does not fail the test. With a doubt, the test does not pass either. */
@@ -223,7 +228,8 @@ export function leavesData({ kind }: Finding): boolean {
 export function formatFinding(finding: Finding, wording: Wording): string {
   const { kind, detail, wait } = finding;
   const { name, order = [], kind: how } = trialOf(finding) ?? {};
-  if (wait?.isEnough) return `${name} needs more than ${wording.settleOption} after a fault`;
+  if (wait?.isEnough && !wait.wasUnused)
+    return `${name} needs more than ${wording.settleOption} after a fault`;
   if (isLimitation(finding)) return [`${name} ${kinds[kind].text}`, detail ?? []].flat().join(': ');
   const repeated = {
     race: 'twice at once',
@@ -251,6 +257,10 @@ export function formatRemedies(
     // Its id would also accept work that is lost for good, so the report does not offer it.
     const rest = wait.isEnough ? '' : ', and see which differences remain';
     const time = wording.formatTime(wait.settleMs);
+    if (wait.wasUnused)
+      return [
+        `When repeated, the work ended in time. Run again, or set ${wording.settleOption} to ${time}.`,
+      ];
     const raise = `If that is soon enough, set ${wording.settleOption} to ${time}${rest}.`;
     return [`A longer wait helps. ${raise}`];
   }

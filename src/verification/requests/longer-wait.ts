@@ -53,13 +53,14 @@ export async function tryLongerWait(
   if (repaired.length === 0) return finding;
   const isRepair = ({ table }: Write) => repaired.some((place) => isWithin(place, table));
   const lastMs = result.writes.findLast(isRepair)?.atMs ?? settleMs;
-  // On real processes, the fault may hit a poll that finds no work. Such a run needs no longer wait.
+  // On real processes, the same fault may do no harm the next time. Such a run needs no longer wait.
   const usualEndMs = Number(result.attempts.at(-1)?.endedMs) + options.settleMs;
-  const wasHarmless = Boolean(settings.real) && !isRetryAccepted && lastMs <= usualEndMs;
-  if (wasHarmless && runs < trialTuning.cleanRunsMax)
+  const wasUnused = Boolean(settings.real) && !isRetryAccepted && lastMs <= usualEndMs;
+  if (wasUnused && runs < trialTuning.cleanRunsMax)
     return tryLongerWait(references, finding, runs + 1);
-  const neededMs = isRetryAccepted || wasHarmless ? settleMs : Math.min(settleMs, lastMs);
+  const neededMs = isRetryAccepted || wasUnused ? settleMs : Math.min(settleMs, lastMs);
   const isEnough = repaired.length === places.length;
   const unitMs = settings.real ? 1000 : 60_000;
-  return { ...finding, wait: { settleMs: Math.ceil(neededMs / unitMs) * unitMs, isEnough } };
+  const roundedMs = Math.ceil(neededMs / unitMs) * unitMs;
+  return { ...finding, wait: { settleMs: roundedMs, isEnough, wasUnused } };
 }

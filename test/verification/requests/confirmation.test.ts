@@ -55,10 +55,19 @@ describe('an alarm', () => {
   });
 
   it('is undecided if a longer wait ends it', async () => {
+    const script: Script = { ...losing, options: { settleMs: 10 } };
+    const confirm: Script = { ...script, afterLongerWait: [[200, order, late(log)]] };
+    const { ids, doubts } = await search(script, { confirm });
+    expect(ids).toEqual([]);
+    expect(doubts.join()).toMatch(/needs more than --settle.*A longer wait helps/);
+  });
+
+  it('is undecided if every run with a longer wait ends its work in the usual time', async () => {
     const confirm: Script = { ...losing, afterLongerWait: [[200, order, log]] };
     const { ids, doubts } = await search(losing, { confirm });
     expect(ids).toEqual([]);
-    expect(doubts.join()).toContain('set --settle to');
+    expect(doubts.join()).toContain('the work ended in time. Run again, or set --settle to');
+    expect(doubts.join()).not.toMatch(/needs more than|wait helps/);
   });
 
   it('fails if only one run with a longer wait has ended its work, and in the usual time', async () => {
