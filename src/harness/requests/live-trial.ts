@@ -13,7 +13,7 @@ import {
   type SendableRequest,
   type TrialHost,
 } from '../../verification/requests/attempts.ts';
-import { CallList } from '../../verification/requests/call-list.ts';
+import { CallList, emptyMark } from '../../verification/requests/call-list.ts';
 import type { Exclusion } from '../../verification/requests/exclusions.ts';
 import type {
   Attempt,
@@ -299,10 +299,12 @@ export class LiveTrial implements TrialHost {
       this.#exclude('the statements of a connection that cannot be parsed', 'unobserved');
     if (this.injector.phase === null || role === 'data' || incidental.includes(name)) return null;
     const { kind, order, variant } = this.#plan.experiment;
-    // This run lists the calls for the experiments, so only here it matters whether a query writes.
-    const isUnclear = isRead || this.#service.traffic.mayHideWork(message);
-    if (kind !== 'serial' || order.length > 1 || variant || !isUnclear || sql === undefined)
-      return this.#visit(message, link);
+    // Whether a query writes matters in the run that lists the calls, and for a poll that gets the fault.
+    const listsCalls = kind === 'serial' && order.length === 1 && !variant;
+    const mustAsk = this.#service.traffic.mayHideWork(message)
+      ? listsCalls || this.#plan.faults[0]?.trigger.shape === shapeOf(message)
+      : listsCalls && isRead;
+    if (!mustAsk || sql === undefined) return this.#visit(message, link);
     return async () => {
       const progress = await this.#service.database.readProgress(link.localPort);
       const [commit, position] = this.#progress.get(link) ?? progress;
@@ -314,16 +316,19 @@ export class LiveTrial implements TrialHost {
         link.conversation.transactionSinceMs === null
       )
         message.effect = 'committed';
-      this.#visit(message, link);
+      await this.#visit(message, link)?.();
     };
   }
 
   #visit(message: Message, link: Link, kinds = kindsAt.postgres): ReturnType<Observer> {
     const { role, name } = message;
+    const { traffic } = this.#service;
     const own = shapeOf(message);
+    // The number of idle polls differs from run to run, so their responses are counted separately.
+    const mark = role === 'response' && traffic.isIdlePoll(message) ? emptyMark : '';
     // All COMMITs have the same text, so the last write before one tells it from those of a worker.
-    const shape = (name === 'COMMIT' && this.#previous.get(link)) || own;
-    if (role === 'response' && name !== 'COMMIT' && !message.isRead)
+    const shape = (name === 'COMMIT' && this.#previous.get(link)) || own + mark;
+    if (role === 'response' && name !== 'COMMIT' && (!message.isRead || traffic.isPoll(own)))
       this.#previous.set(link, shape);
     const point = `${program}: ${role === 'response' ? 'response to ' : ''}${name}`;
 

@@ -200,6 +200,12 @@ export class Traffic {
     return name !== 'COMMIT' && !preliminary.test(name) && this.#polls.has(shapeOf(message));
   }
 
+  /** True if this is the response to a poll of PostgreSQL that has found no work. */
+  isIdlePoll(response: Message): boolean {
+    if (response.sql === undefined || !this.isPoll(shapeOf(response))) return false;
+    return this.mayHideWork(response) ? response.effect === undefined : findsNothing(response);
+  }
+
   isQuietFor(ms: number): boolean {
     return wallMs() - this.#activeMs >= ms;
   }

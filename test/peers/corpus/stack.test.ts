@@ -1,7 +1,7 @@
 // The bugs that need Redis, a worker or a mock, and their corrected twins, on real processes.
 
 import { describe, expect, it } from 'vitest';
-import { payments, type Stack, searchDepot, worker } from '../live/depot.ts';
+import { payments, program, type Stack, searchDepot, worker } from '../live/depot.ts';
 import { posts } from '../live/shop.ts';
 
 const slow = { ...worker, command: [...worker.command, '2000'], count: 2 };
@@ -97,6 +97,24 @@ describe.concurrent('the usual stack', { timeout: 900_000 }, () => {
       flags: ['--bail'],
     });
     expect(failures).toEqual(['POST /event: wrong: items.is_done']);
+  });
+
+  const take = 'UPDATE items SET is_taken = true WHERE NOT is_taken RETURNING 1 AS take';
+  it.each([
+    ['a function', 'SELECT take()'],
+    ['an UPDATE', take],
+    ['a transaction', 'BEGIN;SELECT take();COMMIT'],
+  ])('loses the response to the poll that takes the job with %s', async (_, poll) => {
+    // The delay gives that poll another number in each run.
+    const schema = `ALTER TABLE items ADD is_taken bool DEFAULT (pg_sleep(random() / 2) IS NULL);
+      CREATE FUNCTION take() RETURNS int BEGIN ATOMIC ${take}; END`;
+    const { failures, why } = await searchDepot(posts('event'), {
+      services: { worker: { ...worker, command: [...program, 'poller', poll] } },
+      schema,
+      env: { FIXED },
+      flags: ['--bail'],
+    });
+    expect(failures, why).toEqual(['POST /event: wrong: items.is_done']);
   });
 
   it('passes with a worker whose poll looks the same when it finds work', async () => {

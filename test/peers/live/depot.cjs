@@ -1,4 +1,4 @@
-// A service with Redis, a worker, mail and a payment API. Its argument chooses the worker or the API's mock.
+// A service with Redis, a worker, mail and a payment API. Its argument chooses a worker or the API's mock.
 // Each route has one bug, and with FIXED=1, it has the usual fix.
 
 const { execFile } = require('node:child_process');
@@ -109,6 +109,20 @@ async function work() {
   }
 }
 
+/** Runs the statements of its argument to take a job, which it loses if the last response is lost. */
+async function poll() {
+  const pool = new (require('pg').Pool)({ connectionString: DATABASE_URL, max: 1 });
+  pool.on('error', ignore).on('connect', (client) => client.on('error', ignore));
+  const insist = (sql) => pool.query(sql).catch(() => insist(sql));
+  const take = async () => {
+    const rows = [];
+    for (const sql of argument.split(';')) rows.push(...(await pool.query(sql)).rows);
+    if (rows[0]?.take) await insist('UPDATE items SET is_done = true');
+  };
+  await insist('UPDATE items SET is_taken = false WHERE NOT is_done');
+  for (; ; await sleep(30)) await take().catch(ignore);
+}
+
 let calls = 0;
 function charge(_, response) {
   if (++calls > Number(process.env.CALLS_MAX)) throw new Error('too many calls');
@@ -126,4 +140,5 @@ if (process.env.HEARTBEAT && role === undefined)
     transaction((sql) => sql('INSERT INTO beats DEFAULT VALUES')).catch(ignore);
   }, 300);
 if (role === 'worker') void work();
+else if (role === 'poller') void poll();
 else http.createServer(role === 'mock' ? charge : serve).listen(argument ?? PORT, '127.0.0.1');

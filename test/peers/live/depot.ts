@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { createPlace, start } from './shop.ts';
 
-const program = ['node', fileURLToPath(new URL('depot.cjs', import.meta.url))];
+export const program = ['node', fileURLToPath(new URL('depot.cjs', import.meta.url))];
 export const payments = { command: [...program, 'mock', '{port}'] };
 export const worker = { application: true, ports: [], command: [...program, 'worker'] };
 
