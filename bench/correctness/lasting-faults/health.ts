@@ -2,10 +2,8 @@
 
 import assert from 'node:assert/strict';
 import { waitUntil } from '../../../src/cluster/wait-until.ts';
-import type { RowContext } from './verbs.ts';
+import { electionMs, type RowContext } from './verbs.ts';
 
-/** An election may take this long on a busy machine. */
-const electionMs = 6000;
 /** Shorter than a write to a stalled disk. */
 const timeoutMs = 8000;
 

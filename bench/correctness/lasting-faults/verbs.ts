@@ -28,6 +28,8 @@ export type Verb = (row: RowContext) => Promise<unknown>;
 /** These keys have the value `stored` before the fault begins. */
 export const storedKeys = Array.from({ length: 20 }, (_, number) => `stored:${number}`);
 
+/** An election may take this long on a busy machine. */
+export const electionMs = 6000;
 const timeoutMs = 15_000;
 const patient = ['--timeout', '40s'];
 /** A refusal must come long before the timeout, even on a busy machine. */
@@ -119,8 +121,8 @@ export const queries: Readonly<Record<string, Verb>> = {
   },
   'wait leader, status': async (row) => {
     await row.cluster.dsys('wait', '--for', 'leader', ...patient);
-    const { data } = await readStatus(row);
-    assert.equal(data.unavailable, 0, 'status calls partitions unavailable');
+    const { data, healthReason } = await readStatusAfterElections(row);
+    assert.equal(data.unavailable, 0, `status calls partitions unavailable: ${healthReason}`);
     assert(!lacksReplica(row) || data.underReplicated > 0, 'status counts a useless replica');
   },
   'wait all-up': (row) =>
@@ -177,6 +179,21 @@ export const changesOfMembers: Readonly<Record<string, Verb>> = {
 
 function readStatus({ cluster }: RowContext): Promise<ClusterReport> {
   return cluster.dsys('status') as Promise<ClusterReport>;
+}
+
+/**
+ * Lost messages can cause an election at any time. A status without some leader is then true, which a later
+ * status must show: the partition has a leader again, and its term has not gone back.
+ */
+async function readStatusAfterElections(row: RowContext): Promise<ClusterReport> {
+  const first = await readStatus(row);
+  const electing = first.consensus.partitions.filter(({ available }) => !available);
+  const isElection = electing.length > 0 && electing.every(({ leader }) => leader === null);
+  if (row.fault.name !== 'flaky' || !isElection) return first;
+  const ask = () => readStatus(row).then((each) => (each.data.unavailable === 0 ? each : null));
+  const later = (await waitUntil({ ask, everyMs: 500, timeoutMs: electionMs })) ?? first;
+  const termOf = (id: number) => later.consensus.partitions.find((each) => each.id === id)?.term;
+  return electing.every(({ id, term }) => Number(termOf(id)) >= term) ? later : first;
 }
 
 function otherNode({ node }: RowContext, { nodes }: ClusterReport): string {
