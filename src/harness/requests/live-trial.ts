@@ -13,7 +13,7 @@ import {
   type SendableRequest,
   type TrialHost,
 } from '../../verification/requests/attempts.ts';
-import { CallList, emptyMark } from '../../verification/requests/call-list.ts';
+import { CallList } from '../../verification/requests/call-list.ts';
 import type { Exclusion } from '../../verification/requests/exclusions.ts';
 import type {
   Attempt,
@@ -302,7 +302,7 @@ export class LiveTrial implements TrialHost {
     // Whether a query writes matters in the run that lists the calls, and for a poll that gets the fault.
     const listsCalls = kind === 'serial' && order.length === 1 && !variant;
     const mustAsk = this.#service.traffic.mayHideWork(message)
-      ? listsCalls || this.#plan.faults[0]?.trigger.shape === shapeOf(message)
+      ? listsCalls || this.#plan.faults[0]?.trigger.shape?.startsWith(shapeOf(message))
       : listsCalls && isRead;
     if (!mustAsk || sql === undefined) return this.#visit(message, link);
     return async () => {
@@ -325,7 +325,7 @@ export class LiveTrial implements TrialHost {
     const { traffic } = this.#service;
     const own = shapeOf(message);
     // The number of idle polls differs from run to run, so their responses are counted separately.
-    const mark = role === 'response' && traffic.isIdlePoll(message) ? emptyMark : '';
+    const mark = role === 'response' ? traffic.markOfPoll(message) : '';
     // All COMMITs have the same text, so the last write before one tells it from those of a worker.
     const shape = (name === 'COMMIT' && this.#previous.get(link)) || own + mark;
     if (role === 'response' && name !== 'COMMIT' && (!message.isRead || traffic.isPoll(own)))

@@ -50,6 +50,7 @@ export class Traffic {
   jobCount = 0;
   hasBackgroundWork = false;
   #polls = new Set<string>();
+  readonly #idleResults = new Map<string, Message['result']>();
   #isIdle = false;
   #beganMs = 0;
   #activeMs = 0;
@@ -114,6 +115,7 @@ export class Traffic {
     this.seen.set(own, Object.assign(seen, { lastMs: nowMs }));
     const shape = own + (findsNothing(message) ? emptyMark : '');
     const known = this.routine.get(shape);
+    if (this.#isIdle) this.#idleResults.set(own, message.result);
     if (!preliminary.test(message.name)) this.count += 1;
     if (known !== undefined || this.#isIdle) {
       this.routine.set(shape, { firstMs: known?.firstMs ?? nowMs, lastMs: nowMs });
@@ -200,10 +202,16 @@ export class Traffic {
     return name !== 'COMMIT' && !preliminary.test(name) && this.#polls.has(shapeOf(message));
   }
 
-  /** True if this is the response to a poll of PostgreSQL that has found no work. */
-  isIdlePoll(response: Message): boolean {
-    if (response.sql === undefined || !this.isPoll(shapeOf(response))) return false;
-    return this.mayHideWork(response) ? response.effect === undefined : findsNothing(response);
+  /**
+   * Returns a suffix for the shape of a response, which sets idle polls apart from those that have found
+   * work. The result counts too, because another session's commit can pass for that of the poll.
+   */
+  markOfPoll(response: Message): string {
+    const shape = shapeOf(response);
+    if (response.sql === undefined || !this.isPoll(shape)) return '';
+    const isIdle = this.mayHideWork(response) ? !response.effect : findsNothing(response);
+    if (isIdle) return emptyMark;
+    return this.#idleResults.get(shape) === response.result ? ' with its usual result' : '';
   }
 
   isQuietFor(ms: number): boolean {

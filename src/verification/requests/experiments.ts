@@ -180,7 +180,8 @@ export function selectCalls(
       call.name === 'COMMIT' ? `${caused[at - 1]?.shape};` : call.shape,
     ]),
   );
-  const loops = groupBy(caused, (call) => String(keys.get(call)));
+  // Nor must the poll that finds work count as the middle of a loop of idle ones.
+  const loops = groupBy(caused, (call) => `${keys.get(call)} ${call.confirmation?.shape}`);
   const kept = new Set(
     [...loops.values()].flatMap((loop) => [...loop.slice(0, loopStart), ...loop.slice(-1)]),
   );
