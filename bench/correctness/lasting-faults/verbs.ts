@@ -182,8 +182,9 @@ function readStatus({ cluster }: RowContext): Promise<ClusterReport> {
 }
 
 /**
- * Lost messages can cause an election at any time. A status without some leader is then true, which a later
- * status must show: the partition has a leader again, and its term has not gone back.
+ * Lost messages can cause an election at any time, so a partition may lack a leader if it soon has one again.
+ * The term need not rise, because the first status can already have the candidate's. So this also accepts a
+ * status that wrongly omits a leader for a moment, which only the rows of other faults detect.
  */
 async function readStatusAfterElections(row: RowContext): Promise<ClusterReport> {
   const first = await readStatus(row);

@@ -60,6 +60,7 @@ export async function tryLongerWait(
     return tryLongerWait(references, finding, runs + 1);
   const neededMs = isRetryAccepted || wasUnused ? settleMs : Math.min(settleMs, lastMs);
   const isEnough = repaired.length === places.length;
+  if (wasUnused && !isEnough) return finding;
   const unitMs = settings.real ? 1000 : 60_000;
   const roundedMs = Math.ceil(neededMs / unitMs) * unitMs;
   return { ...finding, wait: { settleMs: roundedMs, isEnough, wasUnused } };

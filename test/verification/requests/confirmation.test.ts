@@ -70,6 +70,15 @@ describe('an alarm', () => {
     expect(doubts.join()).not.toMatch(/needs more than|wait helps/);
   });
 
+  it('fails with the usual fix if only part of its work ends in the usual time', async () => {
+    const mail = insert('mail', { to: 'Ann' });
+    const script: Script = { first: [200, order, log, mail], fault: [[200, order]] };
+    const confirm: Script = { ...script, afterLongerWait: [[200, order, log]] };
+    const { ids, remedies } = await search(script, { confirm });
+    expect(ids).toEqual(['POST /orders: lost: log, mail']);
+    expect(remedies.join()).toMatch(/^The usual fix/);
+  });
+
   it('fails if only one run with a longer wait has ended its work, and in the usual time', async () => {
     const runs: Script['fault'][] = [[[200, order, log]]];
     const get = () => runs.pop();
