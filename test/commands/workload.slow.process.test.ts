@@ -1,7 +1,7 @@
 // Tests the way from a running cluster to a verdict: workloads, `dsys record`, `dsys check`, scenarios, and
 // nodes with a known bug.
 
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { Lab } from './lab.ts';
@@ -43,10 +43,9 @@ describe('dsys workload', () => {
 
   it('ends with an error if the cluster is stopped, and keeps the history', async () => {
     const run = lab.start(['workload', 'counter', '--time', '10m']);
-    await vi.waitFor(
-      () => expect(readdirSync(join(lab.home, 'lab/runs'))).toHaveLength(3),
-      patiently,
-    );
+    // An empty history is not valid. The few additions that are still open cannot reach this sum.
+    const sum = async () => Number((await lab.run(['get', '3-counter/counter'])).stdout);
+    await vi.waitFor(async () => expect(await sum()).toBeGreaterThan(200), patiently);
     expect((await lab.run(['down'])).code).toBe(0);
     const { exitCode, stderr } = await run;
     expect([exitCode, stderr]).toEqual([3, expect.stringContaining('all nodes were stopped')]);
