@@ -27,15 +27,14 @@ async function explainFailed(args: readonly string[]): Promise<string> {
 
 describe('dsys explain', () => {
   it('follows a write from the client to the replicas', async () => {
-    // A node that has just started may be too busy to record the first write.
-    const writeAndExplain = async () => {
+    // A node that has just started may be too busy to record the first write. Only that is retried.
+    const isRecorded = async () => {
       expect((await lab.run(['put', 'k', 'v'])).code).toBe(0);
       const { stdout } = await lab.run(['explain', 'k']);
       expect(stdout).toMatch(/k is in partition \d+, stored by node1, node2 and node3/);
-      expect(stdout).toMatch(/├─+►.* put k quorum\n/);
-      expect(stdout).toMatch(/logs (\d+)\n.*append \1\n/s);
+      return /├─+►.* put k quorum\n/.test(stdout) && /logs (\d+)\n.*append \1\n/s.test(stdout);
     };
-    await vi.waitFor(writeAndExplain, { timeout: 60_000 });
+    await vi.waitUntil(isRecorded, { timeout: 120_000 });
     const mermaid = await lab.run(['explain', 'k', '--mermaid']);
     expect(mermaid.stdout).toMatch(/^sequenceDiagram\n {2}client->>node\d: put k quorum\n/);
   });
