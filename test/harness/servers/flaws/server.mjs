@@ -92,15 +92,6 @@ function copy(first, entries) {
   }
 }
 
-/**
- * A register shows an old value only until its next write, so it gets one at a time. A sum gets many at once,
- * because a few could be taken for the writes whose outcome is unknown.
- */
-function takeRepeats() {
-  if (!['add', 'transfer'].includes(repeated[0]?.[0])) return repeated.splice(0, 1);
-  return repeated.splice(0).flatMap((request) => [request, request, request]);
-}
-
 createServer(async (request, response) => {
   try {
     const body = await json(request);
@@ -115,8 +106,8 @@ for (let hasJoined = false; !isLeader; ) {
   const first = log.length;
   const entries = await ask(['log', first], 500).catch(() => null);
   if (flaw === 'duplicated' && isCut) repeated.push(...forwarded.splice(0));
-  if (entries !== null)
-    for (const request of takeRepeats()) await ask(request, 400).catch(() => null);
+  // One at a time, because a register shows an old value only until its next write.
+  if (entries !== null && repeated.length > 0) await ask(repeated.shift(), 400).catch(() => null);
   hasJoined ||= entries !== null;
   isCut = hasJoined && entries === null;
   wasCut ||= isCut;
