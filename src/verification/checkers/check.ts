@@ -22,8 +22,7 @@ import { byKey, checkLinearizability } from './linearizability/linearizability.t
 import { multiRegister, mutex, register } from './linearizability/register.ts';
 import { checkMessageLogs } from './message-logs.ts';
 import { functionsOf, guarantees, modelNamed, type Workload, workloadOf } from './models.ts';
-import { warnOfUncertainTransfers } from './replicas/balances.ts';
-import { checkFinalReads, readsEveryNode } from './replicas/final-reads.ts';
+import { checkFinalReads, readsEveryNode, warnOfHiddenLosses } from './replicas/final-reads.ts';
 import { checkReplicatedSet } from './replicas/replicated-set.ts';
 import {
   type Anomaly,
@@ -235,8 +234,8 @@ function checkNodes(whole: CheckCase): CheckerResult {
   const finals = checkFinalReads(workload, operations);
   if (result.verdict !== 'invalid') {
     if (finals.length > 0) return resultOf(result, finals);
-    if (workload !== 'bank') return result;
-    return { ...result, warnings: warnOfUncertainTransfers(operations) };
+    const warnings = [...(result.warnings ?? []), ...warnOfHiddenLosses(workload, operations)];
+    return { ...result, warnings };
   }
   const hasConverged = finals.length === 0 && operations.some(({ isFinal }) => isFinal);
   if (workload === 'counter' && hasConverged && isOnlyStale(operations))

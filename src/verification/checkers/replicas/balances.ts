@@ -5,6 +5,7 @@ import { count } from '../../../foundation/phrases.ts';
 import type { Operation } from '../history/history.ts';
 import { isMap } from '../history/json.ts';
 import type { Anomaly } from '../result.ts';
+import { findUnexplainedGroup } from './transfer-search.ts';
 
 /**
  * A transfer counts as certain only if its source account had at least this balance. The margin is needed
@@ -20,17 +21,20 @@ interface Transfer {
 }
 
 class Account {
+  readonly name: string;
   /** The lower and upper bounds of the account's final balance. */
   least: number;
   most: number;
-  /** The number of its acknowledged payments that may have done nothing. */
-  uncertain = 0;
+  /** The final balance if only the certain transfers have taken effect. */
+  certain: number;
   /** The initial balance, minus all outgoing transfers that have begun so far. */
   #left: number;
   /** The running sum of the incoming transfers that certainly took effect, in acknowledgment order. */
   readonly #received: { readonly at: number; readonly sum: number }[] = [];
 
-  constructor(balance: number) {
+  constructor(name: string, balance: number) {
+    this.name = name;
+    this.certain = balance;
     this.least = balance;
     this.most = balance;
     this.#left = balance;
@@ -41,7 +45,13 @@ class Account {
     this.#left -= amount;
   }
 
+  pay(amount: number): void {
+    this.most -= amount;
+    this.certain -= amount;
+  }
+
   receive(amount: number, at: number): void {
+    this.certain += amount;
     this.least += amount;
     this.#received.push({ at, sum: (this.#received.at(-1)?.sum ?? 0) + amount });
   }
@@ -52,29 +62,31 @@ class Account {
   }
 }
 
+interface Bank {
+  readonly accounts: ReadonlyMap<string, Account>;
+  /** The transfers that may or may not have moved money. */
+  readonly open: readonly Transfer[];
+}
+
 export function findWrongBalances(
   reads: readonly Operation[],
   operations: readonly Operation[],
 ): readonly Anomaly[] {
-  const accounts = accountsAfter(operations);
+  const bank = bankAfter(operations);
   return reads.flatMap((read) => {
-    const balanceOf = (name: string) => Number(isMap(read.output) ? read.output[name] : null);
-    const wrong = [...accounts].find(
-      ([name, { least, most }]) => !(balanceOf(name) >= least && balanceOf(name) <= most),
-    );
-    if (wrong === undefined) return [];
-    const [name, { least, most }] = wrong;
-    const found = `the final read at ${read.node} on line ${read.line} has ${balanceOf(name) || 0}`;
-    const expected = least === most ? `${least}` : `${least} to ${most}`;
-    const why = `transfers are lost or repeated: ${found} in account ${name}, instead of ${expected}`;
+    const wrong = describeWrongBalance(bank, read) ?? describeWrongGroup(bank, read);
+    if (wrong === null) return [];
+    const found = `the final read at ${read.node} on line ${read.line} ${wrong}`;
+    const why = `transfers are lost or repeated: ${found}`;
     return [{ name: 'wrong-balance', why, story: [], witness: [read] }];
   });
 }
 
 /** Returns a warning if `findWrongBalances` cannot notice the loss of some acknowledged transfers. */
 export function warnOfUncertainTransfers(operations: readonly Operation[]): readonly string[] {
-  const accounts = [...accountsAfter(operations).values()];
-  const total = accounts.reduce((sum, { uncertain }) => sum + uncertain, 0);
+  const total = bankAfter(operations).open.filter(
+    ({ operation }) => operation.outcome === 'ok',
+  ).length;
   if (total === 0) return [];
   return [
     `${count(total, 'transfer')} came from an account that may have had too little money; ` +
@@ -82,14 +94,39 @@ export function warnOfUncertainTransfers(operations: readonly Operation[]): read
   ];
 }
 
-/**
- * Returns each account with the bounds of its final balance. Empty unless the history begins with a read of
- * the balances.
- */
-function accountsAfter(operations: readonly Operation[]): ReadonlyMap<string, Account> {
+function balanceIn({ output }: Operation, account: string): number {
+  return Number(isMap(output) ? output[account] : null);
+}
+
+function describeWrongBalance({ accounts }: Bank, read: Operation): string | null {
+  for (const [name, { least, most }] of accounts) {
+    const balance = balanceIn(read, name);
+    if (balance >= least && balance <= most) continue;
+    const expected = least === most ? `${least}` : `${least} to ${most}`;
+    return `has ${balance || 0} in account ${name}, instead of ${expected}`;
+  }
+  return null;
+}
+
+/** Each balance can be within its bounds although no choice of open transfers gives all of them at once. */
+function describeWrongGroup({ accounts, open }: Bank, read: Operation): string | null {
+  const differences = new Map(
+    [...accounts].map(([name, { certain }]) => [name, balanceIn(read, name) - certain]),
+  );
+  const moves = open.map(({ from, to, amount }) => ({ from: from.name, to: to.name, amount }));
+  const group = findUnexplainedGroup(moves, differences);
+  if (group === undefined) return null;
+  const transfers = count(group.length, 'transfer');
+  return `has balances that no combination of ${transfers} with an uncertain effect can explain`;
+}
+
+/** The bank has no accounts unless the history begins with a read of the balances. */
+function bankAfter(operations: readonly Operation[]): Bank {
   const opening = operations.find(({ outcome }) => outcome !== 'fail')?.output;
   const balances = Object.entries(isMap(opening) && !('amount' in opening) ? opening : {});
-  const accounts = new Map(balances.map(([name, value]) => [name, new Account(Number(value))]));
+  const accounts = new Map(
+    balances.map(([name, value]) => [name, new Account(name, Number(value))]),
+  );
   const transfers = operations.flatMap((operation): Transfer[] => {
     const { f, input, outcome } = operation;
     if (f !== 'transfer' || outcome === 'fail' || !isMap(input)) return [];
@@ -102,15 +139,17 @@ function accountsAfter(operations: readonly Operation[]): ReadonlyMap<string, Ac
     const acknowledged = outcome === 'ok' && end !== null ? [{ at: end, isEnd: true }] : [];
     return [{ at: call, isEnd: false }, ...acknowledged].map((event) => ({ ...event, transfer }));
   });
+  const open = new Set(transfers);
   for (const { at, isEnd, transfer } of events.sort((a, b) => a.at - b.at)) {
     const { operation, from, to, amount } = transfer;
     if (!isEnd) {
       from.beginPayment(amount);
       to.most += amount;
     } else if (from.lowestSince(operation.call) >= reserve) {
-      from.most -= amount;
+      from.pay(amount);
       to.receive(amount, at);
-    } else from.uncertain += 1;
+      open.delete(transfer);
+    }
   }
-  return accounts;
+  return { accounts, open: [...open] };
 }

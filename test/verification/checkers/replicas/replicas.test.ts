@@ -157,6 +157,38 @@ describe('a bank', () => {
       verdict,
     );
   });
+
+  test('must have balances that one choice of its unknown transfers explains', () => {
+    const move = (to: string, amount: number, outcome: Outcome) => ({
+      f: 'transfer',
+      input: { from: 'x', to, amount },
+      outcome,
+    });
+    const start = [read('a', { x: 100, y: 100, z: 100 }), move('y', 2, 'ok')];
+    const unknown = [move('y', 5, 'unknown'), move('z', 4, 'unknown')];
+    const endingWith = (balances: Json) => check([...start, ...unknown, final('a', balances)]);
+    expect(endingWith({ x: 94, y: 102, z: 104 }).verdict).toBe('valid');
+    // The first transfer has happened twice, but each balance is within its bounds.
+    expect(endingWith({ x: 92, y: 104, z: 104 })).toMatchObject({
+      verdict: 'invalid',
+      why: expect.stringContaining('no combination of 2 transfers'),
+    });
+  });
+
+  test('has a warning if unknown transfers can hide a loss', () => {
+    const warningsAfter = (outcome: Outcome) =>
+      check([read('a', having(100)), transfer(5), transfer(5, outcome), final('a', having(95))])
+        .evidence.warnings;
+    expect(warningsAfter('unknown')).toEqual([expect.stringMatching(/^1 write .* can hide/)]);
+    expect(warningsAfter('fail')).toEqual([]);
+  });
+});
+
+test('a counter has a warning if unknown additions can hide a loss', () => {
+  const warningsAfter = (outcome: Outcome) =>
+    check([add(1), add(1, outcome), final('a', 1)]).evidence.warnings;
+  expect(warningsAfter('unknown')).toEqual([expect.stringMatching(/^1 write .* can hide/)]);
+  expect(warningsAfter('fail')).toEqual([]);
 });
 
 test('a list must have every acknowledged append in the end, although serializable reads may be stale', () => {
