@@ -109,7 +109,8 @@ for (let hasJoined = false; !isLeader; ) {
   // One at a time, because a register shows an old value only until its next write.
   if (entries !== null && repeated.length > 0) await ask(repeated.shift(), 400).catch(() => null);
   hasJoined ||= entries !== null;
-  isCut = hasJoined && entries === null;
+  // It serves again only after its last repeat. Otherwise the run could end before any repeat has an effect.
+  isCut = hasJoined && (entries === null || repeated.length > 0);
   wasCut ||= isCut;
   copy(first, entries ?? []);
 }
