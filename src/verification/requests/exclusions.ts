@@ -29,6 +29,7 @@ const describeReasons = (wording: Wording) => ({
   'cached-read': 'queries without faults, because the service sends them only the first time',
   worker: 'commands to Redis that get no faults, because a worker sends them',
   routine: 'commands to Redis that get no faults, because the idle service sends them too',
+  heartbeat: `no faults, because they look like a heartbeat (for a poll, raise ${wording.settle})`,
   'in-turn': 'no race, unless the path sends them at once',
   serialized: 'no race, because the service makes the second request wait',
   unobserved: 'not observed on real processes',

@@ -170,6 +170,7 @@ export function selectCalls(
     const isCaused =
       phase === 'request' || findsWork(call) || !(routine.has(shape) || anyway.get(shape)?.pop());
     if (isCaused) working.add(connection);
+    else if (call.hasWritten && routine.has(shape)) exclusions.add([{ name, reason: 'heartbeat' }]);
     return isCaused;
   });
   // All COMMITs have the same text, so those of five different transactions would look like a loop, and the

@@ -285,6 +285,12 @@ describe('the option', () => {
     expect(ids).toContain('POST /lend: no-effect: books');
   });
 
+  it('a heartbeat is named, because it gets no faults', async () => {
+    const worker = poll(({ sql }) => sql('UPDATE books SET views = views + 1 WHERE id = 2'));
+    const { text } = await check({ lend }, { programs: { worker }, faults: ['reset'] });
+    expect(text).toMatch(/look like a heartbeat.*:\s+UPDATE books/);
+  });
+
   it('except allows a request that changes too many rows', async () => {
     const options = { ...racesOnly, requests: { except: ['POST /flood'] } };
     expect(
