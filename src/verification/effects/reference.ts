@@ -120,7 +120,10 @@ export class Reference {
     this.#ownValues = this.#findOwnValues(wanted, variants, noise);
     // Remove the noise first, or its values would make a column of the request volatile. Inserted rows are
     // identified by their other values, so their noise is recognized only afterwards.
-    const likelyOwn = this.#withoutNoise(wanted, noise);
+    const likelyOwn = this.#withoutNoise(wanted, [
+      ...noise,
+      ...this.#findSingleDeletes(wanted, variants),
+    ]);
     this.#learn([likelyOwn, ...variants]);
     const own = this.#withoutNoise(likelyOwn, noise);
     const inNoisyPlaces = own.filter((change) => this.#noisySubjects.has(subjectOf(change)));
@@ -244,6 +247,24 @@ export class Reference {
         (value) => !ofNoise.has(value) && ofVariants.every((values) => values.has(value)),
       ),
     );
+  }
+
+  /**
+   * Background work deletes other rows in each run, so its earlier deletes do not identify these. Without a
+   * primary key, that holds for its updates too. The request deletes the same rows again in a variant.
+   */
+  #findSingleDeletes(
+    effect: readonly Change[],
+    variants: ReferenceRuns['variants'],
+  ): readonly Change[] {
+    const isDelete = ({ kind }: Change) => kind === 'delete';
+    const repeated = new Set(
+      variants
+        .flat()
+        .filter(isDelete)
+        .map((change) => this.#identify(change)),
+    );
+    return effect.filter((change) => isDelete(change) && !repeated.has(this.#identify(change)));
   }
 
   #withoutNoise(changes: readonly Change[], noise: readonly Change[]): readonly Change[] {

@@ -300,6 +300,22 @@ describe('a reference', () => {
     ]);
   });
 
+  it('finds the deletes of the request among those of background work', () => {
+    const deleted = (...ids: string[]) => netChanges(ids.map((id) => write({ id }, null)));
+    const { accepts } = createReference({
+      effect: deleted('1', '20'),
+      variants: [deleted('1', '21'), deleted('22')],
+      noise: deleted('19'),
+    });
+    expect([accepts(deleted('1', '23', '24')), accepts(deleted('23'))]).toEqual([true, false]);
+  });
+
+  it('leaves out a heartbeat in a table without a primary key', () => {
+    const beat = (n: number) => netChanges([write({ n: `${n}` }, { n: `${n + 1}` }, [])]);
+    const { accepts } = createReference({ effect: beat(2), variants: [beat(3)], noise: beat(1) });
+    expect([accepts(beat(4)), accepts()]).toEqual([true, true]);
+  });
+
   it('compares a column that background work changes in other rows', () => {
     const both = (own: string, other: string) => [
       ...updated('1', { n: own }),
