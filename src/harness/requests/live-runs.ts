@@ -8,7 +8,7 @@
 import { assertNotInterrupted } from '../../cluster/wait-until.ts';
 import { groupBy } from '../../foundation/arrays.ts';
 import { wallMs } from '../../foundation/real-time.ts';
-import { netChanges, subjectOf } from '../../verification/effects/changes.ts';
+import { identifyRows, netChanges, subjectOf } from '../../verification/effects/changes.ts';
 import { RowSecurity } from '../../verification/postgres/row-security.ts';
 import type {
   IdleObservations,
@@ -228,7 +228,6 @@ export class LiveRuns implements RealRunners {
     await traffic.watch(settleMs);
     const late = await this.#service.readEffects('background work');
     this.#surveyed?.addLateEffects(late.writes);
-    const ofPath = [...run.requests.flatMap((each) => each.writes), ...late.writes];
     await observeIdle();
     const idle: IdleObservations = {
       writes,
@@ -238,7 +237,11 @@ export class LiveRuns implements RealRunners {
       outsidePlaces: [...mocks.effects.places],
     };
     this.#idleTables = new Set(writes.map(({ table }) => table));
-    database.backgroundTables = findBackgroundTables(writes, ofPath);
+    database.backgroundTables = findBackgroundTables(
+      writes,
+      run.requests.flatMap((each) => each.writes),
+      late.writes,
+    );
     return { ...run, idle };
   }
 
@@ -428,14 +431,26 @@ function describeAbsence({ failure }: Recording): PathRun {
 /** Returns the tables in which the path changes nothing that an idle service does not change too. */
 function findBackgroundTables(
   idle: readonly TimedWrite[],
-  ofPath: readonly TimedWrite[],
+  ofRequests: readonly TimedWrite[],
+  late: readonly TimedWrite[],
 ): Set<string> {
   const listSubjects = (writes: readonly TimedWrite[] = []) =>
     writes.flatMap((write) => netChanges([write])).map(subjectOf);
   const subjects = new Set(listSubjects(idle));
-  const byTable = groupBy(ofPath, ({ table }) => table);
-  const tables = [...new Set(idle.map(({ table }) => table))];
+  const byTable = groupBy([...ofRequests, ...late], ({ table }) => table);
+  const tables = new Set(idle.map(({ table }) => table));
+  // Without an undo, later runs would not find a row that a request has deleted or updated. The versions of a
+  // row without a key cannot be told from other rows, so there only a delete counts.
+  const idleRows = new Set(idle.flatMap(identifyRows));
+  for (const write of ofRequests) {
+    const needsUndo =
+      write.before !== null && (write.after === null || write.keyColumns.length > 0);
+    if (needsUndo && !identifyRows(write).some((row) => idleRows.has(row)))
+      tables.delete(write.table);
+  }
   return new Set(
-    tables.filter((table) => listSubjects(byTable.get(table)).every((each) => subjects.has(each))),
+    [...tables].filter((table) =>
+      listSubjects(byTable.get(table)).every((each) => subjects.has(each)),
+    ),
   );
 }

@@ -224,20 +224,24 @@ function checkAndBlame(whole: CheckCase): CheckerResult {
 const onlyStale =
   'the final reads are right; if stale reads are allowed, check it with --model converging-counter';
 
-/** Adds what the final reads at all nodes show, if the history has them. */
+/** Adds what the final reads at all nodes show, if the history has them, and what a sum can hide. */
 function checkNodes(whole: CheckCase): CheckerResult {
   const { workload } = whole;
   const { operations } = whole.history;
-  if (!readsEveryNode(operations)) return checkKeys(whole);
+  if (workload !== 'counter' && !readsEveryNode(operations)) return checkKeys(whole);
   if (workload === 'set') return checkReplicatedSet(operations);
   const result = checkKeys(whole);
-  const finals = checkFinalReads(workload, operations);
+  // The final reads of another tool need not agree.
+  const reads = readsEveryNode(operations)
+    ? operations.filter(({ isFinal, outcome }) => isFinal && outcome === 'ok')
+    : [];
+  const finals = checkFinalReads(workload, operations, reads);
   if (result.verdict !== 'invalid') {
     if (finals.length > 0) return resultOf(result, finals);
     const warnings = [...(result.warnings ?? []), ...warnOfHiddenLosses(workload, operations)];
     return { ...result, warnings };
   }
-  const hasConverged = finals.length === 0 && operations.some(({ isFinal }) => isFinal);
+  const hasConverged = finals.length === 0 && reads.length > 0;
   if (workload === 'counter' && hasConverged && isOnlyStale(operations))
     return { ...result, story: [onlyStale] };
   return { ...result, anomalies: [...(result.anomalies ?? []), ...finals.slice(0, 1)] };

@@ -130,6 +130,23 @@ describe.concurrent('the usual stack', { timeout: 900_000 }, () => {
     expect(JSON.stringify(notCompared)).not.toContain('is_done');
   });
 
+  it.each([
+    [{}, ['POST /close: half-done: sessions']],
+    [{ FIXED }, []],
+  ])('compares a delete beside a clean-up of the same table, with %o', async (env, expected) => {
+    const schema =
+      'CREATE TABLE sessions (id int PRIMARY KEY); INSERT INTO sessions SELECT generate_series(0, 9999)';
+    const cleanUp = 'DELETE FROM sessions WHERE id = (SELECT max(id) FROM sessions)';
+    const command = ['sh', '-c', `echo '${cleanUp} \\watch 0.4' | psql`];
+    const { failures, verdict, why } = await searchDepot(posts('close'), {
+      services: { worker: { ...worker, command } },
+      schema,
+      env,
+      flags: ['--bail'],
+    });
+    expect([verdict, failures], why).toEqual([expected.length > 0 ? 'invalid' : 'valid', expected]);
+  });
+
   it('warns of a worker that never connects, if there is no Redis', async () => {
     const services = { worker: { ...worker, command: 'sleep 600' }, payments };
     const { warnings } = await searchDepot(posts('notify'), {

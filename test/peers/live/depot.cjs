@@ -85,6 +85,13 @@ const routes = {
     if (!hasReminded) setTimeout(() => sendMail('Please pay.').catch(ignore), 300);
     hasReminded = true;
   },
+  async close() {
+    const forget = (sql) => sql('DELETE FROM sessions WHERE id = 0');
+    const isNew = await transaction(
+      async (sql) => (await add(sql, 'close')) && (!FIXED || forget(sql)),
+    );
+    if (isNew && !FIXED) await transaction(forget);
+  },
   async secure() {
     await new Promise((resolve) =>
       https.get(PAYMENTS_URL.replace('http', 'https')).on('error', resolve),

@@ -206,6 +206,9 @@ function runOnStore(
     const clients = await connectClients(system, plan, recorder);
     const [first] = clients;
     if (first !== undefined) await workload.setUp?.(first);
+    // A bank keeps its total if it loses a transfer. Only its first and its final balances show that.
+    const isBank = workload.model === 'bank';
+    if (first !== undefined && isBank) await workload.readAll(first, 0);
     const from = recorder.now();
     const { faults } = await whileNodesRun(cluster, signal, (any) =>
       runLoad({ system, workload, clients, plan, signal: any }),
@@ -214,6 +217,9 @@ function runOnStore(
     progress.begin('waiting until all replicas are equal');
     const settled = await settle(cluster, system.db, startedAt, plan.settleMs);
     if (first !== undefined) await workload.finish?.(first);
+    const last = recorder.operations.at(-1);
+    // The incarnation tells the checker that dsys has made this final read.
+    if (last !== undefined && isBank) Object.assign(last, { isFinal: true, incarnation: 1 });
     const warnings = [...(system.warnings?.() ?? []), ...downWarnings(cluster)];
     if (settled === null) warnings.push('the replicas were not compared: that needs the role root');
     const convergedMs = settled?.verdict === 'equal' ? settled.afterMs : null;

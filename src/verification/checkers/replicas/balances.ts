@@ -76,7 +76,8 @@ export function findWrongBalances(
   return reads.flatMap((read) => {
     const wrong = describeWrongBalance(bank, read) ?? describeWrongGroup(bank, read);
     if (wrong === null) return [];
-    const found = `the final read at ${read.node} on line ${read.line} ${wrong}`;
+    const at = read.node === undefined ? '' : ` at ${read.node}`;
+    const found = `the final read${at} on line ${read.line} ${wrong}`;
     const why = `transfers are lost or repeated: ${found}`;
     return [{ name: 'wrong-balance', why, story: [], witness: [read] }];
   });
@@ -84,9 +85,12 @@ export function findWrongBalances(
 
 /** Returns a warning if `findWrongBalances` cannot notice the loss of some acknowledged transfers. */
 export function warnOfUncertainTransfers(operations: readonly Operation[]): readonly string[] {
-  const total = bankAfter(operations).open.filter(
-    ({ operation }) => operation.outcome === 'ok',
-  ).length;
+  const { accounts, open } = bankAfter(operations);
+  if (accounts.size === 0)
+    return [
+      'no read precedes the transfers, so the loss of a transfer would not have been noticed',
+    ];
+  const total = open.filter(({ operation }) => operation.outcome === 'ok').length;
   if (total === 0) return [];
   return [
     `${count(total, 'transfer')} came from an account that may have had too little money; ` +
@@ -120,10 +124,13 @@ function describeWrongGroup({ accounts, open }: Bank, read: Operation): string |
   return `has balances that no combination of ${transfers} with an uncertain effect can explain`;
 }
 
-/** The bank has no accounts unless the history begins with a read of the balances. */
+/** The bank has no accounts unless a read of the balances has ended before the first transfer. */
 function bankAfter(operations: readonly Operation[]): Bank {
-  const opening = operations.find(({ outcome }) => outcome !== 'fail')?.output;
-  const balances = Object.entries(isMap(opening) && !('amount' in opening) ? opening : {});
+  const first = operations.find(({ f, outcome }) => f === 'transfer' && outcome !== 'fail');
+  const opening = operations.find(
+    ({ outcome, return: end }) => outcome === 'ok' && Number(end) < (first?.call ?? Infinity),
+  )?.output;
+  const balances = Object.entries(isMap(opening) ? opening : {});
   const accounts = new Map(
     balances.map(([name, value]) => [name, new Account(name, Number(value))]),
   );

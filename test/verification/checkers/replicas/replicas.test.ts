@@ -175,6 +175,14 @@ describe('a bank', () => {
     });
   });
 
+  test('has a warning instead of a guess if no read precedes its transfers', () => {
+    const late = { ...read('a', having(95)), return: 2 };
+    expect(check([late, { ...transfer(5), call: 1 }, final('a', having(95))])).toMatchObject({
+      verdict: 'valid',
+      evidence: { warnings: [expect.stringContaining('no read precedes')] },
+    });
+  });
+
   test('has a warning if unknown transfers can hide a loss', () => {
     const warningsAfter = (outcome: Outcome) =>
       check([read('a', having(100)), transfer(5), transfer(5, outcome), final('a', having(95))])
@@ -186,7 +194,7 @@ describe('a bank', () => {
 
 test('a counter has a warning if unknown additions can hide a loss', () => {
   const warningsAfter = (outcome: Outcome) =>
-    check([add(1), add(1, outcome), final('a', 1)]).evidence.warnings;
+    check([add(1), add(1, outcome), { f: 'read', output: 1 }]).evidence.warnings;
   expect(warningsAfter('unknown')).toEqual([expect.stringMatching(/^1 write .* can hide/)]);
   expect(warningsAfter('fail')).toEqual([]);
 });
