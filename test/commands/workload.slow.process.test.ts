@@ -1,8 +1,8 @@
 // Tests the way from a running cluster to a verdict: workloads, `dsys record`, `dsys check`, scenarios, and
 // nodes with a known bug.
 
-import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import { Lab } from './lab.ts';
 
@@ -51,6 +51,30 @@ describe('dsys workload', () => {
     expect([exitCode, stderr]).toEqual([3, expect.stringContaining('all nodes were stopped')]);
     expect((await lab.up()).code).toBe(0);
     expect((await lab.json(['check', '3'])).json.at('verdict')).toBe('valid');
+  });
+
+  it('notices a bank that has lost its transfers', async () => {
+    const run = lab.start(['workload', 'bank', '--time', '10m', '--json']);
+    const scan = async () => (await lab.run(['scan', '--prefix', '4-bank/'])).stdout;
+    await vi.waitFor(async () => expect(await scan()).toMatch(/\b99\d\d\b/), patiently);
+    run.kill('SIGINT');
+    const path = JSON.parse(String((await run).stdout)).history;
+    expect((await lab.json(['check'])).json.at('verdict')).toBe('valid');
+    // The same history, but it ends with the balances of its first read.
+    const lines = readFileSync(path, 'utf8')
+      .trim()
+      .split('\n')
+      .map((line) => JSON.parse(line));
+    const reads = lines.filter(({ f, type }) => f === 'read' && type === 'ok');
+    reads.at(-1).value = reads[0].value;
+    writeFileSync(path, lines.map((line) => JSON.stringify(line)).join('\n'));
+    expect((await lab.run(['check'])).stdout).toMatch(/^INVALID.*transfers are lost or repeated/s);
+    // A run of `dsys run` can have the same name.
+    mkdirSync(join(lab.home, 'test.runs', '4-bank'), { recursive: true });
+    const name = basename(join(path, '../../..'));
+    const explained = await lab.run(['explain', '4-bank', '--name', name]);
+    rmSync(join(lab.home, 'test.runs'), { recursive: true });
+    expect(explained.stdout, explained.stderr).toContain('transfers are lost or repeated');
   });
 });
 

@@ -2,6 +2,7 @@
 // became of one request.
 
 import { advice, argumentError, dsys } from '../../foundation/errors.ts';
+import { clusterNames } from '../../foundation/home/home.ts';
 import { groupOfKey } from '../../foundation/wire/key-hash.ts';
 import { clusterStateAt } from '../../timeline/cluster-state.ts';
 import { diagramOf, type Row } from '../../timeline/diagram.ts';
@@ -28,7 +29,10 @@ export async function explainRun(
 ): Promise<Explanation | null> {
   const [, name, line] = /^(\d+-[a-z-]+)(?::(\d+))?$/.exec(subject) ?? [];
   if (name === undefined) return null;
-  const run = findRun(programTests(), name) ?? (await findAnyRun(name, clusterName));
+  // The cluster of `dsys run --name` is gone after the run, which is kept with those of `dsys test`.
+  const isCluster = clusterName !== undefined && clusterNames().includes(clusterName);
+  const own = isCluster ? await findAnyRun(name, clusterName) : null;
+  const run = own ?? findRun(programTests(), name) ?? (await findAnyRun(name, clusterName));
   if (run?.name !== name) return null;
   const { operations, events } = checkedTimeline(historyOf(run));
   const failedTest = line === undefined ? explainFailedTest(run, { operations, events }) : null;
