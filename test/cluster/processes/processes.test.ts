@@ -150,13 +150,20 @@ it('etcd gets no settings from the environment, except for the one that it needs
   vi.stubEnv('ETCD_NAME', 'other');
   vi.stubEnv('ETCD_UNSUPPORTED_ARCH', 'arm64');
   const cluster = clusterPaths('lab', directory);
+  // The program keeps running, because one that ends before it is recorded counts as a failed start.
   const program = `
-    const names = Object.keys(process.env).filter((name) => name.startsWith('ETCD'));
-    process.stdout.write(names.join());`;
+    console.log(Object.keys(process.env).filter((name) => name.startsWith('ETCD')).join());
+    setInterval(() => {}, 1000);`;
   const started = await spawnNode(cluster, 'node1', [process.execPath, '-e', program]);
   vi.unstubAllEnvs();
-  expect(await waitForCondition(started, 'gone', 60_000)).toBe(true);
-  expect(readFileSync(nodePaths(cluster, 'node1').log, 'utf8')).toBe('ETCD_UNSUPPORTED_ARCH');
+  try {
+    const log = () => readFileSync(nodePaths(cluster, 'node1').log, 'utf8');
+    expect(await vi.waitUntil(log, { timeout: 120_000, interval: 5 })).toBe(
+      'ETCD_UNSUPPORTED_ARCH\n',
+    );
+  } finally {
+    signalProcess(started, 'SIGKILL');
+  }
 });
 
 describe('the command line of a node', () => {
