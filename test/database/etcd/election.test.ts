@@ -62,6 +62,18 @@ test('a write is not repeated when its refusal could arrive too late', async () 
   await expect(put).rejects.toMatchObject({ code: 'unavailable', outcome: 'failed' });
 });
 
+test('the reason of one server is reported although the last attempt goes to a dead one', async () => {
+  const { db, first, second } = await startFakes(2);
+  second.stop();
+  first.on('txn', 'ok', 'no leader');
+  // With an open connection, the number of requests does not depend on the speed of the machine.
+  await db.put('a', 'x', patient);
+  const requests = letRequestsTake(30_000);
+  const put = db.put('a', 'x', { timeoutMs: 60_000 });
+  await expect(put).rejects.toMatchObject({ code: 'unavailable', outcome: 'failed' });
+  expect(requests).toHaveLength(2);
+});
+
 test('refusals do not lengthen the wait for a server that may be paused', async () => {
   const { db, first, second } = await startFakes(2);
   for (const fake of [first, second]) fake.on('range', ...election);

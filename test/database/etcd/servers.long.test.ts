@@ -136,14 +136,6 @@ test('the error of a connection has no details of the implementation', async () 
   other.close();
 });
 
-test('the reason of one server is reported although another is down', async () => {
-  const { db, first, second } = await startFakes(2);
-  first.on('txn', 'no leader');
-  second.stop();
-  const put = db.put('a', 'x', { timeoutMs: 5000 });
-  await expect(put).rejects.toMatchObject({ code: 'unavailable', outcome: 'failed' });
-});
-
 test('a learner is passed over, and a cluster of learners is a clear error', async () => {
   const { db, first, second } = await startFakes(2);
   first.on('txn', 'rpc not supported for learner');
