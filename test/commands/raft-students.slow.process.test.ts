@@ -40,8 +40,10 @@ it.each(stages)('a Raft of another design passes stage $number', async (stage) =
   expect(await course.testStage(stage, 'node other-raft.mjs')).toEqual({ verdict: 'valid' });
 });
 
+let programs = 0;
+
 function patchedProgram(bug: StudentBug): string {
-  const directory = `bug-${[...studentBugs, ...electionBugs].indexOf(bug)}`;
+  const directory = `bug-${programs++}`;
   cpSync(inHome('raft-course/js'), inHome(directory), { recursive: true });
   for (const [stage, before, after] of bug.patches) {
     const file = inHome(`${directory}/stage${stage}.mjs`);
@@ -76,6 +78,27 @@ it.each(electionBugs)('every run of stage 2 finds: $name', async (bug) => {
       verdict: 'invalid',
       why: expect.stringMatching(bug.why),
     });
+});
+
+// On a busy machine, a request that was under way can depose a leader that ignores responses.
+it('one leader that steps down does not pass the check of elections', async () => {
+  const onlyOnce = `if (response?.term > this.term && this.role === 'leader') {
+    if (this.wasDeposed) return null;
+    this.wasDeposed = true;
+  }
+  if (response !== null) this`;
+  const program = patchedProgram({
+    name: 'a leader steps down only once for a response',
+    stage: 2,
+    patches: [[2, 'if (response !== null) this', onlyOnce]],
+  });
+  for (const seed of [1, 2, 3]) {
+    const flags = `unique-ids --nodes 5 --duration 1s --elections --simulate --faults none --seed ${seed}`;
+    expect(await course.test(flags, program)).toEqual({
+      verdict: 'invalid',
+      why: expect.stringContaining('was still the leader of term'),
+    });
+  }
 });
 
 it('a program without Raft does not pass the check of elections', async () => {

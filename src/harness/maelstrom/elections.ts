@@ -29,7 +29,8 @@ interface NodeState extends Publication {
 const electionsPerPhase = 12;
 /** A split vote keeps the rival out of the leader's term, so one round is not enough. */
 const rivalRounds = 4;
-const stepDownTriesMax = 3;
+/** A single round proves little, because a request that was already under way can depose the leader too. */
+const stepDownRounds = 6;
 const pollMs = 20;
 
 export class ElectionCheck {
@@ -64,9 +65,7 @@ export class ElectionCheck {
     this.#system.interceptor = null;
     for (let round = 0; round < rivalRounds; round++) if (!(await this.#arrangeRival())) break;
     this.#phase = 'higher term';
-    // A request that was already under way may depose the leader first, so try again with the next one. A
-    // leader that always steps down by itself when it is cut off is correct too.
-    for (let tries = 0; tries < stepDownTriesMax; tries++) if (await this.#checkStepDown()) break;
+    for (let round = 0; round < stepDownRounds; round++) await this.#checkStepDown();
   }
 
   observe({ t, node }: Publication, { role, term }: JsonMap): void {
@@ -169,13 +168,13 @@ export class ElectionCheck {
   }
 
   /**
-   * Cuts off the leader until there is a new one, and then lets it get only responses. Returns false if it
-   * stepped down before it got one.
+   * Cuts off the leader until there is a new one, and then lets it get only responses. A leader that steps
+   * down by itself while it is cut off is correct too.
    */
-  async #checkStepDown(): Promise<boolean> {
+  async #checkStepDown(): Promise<void> {
     await this.#expect('no node published the role "leader"', () => this.#leader !== undefined);
     const leader = this.#leader;
-    if (leader === undefined || this.#isOver) return true;
+    if (leader === undefined || this.#isOver) return;
     const { node, term } = leader;
     let response: string | null = null;
     let hasReplyIds = false;
@@ -198,7 +197,6 @@ export class ElectionCheck {
       this.#fail([leader], `${node} was still the leader of term ${term}, ${when}`);
     }
     this.#system.interceptor = null;
-    return response !== null;
   }
 
   /** The leader with the highest term. */
