@@ -11,7 +11,14 @@
 
 import type { PeerEnvelope, PeerMessage } from './messages.ts';
 import type { ConflictRules, Member, Settings } from './model/control-row.ts';
-import type { ClusterId, ConnectionId, Incarnation, NodeId, StorageId } from './model/ids.ts';
+import type {
+  ClusterId,
+  ConnectionId,
+  Incarnation,
+  NodeId,
+  NodeProcess,
+  StorageId,
+} from './model/ids.ts';
 import type { Bounds } from './model/limits.ts';
 import type { Records, Reply, Request } from './model/operation.ts';
 import type { NodeEvent, PersistBatch, Recovered, StateBatch } from './model/records.ts';
@@ -34,7 +41,7 @@ export type Input =
    */
   | { readonly kind: 'state-saved'; readonly number: number; readonly synced: boolean }
   /** The first frame from this process of the peer has arrived on a new connection. */
-  | { readonly kind: 'peer-up'; readonly peer: NodeId; readonly incarnation: Incarnation }
+  | ({ readonly kind: 'peer-up'; readonly peer: NodeId } & NodeProcess)
   | { readonly kind: 'peer-down'; readonly peer: NodeId }
   /** The host has read the cluster file again, because the node wanted it (`wantsMembers`). */
   | { readonly kind: 'members'; readonly listed: ListedMembers }

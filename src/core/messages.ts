@@ -10,6 +10,7 @@ import type {
   Lane,
   LogIndex,
   NodeId,
+  NodeProcess,
   StorageId,
   Term,
 } from './model/ids.ts';
@@ -35,6 +36,8 @@ export interface Alive {
 export interface Forward {
   readonly kind: 'forward';
   readonly request: Request;
+  /** The process that the request is meant for. Absent from a node that has not been upgraded yet. */
+  readonly to?: NodeProcess;
 }
 
 /** Sent back by the node that executed the request. */

@@ -21,7 +21,7 @@ import { ClusterTime, HybridClock } from './clocks/hlc.ts';
 import type { Input, NodeOptions, Ready } from './contract.ts';
 import type { PeerMessage } from './messages.ts';
 import { assertNever } from './model/assert.ts';
-import type { GroupId, Incarnation, LogIndex, NodeId } from './model/ids.ts';
+import type { GroupId, LogIndex, NodeId, NodeProcess } from './model/ids.ts';
 import { limits } from './model/limits.ts';
 import { seededRandom } from './model/random.ts';
 import type { NodeStatus } from './model/status.ts';
@@ -81,7 +81,7 @@ export class Node {
   readonly #leadership: PreferredLeaders;
   readonly #announcements: Announcements;
   readonly #forwarding: Forwarding;
-  readonly #forwardArrivals = new ForwardArrivals();
+  readonly #forwardArrivals: ForwardArrivals;
   readonly #router: Router;
   readonly #status: StatusQueries;
   readonly #applier: Applier;
@@ -133,6 +133,7 @@ export class Node {
     this.#parts = parts;
     this.#detector = detector;
     this.#forwarding = forwarding;
+    this.#forwardArrivals = new ForwardArrivals(options);
     this.#leadership = new PreferredLeaders(parts);
     this.#announcements = new Announcements(parts);
     this.#router = new Router({
@@ -189,7 +190,7 @@ export class Node {
           this.#parts.saver.onSaved(input.number, input.synced) ?? this.#releasable;
         return;
       case 'peer-up':
-        this.#onPeerUp(input.peer, input.incarnation);
+        this.#onPeerUp(input.peer, input);
         return;
       case 'peer-down':
         this.#parts.liveness.down(input.peer);
@@ -409,7 +410,7 @@ export class Node {
         return;
       }
       case 'forward': {
-        if (!this.#forwardArrivals.admit(from, message.request.id)) return;
+        if (!this.#forwardArrivals.admit(from, message.request.id, message.to)) return;
         this.#router.onRequest({ kind: 'node', node: from }, message.request);
         return;
       }
@@ -444,8 +445,8 @@ export class Node {
     }
   }
 
-  #onPeerUp(peer: NodeId, incarnation: Incarnation): void {
-    if (this.#parts.liveness.up(peer, incarnation)) this.#onLeaderLost(peer);
+  #onPeerUp(peer: NodeId, { storageId, incarnation }: NodeProcess): void {
+    if (this.#parts.liveness.up(peer, { storageId, incarnation })) this.#onLeaderLost(peer);
     const wallMs = this.#physicalMs;
     this.#parts.outbox.send(peer, { kind: 'alive', wallMs });
     this.#onPeerBack(peer);

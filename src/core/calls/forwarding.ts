@@ -3,7 +3,14 @@
 // is safe: a write carries its session, so it is executed at most once, and a read has no effect. Requests
 // at `one` go to any node with a copy of the key, and such a write is sent only once.
 
-import type { GroupId, Incarnation, NodeId } from '../model/ids.ts';
+import { assert } from '../model/assert.ts';
+import {
+  type GroupId,
+  type Incarnation,
+  isSameProcess,
+  type NodeId,
+  type NodeProcess,
+} from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
 import type { Refusal, Reply, Request, Result } from '../model/operation.ts';
 import type { Reach } from '../model/refusal.ts';
@@ -162,7 +169,9 @@ export class Forwarding {
     const leftMs = Math.max(1, call.deadline - calls.now) * limits.tickMs;
     const timeoutMs = Math.ceil(leftMs * leaderShareOf(call.request));
     const request: Request = { ...call.request, id, timeoutMs, forward: false };
-    outbox.send(leader, { kind: 'forward', request });
+    const to = liveness.processOf(leader);
+    assert(to !== null, 'a reachable peer has been up');
+    outbox.send(leader, { kind: 'forward', request, to });
   }
 
   /**
@@ -227,15 +236,24 @@ interface Arrivals {
 }
 
 /**
- * Detects forwarded requests that the network has delivered twice. The second copy would not be executed
- * again, but it would get a response of its own. That response could be a refusal, such as "the queue is
- * full", although the first copy takes effect.
+ * Detects forwarded requests that the network has delivered twice. The second copy of a write at `one` would
+ * be executed again. That of another request would get a response of its own, which could be a refusal, such
+ * as "the queue is full", although the first copy takes effect.
  */
 export class ForwardArrivals {
   readonly #byPeer = new Map<NodeId, Arrivals>();
+  readonly #self: NodeProcess;
 
-  /** Returns false if this attempt has arrived before, or is too old to check. */
-  admit(from: NodeId, id: number): boolean {
+  constructor({ storageId, incarnation }: NodeProcess) {
+    this.#self = { storageId, incarnation };
+  }
+
+  /**
+   * Returns false if this attempt has arrived before, or may have: it is too old to check, or was meant for
+   * an earlier process of this node. It must then get no response, because its effect is unknown.
+   */
+  admit(from: NodeId, id: number, to = this.#self): boolean {
+    if (!isSameProcess(to, this.#self)) return false;
     const arrivals = this.#of(from);
     const { seen } = arrivals;
     const oldest = () => arrivals.newest - windowMax;

@@ -145,3 +145,13 @@ export function byNumber(a: string, b: string): number {
 function padded(name: string): string {
   return name.replace(/\d+/g, (digits) => digits.padStart(20, '0'));
 }
+
+/** One process of a node. A node with a new data directory counts its incarnations from 1 again. */
+export interface NodeProcess {
+  readonly storageId: StorageId;
+  readonly incarnation: Incarnation;
+}
+
+export function isSameProcess(a: NodeProcess, b: NodeProcess): boolean {
+  return a.incarnation === b.incarnation && a.storageId === b.storageId;
+}

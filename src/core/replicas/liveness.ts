@@ -13,7 +13,9 @@ import {
   controlGroup,
   type GroupId,
   type Incarnation,
+  isSameProcess,
   type NodeId,
+  type NodeProcess,
 } from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
 import type { Random } from '../model/random.ts';
@@ -24,7 +26,7 @@ import type { Replica } from './replica.ts';
 
 interface Peer {
   connected: boolean;
-  incarnation: Incarnation | null;
+  process: NodeProcess | null;
   silentTicks: number;
   /** Silent for at least `silenceTicks`. */
   isSilent: boolean;
@@ -75,6 +77,11 @@ export class Liveness {
     return this.#peers.get(node)?.connected === true;
   }
 
+  /** The last process of the peer that was up; null if there has been none. */
+  processOf(node: NodeId): NodeProcess | null {
+    return this.#peers.get(node)?.process ?? null;
+  }
+
   silentTicks(node: NodeId): number {
     return this.#peers.get(node)?.silentTicks ?? 0;
   }
@@ -95,13 +102,13 @@ export class Liveness {
   }
 
   /** Returns true when the peer has restarted since its last connection, and so leads no group. */
-  up(node: NodeId, incarnation: Incarnation): boolean {
+  up(node: NodeId, process: NodeProcess): boolean {
     const peer = this.#peers.get(node);
     if (!peer) return false;
-    const restarted = peer.incarnation !== null && peer.incarnation !== incarnation;
+    const restarted = peer.process !== null && !isSameProcess(peer.process, process);
     if (restarted) peer.wellTicks = 0;
     peer.connected = true;
-    peer.incarnation = incarnation;
+    peer.process = process;
     peer.silentTicks = 0;
     peer.isSilent = false;
     return restarted;
@@ -133,7 +140,7 @@ export class Liveness {
 function newPeer(): Peer {
   return {
     connected: false,
-    incarnation: null,
+    process: null,
     silentTicks: 0,
     isSilent: false,
     wellTicks: 0,

@@ -158,8 +158,8 @@ export class Host implements TransportEvents {
       return;
     }
     this.#guard(() => {
-      const { sender, incarnation } = header;
-      if (state.kind === 'up') node.step({ kind: 'peer-up', peer: sender, incarnation });
+      const { sender, storageId, incarnation } = header;
+      if (state.kind === 'up') node.step({ kind: 'peer-up', peer: sender, storageId, incarnation });
       if (messages.some(({ kind }) => kind === 'forward')) this.#readClock();
       else this.#followJumps();
       for (const message of messages) node.step({ kind: 'message', from: sender, message });

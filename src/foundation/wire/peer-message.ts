@@ -2,7 +2,7 @@
 
 import type { MembershipMessage, Rumour } from '../../core/membership/contract.ts';
 import type { PeerMessage } from '../../core/messages.ts';
-import type { MemberIncarnation } from '../../core/model/ids.ts';
+import type { MemberIncarnation, NodeProcess } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
 import type { PbftMessage } from '../../core/pbft/contract.ts';
 import type { RaftMessage } from '../../core/raft/contract.ts';
@@ -156,7 +156,7 @@ const pbftMessage = union<PbftMessage>({
 export const peerMessage = union<PeerMessage>({
   group: [1, { group, message: raftMessage }],
   alive: [2, { wallMs: optional(real) }],
-  forward: [3, { request }],
+  forward: [3, { request, to: optional(struct<NodeProcess>({ storageId, incarnation })) }],
   forwarded: [4, { reply }],
   'propose-merge': [5, { group, writes: list(tentativeWrite, limits.journalWritesMax) }],
   'propose-watermark': [6, { group, incarnation, index }],

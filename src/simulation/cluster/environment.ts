@@ -54,6 +54,7 @@ export class Environment {
       delivery: (packet) => conditions.delivery(packet),
       phaseSeed: random.stream('phases').between(1, 2 ** 31),
       keepsDeadFrames: true,
+      heldFrames: () => conditions.heldFrames,
     });
     const quorumGuard = new QuorumGuard(bootstrap);
     const elastic = isElastic(plan);

@@ -10,11 +10,12 @@ import {
   incarnation,
   type NodeId,
   nodeId,
+  storageId,
 } from '../../../src/core/model/ids.ts';
 import { limits } from '../../../src/core/model/limits.ts';
 import type { Result } from '../../../src/core/model/operation.ts';
 import { Outbox } from '../../../src/core/replicas/durability.ts';
-import type { Liveness } from '../../../src/core/replicas/liveness.ts';
+import { Liveness } from '../../../src/core/replicas/liveness.ts';
 import { type Replica, Replicas } from '../../../src/core/replicas/replica.ts';
 import { memberOf, put, World } from '../node/world.ts';
 import { keyOf, ledWorld, row } from '../rebalancing/world.ts';
@@ -189,8 +190,18 @@ describe('a forwarded request that arrives twice', () => {
     expect(answers).toEqual([7, 8, 6].map((id) => ({ to: asked, id })));
   });
 
+  it('is dropped by a later process, which cannot know whether the first copy was executed', () => {
+    const to = world.peerUp(leader);
+    const restarted = new ForwardArrivals({ ...to, incarnation: incarnation(2) });
+    const replaced = new ForwardArrivals({ ...to, storageId: storageId('new disk') });
+    const admitted = [new ForwardArrivals(to), restarted, replaced].map((arrivals) =>
+      arrivals.admit(asked, 7, to),
+    );
+    expect(admitted).toEqual([true, false, false]);
+  });
+
   it('is distinguished from a new one within the window', () => {
-    const arrivals = new ForwardArrivals();
+    const arrivals = new ForwardArrivals(world.peerUp(leader));
     for (let id = 1; id <= 5000; id++) expect(arrivals.admit(asked, id)).toBe(true);
     expect(arrivals.admit(asked, 5000)).toBe(false);
     expect(arrivals.admit(asked, 4500)).toBe(false);
@@ -225,7 +236,8 @@ function firstForwardId(incarnationNumber: number): number {
 /** A node that knows one replica, whose leader is node2. */
 function forwardingOf(incarnationNumber: number) {
   const outbox = new Outbox();
-  const liveness = { self: nodeId('node1'), reachable: () => true } as unknown as Liveness;
+  const liveness = new Liveness(nodeId('node1'), [nodeId('node2')]);
+  liveness.up(nodeId('node2'), world.peerUp(nodeId('node2')));
   const calls = new Calls(outbox, liveness, limits);
   const executed: number[] = [];
   const forwarding = new Forwarding({

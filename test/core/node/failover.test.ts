@@ -2,7 +2,7 @@
 
 import { describe, expect, it } from 'vitest';
 import type { NodeId } from '../../../src/core/model/ids.ts';
-import { controlGroup, groupId, incarnation, nodeId } from '../../../src/core/model/ids.ts';
+import { controlGroup, groupId, nodeId } from '../../../src/core/model/ids.ts';
 import { limits } from '../../../src/core/model/limits.ts';
 import { put, World } from './world.ts';
 
@@ -228,7 +228,7 @@ describe('failover', () => {
     world.run(ticksPerSecond);
     const old = leaderOf(world);
     const other = nextOf(world, old);
-    world.node(other).step({ kind: 'peer-up', peer: old, incarnation: incarnation(2) });
+    world.node(other).step(world.peerUp(old, 2));
     world.run(100);
     expect(world.leaderOf(world.groupOf(key))).not.toBeNull();
   });

@@ -89,7 +89,12 @@ describe('a crash after a snapshot was installed but before the log recorded tha
     const log = new GroupReplay();
     log.apply({ kind: 'entries', group, entries: entries(1, 6, 1) });
     const node = nodeWith(recoveredFrom(log));
-    node.step({ kind: 'peer-up', peer: leader, incarnation: incarnation(1) });
+    node.step({
+      kind: 'peer-up',
+      peer: leader,
+      storageId: storageId('disk'),
+      incarnation: incarnation(1),
+    });
     const append = {
       kind: 'append',
       term: term(3),

@@ -2,7 +2,7 @@
 // that nothing else in the node depends on it.
 
 import { describe, expect, it } from 'vitest';
-import { incarnation, type NodeId, nodeId } from '../../../src/core/model/ids.ts';
+import { type NodeId, nodeId } from '../../../src/core/model/ids.ts';
 import { limits } from '../../../src/core/model/limits.ts';
 import type { NodeStatus, PeerStatus } from '../../../src/core/model/status.ts';
 import { World } from '../node/world.ts';
@@ -103,7 +103,7 @@ describe('the failure detector of a node', () => {
     world.cut(node1, node3);
     world.cut(node2, node3);
     world.runUntil(() => belief(world, node1, node3) === 'dead', 40 * probeTicks);
-    world.node(node1).step({ kind: 'peer-up', peer: node3, incarnation: incarnation(2) });
+    world.node(node1).step(world.peerUp(node3, 2));
     expect(belief(world, node1, node3)).toBe('alive');
   });
 

@@ -1,7 +1,7 @@
 // Tests which peers a node considers reachable, based on connections and silence.
 
 import { describe, expect, it } from 'vitest';
-import { incarnation, nodeId } from '../../../src/core/model/ids.ts';
+import { incarnation, nodeId, storageId } from '../../../src/core/model/ids.ts';
 import { limits } from '../../../src/core/model/limits.ts';
 import { Liveness } from '../../../src/core/replicas/liveness.ts';
 
@@ -11,7 +11,7 @@ const timeout = limits.silenceTicks;
 
 function pair(): Liveness {
   const liveness = new Liveness(node1, [node1, node2]);
-  liveness.up(node2, incarnation(1));
+  liveness.up(node2, processOf(1));
   return liveness;
 }
 
@@ -33,7 +33,7 @@ describe('liveness', () => {
   it('uses half the rate of pings and a longer timeout with many nodes', () => {
     const many = Array.from({ length: 6 }, (_, n) => nodeId(`node${n + 1}`));
     const liveness = new Liveness(node1, many);
-    for (const peer of liveness.peers) liveness.up(peer, incarnation(1));
+    for (const peer of liveness.peers) liveness.up(peer, processOf(1));
     expect(liveness.heartbeats).toEqual({ aliveTicks: 30, silenceTicks: 90 });
     expect(liveness.tick(89)).toEqual([]);
     expect(liveness.tick(1)).toEqual(many.slice(1));
@@ -44,7 +44,7 @@ describe('liveness', () => {
     const some = Array.from({ length: 5 }, (_, n) => nodeId(`node${n + 1}`));
     const many = [...some, nodeId('node6')];
     const liveness = new Liveness(node1, many);
-    for (const peer of liveness.peers) liveness.up(peer, incarnation(1));
+    for (const peer of liveness.peers) liveness.up(peer, processOf(1));
     expect(liveness.tick(70)).toEqual([]);
     liveness.setNodes(some);
     expect(liveness.tick(1)).toEqual(some.slice(1));
@@ -72,7 +72,7 @@ describe('liveness', () => {
   it('measures how long a peer has been reachable without interruption', () => {
     const broken: readonly [string, (liveness: Liveness) => void][] = [
       ['a lost connection', (liveness) => liveness.down(node2)],
-      ['a restart', (liveness) => liveness.up(node2, incarnation(2))],
+      ['a restart', (liveness) => liveness.up(node2, processOf(2))],
       ['silence', (liveness) => liveness.tick(timeout)],
     ];
     for (const [what, happens] of broken) {
@@ -96,14 +96,18 @@ describe('liveness', () => {
     liveness.heard(node2);
     liveness.tick(1);
     expect(liveness.wellTicks(node2)).toBe(0);
-    liveness.up(node2, incarnation(1));
+    liveness.up(node2, processOf(1));
     liveness.tick(1);
     expect(liveness.wellTicks(node2)).toBe(1);
   });
 
   it('reports a peer with a new incarnation as restarted', () => {
     const liveness = pair();
-    expect(liveness.up(node2, incarnation(1))).toBe(false);
-    expect(liveness.up(node2, incarnation(2))).toBe(true);
+    expect(liveness.up(node2, processOf(1))).toBe(false);
+    expect(liveness.up(node2, processOf(2))).toBe(true);
   });
 });
+
+function processOf(start: number) {
+  return { storageId: storageId('disk'), incarnation: incarnation(start) };
+}

@@ -4,7 +4,14 @@ import { covers } from '../../../core/clocks/vector.ts';
 import type { Input, Ready } from '../../../core/contract.ts';
 import type { Command } from '../../../core/model/command.ts';
 import type { Configuration } from '../../../core/model/configuration.ts';
-import { controlGroup, type Dot, type GroupId, type NodeId } from '../../../core/model/ids.ts';
+import {
+  compareTimestamps,
+  controlGroup,
+  type Dot,
+  type GroupId,
+  type NodeId,
+  type Timestamp,
+} from '../../../core/model/ids.ts';
 import { type Bounds, limits as defaults } from '../../../core/model/limits.ts';
 import {
   type AdminOperation,
@@ -40,6 +47,8 @@ export class ExactlyOnce implements Invariant {
   readonly #expired = new Map<string, number>();
   /** Writes at `one` that reached a node, unless it refused them. They must not be sent again. */
   readonly #sentAtOne = new Set<string>();
+  /** The timestamps of the writes at `one` that were acknowledged. */
+  readonly #writtenAtOne = new Map<string, Timestamp>();
   readonly #commits: Commits;
 
   constructor(commits: Commits, references: ApplyObserver = appliesNothing) {
@@ -88,8 +97,11 @@ export class ExactlyOnce implements Invariant {
       this.#expired.set(name, (this.#expired.get(name) ?? 0) + 1);
     }
     if (result.kind !== 'written' || session === null || group === null) return;
-    if (consistency === 'one') return;
     const name = sessionName(session);
+    if (consistency === 'one') {
+      this.#checkAcceptedOnce(machine, name, result.version.hlc);
+      return;
+    }
     const { index } = result.version;
     const answer: WriteResponse = { index, number: result.number, via: machine.name };
     const known = this.#answers.get(name);
@@ -103,6 +115,13 @@ export class ExactlyOnce implements Invariant {
           `${answer.via} with index ${index} (${answer.number ?? 'no number'})`,
       );
     }
+  }
+
+  /** A node that passes on a response repeats its timestamp, but a second execution gets a new one. */
+  #checkAcceptedOnce({ name: node }: MachineView, name: string, hlc: Timestamp): void {
+    if (compareTimestamps(this.#writtenAtOne.get(name) ?? hlc, hlc) !== 0)
+      throw new Violation('exactly-once', `${name} at \`one\` was executed again by ${node}`);
+    this.#writtenAtOne.set(name, hlc);
   }
 
   /** The log must have this write at the index of the response. */

@@ -1,6 +1,6 @@
-// The transport of one node in the simulated network. It gives the same guarantees as the real transport: a
-// frame reaches only the process that was connected when it was sent, and frames of a lane arrive in order
-// unless a fault reorders them. Keys and addresses are compared, but not used.
+// The transport of one node in the simulated network. Like the real transport, it delivers the frames of a
+// lane in order, to the process that was connected when they were sent. Faults can reorder frames, and hold
+// duplicates until the receiver has restarted. Keys and addresses are compared, but not used.
 
 import type { Member } from '../../../core/model/control-row.ts';
 import type { ConnectionId, Lane, NodeId, Tick } from '../../../core/model/ids.ts';
@@ -18,6 +18,8 @@ interface Peer {
   readonly inTransit: Record<Lane, number>;
   /** Delivers the last frame again. */
   repeat: (() => void) | null;
+  /** Duplicates of the last frames, for the peer's next process. */
+  readonly held: Uint8Array[];
 }
 
 /**
@@ -25,6 +27,8 @@ interface Peer {
  * set.
  */
 const deadFrameTicks = [20, 80, 320];
+/** Held duplicates arrive when the new process has had time to find its leaders. */
+const heldFrameTicks = 30;
 
 export class Endpoint implements Transport, FabricEndpoint {
   readonly self: NodeId;
@@ -32,7 +36,8 @@ export class Endpoint implements Transport, FabricEndpoint {
   #place: ProcessAddress | null = null;
   readonly #fabric: Fabric;
   readonly #peers = new DefaultMap<NodeId, Peer>(() => {
-    return { connected: null, dialed: null, inTransit: { raft: 0, bulk: 0 }, repeat: null };
+    const inTransit = { raft: 0, bulk: 0 };
+    return { connected: null, dialed: null, inTransit, repeat: null, held: [] };
   });
   readonly #clients = new Map<ConnectionId, FabricClient>();
   #events: TransportEvents | null = null;
@@ -97,6 +102,8 @@ export class Endpoint implements Transport, FabricEndpoint {
       const packet = { from: this.self, to: peer, lane, bytes };
       const arrive = () => to.onPeerFrame(frame, this);
       known.repeat = arrive;
+      known.held.push(frame);
+      while (known.held.length > this.#fabric.heldFrames()) known.held.shift();
       this.#fabric.carry(packet, arrive, settle);
     }
   }
@@ -147,6 +154,8 @@ export class Endpoint implements Transport, FabricEndpoint {
       if (known.connected === other) return;
       known.connected = other;
       known.dialed = member ?? null;
+      for (const frame of known.held.splice(0))
+        this.#fabric.schedule(() => other.onPeerFrame(frame, this), heldFrameTicks);
       this.#events?.onPeerConnected(other.self);
     });
   }
@@ -227,6 +236,8 @@ export interface Fabric {
   readonly now: Tick;
   /** True if frames from a dead process are still delivered after a new process has replaced it. */
   readonly keepsDeadFrames: boolean;
+  /** How many of its last frames a node sends again to the next process of a peer. */
+  readonly heldFrames: () => number;
   /** Calls `arrive` after `delayTicks`, once everything that is due earlier has arrived. */
   schedule(arrive: () => void, delayTicks?: number): void;
   /** Sends a packet, which may be lost or delayed. `settle` is called once in any case. */

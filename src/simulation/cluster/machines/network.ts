@@ -42,6 +42,7 @@ export interface SimulatedNetworkOptions {
    * Delivers frames of dead processes, which the real transport never does, to test the node's own checks.
    */
   readonly keepsDeadFrames?: boolean;
+  readonly heldFrames?: Fabric['heldFrames'];
 }
 
 const healthyLink: Delivery = { copies: 1, delayTicks: 0, lateTicks: 0 };
@@ -62,6 +63,7 @@ export class SimulatedNetwork implements Fabric {
   );
   readonly #phaseSeed: number;
   readonly keepsDeadFrames: boolean;
+  readonly heldFrames: Fabric['heldFrames'];
   #now = tick(0);
   #turn = 0;
   #linkCount = 0;
@@ -71,6 +73,7 @@ export class SimulatedNetwork implements Fabric {
     this.#delivery = options.delivery ?? (() => healthyLink);
     this.#phaseSeed = options.phaseSeed ?? 0;
     this.keepsDeadFrames = options.keepsDeadFrames ?? false;
+    this.heldFrames = options.heldFrames ?? (() => 0);
   }
 
   get now(): Tick {
@@ -276,7 +279,11 @@ export class LinkConditions {
 
   /** Ends the random loss, duplication and reordering of frames. The usual delay remains. */
   recovery(): void {
-    this.#conditions = { ...this.#conditions, loss: 0, dup: 0, reorder: 0 };
+    this.#conditions = { ...this.#conditions, loss: 0, dup: 0, reorder: 0, heldFrames: 0 };
+  }
+
+  get heldFrames(): number {
+    return this.#conditions.heldFrames ?? 0;
   }
 
   delivery({ from, to }: Packet): Delivery {

@@ -148,6 +148,7 @@ function generateNetwork(random: Random): NetworkConditions {
     loss: some(0.4, 5),
     dup: some(0.4, 10),
     reorder: some(0.4, 20),
+    ...(random.chance(0.2) && { heldFrames: random.between(10, 400) }),
   };
 }
 

@@ -239,9 +239,11 @@ function readPbft(field: JsonField): Pick<Plan, 'pbft'> {
 }
 
 function readNetwork(field: JsonField): NetworkConditions {
-  field.only(['delayMin', 'delayMax', 'loss', 'dup', 'reorder']);
+  field.only(['delayMin', 'delayMax', 'loss', 'dup', 'reorder', 'heldFrames']);
   const share = (name: string) => field.at(name).real(0, 1);
-  return { ...readDelay(field), loss: share('loss'), dup: share('dup'), reorder: share('reorder') };
+  const shares = { loss: share('loss'), dup: share('dup'), reorder: share('reorder') };
+  const heldFrames = field.at('heldFrames').ifPresent((count) => count.whole(1, boundsMax));
+  return { ...readDelay(field), ...shares, ...(heldFrames && { heldFrames }) };
 }
 
 function readDisk(field: JsonField): DiskDelay {

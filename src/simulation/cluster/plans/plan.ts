@@ -92,6 +92,8 @@ export interface NetworkConditions {
   readonly loss: number;
   readonly dup: number;
   readonly reorder: number;
+  /** If a node restarts, its new process gets copies of this many of the last frames of each peer. */
+  readonly heldFrames?: number;
 }
 
 /** Duration of a disk write without faults, in ticks. */

@@ -8,6 +8,7 @@ import {
   incarnation,
   type LogIndex,
   logIndex,
+  storageId,
 } from '../../../../src/core/model/ids.ts';
 import { limits } from '../../../../src/core/model/limits.ts';
 import type { Result } from '../../../../src/core/model/operation.ts';
@@ -56,7 +57,12 @@ describe('a read is confirmed by a majority of every voting set (thesis, §6.4 a
 it('a process that is heard after its successor is a violation', () => {
   const invariant = new ForeignFrames();
   const up = (number: number): Input => {
-    return { kind: 'peer-up', peer: node2, incarnation: incarnation(number) };
+    return {
+      kind: 'peer-up',
+      peer: node2,
+      storageId: storageId('disk'),
+      incarnation: incarnation(number),
+    };
   };
   invariant.onInput(machine(node3), up(1));
   const observer = machine(node1);
