@@ -236,8 +236,8 @@ function firstForwardId(incarnationNumber: number): number {
 /** A node that knows one replica, whose leader is node2. */
 function forwardingOf(incarnationNumber: number) {
   const outbox = new Outbox();
-  const liveness = new Liveness(nodeId('node1'), [nodeId('node2')]);
-  liveness.up(nodeId('node2'), world.peerUp(nodeId('node2')));
+  const liveness = new Liveness(nodeId('node1'), world.names);
+  for (const peer of liveness.peers) liveness.up(peer, world.peerUp(peer));
   const calls = new Calls(outbox, liveness, limits);
   const executed: number[] = [];
   const forwarding = new Forwarding({
