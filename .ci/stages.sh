@@ -11,7 +11,7 @@ list_stages() {
   cat <<'STAGES'
 tests        commit   npm test; the types of the tests, the linter, unused code
 package      commit   the README's first commands, from a clone and a package
-redis        commit   the gateway's Lua, compared with a real Redis
+redis        commit   the gateway's Lua, pipelines and expiries, compared with a real Redis
 page         commit   the page in Chromium: keys, placement, the tour
 postgres     commit   PostgreSQL and happy paths in the simulator
 live         commit   happy paths on real processes: bugs, their fixes, safety
@@ -174,7 +174,7 @@ expect_nodes() {
   ' "$1"
 }
 
-redis_tests=(test/peers/redis/lua-numbers.test.ts)
+redis_tests=(test/peers/redis/{lua-numbers,timing}.test.ts)
 
 stage_redis() {
   need redis-server

@@ -32,6 +32,7 @@ const benchmarks = new Map<string, readonly [program: string, ...flags: string[]
   ['launcher', ['harness/launcher']],
   ['http', ['database/http']],
   ['redis', ['database/redis']],
+  ['redis-pipelines', ['database/redis-pipelines']],
   ['simulate', ['correctness/simulated-samples']],
   ['services', ['simulation/services']],
   ['search-speed', ['simulation/search-speed']],

@@ -1,6 +1,6 @@
 // Turns commands into transactions of the cluster. Commands that have a key or a connection in common take
 // effect in the order in which they came. Commands that have to wait share the next transaction, so fifty
-// clients that push to one list cost two commits, not fifty, and never conflict with each other.
+// clients that push to one list cost two commits, not fifty, and a pipeline costs one.
 //
 //   LPUSH q 1 ──────► commit
 //     LPUSH q 2, RPOP q, …  └──────► commit
@@ -8,10 +8,12 @@
 import { limits } from '../core/model/limits.ts';
 import { DsysError } from '../foundation/errors.ts';
 import type { Waiters } from './blocking.ts';
+import type { FastPath } from './command.ts';
 import { Commit, type Storage } from './commit.ts';
-import { Deadline } from './key-order.ts';
+import { Deadline } from './deadline.ts';
 import { BatchAborted, type Keyspace, LimitExceeded, storeKeyOf } from './keyspace.ts';
 import { Aborted, isOutage, RedisError, replyOf, type Words } from './resp.ts';
+import type { WatchedKeys } from './watched-keys.ts';
 
 export interface Job<Result> {
   /** The keys that the job is known to use. */
@@ -20,9 +22,19 @@ export interface Job<Result> {
   readonly use?: 'write' | 'more' | undefined;
   /** Jobs with the same owner keep their order. */
   readonly owner?: object;
-  /** Other work that must finish before this job starts (see `Deadline.endOf`). */
-  readonly after?: readonly Promise<number>[];
+  /** Set if the job only reads. */
+  readonly isRead?: boolean;
+  /** Set if the job is so small that pipelines of such jobs should share a transaction between clients. */
+  readonly isSmall?: boolean;
   readonly run: (space: Keyspace) => Result;
+  /** Replaces the transaction if no other job shares it. */
+  readonly fastPath?: FastPath<Result> | null | undefined;
+}
+
+/** The store, and those who must learn of its changes. */
+interface Environment extends Storage {
+  readonly waiters: Waiters;
+  readonly watchers: ReadonlySet<WatchedKeys>;
 }
 
 /** Gives the caller of a job its result. */
@@ -33,6 +45,8 @@ interface Entry extends Job<Respond> {
 }
 
 interface Batch {
+  /** Counts up. Invariant: a batch waits only for older ones, and for those that have begun. */
+  readonly number: number;
   readonly entries: Entry[];
   /** The keys and owners of the batch's jobs. */
   readonly names: Set<string | object>;
@@ -44,23 +58,34 @@ interface Batch {
   hasBegun: boolean;
 }
 
-/** The maximum number of keys in a transaction that commands share. Every engine accepts this many. */
-export const sharedKeysMax = limits.smallTransactionKeysMax;
 const entriesMax = 1024;
 /** A guess of how many keys a script uses without naming them. */
 const unnamedKeys = 2;
 /** A batch that computes for longer than this is split, so that time is left for its commit. */
 const computeMsMax = 250;
 
+/**
+ * A name that all pipelines of small jobs have in common. A transaction costs two log entries for each
+ * partition, however many keys it has, so one for fifty pipelines is much cheaper than fifty.
+ */
+const pipelines = {};
+/** After a failure, clients get separate transactions for this long: only some partitions may be down. */
+const separateMs = 10_000;
+
 export class Batches {
-  readonly #storage: Storage;
-  readonly #waiters: Waiters;
+  readonly #environment: Environment;
+  readonly #servesBlockedFirst: boolean;
   /** The latest batch with each key and each owner. */
   readonly #latest = new Map<string | object, Batch>();
+  /** The jobs of the current turn. They are sorted into batches together, which shows the pipelines. */
+  readonly #arrived: Entry[] = [];
+  #count = 0;
+  #separateUntil = 0;
 
-  constructor(storage: Storage, waiters: Waiters) {
-    this.#storage = storage;
-    this.#waiters = waiters;
+  /** `servesBlockedFirst`: after a write, later jobs wait until blocked clients have tried again. */
+  constructor(environment: Environment, { servesBlockedFirst }: { servesBlockedFirst: boolean }) {
+    this.#environment = environment;
+    this.#servesBlockedFirst = servesBlockedFirst;
   }
 
   /** Runs a job and settles after its commit. As in Redis, a job that fails does not affect the others. */
@@ -71,26 +96,46 @@ export class Batches {
         return () =>
           'error' in ended ? reject(new RedisError(ended.error)) : resolve(ended.result);
       };
-      this.#add({ ...job, run, reject });
+      const direct = job.fastPath;
+      const fastPath: Entry['fastPath'] =
+        direct &&
+        (async (...args) => {
+          const result = await direct(...args);
+          return result === undefined ? undefined : () => resolve(result);
+        });
+      if (this.#arrived.push({ ...job, run, fastPath, reject }) === 1)
+        void Promise.resolve().then(() => this.#addArrived());
     });
   }
 
-  #add(entry: Entry): void {
-    const { keys, owner, use, after = [] } = entry;
-    const names = owner === undefined ? keys : [...keys, owner];
-    const before = [...new Set(names.flatMap((name) => this.#latest.get(name) ?? []))];
+  #addArrived(): void {
+    const entries = this.#arrived.splice(0);
+    const mayShare = performance.now() >= this.#separateUntil;
+    for (const [at, entry] of entries.entries()) {
+      const { keys, owner, isSmall } = entry;
+      const names: (string | object)[] = owner === undefined ? [...keys] : [...keys, owner];
+      const isPipelined =
+        owner !== undefined && (this.#latest.has(owner) || entries[at + 1]?.owner === owner);
+      if (isSmall && isPipelined && mayShare) names.push(pipelines);
+      this.#add(entry, names);
+    }
+  }
+
+  #add(entry: Entry, names: readonly (string | object)[]): void {
+    const { keys, use } = entry;
+    const before = names.flatMap((name) => this.#latest.get(name) ?? []);
     const sizeIn = (batch: Batch): number =>
       keys.filter((key) => !batch.names.has(key)).length + (use === 'more' ? unnamedKeys : 0);
-    // The job may join an earlier batch that has not begun, but only if it depends on exactly one such batch.
-    // If it joined one of two, the two batches could end up waiting for each other.
-    const [waiting, second] = before.filter(({ hasBegun }) => !hasBegun);
-    const fits =
-      waiting && !second && sizeIn(waiting) <= waiting.room && waiting.entries.length < entriesMax;
+    // The job may join the newest batch that it depends on, if that has not begun. If it joined an older one,
+    // the two batches could end up waiting for each other.
+    const [waiting] = before
+      .filter(({ hasBegun }) => !hasBegun)
+      .sort((a, b) => b.number - a.number);
+    const fits = waiting && sizeIn(waiting) <= waiting.room && waiting.entries.length < entriesMax;
     const batch = fits ? waiting : this.#open();
     batch.room -= sizeIn(batch);
     batch.entries.push(entry);
     batch.deadline.renew(performance.now());
-    for (const end of after) batch.after.add(end);
     for (const other of before) if (other !== batch) batch.after.add(other.end);
     for (const name of names) {
       batch.names.add(name);
@@ -100,12 +145,13 @@ export class Batches {
 
   #open(): Batch {
     const batch: Batch = {
+      number: ++this.#count,
       entries: [],
       names: new Set(),
       after: new Set(),
       deadline: new Deadline(),
       end: Promise.resolve().then(() => this.#execute(batch)),
-      room: sharedKeysMax,
+      room: this.#environment.limits.sharedKeysMax,
       hasBegun: false,
     };
     return batch;
@@ -115,31 +161,61 @@ export class Batches {
     const { after, deadline, entries, names } = batch;
     for (const end of after) deadline.renew(await end);
     batch.hasBegun = true;
-    await this.#settle(entries, deadline);
+    const parts: (readonly Entry[])[] = [entries];
+    for (let part = parts.shift(); part !== undefined; part = parts.shift())
+      parts.unshift(...(await this.#settle(part, deadline)));
     for (const name of names) if (this.#latest.get(name) === batch) this.#latest.delete(name);
     return deadline.since;
   }
 
-  async #settle(entries: readonly Entry[], deadline: Deadline): Promise<void> {
+  /** Commits the jobs or the first of them, and returns the groups of jobs that are left. */
+  async #settle(entries: readonly Entry[], deadline: Deadline): Promise<(readonly Entry[])[]> {
+    const { waiters, watchers } = this.#environment;
     try {
-      const { result: responses, changedKeys, afterCommit } = await this.#commit(entries, deadline);
+      const { result, changedKeys, afterCommit } = await this.#commit(entries, deadline);
+      const { responses, writtenKeys } = result;
       deadline.renew(performance.now());
       for (const effect of afterCommit) effect();
-      // Let blocked clients (such as BLPOP) try again before responding to the writer. As in Redis, they are
-      // then served before the writer's next command.
-      void this.#waiters.wake(changedKeys).then(() => {
+      if (writtenKeys.size > 0) for (const watcher of watchers) watcher.onWritten(writtenKeys);
+      // As in Redis, blocked clients (such as BLPOP) are served before any other command.
+      const served = waiters.wake(changedKeys).then(() => {
         for (const respond of responses) respond();
       });
+      if (this.#servesBlockedFirst && waiters.hasBlocked(changedKeys)) {
+        await served;
+        deadline.renew(performance.now());
+      }
+      return responses.length < entries.length ? [entries.slice(responses.length)] : [];
     } catch (cause) {
       if (!isOutage(cause)) deadline.renew(performance.now());
-      for (const part of partsAfter(cause, entries)) await this.#settle(part, deadline);
+      if (isOutage(cause) || (cause instanceof DsysError && cause.code === 'transaction-aborted'))
+        this.#separateUntil = performance.now() + separateMs;
+      return partsAfter(cause, entries);
     }
   }
 
-  #commit(entries: readonly Entry[], deadline: Deadline) {
+  async #commit(entries: readonly Entry[], deadline: Deadline) {
+    const { db, lock, waiters } = this.#environment;
+    const [first] = entries;
+    if (entries.length === 1 && first?.fastPath) {
+      const { fastPath, keys, isRead } = first;
+      const send = () => deadline.limit((limit) => fastPath(db, storeKeyOf(keys[0] ?? ''), limit));
+      const respond = await (isRead ? send() : lock.shared(deadline, send));
+      const changedKeys = isRead ? [] : keys;
+      if (respond !== undefined) {
+        const result = { responses: [respond], writtenKeys: new Set(changedKeys) };
+        return { result, changedKeys, afterCommit: [] };
+      }
+    }
     const named = new Set(entries.flatMap(({ keys, use }) => (use === 'write' ? [] : keys)));
     const keys = [...named].slice(0, limits.transactionKeysMax).filter(isStorable);
-    return new Commit(this.#storage, keys, (space) => runAll(entries, space)).run(deadline);
+    const work = (space: Keyspace) => ({
+      responses: runAll(entries, space, waiters),
+      writtenKeys: space.writtenKeys,
+    });
+    const commit = new Commit(this.#environment, keys, work, entries.length > 1);
+    const onlyReads = entries.length > 1 && entries.every(({ isRead }) => isRead);
+    return onlyReads ? commit.read(deadline) : commit.run(deadline);
   }
 }
 
@@ -147,16 +223,24 @@ function isStorable(key: string): boolean {
   return typeof replyOf(() => storeKeyOf(key)) === 'string';
 }
 
-function runAll(entries: readonly Entry[], space: Keyspace): Respond[] {
+/** Runs the jobs, but stops after one that writes a key for which a client is blocked. */
+function runAll(entries: readonly Entry[], space: Keyspace, waiters: Waiters): Respond[] {
   const endsAt = performance.now() + computeMsMax;
-  return entries.map((entry, at) => {
-    if (at > 0 && performance.now() > endsAt) throw new LimitExceeded();
+  const responses: Respond[] = [];
+  let isAwaited = false;
+  space.onChange = (key) => {
+    isAwaited ||= waiters.hasBlocked([key]);
+  };
+  for (const entry of entries) {
+    if (isAwaited) break;
+    if (responses.length > 0 && performance.now() > endsAt) throw new LimitExceeded();
     try {
-      return entry.run(space);
+      responses.push(entry.run(space));
     } catch (cause) {
       throw cause instanceof LimitExceeded ? cause : new BatchAborted(entry, space, cause);
     }
-  });
+  }
+  return responses;
 }
 
 /** After a failed commit, rejects the jobs that cannot succeed, and returns the groups of jobs to retry. */

@@ -165,6 +165,12 @@ export class Waiters {
     }
   }
 
+  /** True if a client is blocked on one of these keys. */
+  hasBlocked(keys: Words): boolean {
+    if (this.#byKey.size === 0) return false;
+    return keys.some((key) => [...(this.#byKey.get(key) ?? [])].some(({ isBlocked }) => isBlocked));
+  }
+
   /** Wakes the waiters of these keys, and resolves when they have tried again. */
   wake(keys: Words): Promise<unknown> {
     const waiters = new Set(keys.flatMap((key) => [...(this.#byKey.get(key) ?? [])]));

@@ -4,7 +4,7 @@
 import type { Blocked } from './blocking.ts';
 import type { Channels, Subscriber } from './channels.ts';
 import type { Cursors } from './cursors.ts';
-import type { TimeLimit } from './key-order.ts';
+import type { TimeLimit } from './deadline.ts';
 import type { Keyspace, Store } from './keyspace.ts';
 import type { Scripts } from './lua/scripts.ts';
 import type { Notifications } from './notifications.ts';
@@ -18,7 +18,7 @@ export interface Command {
    * commands. `listing` reads which keys exist, and `flush` deletes all keys.
    *
    * The rest use no keys. `ordered` waits for the client's earlier commands, and `instant` does not.
-   * `setting` changes what later commands mean, so it runs alone.
+   * `setting` runs alone, because it changes what later commands mean or must follow the earlier ones.
    */
   readonly kind:
     | 'read'
@@ -42,11 +42,8 @@ export interface Command {
   readonly isNotForScripts?: true;
   /** Set if the command writes its keys without reading them. */
   readonly isBlind?: true;
-  /**
-   * Combines the replies of a command that was split into several transactions. Without it, the command is
-   * never split.
-   */
-  readonly join?: (replies: readonly Reply[]) => Reply;
+  /** Set for the counters, which have no fast path but are as small as the commands that have one. */
+  readonly isSmall?: true;
   /**
    * Runs the command as a single store operation instead of a transaction. Returns null if the arguments
    * rule that out.
@@ -58,7 +55,11 @@ export interface Command {
  * Runs a command as a single operation of the store, which is faster than a transaction. Resolves to
  * undefined if the command turns out to need a transaction.
  */
-export type FastPath = (db: Store, key: string, limit: TimeLimit) => Promise<Reply | undefined>;
+export type FastPath<Result = Reply> = (
+  db: Store,
+  key: string,
+  limit: TimeLimit,
+) => Promise<Result | undefined>;
 
 export type Commands = Readonly<Record<string, Command>>;
 

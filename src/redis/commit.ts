@@ -4,15 +4,18 @@
 
 import { limits } from '../core/model/limits.ts';
 import { sum } from '../foundation/arrays.ts';
-import { bulkKeysMin, evaluate } from './evaluation.ts';
-import type { Deadline } from './key-order.ts';
+import type { Deadline, TimeLimit } from './deadline.ts';
+import { evaluate } from './evaluation.ts';
 import {
   type Change,
+  isExpired,
   type Keyspace,
   type Store,
+  type Stored,
   type StoreTransaction,
   storeKeyOf,
 } from './keyspace.ts';
+import type { ListingLock } from './listing-lock.ts';
 import type { LogWrite, StorageLimits } from './storage/changes.ts';
 import { bulkTimeoutMs, StaleRead } from './storage/log-cache.ts';
 import type { Logs } from './storage/logs.ts';
@@ -20,6 +23,7 @@ import type { Logs } from './storage/logs.ts';
 export interface Storage {
   readonly db: Store;
   readonly logs: Logs;
+  readonly lock: ListingLock;
   readonly limits: StorageLimits;
 }
 
@@ -32,6 +36,11 @@ export interface Committed<Result> {
 /** Thrown to restart a transaction with a longer timeout, when the usual one is too short for it. */
 class NeedsMoreTime extends Error {}
 
+/** Thrown to restart a transaction that lists keys, so that it runs while no other command writes. */
+class NeedsLock extends NeedsMoreTime {}
+
+/** With this many keys or more in one command, reading and committing is expected to take long. */
+const bulkKeysMin = 256;
 const bulkBytesMin = 512 << 10;
 /** The overhead that each key adds to the size of a transaction, besides its name and value. */
 const keyBytes = 32;
@@ -44,10 +53,19 @@ export class Commit<Result> {
   readonly #created = new Set<string>();
   /** Maps each existing log that an attempt has extended to the key of its collection. */
   readonly #extended = new Map<string, string>();
+  readonly #bulkKeysMin: number;
   #isBulk = false;
+  #lockMode: 'shared' | 'exclusive' = 'shared';
 
-  /** `keys`: those that `work` is known to read. */
-  constructor(storage: Storage, keys: readonly string[], work: (space: Keyspace) => Result) {
+  /** `keys`: those that `work` is known to read. `isShared`: it consists of several commands. */
+  constructor(
+    storage: Storage,
+    keys: readonly string[],
+    work: (space: Keyspace) => Result,
+    isShared = false,
+  ) {
+    // A long pipeline must fail as quickly as a short one if the cluster is down.
+    this.#bulkKeysMin = bulkKeysMin + (isShared ? storage.limits.sharedKeysMax : 0);
     this.#storage = storage;
     this.#keys = keys;
     this.#work = work;
@@ -72,19 +90,54 @@ export class Commit<Result> {
     }
   }
 
+  /**
+   * Like `run`, for work that only reads. It reads all keys twice. If none has changed in between, the values
+   * belong to one moment, and no transaction is needed, which would write to the log of each partition.
+   */
+  async read(deadline: Deadline): Promise<Committed<Result>> {
+    const { db, logs } = this.#storage;
+    const first = new Map<string, Stored>();
+    const attempt = async (limit: TimeLimit) => {
+      const get = async (key: string): Promise<Stored> => {
+        const stored = await db.get(key, limit);
+        first.set(key, stored);
+        return stored;
+      };
+      const onBulk = () => this.#expectBulk(true);
+      const source = { get, scan: db.scan.bind(db), cache: logs.cache, onBulk };
+      const read = await evaluate(source, this.#keys, this.#work, (space, result) => {
+        // An expired key must be deleted.
+        if ([...first.values()].some((stored) => isExpired(stored, space.now))) return null;
+        return { result, changedKeys: [], afterCommit: space.afterCommit };
+      });
+      const isSame = async ([key, { version }]: readonly [string, Stored]) =>
+        (await db.get(key, limit)).version?.index === version?.index;
+      const same = read !== null && first.size > 1 ? await Promise.all([...first].map(isSame)) : [];
+      return same.includes(false) ? null : read;
+    };
+    const read = await deadline.limit(attempt).catch((cause) => {
+      if (cause instanceof NeedsMoreTime || cause instanceof StaleRead) return null;
+      throw cause;
+    });
+    return read ?? this.run(deadline);
+  }
+
   async #untilCommitted(deadline: Deadline) {
-    const { db } = this.#storage;
+    const { db, lock } = this.#storage;
+    const send = () =>
+      deadline.limit((limit) => {
+        const timeoutMs = this.#isBulk ? bulkTimeoutMs : limit.timeoutMs;
+        return db.transaction((tx) => this.#attempt(tx, timeoutMs), { timeoutMs });
+      });
     for (;;) {
       try {
-        return await deadline.limit((limit) => {
-          const timeoutMs = this.#isBulk ? bulkTimeoutMs : limit.timeoutMs;
-          return db.transaction((tx) => this.#attempt(tx, timeoutMs), { timeoutMs });
-        });
+        return await lock[this.#lockMode](deadline, send);
       } catch (cause) {
         if (!(cause instanceof NeedsMoreTime || cause instanceof StaleRead)) throw cause;
         // Restart the timeout before trying again, because both errors show that the cluster is responding.
         deadline.renew(performance.now());
         this.#isBulk ||= cause instanceof NeedsMoreTime;
+        if (cause instanceof NeedsLock) this.#lockMode = 'exclusive';
       }
     }
   }
@@ -97,6 +150,10 @@ export class Commit<Result> {
       scan: db.scan.bind(db),
       cache: logs.cache,
       onBulk: () => this.#expectBulk(true),
+      onKeys: (count: number) => this.#expectBulk(count >= this.#bulkKeysMin),
+      onListing: () => {
+        if (this.#lockMode === 'shared') throw new NeedsLock();
+      },
     };
     const attempt = await evaluate(source, this.#keys, this.#work, (space, result) => ({
       result,
@@ -125,7 +182,7 @@ export class Commit<Result> {
     const fits = bytes <= limits.transactionBytesMax;
     const changes = fits ? usual : space.changes({ ...options, isCompact: true });
     const segments = changes.flatMap(({ value }) => value?.log?.segments ?? []);
-    this.#expectBulk(changes.length >= bulkKeysMin);
+    this.#expectBulk(changes.length >= this.#bulkKeysMin);
     onBulk(sum(segments.map((segment) => segment.bytes.length)));
     return changes;
   }

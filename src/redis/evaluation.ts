@@ -27,10 +27,12 @@ interface Source extends Pick<StoreTransaction, 'getAtOnce'> {
   readonly cache: LogCache;
   /** Called before reads that may take long, and after work that took long. */
   readonly onBulk?: () => void;
+  /** Called before keys are read, with the number of keys that the work then has. */
+  readonly onKeys?: (count: number) => void;
+  /** Called before all keys are listed. */
+  readonly onListing?: () => void;
 }
 
-/** With this many keys or more, reading and committing is expected to take long. */
-export const bulkKeysMin = 256;
 /** Work that takes this long leaves the cluster too little of the usual timeout. */
 const bulkWorkMsMin = 500;
 /**
@@ -90,7 +92,7 @@ export async function evaluate<Outcome, Result>(
 
 async function loadKeys(source: Source, inputs: ReadSet, keys: string[]): Promise<void> {
   const { get, cache, onBulk } = source;
-  if (inputs.keys.size + keys.length >= bulkKeysMin) onBulk?.();
+  source.onKeys?.(inputs.keys.size + keys.length);
   const load = async (name: string): Promise<void> => {
     const key = storeKeyOf(name);
     const stored = await get(key);
@@ -107,6 +109,7 @@ async function loadKeys(source: Source, inputs: ReadSet, keys: string[]): Promis
 const sliceMs = 5;
 
 async function readPage(source: Source, { pattern, ...range }: KeyRange): Promise<Page> {
+  if (range.limit === undefined) source.onListing?.();
   const types = new Map<string, Type>();
   const now = timeOfDay();
   let count = 0;

@@ -1,21 +1,19 @@
-// Carries out the commands of one client. A command that is one operation of the store (a read of one key,
-// SET, INCR) is sent at once, unless an earlier command may use its key. Every other command becomes part of
-// a transaction (batches.ts), after all earlier commands of the client.
+// Carries out the commands of one client, in their order. Most commands become part of a transaction
+// (batches.ts). One that runs alone and is a single operation of the store, such as GET or SET, needs none.
 
-import { limits } from '../core/model/limits.ts';
-import { bytesOf } from '../foundation/wire/key-pattern.ts';
-import { Batches, type Job, sharedKeysMax } from './batches.ts';
+import { Batches, type Job } from './batches.ts';
 import { Waiter, Waiters, withoutWaiting } from './blocking.ts';
 import { type Call, type Client, type FastPath, keysOf } from './command.ts';
+import { Deadline } from './deadline.ts';
 import { evaluate } from './evaluation.ts';
-import { Deadline, KeyOrder } from './key-order.ts';
-import { isExpired, Keyspace, ReadSet, type Store, storeKeyOf, timeOfDay } from './keyspace.ts';
-import { errorReply, RedisError, type Reply, type Words } from './resp.ts';
+import { isExpired, Keyspace, ReadSet, type Store } from './keyspace.ts';
+import { ListingLock } from './listing-lock.ts';
+import type { Reply } from './resp.ts';
 import type { StorageLimits } from './storage/changes.ts';
-import { scanVisible } from './storage/effect-log.ts';
 import { decodeHead } from './storage/encoding.ts';
 import { type LogCache, StaleRead } from './storage/log-cache.ts';
 import { Logs } from './storage/logs.ts';
+import type { WatchedKeys } from './watched-keys.ts';
 
 /** The store and the queues that all clients share. */
 export class Database {
@@ -23,26 +21,20 @@ export class Database {
   readonly limits: StorageLimits;
   readonly logs: Logs;
   readonly waiters = new Waiters();
-  readonly batches: Batches;
-  /**
-   * The queue for commands that were started as a single store operation, but turned out to need a
-   * transaction. They cannot use `batches`, because a batch there may already be waiting for them.
-   */
-  readonly fallbacks: Batches;
+  readonly watchers = new Set<WatchedKeys>();
+  readonly lock = new ListingLock();
+  readonly batches = new Batches(this, { servesBlockedFirst: true });
+  /** The queue for blocked commands that try again. They go ahead of `batches`, which waits for them. */
+  readonly retries = new Batches(this, { servesBlockedFirst: false });
 
   constructor(db: Store, limits: StorageLimits) {
     this.db = db;
     this.limits = limits;
     this.logs = new Logs(db);
-    this.batches = new Batches(this, this.waiters);
-    this.fallbacks = new Batches(this, this.waiters);
   }
 }
 
 type Work = (space: Keyspace) => Reply;
-
-/** A placeholder for the keys of a script, which may use any key. */
-const anyKey = Symbol('any key');
 
 export class Execution {
   /** Set while the next command of the client must not begin. Never rejects. */
@@ -51,10 +43,8 @@ export class Execution {
   waiter: Waiter | null = null;
   readonly #database: Database;
   readonly #client: Client;
-  readonly #fastPaths = new KeyOrder();
-  /** The unfinished jobs, and the latest job for each key. */
+  /** The unfinished jobs. */
   readonly #jobs = new Set<Promise<unknown>>();
-  readonly #latestJobs = new Map<string | symbol, Promise<unknown>>();
 
   constructor(database: Database, client: Client) {
     this.#database = database;
@@ -62,40 +52,29 @@ export class Execution {
   }
 
   run(call: Call): Reply | Promise<Reply> {
-    const { kind, timeoutMsOf, join } = call.command;
+    const { kind, timeoutMsOf } = call.command;
     const run = this.#workOf(call);
-    const isIdle = this.#jobs.size === 0 && this.#fastPaths.isIdle;
-    if (kind === 'instant' || (kind === 'ordered' && isIdle)) return withoutKeys(run);
+    if (kind === 'instant' || (kind === 'ordered' && this.#jobs.size === 0))
+      return withoutKeys(run);
     if (call.name === 'config|set') return this.alone(() => this.#configure(run));
     if (kind === 'setting') return this.alone(async () => withoutKeys(run));
-    if (kind === 'listing') return this.alone(() => this.#list(run));
+    if (kind === 'listing') return this.alone(() => this.#list(call, run));
     if (kind === 'flush') return this.alone(() => this.#flush(run));
     if (timeoutMsOf) return this.holdBack(this.#block(call));
-    const parts = join === undefined ? [call] : splitCall(call);
-    return parts.length > 1
-      ? this.holdBack(this.#runInParts(call, parts))
-      : this.#runWithoutBlocking(call);
+    return this.#runWithoutBlocking(call, run);
   }
 
   transact<Result>(job: Job<Result>): Promise<Result> {
-    const after = this.#fastPaths.takeEnds();
-    const result = this.#database.batches.run({ ...job, owner: this, after });
-    const keys = job.use === 'more' ? [anyKey] : job.keys;
-    const forget = (): void => {
-      this.#jobs.delete(result);
-      for (const key of keys)
-        if (this.#latestJobs.get(key) === result) this.#latestJobs.delete(key);
-    };
+    const result = this.#database.batches.run({ ...job, owner: this });
+    const forget = () => this.#jobs.delete(result);
     this.#jobs.add(result);
-    for (const key of keys) this.#latestJobs.set(key, result);
     result.then(forget, forget);
     return result;
   }
 
   /** Runs after all earlier commands of the client, and before all later ones. */
   alone<Result>(work: () => Promise<Result>): Promise<Result> {
-    const earlier = [...this.#jobs, ...this.#fastPaths.takeEnds()];
-    return this.holdBack(Promise.allSettled(earlier).then(work));
+    return this.holdBack(Promise.allSettled(this.#jobs).then(work));
   }
 
   /** Lets later commands wait for this result. */
@@ -105,12 +84,6 @@ export class Execution {
     };
     this.barrier = result.then(open, open);
     return result;
-  }
-
-  async versionOf(key: string): Promise<number> {
-    const { db } = this.#database;
-    const stored = await new Deadline().limit((limit) => db.get(storeKeyOf(key), limit));
-    return stored.found && !isExpired(stored, timeOfDay()) ? (stored.version?.index ?? 0) : 0;
   }
 
   /**
@@ -123,42 +96,32 @@ export class Execution {
     return reply;
   }
 
-  #list(run: Work): Promise<Reply> {
-    const { db, logs } = this.#database;
+  /** SCAN needs no lock, because it promises nothing about keys that change meanwhile. */
+  #list({ name }: Call, run: Work): Promise<Reply> {
+    const { db, logs, lock } = this.#database;
     const source = { get: db.get.bind(db), scan: db.scan.bind(db), cache: logs.cache };
-    return evaluate(source, [], run, (_, reply) => reply);
+    const list = () => evaluate(source, [], run, (_, reply) => reply);
+    return name === 'scan' ? list() : lock.exclusive(new Deadline(), list);
   }
 
   #workOf({ command, args }: Call): Work {
     return (space) => withoutWaiting(command.run(space, args, this.#client));
   }
 
-  #runWithoutBlocking(call: Call): Promise<Reply> {
-    const { name, command, args } = call;
+  #runWithoutBlocking(call: Call, run: Work): Promise<Reply> {
+    const { command, args } = call;
     const keys = keysOf(call);
-    const run = this.#workOf(call);
     const [key = ''] = keys;
     const isRead = command.kind === 'read' && !command.usesOtherKeys;
-    const isFree = keys.length === 1 && !this.#latestJobs.has(key) && !this.#latestJobs.has(anyKey);
     const { notifications } = this.#client.shared;
     // Only transactions publish events, so a command with events cannot take the fast path.
     const hasEvents = isRead ? notifications.wants('m') : notifications.isOn;
-    const fastPath =
-      isFree &&
-      !hasEvents &&
-      (isRead ? singleRead(this.#database.logs.cache, key, run) : command.fastPath?.(args));
-    if (!fastPath) return this.transact({ keys, use: useOf([call]), run });
-    const { db, fallbacks } = this.#database;
-    const deadline = new Deadline();
-    return this.#fastPaths.run({
-      key,
-      deadline,
-      read: name === 'get' ? name : null,
-      run: async () => {
-        const reply = await deadline.limit((limit) => fastPath(db, storeKeyOf(key), limit));
-        return reply === undefined ? fallbacks.run({ keys, run }) : reply;
-      },
-    });
+    if (keys.length !== 1 || hasEvents) return this.transact({ keys, use: useOf([call]), run });
+    const { cache } = this.#database.logs;
+    const fastPath = isRead ? singleRead(cache, key, run) : command.fastPath?.(args);
+    const use = fastPath && !isRead ? 'write' : useOf([call]);
+    const isSmall = Boolean(fastPath || command.isSmall);
+    return this.transact({ keys, use, run, fastPath, isRead, isSmall });
   }
 
   async #block(call: Call): Promise<Reply> {
@@ -169,7 +132,10 @@ export class Execution {
     try {
       return await waiter.run(
         (space) => call.command.run(space, call.args, this.#client),
-        (run) => this.transact({ keys, run }),
+        (run) =>
+          waiter.isBlocked
+            ? this.#database.retries.run({ keys, run })
+            : this.transact({ keys, run }),
         () => call.command.timeoutMsOf?.(call.args),
       );
     } finally {
@@ -178,34 +144,9 @@ export class Execution {
     }
   }
 
-  async #runInParts({ command }: Call, parts: readonly Call[]): Promise<Reply> {
-    const replies: Reply[] = [];
-    try {
-      for (const part of parts) replies.push(await this.#runWithoutBlocking(part));
-    } catch (cause) {
-      if (replies.length === 0 || command.kind === 'read') throw cause;
-      throw partlyDone(`${replies.length} of ${parts.length}`, cause);
-    }
-    return command.join?.(replies) ?? null;
-  }
-
-  /**
-   * Deletes all keys, in several transactions. `check` is the command itself, which only validates its
-   * arguments and provides the reply.
-   */
-  async #flush(check: Work): Promise<Reply> {
-    const reply = withoutKeys(check);
-    const all: string[] = [];
-    for await (const { key } of scanVisible(this.#database.db)) all.push(bytesOf(key));
-    for (let at = 0; at < all.length; at += sharedKeysMax) {
-      const keys = all.slice(at, at + sharedKeysMax);
-      const run = (space: Keyspace): void => {
-        for (const key of keys) space.set(key, null);
-      };
-      await this.transact({ keys, use: 'write', run }).catch((cause) => {
-        throw at === 0 ? cause : partlyDone('some', cause);
-      });
-    }
+  /** The transaction does not read the keys, so a sweep has to find the logs of large collections. */
+  async #flush(run: Work): Promise<Reply> {
+    const reply = await this.transact({ keys: [], run });
     void this.#database.logs.sweep();
     return reply;
   }
@@ -246,38 +187,4 @@ function singleRead(cache: LogCache, key: string, run: Work): FastPath {
       space.undo();
     }
   };
-}
-
-function partlyDone(count: string, cause: unknown): RedisError {
-  return new RedisError(
-    `UNKNOWN only ${count} parts of the command have taken effect for certain: ${errorReply(cause).error}`,
-  );
-}
-
-const bytesPerWord = 16;
-
-/**
- * Splits a command with many keys into parts that each fit into one transaction. All parts are validated
- * before the first one runs.
- */
-function splitCall(call: Call): readonly Call[] {
-  const { command, args } = call;
-  const step = typeof command.keys === 'function' ? 1 : command.keys[2];
-  if (args.length % step !== 0) return [call];
-  const parts: string[][] = [];
-  let bytes = 0;
-  for (let at = 0; at < args.length; at += step) {
-    const next: Words = args.slice(at, at + step);
-    storeKeyOf(next[0] ?? '');
-    const size = next.reduce((sum, { length }) => sum + length + bytesPerWord, 0);
-    const part = parts.at(-1);
-    const hasRoom =
-      part !== undefined &&
-      part.length < sharedKeysMax * step &&
-      bytes + size <= limits.transactionBytesMax;
-    if (hasRoom) part.push(...next);
-    else parts.push([...next]);
-    bytes = hasRoom ? bytes + size : size + bytesPerWord;
-  }
-  return parts.map((part) => ({ ...call, args: part }));
 }

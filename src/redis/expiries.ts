@@ -14,6 +14,8 @@ interface Expiry {
   readonly atMs: number;
   /** When the value was written. Deletions before this time belong to earlier values of the key. */
   readonly sinceMs: number;
+  /** Set if the store has reported the time. That of a command can be a little earlier. */
+  readonly isStored?: true;
 }
 
 const retryMs = 500;
@@ -177,13 +179,23 @@ class Tracker {
     // If the key is gone and its expiry time has passed, keep that time. It is needed to tell an expiry from
     // a deletion when the watch reports the change.
     const isDue = (this.#known.get(key)?.atMs ?? Infinity) <= timeOfDay();
-    if (stored !== null && isCurrent && (stored.found || !isDue)) this.set(key, expiryOf(stored));
+    if (stored !== null && isCurrent && (stored.found || !isDue)) this.#replace(key, stored);
     return stored !== null;
+  }
+
+  /** A key can expire and be written again before the store deletes it. The watch then shows no deletion. */
+  #replace(key: string, stored: Stored): void {
+    const known = this.#known.get(key);
+    const next = expiryOf(stored);
+    if (next === null || (known?.isStored && known.atMs !== next.atMs))
+      this.expireIfDue(key, stored.version?.hlc.wallMs ?? 0);
+    this.set(key, next);
   }
 }
 
 function expiryOf({ expiresAt, version }: Stored): Expiry | null {
-  return expiresAt ? { atMs: expiresAt.getTime(), sinceMs: version?.hlc.wallMs ?? 0 } : null;
+  if (expiresAt === undefined) return null;
+  return { atMs: expiresAt.getTime(), sinceMs: version?.hlc.wallMs ?? 0, isStored: true };
 }
 
 function pause(ms: number): Promise<void> {

@@ -27,7 +27,7 @@ import {
 } from './values.ts';
 
 /** What the gateway needs of the client library. */
-export interface Store extends Pick<Db, 'get' | 'put' | 'del' | 'incr' | 'scan' | 'watch'> {
+export interface Store extends Pick<Db, 'get' | 'put' | 'del' | 'scan' | 'watch'> {
   transaction<Result>(
     callback: (tx: StoreTransaction) => Promise<Result> | Result,
     options?: TransactionOptions,
@@ -142,6 +142,10 @@ export class Keyspace {
   readonly missedKeys = new Set<string>();
   readonly missedPages = new Map<string, KeyRange>();
   readonly afterCommit: (() => void)[] = [];
+  /** The keys that a command has given a value, even if a later one has deleted them. */
+  readonly writtenKeys = new Set<string>();
+  /** Called when a command changes or deletes a key. */
+  onChange: ((key: string) => void) | null = null;
   readonly #inputs: ReadSet;
   readonly #slots = new Map<string, Slot>();
   readonly #origins = new Map<string, Origin>();
@@ -193,7 +197,7 @@ export class Keyspace {
   edit<Of extends CollectionType>(key: string, type: Of): Contents[Of] {
     const content = this.read(key, type);
     const slot = this.#slot(key);
-    if (slot.value === null) this.#watch(slot, content);
+    if (slot.value === null) this.#watch(key, slot, content);
     slot.value = { type, content };
     return content;
   }
@@ -202,6 +206,8 @@ export class Keyspace {
   set(key: string, value: Value | null, expiresAt: number | null = null): void {
     const isOver = value === null || (expiresAt !== null && expiresAt <= this.now);
     this.#add(key, isOver ? deleted() : { value, expiresAt, isChanged: true });
+    if (value !== null) this.writtenKeys.add(key);
+    this.onChange?.(key);
   }
 
   /** Replaces the value of a key and keeps its TTL. */
@@ -225,8 +231,8 @@ export class Keyspace {
    */
   versionOf(key: string): number {
     const slot = this.#slot(key);
+    if (this.writtenKeys.has(key)) return Number.NaN;
     if (slot.value === null) return 0;
-    if (slot.isChanged) return Number.NaN;
     return this.#inputs.keys.get(key)?.version?.index ?? 0;
   }
 
@@ -297,7 +303,7 @@ export class Keyspace {
   #load(key: string): Slot {
     const stored = this.#inputs.find(key);
     // Delete an expired key in this transaction. The cluster deletes it only a moment later, and until then
-    // an INCR that runs outside of a transaction would still see the old value.
+    // `dsys get` would still see the old value.
     if (stored && isExpired(stored, this.now)) return this.#add(key, deleted());
     const head = decodeHead(stored?.value ?? null);
     const whole = head === null && stored?.value ? decodeValue(stored.value) : null;
@@ -308,13 +314,15 @@ export class Keyspace {
     if (value === null || typeof value.content === 'string') return slot;
     const origin = head && { head, content: value.content, effects: [] };
     if (origin !== null) this.#origins.set(key, origin);
-    this.#watch(slot, value.content, origin);
+    this.#watch(key, slot, value.content, origin);
     return slot;
   }
 
-  #watch(slot: Slot, content: Collection, origin: Origin | null = null): void {
+  #watch(key: string, slot: Slot, content: Collection, origin: Origin | null = null): void {
     content.onChange = (effect, undo) => {
       slot.isChanged = true;
+      this.writtenKeys.add(key);
+      this.onChange?.(key);
       if (origin === null) return;
       origin.effects.push(effect);
       this.#undos.push(undo);

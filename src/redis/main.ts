@@ -4,7 +4,8 @@
 import { basename, dirname } from 'node:path';
 import { parseArgs } from 'node:util';
 import { nodeId } from '../core/model/ids.ts';
-import { openClient } from '../database/client/open-client.ts';
+import { limits } from '../core/model/limits.ts';
+import { openClientWithFacts } from '../database/client/open-client.ts';
 import { systemClock as clock } from '../database/node/clock.ts';
 import { FaultPlayer } from '../database/node/fault-player.ts';
 import { lossesIn } from '../database/node/loss-counter.ts';
@@ -15,6 +16,7 @@ import { GatewayFaults } from './faults.ts';
 import { jumps } from './keyspace.ts';
 import { RedisServer } from './server.ts';
 import { Gateway } from './session.ts';
+import { storageLimits } from './storage/changes.ts';
 
 const tickMs = 500;
 const sweepMs = 10_000;
@@ -25,8 +27,10 @@ const { values } = parseArgs({ options: { port: text, home: text, node: text } }
 const { port = '', home = '', node = '' } = values;
 
 jumps.aheadMs = followJumps(home, Date.now);
-const db = await openClient({ cluster: basename(home), home: dirname(home), name: gatewayClient });
-const gateway = new Gateway(db);
+const cluster = { cluster: basename(home), home: dirname(home), name: gatewayClient };
+const { db, kind } = await openClientWithFacts(cluster);
+const etcdLimits = { ...storageLimits, sharedKeysMax: limits.smallTransactionKeysMax };
+const gateway = new Gateway(db, kind === 'etcd' ? etcdLimits : storageLimits);
 const server = new RedisServer(gateway, new GatewayFaults(node, lossesIn(home)));
 const faults = new FaultPlayer({
   home,

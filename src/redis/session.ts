@@ -9,17 +9,9 @@ import { Database, Execution, useOf } from './execution.ts';
 import { type Keyspace, type Store, storeKeyOf } from './keyspace.ts';
 import { Scripts } from './lua/scripts.ts';
 import { Notifications } from './notifications.ts';
-import {
-  errorReply,
-  nullArray,
-  ok,
-  type Protocol,
-  RedisError,
-  type Reply,
-  replyOf,
-  type Words,
-} from './resp.ts';
+import { errorReply, type Protocol, RedisError, type Reply, replyOf, type Words } from './resp.ts';
 import { type StorageLimits, storageLimits } from './storage/changes.ts';
+import { WatchedKeys } from './watched-keys.ts';
 
 export class Gateway implements SharedState {
   readonly database: Database;
@@ -67,8 +59,7 @@ export class Session implements Client {
   readonly #openedAt = performance.now();
   #latest = { name: 'NULL', at: this.#openedAt };
   #queue: Queue | null = null;
-  /** The version of each key at WATCH, or why it is not known. */
-  readonly #watched = new Map<string, number | { readonly error: string }>();
+  #watched: WatchedKeys | null = null;
 
   constructor(gateway: Gateway, link: Link) {
     this.id = ++gateway.lastClientId;
@@ -134,6 +125,7 @@ export class Session implements Client {
   /** Called when the client will send no more commands. */
   close(): void {
     this.unblock();
+    this.#watched?.close();
     this.shared.clients.delete(this);
     this.shared.channels.forget(this);
     // A SUBSCRIBE may still be running, so unsubscribe again when it has finished.
@@ -208,37 +200,32 @@ export class Session implements Client {
   #watch(keys: Words): Promise<Reply> {
     if (this.#queue !== null) throw new RedisError('ERR WATCH inside MULTI is not allowed');
     keys.forEach(storeKeyOf);
-    const added = [...new Set(keys)].filter((key) => typeof this.#watched.get(key) !== 'number');
-    const watch = async (key: string) => {
-      const version = await this.#execution.versionOf(key).catch(errorReply);
-      this.#watched.set(key, version);
-      return version;
-    };
-    return this.#execution.alone(async () => {
-      const versions = await Promise.all(added.map(watch));
-      return versions.find((version) => typeof version !== 'number') ?? ok;
-    });
+    const watched = this.#watched ?? new WatchedKeys(this.shared.database);
+    this.#watched = watched;
+    return this.#execution.alone(() => watched.add(keys));
   }
 
   #exec(): Promise<Reply> {
     if (this.#queue === null) throw new RedisError('ERR EXEC without MULTI');
     const { calls, isBroken } = this.#queue;
-    const watched = new Map(this.#watched);
-    this.#endTransaction();
-    if (isBroken)
+    if (isBroken) {
+      this.#endTransaction();
       throw new RedisError('EXECABORT Transaction discarded because of previous errors.');
-    const run = (space: Keyspace): Reply => {
-      for (const [key, version] of watched) {
-        if (typeof version !== 'number') return version;
-        if (space.versionOf(key) !== version) return nullArray;
-      }
-      // As in Redis, the other commands take effect even if one fails.
-      return calls.map(({ command, args }) =>
+    }
+    // The keys stay watched until the transaction has ended.
+    const watched = this.#watched;
+    this.#watched = null;
+    this.#endTransaction();
+    // As in Redis, the other commands take effect even if one fails.
+    const run = (space: Keyspace): Reply =>
+      watched?.refusalIn(space) ??
+      calls.map(({ command, args }) =>
         replyOf(() => withoutWaiting(command.run(space, args, this))),
       );
-    };
-    const keys = [...new Set([...calls.flatMap(keysOf), ...watched.keys()])];
-    const reply = this.#execution.transact({ keys, use: useOf(calls), run });
+    const keys = [...new Set([...calls.flatMap(keysOf), ...(watched?.keys ?? [])])];
+    const commit = () => this.#execution.transact({ keys, use: useOf(calls), run });
+    const reply = watched?.hasMissingKeys ? watched.findDeletions().then(commit) : commit();
+    if (watched !== null) return this.#execution.holdBack(reply.finally(() => watched.close()));
     const mayChangeClient = calls.some(({ command }) =>
       ['instant', 'setting'].includes(command.kind),
     );
@@ -247,7 +234,8 @@ export class Session implements Client {
 
   #endTransaction(): void {
     this.#queue = null;
-    this.#watched.clear();
+    this.#watched?.close();
+    this.#watched = null;
   }
 }
 

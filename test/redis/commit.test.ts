@@ -2,10 +2,10 @@
 
 import { afterEach, expect, it, vi } from 'vitest';
 import { Commit } from '../../src/redis/commit.ts';
-import { Deadline } from '../../src/redis/key-order.ts';
+import { Deadline } from '../../src/redis/deadline.ts';
+import { Database } from '../../src/redis/execution.ts';
 import type { Keyspace, Store } from '../../src/redis/keyspace.ts';
 import { storageLimits } from '../../src/redis/storage/changes.ts';
-import { Logs } from '../../src/redis/storage/logs.ts';
 import { MemoryStore } from './memory-store.ts';
 
 afterEach(() => vi.restoreAllMocks());
@@ -23,6 +23,6 @@ it.each([
     now += runMs;
     for (const key of keys) space.has(key);
   };
-  await new Commit({ db, logs: new Logs(db), limits: storageLimits }, [], work).run(new Deadline());
+  await new Commit(new Database(db, storageLimits), [], work).run(new Deadline());
   expect(transaction.mock.calls.map(([, options]) => options?.timeoutMs)).toEqual(timeouts);
 });

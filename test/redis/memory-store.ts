@@ -26,6 +26,7 @@ export class MemoryStore implements Store {
   onWrite = async <Result>(write: () => Result, _keys: readonly string[]): Promise<Result> =>
     write();
   readonly #versions = new Map<string, number>();
+  readonly #writtenAt = new Map<string, number>();
   readonly #ttls = new Map<string, { expiresAt: Date }>();
   readonly #changes = new EventEmitter();
   #index = 1;
@@ -47,12 +48,6 @@ export class MemoryStore implements Store {
   async del(key: string) {
     await this.#ask(`del ${key}`);
     return this.onWrite(() => this.#write(key, null), [key]);
-  }
-
-  async incr(key: string, delta = 1) {
-    await this.#ask(`incr ${key}`);
-    const value = Number(new TextDecoder().decode(this.values.get(key))) + delta;
-    return { value, ...this.#write(key, Buffer.from(String(value)), { ttlMs: 'keep' }) };
   }
 
   async *scan({ prefix = '', after = '', limit = Number.POSITIVE_INFINITY } = {}) {
@@ -108,8 +103,8 @@ export class MemoryStore implements Store {
   }
 
   /** From now on. */
-  watch(): Changes {
-    const events = on(this.#changes, 'change');
+  watch({ key }: { readonly key?: string } = {}): Changes {
+    const events = on(this.#changes, key === undefined ? 'change' : `change ${key}`);
     const changes: Changes = {
       ready: this.#ask('watch'),
       cursor: '',
@@ -134,7 +129,7 @@ export class MemoryStore implements Store {
       index: this.#versions.get(key) ?? 1,
       term: 1,
       vector: {},
-      hlc: {},
+      hlc: { wallMs: this.#writtenAt.get(key) ?? 0, logical: 0 },
     } as never as NonNullable<ReadResult['version']>;
   }
 
@@ -145,8 +140,10 @@ export class MemoryStore implements Store {
     else this.values.set(key, value);
     this.writtenBytes += value?.length ?? 0;
     this.#versions.set(key, ++this.#index);
-    const version = { ...this.#versionOf(key), hlc: { wallMs: timeOfDay(), logical: 0 } };
-    this.#changes.emit('change', { key, value, version, cursor: '' });
+    this.#writtenAt.set(key, timeOfDay());
+    const version = this.#versionOf(key);
+    for (const name of ['change', `change ${key}`])
+      this.#changes.emit(name, { key, value, version, cursor: '' });
     return { version: this.#versionOf(key), acks: [], via: 'node1' };
   }
 

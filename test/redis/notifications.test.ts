@@ -68,8 +68,8 @@ describe('commands', () => {
 
   it('use the fast paths and no watch while notifications are off', async () => {
     const { store, sendAll, events } = await open('');
-    await sendAll('set a 1 | incr a');
-    expect([store.asked, await events()]).toEqual([['put a', 'incr a'], []]);
+    await sendAll('set a 1 | get a');
+    expect([store.asked, await events()]).toEqual([['put a', 'get a'], []]);
   });
 });
 
@@ -94,6 +94,14 @@ describe('expired', () => {
     await Promise.all([store.del('b'), store.del('d')]);
     await sendAll('del a b c d f');
     expect(await events()).toEqual([]);
+  });
+
+  it('is published if another program writes the key before the store has deleted it', async () => {
+    const { store, send, events } = await open('Ex');
+    await send('set a 1 ex 1');
+    await vi.advanceTimersByTimeAsync(1000);
+    await store.put('a', '2');
+    expect(await events()).toEqual(['expired a']);
   });
 
   it('comes before the events of a command that finds the key expired', async () => {

@@ -81,7 +81,6 @@ function migrateUntil(point: CrashPoint, db: Db): Promise<void> {
     const store: Store = {
       get: db.get.bind(db),
       del: db.del.bind(db),
-      incr: db.incr.bind(db),
       scan: db.scan.bind(db),
       watch: db.watch.bind(db),
       async put(key, value) {

@@ -15,7 +15,9 @@ const open = () => {
   return { store, gateway, send: clientOf(gateway) };
 };
 
-const sendAll = async (send: (line: string) => Promise<unknown>, lines: string) => {
+type Send = (line: string) => Promise<unknown>;
+
+const sendAll = async (send: Send, lines: string) => {
   const answers: unknown[] = [];
   for (const line of lines.split(' | ')) answers.push(await send(line));
   return answers;
@@ -24,12 +26,19 @@ const sendAll = async (send: (line: string) => Promise<unknown>, lines: string) 
 const keysUpTo = (count: number): string[] => Array.from({ length: count }, (_, at) => `k${at}`);
 
 describe('commands of one client', () => {
-  it('run side by side, and PING needs no cluster', async () => {
+  it('share one transaction, and PING needs no cluster', async () => {
     const { store, send } = open();
     store.gate = new Promise(() => undefined);
     for (const line of ['get a', 'set b 1', 'incr c']) void send(line);
     expect(await send('ping')).toBe('PONG');
-    expect(store.asked).toEqual(['get a', 'put b', 'incr c']);
+    await settled();
+    expect(store.asked).toEqual(['transaction']);
+  });
+
+  it('need no transaction if they come one by one', async () => {
+    const { store, send } = open();
+    await sendAll(send, 'get a | set b 1');
+    expect(store.asked).toEqual(['get a', 'put b']);
   });
 
   it('see what the client has written before', async () => {
@@ -43,7 +52,6 @@ describe('commands of one client', () => {
   it('do not fail because another one has failed', async () => {
     const { store, send } = open();
     store.values.set('a', Buffer.from('text'));
-    store.incr = () => Promise.reject(new DsysError({ code: 'not-a-number', message: 'no' }));
     const answers = await Promise.all(['incr a', 'get a'].map(send));
     expect(answers).toEqual(['ERR value is not an integer or out of range', 'text']);
   });
@@ -83,26 +91,28 @@ it('after a pause of the gateway, a command that had no effect starts again', as
 });
 
 describe('many keys', () => {
-  it('are divided among transactions of up to 128 keys', async () => {
+  it('are one transaction', async () => {
     const { store, send } = open();
-    const keys = keysUpTo(300);
+    const keys = keysUpTo(3000);
     expect(await send(`mset ${keys.map((key) => `${key} 1`).join(' ')}`)).toBe('OK');
-    expect(await send(`exists ${keys.join(' ')} k0`)).toBe(301);
+    expect(await send(`exists ${keys.join(' ')} k0`)).toBe(3001);
     expect(await send(`mget ${keys.join(' ')}`)).toEqual(keys.map(() => '1'));
-    expect(await send(`del ${keys.join(' ')} k0`)).toBe(300);
-    expect(store.transactionKeys).toEqual([128, 128, 44, 128, 128, 45, 128, 128, 44, 128, 128, 45]);
+    expect(await send(`del ${keys.slice(1000).join(' ')} k1000`)).toBe(2000);
+    expect(await send('flushall')).toBe('OK');
+    expect(store.transactionKeys).toEqual([3000, 3000, 3000, 2000, 1000]);
   });
 
-  it('and by size', async () => {
+  it('are refused if they do not fit into one', async () => {
     const { store, send } = open();
-    const value = 'x'.repeat(400_000);
-    await send(
-      `mset ${keysUpTo(5)
-        .map((key) => `${key} ${value}`)
-        .join(' ')}`,
-    );
-    expect(store.transactionKeys).toEqual([2, 2]);
-    expect(store.asked.at(-1)).toBe('put k4');
+    const large = keysUpTo(5).map((key) => `${key} ${'x'.repeat(400_000)}`);
+    expect(await send(`mset ${large.join(' ')}`)).toMatch(/^ERR /);
+    const keys = keysUpTo(16_385);
+    expect(await send(`mset ${keys.join(' 1 ')} 1`)).toMatch(/^ERR .* 16384 keys/);
+    expect(store.values.size).toBe(0);
+    for (const key of keys) store.values.set(key, Buffer.from(''));
+    expect(await send(`del ${keys.join(' ')}`)).toMatch(/^ERR .* 16384 keys/);
+    expect(await send('flushall')).toMatch(/^ERR .* 16384 keys .* dsys reset --yes$/);
+    expect(store.values.size).toBe(keys.length);
   });
 
   it('an error is found before anything is written', async () => {
@@ -110,21 +120,6 @@ describe('many keys', () => {
     const pairs = keysUpTo(200).map((key) => `${key} 1`);
     expect(await send(`mset ${pairs.join(' ')} k`)).toContain('wrong number of arguments');
     expect(store.values.size).toBe(0);
-  });
-
-  it('if only some were written, the outcome is unknown', async () => {
-    const { store, send } = open();
-    const { transaction } = store;
-    store.transaction = (callback) =>
-      store.transactionKeys.length === 1
-        ? Promise.reject(new DsysError({ code: 'unavailable', message: '' }))
-        : (transaction.call(store, callback) as never);
-    const answer = await send(
-      `mset ${keysUpTo(200)
-        .map((key) => `${key} 1`)
-        .join(' ')}`,
-    );
-    expect(answer).toMatch(/^UNKNOWN only 1 of 2 parts .*CLUSTERDOWN/);
   });
 });
 
@@ -145,6 +140,34 @@ describe('between MULTI and EXEC', () => {
       ['OK', 'OK'],
     ]);
   });
+
+  it.each([
+    ['one by one', (other: Send) => sendAll(other, 'set w 1 | del w')],
+    ['in a pipeline', (other: Send) => Promise.all(['rpush w 1', 'lpop w'].map(other))],
+    ['in MULTI', (other: Send) => sendAll(other, 'multi | set w 1 | del w | exec')],
+    ['by another program', (_: Send, db: MemoryStore) => db.put('w', '1').then(() => db.del('w'))],
+  ])('a watched key that is created and deleted %s prevents EXEC', async (_, change) => {
+    const { store, gateway, send } = open();
+    await send('watch w');
+    await change(clientOf(gateway), store);
+    expect((await sendAll(send, 'multi | set x 1 | exec')).at(-1)).toBeNull();
+    expect((await sendAll(send, 'watch w | multi | set x 1 | exec')).at(-1)).toEqual(['OK']);
+    expect(gateway.database.watchers.size).toBe(0);
+  });
+
+  it.each(['watch', 'version'])(
+    'the %s alone shows that another program has created and deleted a key',
+    async (source) => {
+      const { store, send } = open();
+      const { get, watch } = store;
+      if (source === 'version') store.watch = () => watch.call(store, { key: 'silent' });
+      else store.get = async (key) => ({ ...(await get.call(store, key)), version: null });
+      await send('watch w');
+      await store.put('w', '1');
+      await store.del('w');
+      expect((await sendAll(send, 'multi | exec')).at(-1)).toBeNull();
+    },
+  );
 
   it('a key whose WATCH has failed prevents EXEC until it is watched again', async () => {
     const { store, send } = open();
@@ -245,12 +268,18 @@ it('a message follows the earlier writes of its publisher', async () => {
   expect(messages).toEqual([['message', 'changed', 'a']]);
 });
 
-it('a value whose time has passed is deleted by the first command that reads it', async () => {
+it.each([
+  ['get a', null],
+  ['incr a', 1],
+  ['decrby a 2', -2],
+  ['append a x', 1],
+  ['setnx a 1', 1],
+  ['del a', 0],
+])('%s finds no value whose time has passed, although the store has it', async (line, reply) => {
   const { store, send } = open();
-  await send('set a 5');
-  const { get } = store;
-  store.get = async (key) => ({ ...(await get.call(store, key)), expiresAt: new Date(1) });
-  expect(await sendAll(send, 'get a | incr a')).toEqual([null, 1]);
+  await store.put('a', '5', { ttlMs: -1 });
+  expect(await send(line)).toBe(reply);
+  expect((await store.get('a')).expiresAt).toBeUndefined();
 });
 
 describe('scripts', () => {

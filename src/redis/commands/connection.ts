@@ -111,6 +111,12 @@ function killClients(space: Keyspace, options: Options, caller: Client): number 
   return clients.length;
 }
 
+const kill = keyless(-3, (space, [, ...words], client) => {
+  if (words.length > 1) return killClients(space, new Options(words), client);
+  if (killClients(space, new Options(['ADDR', ...words, 'SKIPME', 'NO']), client) > 0) return ok;
+  throw new RedisError('ERR No such client');
+});
+
 const unblock = keyless(-3, (_, [, word, reason = 'timeout'], { shared }) => {
   if (!/^(timeout|error)$/i.test(reason))
     throw new RedisError('ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
@@ -269,12 +275,8 @@ const notForScripts: Commands = {
   'client|maint_notifications': keyless(-3, () => ok),
   'client|info': keyless(2, (_, __, client) => text(lineOf(client))),
   'client|list': listClients,
-  'client|kill': keyless(-3, (space, [, ...words], client) => {
-    if (words.length > 1) return killClients(space, new Options(words), client);
-    if (killClients(space, new Options(['ADDR', ...words, 'SKIPME', 'NO']), client) > 0) return ok;
-    throw new RedisError('ERR No such client');
-  }),
-  'client|unblock': unblock,
+  'client|kill': { ...kill, kind: 'setting' },
+  'client|unblock': { ...unblock, kind: 'setting' },
   'config|get': keyless(-3, (_, [, ...names], { shared }) => ({
     pairs: [...parametersNamed(names, shared)],
   })),
@@ -290,7 +292,9 @@ export const connectionCommands: Commands = {
     return message ?? { status: 'PONG' };
   }),
   echo: keyless(2, (_, [message]) => message),
-  time: keyless(1, ({ now }) => [Math.floor(now / 1000), (now % 1000) * 1000].map(String)),
+  time: keyless(1, ({ now }) => [Math.floor(now / 1000), (now % 1000) * 1000].map(String), {
+    kind: 'setting',
+  }),
   select: keyless(2, (_, [number]) => {
     assertDatabase(number);
     return ok;

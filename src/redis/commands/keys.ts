@@ -14,14 +14,11 @@ import {
 } from '../command.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { integerOf, isLong, longOf } from '../numbers.ts';
-import { noSuchKey, ok, RedisError, type Reply, syntaxError, type Words } from '../resp.ts';
+import { noSuchKey, ok, RedisError, syntaxError, type Words } from '../resp.ts';
 import { copyOf } from '../values.ts';
 import { scanOptionsOf } from './collections.ts';
 
-const counting = {
-  keys: allKeys,
-  join: (counts: readonly Reply[]) => counts.reduce<number>((sum, count) => sum + Number(count), 0),
-};
+const counting = { keys: allKeys };
 const del = writes(-2, (space, keys) => keys.filter((key) => space.delete(key)).length, counting);
 const exists = reads(-2, (space, keys) => keys.filter((key) => space.has(key)).length, counting);
 
@@ -87,7 +84,13 @@ const flush = keyless(
   -1,
   (space, words) => {
     if (!isFlushOption(words)) throw syntaxError();
-    for (const key of keysLike(space, '*')) space.set(key, null);
+    const keys = keysLike(space, '*');
+    if (keys.length > limits.transactionKeysMax)
+      throw new RedisError(
+        `ERR dsys can delete ${limits.transactionKeysMax} keys at once, not ${keys.length}: nothing was ` +
+          'changed; to delete them in several steps, run dsys reset --yes',
+      );
+    for (const key of keys) space.set(key, null);
     return ok;
   },
   { kind: 'flush', usesOtherKeys: true },

@@ -1,7 +1,6 @@
 // Commands of strings, counters and bits.
 
 import { limits } from '../../core/model/limits.ts';
-import { DsysError } from '../../foundation/errors.ts';
 import {
   allKeys,
   type Command,
@@ -138,6 +137,10 @@ const getex = writes(-2, (space, [key, ...words]) => {
   return text;
 });
 
+/**
+ * Does not use the store's own increment. That ignores the clock, so it would add to a value that has expired
+ * but is not deleted yet.
+ */
 function increment(arity: 2 | 3, sign: bigint): Command {
   const deltaOf = ([, word]: Words): bigint => {
     const delta = word === undefined ? sign : sign * longOf(word);
@@ -151,24 +154,8 @@ function increment(arity: 2 | 3, sign: bigint): Command {
       space.replace(args[0], 'string', String(sum));
       return sum;
     },
-    { arity, fastPath: (args) => incrementOf(Number(deltaOf(args))) },
+    { arity, isSmall: true },
   );
-}
-
-/**
- * Uses the store's own increment. That handles only 53 bits and plain strings, so other cases fall back to
- * a transaction.
- */
-function incrementOf(delta: number): FastPath | null {
-  if (!Number.isSafeInteger(delta)) return null;
-  return async (db, key, limit) => {
-    try {
-      return (await db.incr(key, delta, limit)).value;
-    } catch (cause) {
-      if (cause instanceof DsysError && cause.code === 'not-a-number') return undefined;
-      throw cause;
-    }
-  };
 }
 
 function valuesOf(args: Words, command: string): [string, Value][] {
@@ -188,8 +175,7 @@ const mset = writes(
   {
     keys: [1, -1, 2],
     isBlind: true,
-    join: () => ok,
-    fastPath: (args) => putOf(assignmentOf(args), 'mset'),
+    fastPath: (args) => (args.length === 2 ? putOf(assignmentOf(args), 'mset') : null),
   },
 );
 
@@ -292,7 +278,6 @@ export const stringCommands: Commands = {
   getex,
   mget: reads(-2, (space, keys) => keys.map((key) => stringOrNull(space, key)), {
     keys: allKeys,
-    join: (replies) => replies.flat(),
   }),
   mset,
   msetnx,

@@ -36,8 +36,8 @@ export interface EncodingOptions {
 }
 
 /**
- * The limits that decide how a collection is stored. Tests use smaller ones, so that a few commands reach
- * every form.
+ * The limits that decide how values are stored. Tests use smaller ones, so that a few commands reach every
+ * form.
  */
 export const storageLimits = {
   /**
@@ -51,6 +51,8 @@ export const storageLimits = {
   /** A log may exceed twice the size of its collection by this much. */
   slackBytes: 256 << 10,
   collectionBytesMax: 256 << 20,
+  /** The maximum number of keys in a transaction that several commands share. */
+  sharedKeysMax: 1024,
 };
 export type StorageLimits = Readonly<typeof storageLimits>;
 

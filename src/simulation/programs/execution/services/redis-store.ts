@@ -2,20 +2,18 @@
 // the commands on both. Every call ends within the event that has made it, and takes no simulated time.
 
 import { EventEmitter, on } from 'node:events';
-import { formatDecimal, parseDecimal } from '../../../../core/data/merges.ts';
 import type {
   Change,
   Changes,
   Entry,
-  IncrementResult,
   PutOptions,
   ReadResult,
   ScanOptions,
+  WatchOptions,
   WriteResult,
 } from '../../../../database/client/api.ts';
 import { textOf } from '../../../../database/client/dispatch/requests.ts';
 import { encodeValue, parseValue } from '../../../../database/client/json-values.ts';
-import { DsysError } from '../../../../foundation/errors.ts';
 import type { Store, StoreTransaction } from '../../../../redis/keyspace.ts';
 import type { Guest } from '../../../guest/guest.ts';
 import type { Item, RedisData, Write } from './redis-data.ts';
@@ -52,14 +50,6 @@ export class RedisStore implements Store {
     return this.#write({ key, value: null });
   }
 
-  async incr(key: string, delta = 1): Promise<IncrementResult> {
-    const item = this.#data.get(key);
-    const value = (item === undefined ? 0 : (parseDecimal(item.value) ?? Number.NaN)) + delta;
-    if (!Number.isSafeInteger(value))
-      throw new DsysError({ code: 'not-a-number', message: `${key} is not a whole number` });
-    return { value, ...this.#write({ key, value: formatDecimal(value), ttlMs: 'keep' }) };
-  }
-
   async *scan({ prefix = '', after = '', limit }: ScanOptions = {}): AsyncGenerator<Entry> {
     const keys = this.#data.keys.filter((key) => key.startsWith(prefix) && key > after).sort();
     const entries = keys.flatMap((key) => {
@@ -94,9 +84,12 @@ export class RedisStore implements Store {
     }
   }
 
-  /** Reports the changes of all keys from now on. It never fails, so it needs no cursor. */
-  watch(): Changes {
-    const events = on(this.#changes, 'change');
+  /**
+   * Reports the changes of all keys from now on. It never fails, so it needs no cursor. A watch of one key
+   * reports nothing: it is meant for the writes of other programs, and only the gateway writes here.
+   */
+  watch({ key }: WatchOptions = {}): Changes {
+    const events = on(this.#changes, key === undefined ? 'change' : 'change by another program');
     const changes: Changes = {
       ready: Promise.resolve(),
       cursor: '',
@@ -110,7 +103,7 @@ export class RedisStore implements Store {
       },
       [Symbol.asyncIterator]: () => changes,
     };
-    this.#sweepAfter(0);
+    if (key === undefined) this.#sweepAfter(0);
     return changes;
   }
 

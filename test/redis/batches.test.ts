@@ -1,0 +1,132 @@
+// Which commands share a transaction, which wait for each other, and for how long.
+
+import { afterEach, describe, expect, it, vi } from 'vitest';
+import { DsysError } from '../../src/foundation/errors.ts';
+import { Gateway } from '../../src/redis/session.ts';
+import { clientOf, MemoryStore } from './memory-store.ts';
+
+afterEach(() => void vi.useRealTimers());
+
+const settled = () => new Promise((resolve) => setImmediate(resolve));
+
+function open() {
+  const store = new MemoryStore();
+  const gateway = new Gateway(store);
+  /** The keys of each write that has reached the store. */
+  const writes: string[] = [];
+  store.onWrite = async (write, keys) => {
+    writes.push(keys.join(' '));
+    return write();
+  };
+  return { store, gateway, writes, send: clientOf(gateway), other: clientOf(gateway) };
+}
+
+describe('a pipeline', () => {
+  it('commits together', async () => {
+    const { writes, send } = open();
+    await Promise.all(['hset data a b', 'expire data 600', 'set ready 1', 'incr n'].map(send));
+    expect(writes).toEqual(['data ready n']);
+  });
+
+  it('does not overtake an earlier command of its connection', async () => {
+    const { store, send, other } = open();
+    store.onWrite = (write, keys) =>
+      keys.includes('data') ? new Promise(() => undefined) : Promise.resolve(write());
+    void send('set data 1');
+    await settled();
+    void send('set ready 1');
+    await settled();
+    expect([...store.values.keys()]).toEqual([]);
+    expect(await other('set unrelated 1')).toBe('OK');
+  });
+
+  it('reads one moment, and needs no transaction if nothing changes', async () => {
+    const { store, send } = open();
+    await send('mset data 1 ready 1');
+    const read = () => Promise.all(['get ready', 'get data'].map(send));
+    expect(await read()).toEqual(['1', '1']);
+    expect(store.transactionKeys).toEqual([2]);
+    // The read of `data` arrives first, and then another program writes both keys.
+    const { get } = store;
+    store.get = async (key) => {
+      if (key === 'ready') {
+        await settled();
+        store.get = get;
+        for (const each of ['data', 'ready']) await store.put(each, '2');
+      }
+      return get.call(store, key);
+    };
+    expect(await read()).toEqual(['2', '2']);
+  });
+
+  it('shares a transaction with those of other clients, until one has failed', async () => {
+    const { store, writes, send, other } = open();
+    const both = () =>
+      Promise.all([...['set a 1', 'set b 1'].map(send), ...['set c 1', 'incr d'].map(other)]);
+    await both();
+    expect(writes.splice(0)).toEqual(['a b c d']);
+    const { onWrite } = store;
+    store.onWrite = (write, keys) =>
+      keys.includes('a')
+        ? Promise.reject(new DsysError({ code: 'unavailable', message: '' }))
+        : onWrite(write, keys);
+    await both();
+    expect((await both()).slice(2)).toEqual(['OK', 2]);
+  });
+
+  it('cannot take the element that it pushes for a blocked client', async () => {
+    const { send, other } = open();
+    const blocked = other('blpop q 0');
+    await settled();
+    const replies = await Promise.all(['rpush q a', 'lpop q', 'rpush q b', 'lpop q'].map(send));
+    expect(replies).toEqual([1, null, 1, 'b']);
+    expect(await blocked).toEqual(['q', 'a']);
+  });
+});
+
+it.each([['keys *'], ['eval', "return redis.call('keys', '*')", '0']])(
+  'no write takes effect while %s lists keys',
+  async (...words) => {
+    const { store, send, other } = open();
+    await send('mset a 1 z 1');
+    const { scan } = store;
+    let renamed: Promise<unknown> | undefined;
+    store.scan = async function* (options) {
+      for await (const entry of scan.call(store, options)) {
+        yield entry;
+        renamed ??= other('rename z b');
+        await settled();
+      }
+    };
+    expect(await send(words.length === 1 ? words.join('') : words)).toEqual(['a', 'z']);
+    expect(await renamed).toBe('OK');
+  },
+);
+
+describe('the timeout', () => {
+  /** Sends a command while another one is running. Returns the timeouts that they get. */
+  async function timeoutsIf(end: () => Promise<unknown>): Promise<unknown[]> {
+    vi.useFakeTimers({ toFake: ['performance'] });
+    const { store, send } = open();
+    const put = vi.spyOn(store, 'put');
+    store.onWrite = async (write) => {
+      await settled();
+      await settled();
+      vi.advanceTimersByTime(1100);
+      return end().then(write);
+    };
+    const first = send('set a 1');
+    await settled();
+    await Promise.all([first, send('set a 2')]);
+    return put.mock.calls.map(([, , options]) => options);
+  }
+
+  it('starts again when the command before has its response', async () => {
+    expect(await timeoutsIf(async () => null)).toEqual([{ timeoutMs: 2000 }, { timeoutMs: 2000 }]);
+  });
+
+  it('does not start again when the cluster is silent', async () => {
+    const silence = () => Promise.reject(new DsysError({ code: 'timeout', message: '' }));
+    expect(await timeoutsIf(silence)).toEqual([{ timeoutMs: 2000 }, { timeoutMs: 900 }]);
+  });
+});
