@@ -1,6 +1,7 @@
 // Finds the links that the reader of a mail could follow. Images and namespaces are left out.
 
-const url = /https?:\/\/[^\s<>"']*[^\s<>"'.,)\]]/g;
+/** Punctuation after a URL is not part of it, except for a parenthesis that it has opened, as in `A_(b)`. */
+const url = /https?:\/\/[^\s<>"']*(?:[^\s<>"'.,)\]]|(?<=\([^\s<>"'():]{0,200})\))/g;
 const anchor = /<a\s(?:[^<>]*?\s)?href\s*=\s*(?:"([^"]*)"|'([^']*)'|([^\s>]+))/gi;
 const invisible = /<style\b[^<]*|<[^<>]*>/gi;
 const reference = /&(?:amp|#(\d{1,5})|#x([\da-f]{1,4}));/gi;

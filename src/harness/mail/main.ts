@@ -3,6 +3,7 @@
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import { buffer } from 'node:stream/consumers';
+import { domainToASCII } from 'node:url';
 import { SMTPServer } from 'smtp-server';
 import { host } from '../../cluster/services/placeholders.ts';
 import { waitUntil } from '../../cluster/wait-until.ts';
@@ -20,6 +21,11 @@ async function describe(mail: Mail) {
   return { to: mail.to, from, subject, text, html, links: listLinks(text, html) };
 }
 
+/** smtp-server decodes a domain such as xn--bcher-kva.example, so both spellings must find its mail. */
+function normalized(address: string): string {
+  return address.toLowerCase().replace(/(?<=@)[^@]+$/, (domain) => domainToASCII(domain) || domain);
+}
+
 async function respond(query: URLSearchParams, response: ServerResponse): Promise<void> {
   const { to, wait = '0', ...others } = Object.fromEntries(query);
   const send = (status: number, body: object) =>
@@ -28,8 +34,7 @@ async function respond(query: URLSearchParams, response: ServerResponse): Promis
       .end(`${JSON.stringify(body)}\n`);
   if (!/^\d+$/.test(wait) || Object.keys(others).length > 0)
     return send(400, { error: 'the parameters are to=ADDRESS and wait=COUNT' });
-  const isWanted = (address: string) =>
-    to === undefined || address.toLowerCase() === to.toLowerCase();
+  const isWanted = (address: string) => to === undefined || normalized(address) === normalized(to);
   const ask = () => {
     const found = mails.filter((mail) => mail.to.some(isWanted));
     return found.length < Number(wait) ? null : found;
@@ -53,6 +58,8 @@ new SMTPServer({
   hidePIPELINING: true,
   disableReverseLookup: true,
   authOptional: true,
+  // Test addresses are often not valid on the Internet, such as ann@my_host.test.
+  lenientAddressParsing: true,
   size: mailBytesMax,
   rejectOversized: true,
   onAuth: (_, __, done) => done(null, { user: 'anyone' }),

@@ -1,5 +1,6 @@
 # yaml-language-server: $schema=../../dsys.schema.json
-# An SMTP server that accepts every mail, with any password or none, and delivers nothing. It comes with dsys.
+# An SMTP server that accepts mail for any NAME@DOMAIN, with any password or none, and delivers nothing.
+# It comes with dsys.
 
 services:
   mail:

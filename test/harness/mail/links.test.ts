@@ -23,3 +23,7 @@ it.each([
 it('takes plain text as it is, without the punctuation after a link', () => {
   expect(listLinks('Open (http://a.test/?a&amp;b).', '')).toEqual(['http://a.test/?a&amp;b']);
 });
+
+it('keeps a parenthesis that the link itself has opened', () => {
+  expect(listLinks('See (http://a.test/A_(b)).', '')).toEqual(['http://a.test/A_(b)']);
+});
