@@ -31,6 +31,7 @@ import { type HistoryResult, withFindings } from '../src/verification/checkers/r
 export default class Check extends DsysCommand<typeof Check> {
   static override summary = 'check a recorded history against a consistency model';
   static override group = 'results';
+  static override mayBeEmpty = ['--initial'];
   static override args = {
     file: Args.string({
       name: 'RUN',

@@ -13,6 +13,7 @@ export default class Completion extends DsysCommand<typeof Completion> {
     'example into ~/.bashrc, put the second into ~/.zshrc after compinit, or run the third once. ' +
     'dsys must be on the PATH.';
   static override group = 'more';
+  static override mayBeEmpty = ['--line'];
   static override args = {
     shell: Args.string({
       required: true,

@@ -2,16 +2,18 @@
 
 import { kindOf } from '../src/cluster/cluster.ts';
 import { deleteKeys } from '../src/cluster/data/delete-keys.ts';
-import { advice, dsys, usageError } from '../src/foundation/errors.ts';
-import { formatAdvice } from '../src/foundation/invocation.ts';
+import { advice, type DsysError, dsys, usageError } from '../src/foundation/errors.ts';
 import { count } from '../src/foundation/phrases.ts';
 import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
 import { presentWrite, runOperation, tryToRead } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { dataFlags, fenceFlag, ifVersionFlag, yesFlag } from '../src/ui/cli/flags.ts';
-import type { CommandResult, Output } from '../src/ui/cli/output.ts';
+import type { CommandResult } from '../src/ui/cli/output.ts';
 import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
 import { printable } from '../src/ui/terminal/text.ts';
+
+/** Users of Redis and of shells expect `user:*` to be a pattern. */
+const pattern = /^[^*]+\*$/;
 
 export default class Del extends DsysCommand<typeof Del> {
   static override summary = 'delete a key, or all keys with a prefix';
@@ -40,11 +42,9 @@ export default class Del extends DsysCommand<typeof Del> {
     const { key } = input.args;
     const { prefix } = input.flags;
     if (key !== undefined && prefix === undefined) return deleteOne(key, input);
-    if (key === undefined && prefix) return deleteMany(prefix, input);
+    if (key === undefined && prefix !== undefined) return deleteMany(prefix, input);
     throw usageError(
-      prefix === ''
-        ? 'the prefix is empty, so it matches all keys'
-        : 'del needs either KEY or --prefix',
+      'del needs either KEY or --prefix',
       advice`use ${dsys`del KEY`} or ${dsys`del --prefix PREFIX`}`,
     );
   }
@@ -57,16 +57,11 @@ async function deleteOne(
   const condition = flags['if-version'] === undefined ? {} : { ifVersion: flags['if-version'] };
   // The response to a delete does not say whether the key existed. Only a key that looks like a pattern is
   // read first, because a read also appears in recordings, and uses up a fault that counts requests.
-  const isPattern = /[*?]/.test(key) && !output.json && !output.quiet;
-  const before = isPattern ? await tryToRead(key, flags) : null;
-  const shown = await presentWrite({ key, flags, output, served }, (db, options) =>
+  if (served === undefined && pattern.test(key) && (await tryToRead(key, flags))?.found === false)
+    throw notAPattern(key, 'no key has this name');
+  return presentWrite({ key, flags, output, served }, (db, options) =>
     db.del(key, { ...options, ...condition }),
   );
-  if (before?.found === false && shown.failure === undefined) {
-    output.note(`key ${JSON.stringify(key)} did not exist`);
-    explainStar(key, output);
-  }
-  return shown;
 }
 
 async function deleteMany(
@@ -86,7 +81,7 @@ async function deleteMany(
     (db, options) => deleteKeys(db, { ...options, prefix }),
     cluster,
   );
-  if (keys === 0) explainStar(prefix, output);
+  if (keys === 0 && pattern.test(prefix)) throw notAPattern(prefix, 'no key has this prefix');
   return {
     json: { outcome: 'ok', prefix, keys, consistency: flags.consistency, durationMs },
     text: () => [`deleted ${count(keys, 'key')} ${which}`],
@@ -94,9 +89,9 @@ async function deleteMany(
   };
 }
 
-/** Users of Redis and of shells expect `user:*` to be a pattern. */
-function explainStar(text: string, output: Output): void {
-  const [, prefix] = /^([^*]+)\*$/.exec(text) ?? [];
-  if (prefix === undefined) return;
-  output.note(formatAdvice(advice`  → * is not a wildcard; use ${dsys`del --prefix ${prefix}`}`));
+function notAPattern(text: string, why: string): DsysError {
+  return usageError(
+    `* is not a wildcard in ${JSON.stringify(text)}, and ${why}; nothing was deleted`,
+    advice`to delete many keys, use ${dsys`del --prefix ${text.slice(0, -1)}`}`,
+  );
 }

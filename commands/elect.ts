@@ -3,6 +3,7 @@
 
 import { openCluster } from '../src/cluster/cluster.ts';
 import { withConnection } from '../src/cluster/connection.ts';
+import { advice, DsysError, dsys, usageError } from '../src/foundation/errors.ts';
 import { holdLock } from '../src/ui/cli/cluster/hold-lock.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
@@ -28,15 +29,20 @@ export default class Elect extends DsysCommand<typeof Elect> {
       helpValue: 'VALUE',
     }),
     ttl: timeFlag({ description: 'resign if this process stops answering (default 10s)' }),
-    timeout: timeFlag({ description: 'how long to wait (default: no limit)' }),
+    timeout: timeFlag({ description: 'how long the candidate waits (default: no limit)' }),
   };
   static override examples = ['<%= config.bin %> elect scheduler --candidate "$(hostname)"'];
 
   async execute(input: Input<typeof Elect>): Promise<CommandResult> {
     const { args, flags, output, served } = input;
     const { candidate } = flags;
-    if (candidate === undefined) return showWinners(input);
-    return holdLock({ lock: args.name, candidate, command: [], flags, output, served });
+    if (candidate !== undefined)
+      return holdLock({ lock: args.name, candidate, command: [], flags, output, served });
+    if ((flags.timeout ?? flags.ttl) === undefined) return showWinners(input);
+    throw usageError(
+      '--timeout and --ttl need --candidate; without one, elect shows the winners until Ctrl-C',
+      advice`add --candidate VALUE, or see the present winner: ${dsys`locks`}`,
+    );
   }
 }
 
@@ -52,6 +58,9 @@ async function showWinners(input: Input<typeof Elect>): Promise<CommandResult> {
         await served?.stream?.drained();
       }
     });
-  await interruptible(observe, served);
+  await interruptible(observe, served).catch((cause: unknown) => {
+    const isStopped = cause instanceof DsysError && cause.code === 'interrupted';
+    throw isStopped ? cause.with({ message: 'stopped watching', hint: '' }) : cause;
+  });
   return noOutput;
 }

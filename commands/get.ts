@@ -9,7 +9,13 @@ import type { ReadResult } from '../src/database/client/api.ts';
 import { dsys } from '../src/foundation/errors.ts';
 import { readJump } from '../src/foundation/home/clock-file.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import { type DataFlags, evidence, keyNotFound, runOperation } from '../src/ui/cli/cluster/data.ts';
+import {
+  type DataFlags,
+  evidence,
+  keyNotFound,
+  runOperation,
+  versionText,
+} from '../src/ui/cli/cluster/data.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { dataFlags, fenceFlag, keyArgument } from '../src/ui/cli/flags.ts';
 import type { CommandResult, Output } from '../src/ui/cli/output.ts';
@@ -50,7 +56,7 @@ export default class Get extends DsysCommand<typeof Get> {
     if (value === null) return { json, text: () => [], names: [], failure: keyNotFound(key) };
     if (output.json) return { json, text: () => [], names: [] };
     const evident = `${flags.consistency} ${evidence(durationMs, via)}`;
-    output.note(`OK ${printable(key)} version ${version?.index ?? 0} ${evident}`);
+    output.note(`OK ${printable(key)} ${versionText(version ?? { index: 0 })} ${evident}`);
     if (result.expiresAt) output.note(expiryText(result.expiresAt));
     if (siblings !== undefined) return presentSiblings(key, { json, result, output });
     const isLine = text !== null && process.stdout.isTTY;

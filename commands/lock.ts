@@ -13,6 +13,7 @@ export default class Lock extends DsysCommand<typeof Lock> {
     'Pass --fence "$DSYS_LOCK_NAME:$DSYS_LOCK_TOKEN" to all reads and writes: they are refused ' +
     'once a later holder has used the key.';
   static override group = 'data';
+  static override mayBeEmpty = ['COMMAND'];
   static override args = {
     name: Args.string({ name: 'NAME', required: true, ignoreStdin: true, description: 'the lock' }),
     command: Args.string({

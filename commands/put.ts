@@ -11,8 +11,9 @@ import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Put extends DsysCommand<typeof Put> {
   static override summary = 'write a value';
-  static override description = 'An empty pipe stores an empty value, with a warning.';
+  static override description = "To store an empty value, pass ''. An empty stdin is refused.";
   static override group = 'data';
+  static override mayBeEmpty = ['VALUE'];
   static override args = {
     key: keyArgument,
     value: Args.string({
@@ -41,9 +42,6 @@ export default class Put extends DsysCommand<typeof Put> {
 
   async execute({ args, flags, output, served }: Input<typeof Put>): Promise<CommandResult> {
     const value = served?.value ?? (await readValue(args.value, args.key));
-    // A failed command before the pipe looks the same as a script that wants an empty value.
-    if (value.length === 0 && args.value !== '')
-      output.note('warning: stdin is empty, so the value is empty');
     const condition = flags['if-version'] === undefined ? {} : { ifVersion: flags['if-version'] };
     const expiry = flags.ttl === undefined ? {} : { ttlMs: flags.ttl };
     const context = flags.context === undefined ? {} : { context: flags.context };

@@ -14,6 +14,7 @@ export default class Replay extends DsysCommand<typeof Replay> {
     'command in the file.';
   static override usage = 'replay FILE [FLAGS] [-- COMMAND...]';
   static override group = 'results';
+  static override mayBeEmpty = ['COMMAND'];
   static override args = {
     file: Args.string({
       name: 'FILE',

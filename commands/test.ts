@@ -68,6 +68,7 @@ export default class Test extends DsysCommand<typeof Test> {
     'its defaults: 60 s, 5 operations per second, one client for each node, a timeout of 5 s.';
   static override usage = 'test WORKLOAD [FLAGS] -- PROGRAM...';
   static override group = 'code';
+  static override mayBeEmpty = ['WORKLOAD'];
   static override args = {
     // The workload and the program are one argument, because oclif allows no optional argument before a
     // list.

@@ -3,7 +3,15 @@
 import { type Cluster, openCluster } from '../src/cluster/cluster.ts';
 import { withConnection } from '../src/cluster/connection.ts';
 import { jsonValue } from '../src/cluster/data/json-fields.ts';
-import type { ScriptRead, StepWarning, TxnStep } from '../src/cluster/data/txn.ts';
+import {
+  parseLine,
+  parsePair,
+  parseScript,
+  runScript,
+  runStep,
+  type ScriptRead,
+  type TxnStep,
+} from '../src/cluster/data/txn.ts';
 import type { Fence, TransactionOptions } from '../src/database/client/api.ts';
 import { readGivenFile } from '../src/foundation/atomic-files.ts';
 import { advice, DsysError, dsys, exitCodes, usageError } from '../src/foundation/errors.ts';
@@ -21,6 +29,8 @@ const pairs = (description: string) =>
 
 export default class Txn extends DsysCommand<typeof Txn> {
   static override summary = 'change several keys at once, or none';
+  static override description =
+    'If the key or the value of a flag contains =, put the key in double quotes.';
   static override group = 'data';
   static override args = {
     file: Args.string({
@@ -40,6 +50,7 @@ export default class Txn extends DsysCommand<typeof Txn> {
   };
   static override examples = [
     '<%= config.bin %> txn --check stock=5 --put stock=4 --put order:1=Alice',
+    `<%= config.bin %> txn --put '"token:YQ=="=Ann'`,
     'echo "incr visits" | <%= config.bin %> txn -',
   ];
 
@@ -48,7 +59,11 @@ export default class Txn extends DsysCommand<typeof Txn> {
       ? stepsOfFlags(flags)
       : await readSteps(args.file, flags);
     if (steps === null) return askSteps(flags, output);
-    return presentTransaction(flags, steps, output, served?.cluster);
+    if (steps.length > 0) return presentTransaction(flags, steps, output, served?.cluster);
+    throw usageError(
+      'the transaction has no steps',
+      advice`use ${dsys`txn --put KEY=VALUE`}, or see ${dsys`txn --help`}`,
+    );
   }
 }
 
@@ -64,7 +79,6 @@ interface TransactionFlags {
 
 /** The timeout of an interactive transaction, because a person needs more time than a program. */
 const conversationMs = 60 * 60 * 1000;
-const printedWarningsMax = 10;
 
 /** Reads the steps from the flags, a file or stdin. Returns null if they must be asked for interactively. */
 async function readSteps(
@@ -74,25 +88,20 @@ async function readSteps(
   const steps = stepsOfFlags(flags);
   if (steps.length > 0 && file === undefined) return steps;
   if (steps.length > 0) throw usageError('a file and flags cannot be combined', 'use one of them');
-  const { parseScript } = await import('../src/cluster/data/txn.ts');
   if (file !== undefined && file !== '-')
     return parseScript(readGivenFile(file, 'a transaction, or - for stdin'));
   if (file === '-' || hasPipedInput()) {
     return parseScript(decodeText(await readStandardInput(), 'stdin'));
   }
   const { canAsk } = await import('../src/ui/terminal/prompts.ts');
-  if (canAsk()) return null;
-  throw usageError(
-    'the transaction has no steps',
-    advice`use ${dsys`txn --put KEY=VALUE`}, or see ${dsys`txn --help`}`,
-  );
+  return canAsk() ? null : [];
 }
 
 function stepsOfFlags(flags: TransactionFlags): readonly TxnStep[] {
   return [
-    ...(flags.check ?? []).map((pair) => stepOf('check', pair)),
+    ...(flags.check ?? []).map((pair) => parsePair('check', pair)),
     ...(flags.get ?? []).map((key): TxnStep => ({ kind: 'get', key, value: '' })),
-    ...(flags.put ?? []).map((pair) => stepOf('put', pair)),
+    ...(flags.put ?? []).map((pair) => parsePair('put', pair)),
     ...(flags.del ?? []).map((key): TxnStep => ({ kind: 'del', key, value: '' })),
   ];
 }
@@ -103,12 +112,6 @@ async function presentTransaction(
   output: Output,
   opened?: Cluster,
 ): Promise<CommandResult> {
-  const { runScript } = await import('../src/cluster/data/txn.ts');
-  const warnings = steps.flatMap(({ warning }) => warning ?? []);
-  // They are printed first, because a misread line may be the reason why the transaction fails.
-  printWarnings(warnings);
-  const listed = warnings.map(({ message, hints }) => ({ message, hint: hints.join('; ') }));
-  const noted = listed.length === 0 ? {} : { warnings: listed };
   try {
     const writes = steps.some(({ kind }) => ['put', 'del', 'incr'].includes(kind));
     const cluster =
@@ -116,20 +119,19 @@ async function presentTransaction(
     const { reads, txnId } = await withConnection(cluster, (db) =>
       runScript(db, steps, optionsOf(flags)),
     );
-    const json = { outcome: 'ok', committed: true, reads: reads.map(readJson), txnId, ...noted };
+    const json = { outcome: 'ok', committed: true, reads: reads.map(readJson), txnId };
     const done = txnId === null ? 'OK nothing was written' : `OK committed as ${txnId}`;
     return { json, text: () => [...reads.map(readLine), done], names: reads.map(({ key }) => key) };
   } catch (cause) {
     const failure = asDsysError(cause);
     if (failure.code === 'internal' || failure.exitCode === exitCodes.notFound) throw failure;
-    const json = { outcome: failure.outcome, committed: false, reads: [], txnId: null, ...noted };
+    const json = { outcome: failure.outcome, committed: false, reads: [], txnId: null };
     return { json, text: () => [], names: [], failure };
   }
 }
 
 /** Each step is executed when it is typed, and all of them are committed at the end. */
 async function askSteps(flags: TransactionFlags, output: Output): Promise<CommandResult> {
-  const { parseLine, runStep } = await import('../src/cluster/data/txn.ts');
   const { askText } = await import('../src/ui/terminal/prompts.ts');
   output.note(
     'get KEY, put KEY VALUE, del KEY, incr KEY [N], check KEY VALUE\nthen commit or abort',
@@ -143,7 +145,6 @@ async function askSteps(flags: TransactionFlags, output: Output): Promise<Comman
         if (line === 'abort') throw aborted();
         try {
           const step = parseLine(line);
-          if (step?.warning) printWarnings([step.warning]);
           const read = step && (await runStep(tx, step));
           if (read !== null) output.line(readLine(read));
         } catch (cause) {
@@ -158,13 +159,6 @@ async function askSteps(flags: TransactionFlags, output: Output): Promise<Comman
   return noOutput;
 }
 
-function printWarnings(warnings: readonly StepWarning[]): void {
-  for (const { message, hints } of warnings.slice(0, printedWarningsMax))
-    process.stderr.write(`warning: ${message}\n${hints.map((hint) => `  ${hint}\n`).join('')}`);
-  const more = warnings.length - printedWarningsMax;
-  if (more > 0) process.stderr.write(`warning: ${more} more; --json lists all of them\n`);
-}
-
 function optionsOf({ fence, timeout }: TransactionFlags): TransactionOptions {
   return { ...(fence && { fence }), ...(timeout !== undefined && { timeoutMs: timeout }) };
 }
@@ -176,12 +170,6 @@ function readLine({ key, found, text, value }: ScriptRead): string {
 
 function readJson({ key, value, text, version }: ScriptRead): object {
   return { key, ...jsonValue(value, text), version };
-}
-
-function stepOf(kind: 'check' | 'put', pair: string): TxnStep {
-  const at = pair.indexOf('=');
-  if (at > 0) return { kind, key: pair.slice(0, at), value: pair.slice(at + 1) };
-  throw usageError(`--${kind} ${JSON.stringify(pair)} has no value`, `use --${kind} KEY=VALUE`);
 }
 
 function aborted(): DsysError {

@@ -54,7 +54,7 @@ export const errorCodes = {
   'start-failed': facts(1, false, 'a node did not start; the message has its last log lines'),
   'not-ready': facts(3, true, 'the cluster was not ready in time'),
   unavailable: facts(3, true, 'too few replicas are reachable for this consistency level'),
-  'not-at-all': facts(3, false, 'committed by a quorum, but not yet applied by every replica'),
+  'not-at-all': facts(2, false, 'committed by a quorum, but not yet applied by every replica'),
   overloaded: facts(3, true, 'a limit was reached and nothing was done; retry later'),
   'condition-failed': facts(1, false, '--if-version did not match; nothing was written'),
   'not-a-number': facts(1, false, 'the value to increment is not a whole number'),
@@ -237,8 +237,10 @@ export class DsysError extends Error {
     return errorOf({ code, message, hint, outcome, details, cause: this, ...changes });
   }
 
+  /** A script may repeat what has failed or was unavailable, so an unknown outcome never has their codes. */
   get exitCode(): number {
-    return errorCodes[this.code].exit;
+    const { exit } = errorCodes[this.code];
+    return this.outcome === 'unknown' && exit < exitCodes.bug ? exitCodes.unknown : exit;
   }
 }
 

@@ -13,7 +13,7 @@ const lab = await Lab.open();
 
 beforeAll(async () => {
   vi.stubEnv('DSYS_HOME', lab.home);
-  vi.stubEnv('DSYS_CLUSTER', '');
+  vi.stubEnv('DSYS_CLUSTER', undefined);
   expect((await lab.up('--nodes', '2', '--partitions', '1')).code).toBe(0);
   await lab.run(['slow', 'node1', '1ms']);
   await lab.run(['down']);

@@ -60,13 +60,37 @@ test.each([
   expect(await run('incr n')).toMatchObject({ code: 1, stderr: expect.stringMatching(text) });
 });
 
+test('a command that fails before the pipe changes nothing', async () => {
+  await run('put config important');
+  for (const line of ['put config', 'put config -', 'txn', 'txn -'])
+    expect((await run(line, '')).code).toBe(64);
+  expect((await run('txn', 'check config=other\nput config new')).code).toBe(64);
+  expect((await run('get config')).stdout).toBe('important');
+  await lab.succeed(['put', 'config', '', ...patiently]);
+  expect(await run('get config')).toMatchObject({ code: 0, stdout: '' });
+});
+
+test('a write at one has no version yet', async () => {
+  expect((await run('put fast x -c one')).stdout).toContain('version unmerged one');
+  expect(JSON.parse((await run('put fast x -c one --json')).stdout).version.index).toBe(-1);
+});
+
+test('elect refuses a timeout that it would ignore', async () => {
+  expect(await run('elect job')).toMatchObject({
+    code: 64,
+    stderr: expect.stringContaining('need --candidate'),
+  });
+});
+
 test('del says that * is not a wildcard, and reads no other key first', async () => {
   for (const key of ['k:1', 'k:2', 'k']) await run(`put ${key} x`);
-  expect(await run('del k:*')).toMatchObject({
-    code: 0,
-    stdout: expect.stringMatching(/^OK k:\* /),
-    stderr: expect.stringMatching(/^key "k:\*" did not exist\n.*dsys del --prefix k:\n$/),
-  });
+  for (const line of ['del k:*', 'del --prefix k:*'])
+    expect(await run(line)).toMatchObject({
+      code: 64,
+      stderr: expect.stringMatching(/not a wildcard.*\n.*dsys del --prefix k:\n$/),
+    });
+  await run('put route:* x');
+  expect((await run('del route:*')).code).toBe(0);
   for (const key of ['k:2', 'missing'])
     expect(await run(`del ${key}`)).toMatchObject({ code: 0, stderr: '' });
 });

@@ -72,14 +72,14 @@ describe('kill', () => {
   it('on one node makes a write at `all` fail, which says that it was committed and names the node', async () => {
     await lab.run(['kill', 'node3']);
     const put = await lab.json(['put', 'k', 'v', '--consistency', 'all', '--timeout', '5s']);
-    expect(put.code).toBe(3);
+    expect(put.code).toBe(2);
     const error = { code: 'not-at-all', details: { committed: true, missing: ['node3'] } };
-    expect(put.json.value).toMatchObject({ outcome: 'ok', acks: ['node1', 'node2'], error });
-    expect(put.json.at('error', 'details', 'outcome')).toBeUndefined();
+    expect(put.json.value).toMatchObject({ outcome: 'unknown', acks: ['node1', 'node2'], error });
+    expect(put.json.at('error', 'details', 'outcome')).toBe('unknown');
     const got = await lab.json(['get', 'k']);
     expect(got.json.at('version', 'index')).toBe(put.json.at('version', 'index'));
     const text = await lab.run(['put', 'k', 'w', '--consistency', 'all', '--timeout', '5s']);
-    expect(text.code).toBe(3);
+    expect(text.code).toBe(2);
     expect(text.stderr).toContain('committed by a quorum; node3 has not applied it yet');
     await allUp();
   });

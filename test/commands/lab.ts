@@ -137,8 +137,8 @@ export class Lab {
     releasePorts(this.home);
   }
 
-  #env(): Record<string, string> {
-    return { DSYS_HOME: this.home, DSYS_CLUSTER: '', NO_COLOR: '1' };
+  #env(): Record<string, string | undefined> {
+    return { DSYS_HOME: this.home, DSYS_CLUSTER: undefined, NO_COLOR: '1' };
   }
 }
 

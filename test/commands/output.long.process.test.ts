@@ -75,11 +75,8 @@ describe('stdin', () => {
     expect(code).toBe(64);
     expect(stderr).toContain('missing value for forgotten');
     expect((await lab.run(['get', 'forgotten'])).code).toBe(4);
-    expect((await lab.shell('dsys put forgotten - </dev/null')).code).toBe(0);
-    expect(await lab.shell('printf "" | dsys put piped')).toMatchObject({
-      code: 0,
-      stderr: expect.stringContaining('warning: stdin is empty'),
-    });
+    for (const line of ['dsys put forgotten - </dev/null', 'printf "" | dsys put forgotten'])
+      expect((await lab.shell(line)).code).toBe(64);
     expect((await lab.succeed(['put', 'meant', ''])).stderr).toBe('');
   });
 });

@@ -41,7 +41,7 @@ test('lists, numbers and failures arrive as on the command line', async () => {
   expect(await call('txn', { put: ['a=1', 'b=2'], timeout })).toMatchObject({ committed: true });
   expect(await call('incr', { key: 'b', delta: -5, timeout })).toMatchObject({ value: -3 });
   expect(await call('txn', { check: 'a=2', del: 'a', timeout })).toMatchObject({
-    status: 422,
+    status: 412,
     committed: false,
   });
   const missing = await request(`get?key=none&timeout=${timeout}`);

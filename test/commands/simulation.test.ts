@@ -48,8 +48,10 @@ describe('dsys sim', () => {
   });
 
   it('refuses an empty or very long seed', async () => {
-    for (const seed of ['', 'x'.repeat(201)])
-      expect(await refused('sim', '--seed', seed)).toContain('--seed must be 1 to 200 characters');
+    expect(await refused('sim', '--seed', '')).toContain('--seed is empty');
+    expect(await refused('sim', '--seed', 'x'.repeat(201))).toContain(
+      '--seed must be 1 to 200 characters',
+    );
   });
 
   it('writes a trace for a single seed only, to a writable file', async () => {

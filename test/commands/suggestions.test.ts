@@ -104,7 +104,7 @@ it('rm says that an attached etcd keeps its data', async () => {
 
 it('suggests --name also if there are several clusters and no default', async () => {
   await create('other');
-  vi.stubEnv('DSYS_CLUSTER', '');
+  vi.stubEnv('DSYS_CLUSTER', undefined);
   onTestFinished(() => void vi.unstubAllEnvs());
   expect(await hintFor('down lab')).toContain('dsys down --name lab');
   expect(await hintFor('down lab node1')).toContain('dsys down --name lab node1');

@@ -32,7 +32,7 @@ describe('the examples of docs/guide/library.md', () => {
   it.each(examples.map((code, at) => ({ at: at + 1, code })))('number $at', async ({ code }) => {
     const { stdout } = await execa(process.execPath, ['--input-type=module', '-e', code], {
       cwd: root,
-      env: { DSYS_HOME: lab.home, DSYS_CLUSTER: '', NO_COLOR: '1' },
+      env: { DSYS_HOME: lab.home, DSYS_CLUSTER: undefined, NO_COLOR: '1' },
     });
     expect(stdout.split('\n')).toEqual(expectedOutput(code));
   });

@@ -39,7 +39,7 @@ class Ledger {
 }
 
 function faultsOf(cluster: TestCluster): (() => Promise<unknown>)[] {
-  const env = { DSYS_HOME: cluster.home, DSYS_CLUSTER: '' };
+  const env = { DSYS_HOME: cluster.home, DSYS_CLUSTER: undefined };
   const dsys = (...args: string[]) => execa(process.execPath, [entry, ...args], { env });
   const restartGateway = () => dsys('kill', 'redis').then(() => dsys('start', 'redis'));
   return [

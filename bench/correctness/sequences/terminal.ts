@@ -105,7 +105,7 @@ export class Terminal {
   }
 
   #execute(words: readonly string[]): Promise<Ran> {
-    const env = { ...process.env, DSYS_HOME: this.#home, DSYS_CLUSTER: '', NO_COLOR: '1' };
+    const env = { ...process.env, DSYS_HOME: this.#home, DSYS_CLUSTER: undefined, NO_COLOR: '1' };
     const options = { env, cwd: this.#home, timeout: hangsMs, killSignal: 'SIGKILL' } as const;
     const startedAt = performance.now();
     return new Promise((resolve) => {

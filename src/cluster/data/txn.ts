@@ -15,7 +15,7 @@ import type {
   TransactionOptions,
   TransactionValue,
 } from '../../database/client/api.ts';
-import { DsysError, usageError } from '../../foundation/errors.ts';
+import { DsysError, quoted as shellWord, usageError } from '../../foundation/errors.ts';
 import { parseDelta } from '../../foundation/home/settings.ts';
 import {
   findInvisible,
@@ -24,6 +24,7 @@ import {
   strayHint,
   withoutStrings,
 } from '../../foundation/input/characters.ts';
+import { shortened } from '../../foundation/phrases.ts';
 
 const kinds = ['check', 'get', 'put', 'del', 'incr'] as const;
 const syntaxPage = 'docs/reference/transaction-files.md';
@@ -32,14 +33,6 @@ export interface TxnStep {
   readonly kind: (typeof kinds)[number];
   readonly key: string;
   readonly value: string;
-  /** Set if the line can be read in two ways. */
-  readonly warning?: StepWarning;
-}
-
-export interface StepWarning {
-  readonly message: string;
-  /** Each is printed on a line of its own. */
-  readonly hints: readonly string[];
 }
 
 export interface ScriptRead extends TransactionValue {
@@ -56,8 +49,31 @@ const blanks = /[\t\p{Zs}]+/u;
 const quoted = /^(?:"[^"\\]*(?:\\.[^"\\]*)*"|'[^']*'|“[^”]*”|‘[^’]*’)(?![^\t\p{Zs}])/su;
 const onlyComment = /^\s*(#|$)/;
 const decimal = /^[+-]?\d+([.,]\d+)*$/;
-/** A warning repeats its step twice, and must still fit the terminal. */
+/** A hint repeats its step twice, and must still fit the terminal. */
 const shownStepLengthMax = 50;
+
+/**
+ * Parses `KEY=VALUE` of a flag. The key may be a JSON string, and must be one if there is a second `=`, which
+ * could belong to either side.
+ */
+export function parsePair(kind: 'check' | 'put', pair: string): TxnStep {
+  const where = `--${kind} ${JSON.stringify(shortened(pair, shownStepLengthMax))}`;
+  const [, inQuotes, bare, value] =
+    /^(?:("[^"\\]*(?:\\.[^"\\]*)*")|([^"=][^=]*))=(.*)$/s.exec(pair) ?? [];
+  if (value === undefined)
+    throw usageError(`${where} is not KEY=VALUE`, `use --${kind} KEY=VALUE, or '"KEY"=VALUE'`);
+  if (bare === undefined)
+    return { kind, key: unquote(inQuotes ?? '') ?? refuseEscape(where), value };
+  if (!value.includes('=')) return { kind, key: bare, value };
+  const spell = (at: number) =>
+    `--${kind} ${shellWord(`${JSON.stringify(pair.slice(0, at))}${pair.slice(at)}`)}`;
+  throw usageError(
+    `${where} has several =, so it is not clear where the key ends`,
+    pair.length > shownStepLengthMax
+      ? `put the key in double quotes: --${kind} '"KEY"=VALUE'`
+      : `put the key in double quotes: ${spell(bare.length)}, or ${spell(pair.lastIndexOf('='))}`,
+  );
+}
 
 export function parseScript(text: string): readonly TxnStep[] {
   return text.split('\n').flatMap((line, at) => parseLine(line, `line ${at + 1}`) ?? []);
@@ -80,7 +96,10 @@ export function parseLine(given: string, where = 'this step'): TxnStep | null {
   if ((kind === 'get' || kind === 'del') && !onlyComment.test(rest)) throw notAStep(line, where);
   const step = { kind, key, value: parseValue(kind, rest, isQuoted, where) };
   const other = otherReading(step, rest, isQuoted);
-  return other === null ? step : { ...step, warning: createWarning(step, other, where) };
+  if (other !== null) throw twoReadings(step, other, where);
+  if (kind === 'put' && rest === '')
+    throw usageError(`${where} has no value`, `for an empty one, write: put ${quote(key)} ""`);
+  return step;
 }
 
 /** Splits at the first run of blanks at or after `from`. */
@@ -148,7 +167,7 @@ function refuseEscape(where: string): never {
 }
 
 interface OtherReading {
-  /** How the step was read, where the other reading differs. */
+  /** The literal reading, where the other one differs. */
   readonly finding: string;
   readonly key: string;
   readonly value: string;
@@ -167,8 +186,7 @@ function otherReading(step: TxnStep, rest: string, isKeyQuoted: boolean): OtherR
     return { finding: 'the quotes are part of the value', key, value: content };
   }
   const [before, comment] = splitComment(value);
-  if (comment !== '')
-    return { finding: 'the # is part of the value, not a comment', key, value: before };
+  if (comment !== '') return { finding: 'the # is part of the value', key, value: before };
   if (/^=\s/.test(value))
     return { finding: 'the = is part of the value', key, value: value.slice(1).trimStart() };
   const at = isKeyQuoted || value !== '' ? -1 : key.indexOf('=');
@@ -176,16 +194,17 @@ function otherReading(step: TxnStep, rest: string, isKeyQuoted: boolean): OtherR
   return { finding: 'the = is part of the key', key: key.slice(0, at), value: key.slice(at + 1) };
 }
 
-function createWarning(step: TxnStep, other: OtherReading, where: string): StepWarning {
+function twoReadings(step: TxnStep, other: OtherReading, where: string): DsysError {
   const spell = ({ key, value }: Omit<TxnStep, 'kind'>): string =>
     [step.kind, quote(key), ...(hasText(step.kind) || value !== '' ? [quote(value)] : [])].join(
       ' ',
     );
-  const hints =
+  return usageError(
+    `${where} has two readings: it is not clear whether ${other.finding}`,
     spell(step).length > shownStepLengthMax
-      ? ['write both the key and the value in quotes', `see ${syntaxPage}`]
-      : [`if you mean that, write: ${spell(step)}`, `if not, write: ${spell(other)}`];
-  return { message: `${where}: ${other.finding}`, hints };
+      ? `write both the key and the value in quotes; see ${syntaxPage}`
+      : `if so, write: ${spell(step)} ; if not, write: ${spell(other)}`,
+  );
 }
 
 function quote(text: string): string {

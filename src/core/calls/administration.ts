@@ -8,7 +8,7 @@ import type { ControlCommand, MembershipCommand } from '../model/command.ts';
 import type { ControlRow } from '../model/control-row.ts';
 import type { LogIndex } from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
-import type { AdminOperation, LockOperation, Result } from '../model/operation.ts';
+import type { AdminOperation, LockOperation, LockStatus, Result } from '../model/operation.ts';
 import { nowhere, refuse } from '../model/refusal.ts';
 import type { Liveness } from '../replicas/liveness.ts';
 import type { Replica, Replicas } from '../replicas/replica.ts';
@@ -204,6 +204,17 @@ export class Leases {
       return isAlive && !this.#ending.has(lease) ? { kind: 'lease', lease } : leaseGone();
     };
     this.#reads.ask({ call, replica, answer, writers: () => [] });
+  }
+
+  /** Adds when the lock is granted again if its holder stays silent. */
+  withFreeTime(lock: LockStatus): LockStatus {
+    const due = lock.holder === null ? undefined : this.#due.get(lock.holder.lease);
+    const cooling = this.#locks?.locks.get(lock.name)?.cooling ?? null;
+    const openAt = cooling === null ? undefined : this.#openAt.get(cooling);
+    const at = due === undefined ? openAt : due + limits.coolingTicks;
+    return at === undefined
+      ? lock
+      : { ...lock, freeInMs: Math.max(0, at - this.#now) * limits.tickMs };
   }
 
   #observe(call: Call, { name, after }: Of<'observe'>, replica: Replica): void {

@@ -32,7 +32,7 @@ export interface StatusQueriesOptions {
   readonly detector: Detector;
   readonly tentativeWrites: TentativeWrites;
   readonly transactions: Pick<TransactionCalls, 'open'>;
-  readonly leases: Pick<Leases, 'isSettled'>;
+  readonly leases: Pick<Leases, 'isSettled' | 'withFreeTime'>;
   readonly time: ClusterTime;
   readonly now: () => Tick;
   readonly counters: () => Readonly<Record<string, number>>;
@@ -140,7 +140,8 @@ export class StatusQueries {
     const { row, locks } = control.machine.control;
     const members = withKnownAddresses(row.members, known);
     const index = control.appliedIndex;
-    return { kind: 'control', index, row: { ...row, members }, locks: locks.status() };
+    const held = locks.status().map((lock) => this.#options.leases.withFreeTime(lock));
+    return { kind: 'control', index, row: { ...row, members }, locks: held };
   }
 
   hashes(): readonly ReplicaHash[] {

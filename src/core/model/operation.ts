@@ -526,6 +526,8 @@ export interface LockStatus {
   readonly client: string;
   /** Clients that wait for it. */
   readonly waiting: number;
+  /** When it is granted again unless its holder renews it. Only the leader of the control group knows. */
+  readonly freeInMs?: number;
 }
 
 /**

@@ -87,6 +87,7 @@ export interface PutOptions extends DeleteOptions {
 }
 
 export interface ScanOptions extends ReadOptions {
+  /** The empty prefix matches every key. */
   readonly prefix?: string;
   /** Continues after this key, which need not exist. */
   readonly after?: string;
@@ -100,6 +101,7 @@ export interface ScanOptions extends ReadOptions {
 }
 
 export interface WriteResult {
+  /** At `one`, its `index` is -1 until the write is merged, also in reads. No `ifVersion` accepts that. */
   readonly version: Version;
   /** Replicas that had the write when it was acknowledged. */
   readonly acks: readonly string[];
@@ -252,6 +254,8 @@ export interface LockInfo {
   readonly ageMs: number | null;
   /** The number of clients that are waiting for the lock. */
   readonly waiting: number;
+  /** When another client can get it, unless the holder renews it. null on etcd, and without a leader. */
+  readonly freeInMs: number | null;
 }
 
 export interface WatchOptions extends Pick<ReadOptions, 'signal'> {

@@ -7,14 +7,13 @@
 // Guarantee: every operation ends in a result, in a DsysError with the outcome `failed` (it
 // certainly had no effect), or in one with the outcome `unknown`.
 
-import { anArray, anObject, aString, optionsOf } from '../../foundation/input/arguments.ts';
 import type { ConnectOptions, Db } from './api.ts';
 import { readDefaultLevel, withDefaultLevel } from './default-consistency.ts';
-import { checkName } from './dispatch/requests.ts';
 import { openClientWithFacts } from './open-client.ts';
 import { connectOverride } from './platform/platform.ts';
 import { withCallerErrors } from './validation/caller-errors.ts';
 import { checkedDb } from './validation/checked-client.ts';
+import { checkConnectOptions } from './validation/connect-options.ts';
 
 export type { ControlRow, Member } from '../../core/model/control-row.ts';
 export type { Timestamp, Version, VersionVector } from '../../core/model/ids.ts';
@@ -68,27 +67,14 @@ export type {
   WriteResult,
 } from './api.ts';
 
-const checkOptions = optionsOf<ConnectOptions>({
-  url: aString,
-  cluster: aString,
-  home: aString,
-  addresses: anArray,
-  keys: anObject,
-  clusterId: aString,
-  consensus: aString,
-  name: aString,
-  consistency: aString,
-});
-
 /**
  * Opens a cluster in DSYS_HOME, or the nodes at `addresses`. Rejects with `cluster-not-found`,
  * `config-invalid` or `invalid-argument`. Connects to a node when the first operation needs it.
  */
 export async function connect(options: ConnectOptions = {}): Promise<Db> {
-  checkName(options?.name);
+  checkConnectOptions(options);
   const simulated = connectOverride.connect?.(options);
   if (simulated !== undefined) return simulated;
-  checkOptions(options, 'options', 'connect');
   const level = readDefaultLevel(options);
   const { db, kind, readFacts } = await openClientWithFacts(options);
   return withCallerErrors(checkedDb(withDefaultLevel(db, level, kind)), readFacts);

@@ -68,6 +68,7 @@ import {
   checkedContext,
   checkKey,
   checkLimit,
+  checkPrefix,
   checkTimeout,
   checkTtl,
   checkValue,
@@ -201,6 +202,7 @@ export class Database implements Db {
     const limit = checkLimit(options);
     const { after = null } = options;
     if (after !== null) checkKey(after);
+    checkPrefix(options.prefix);
     const partitions = await this.#requests.partitions();
     const pageEntriesMax = this.#options.scanEntriesMax;
     const fetchPage = (query: PageQuery) => fetch(query, options.prefix ?? '');
@@ -350,7 +352,14 @@ export class Database implements Db {
     const [newest] = states.sort((a, b) => b.index - a.index);
     if (newest === undefined) throw firstError(answers);
     const { index, row, locks, from } = newest;
-    return { index, row, from, locks: locks.map((lock) => lockInfo(lock, this.#requests)) };
+    // Only the leader knows when a lease ends, and another node may have applied as much.
+    const timed = states.flatMap((state) => state.locks).filter((lock) => 'freeInMs' in lock);
+    const infos = locks.map((lock) => {
+      const isSame = ({ name, holder }: LockStatus) =>
+        name === lock.name && holder?.token === lock.holder?.token;
+      return lockInfo({ ...timed.find(isSame), ...lock }, this.#requests);
+    });
+    return { index, row, from, locks: infos };
   }
 
   join(member: Member, options: AdministerOptions = {}): Promise<{ index: number }> {
@@ -514,9 +523,10 @@ function conditionOf(key: string, options: DeleteOptions) {
   return { ifVersion: ifVersion === undefined ? null : logIndex(ifVersion), context };
 }
 
-function lockInfo({ name, holder, client, waiting }: LockStatus, { platform }: Requests): LockInfo {
-  if (holder === null) return { name, holder, token: null, ageMs: null, waiting };
+function lockInfo(lock: LockStatus, { platform }: Requests): LockInfo {
+  const { name, holder, client, waiting, freeInMs = null } = lock;
+  if (holder === null) return { name, holder, token: null, ageMs: null, waiting, freeInMs };
   const { value, token, since } = holder;
   const ageMs = Math.max(0, platform.wallMs() - since);
-  return { name, holder: { client, value }, token, ageMs, waiting };
+  return { name, holder: { client, value }, token, ageMs, waiting, freeInMs };
 }

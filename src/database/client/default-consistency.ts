@@ -3,21 +3,22 @@
 
 import { type Consistency, consistencies } from '../../core/model/operation.ts';
 import { argumentError } from '../../foundation/errors.ts';
-import { isObject } from '../../foundation/input/arguments.ts';
+import { isObject, readVariable } from '../../foundation/input/arguments.ts';
 import type { ConnectOptions, Db, PutOptions } from './api.ts';
 import { type ClusterKind, can } from './capabilities.ts';
+import {
+  type DataMethod,
+  isDataMethod,
+  optionsAt,
+  withUnmergedVersions,
+} from './unmerged-versions.ts';
 import { wrapMethods } from './validation/checked-client.ts';
-
-/** The methods that follow the default, with the position of their options. */
-const optionsAt = { put: 2, get: 1, del: 1, incr: 2, scan: 0 } as const;
-
-export type DataMethod = keyof typeof optionsAt;
 
 /** Returns the option, or else DSYS_CONSISTENCY, or else quorum. Throws `invalid-argument`. */
 export function readDefaultLevel(options?: Pick<ConnectOptions, 'consistency'>): Consistency {
   const option = options?.consistency ?? null;
   // In a simulated program, the global `process` has the variables of that program.
-  const variable = process.env.DSYS_CONSISTENCY || 'quorum';
+  const variable = readVariable('DSYS_CONSISTENCY') ?? 'quorum';
   const level = consistencies.find((each) => each === (option ?? variable.toLowerCase()));
   if (level !== undefined) return level;
   const source = option === null ? 'DSYS_CONSISTENCY' : 'connect: consistency';
@@ -42,7 +43,8 @@ export function chooseLevel(
 }
 
 /** Adds the level to the options of each call, so that a recording or a trace of `db` shows it. */
-export function withDefaultLevel(db: Db, defaultLevel: Consistency, kind: ClusterKind): Db {
+export function withDefaultLevel(client: Db, defaultLevel: Consistency, kind: ClusterKind): Db {
+  const db = withUnmergedVersions(client);
   if (defaultLevel === 'quorum') return db;
   return wrapMethods(db, (method, name) => {
     if (!isDataMethod(name)) return method;
@@ -54,8 +56,4 @@ export function withDefaultLevel(db: Db, defaultLevel: Consistency, kind: Cluste
       return method(...args);
     };
   });
-}
-
-function isDataMethod(name: string): name is DataMethod {
-  return name in optionsAt;
 }

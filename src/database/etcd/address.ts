@@ -5,6 +5,7 @@ import { readFileSync } from 'node:fs';
 import { isIPv6 } from 'node:net';
 import { resolve } from 'node:path';
 import { DsysError, errorMessage, withoutPassword } from '../../foundation/errors.ts';
+import { readVariable } from '../../foundation/input/arguments.ts';
 
 export interface EtcdAddress {
   /** `host:port` */
@@ -59,7 +60,12 @@ function splitUrl(url: string) {
     return { scheme: scheme.toLowerCase(), server: serverOf(host) };
   });
   const options = parseOptions(query);
-  if (endpoints.some(({ scheme }) => scheme === 'https')) options.set('tls', 'true');
+  const isHttps = endpoints.some(({ scheme }) => scheme === 'https');
+  if (options.get('tls') === 'false' && (isHttps || asksForTls(options)))
+    throw invalid('the address asks for TLS, but also has tls=false', {
+      hint: 'remove one of them',
+    });
+  if (isHttps) options.set('tls', 'true');
   if (asksForTls(options) && endpoints.some(({ scheme }) => scheme === 'http'))
     throw invalid('the address asks for TLS, but also has http://', {
       hint: 'use https:// for every server',
@@ -72,6 +78,13 @@ function parseOptions(query: string): URLSearchParams {
   const known: readonly string[] = ['tls', ...files];
   const unknown = [...options.keys()].find((name) => !known.includes(name));
   if (unknown !== undefined) throw invalid(`the option ${JSON.stringify(unknown)} is not known`);
+  for (const name of known) {
+    const values = options.getAll(name);
+    if (values.length > 1) throw invalid(`the option ${name} is given twice`);
+    if (values[0] === '') throw invalid(`the option ${name} is empty`);
+  }
+  if (!['true', 'false'].includes(options.get('tls') ?? 'true'))
+    throw invalid('the option tls must be true or false', { hint: 'for TLS, write ?tls=true' });
   if (options.has('cert') !== options.has('key'))
     throw invalid('a client certificate needs both cert and key');
   return options;
@@ -101,7 +114,8 @@ function loginOf(text: string): EtcdAddress['login'] {
   const [, name = '', password] = /^([^:]*)(?::(.*))?$/.exec(text) ?? [];
   return {
     name: decoded(name),
-    password: password === undefined ? (process.env.DSYS_ETCD_PASSWORD ?? '') : decoded(password),
+    password:
+      password === undefined ? (readVariable('DSYS_ETCD_PASSWORD') ?? '') : decoded(password),
   };
 }
 

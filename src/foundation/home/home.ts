@@ -16,6 +16,7 @@ import {
   errorMessage,
   ifFlag,
 } from '../errors.ts';
+import { readVariable } from '../input/arguments.ts';
 import { type ClusterFile, parseClusterFile } from '../wire/cluster-file.ts';
 import { finishSwap, parseScratch, type Scratch } from './scratch.ts';
 import { readConfigFile } from './settings.ts';
@@ -65,7 +66,7 @@ const reserved = [usedFile, snapshots];
 
 /** The path of DSYS_HOME. The directory may not exist yet. */
 export function homeDirectory(): string {
-  return resolve(process.env.DSYS_HOME || join(homedir(), '.dsys'));
+  return resolve(readVariable('DSYS_HOME') ?? join(homedir(), '.dsys'));
 }
 
 /** Holds what dsys has compiled. No cluster can have this name, because it contains a dot. */
@@ -209,8 +210,8 @@ interface Choice {
 
 async function choiceOf(name: string | undefined, home?: string): Promise<Choice | null> {
   if (name !== undefined) return { name, by: null };
-  const { DSYS_CLUSTER: variable } = process.env;
-  if (variable) return { name: variable, by: 'DSYS_CLUSTER' };
+  const variable = readVariable('DSYS_CLUSTER');
+  if (variable !== undefined) return { name: variable, by: 'DSYS_CLUSTER' };
   const config = home === undefined ? await readConfigFile() : null;
   if (config?.name !== undefined)
     return { name: config.name, by: './dsys.yaml', hasServices: config.hasServices === true };

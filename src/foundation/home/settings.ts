@@ -218,8 +218,8 @@ export function parseSetting(file: string, name: string, found: unknown): unknow
   const isTable = ['conflicts', 'labels'].includes(name) && typeof found === 'object';
   if (name === 'labels' && (!isTable || found === null || Array.isArray(found)))
     throw invalidFile(file, 'labels must be names with values', 'use `labels: { role: worker }`');
-  if (name === 'zones' && Array.isArray(found))
-    throw invalidFile(file, 'zones must be text', 'use `zones: a,b,c`');
+  if (name === 'zones' && Array.isArray(found) && found.every((zone) => typeof zone !== 'object'))
+    return parseSetting(file, name, found.join());
   if (!['string', 'number', 'boolean'].includes(typeof found) && !isTable)
     throw invalidFile(file, `${name} must be text or a number`, advice`see ${dsys`up --help`}`);
   try {

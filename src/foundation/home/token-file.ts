@@ -4,6 +4,7 @@
 import { randomBytes } from 'node:crypto';
 import { readTextIfAny } from '../atomic-files.ts';
 import { usageError } from '../errors.ts';
+import { readVariable } from '../input/arguments.ts';
 import type { ClusterPaths } from './home.ts';
 
 export function newToken(): string {
@@ -20,7 +21,7 @@ export function storedToken(paths: ClusterPaths): string | null {
 }
 
 export function chosenToken(): string | null {
-  return checked(process.env.DSYS_TOKEN, 'DSYS_TOKEN');
+  return checked(readVariable('DSYS_TOKEN'), 'DSYS_TOKEN');
 }
 
 /** A token may contain only the characters of RFC 6750. */

@@ -1,5 +1,5 @@
 // Checks arguments that may come from untyped JavaScript. A wrong type causes an error that names the
-// argument. An unknown option only causes a warning, because programs may share one object between calls.
+// argument. So does an option that is unknown, null or empty, or else the call would run without it.
 
 import { inspect } from 'node:util';
 import { didYouMean } from '../did-you-mean.ts';
@@ -20,6 +20,8 @@ export function typeCheck(expected: string, test: (value: unknown) => boolean): 
 /** Accepts any value. Used for arguments that are checked later, where they are used. */
 export const anything: Check = () => undefined;
 export const aString = typeCheck('a string', (value) => typeof value === 'string');
+/** For the few options whose empty text has a meaning. */
+export const aStringOrEmpty: Check = (...given) => aString(...given);
 export const aNumber = typeCheck('a number', (value) => typeof value === 'number');
 export const aBoolean = typeCheck('true or false', (value) => typeof value === 'boolean');
 export const aFunction = typeCheck('a function', (value) => typeof value === 'function');
@@ -44,35 +46,52 @@ export function oneOf(words: readonly string[]): Check {
   return (value, name) => expectAmong(name, value as string, words);
 }
 
-/**
- * Creates a check for an options object. The object may be omitted, and each option may be omitted or null.
- */
-export function optionsOf<Options>(checks: OptionChecks<Options>): Check {
-  const known = new Map<string, Check>(Object.entries(checks));
-  return optional((options, name, owner) => {
-    if (!isObject(options)) throw wrongArgument(`${owner}: ${name}`, 'an object', options);
-    for (const option of Object.keys(options)) {
-      const value = options[option];
-      const check = known.get(option);
-      if (value === undefined || value === null) continue;
-      if (check === undefined) warnOfUnknown(owner, option, [...known.keys()]);
-      else check(value, option, owner);
-    }
-  });
+const refusesUndefined = new WeakSet<Check>();
+
+/** Makes the check run even if its option is set to undefined, which otherwise counts as omitted. */
+export function evenIfUndefined(check: Check): Check {
+  refusesUndefined.add(check);
+  return check;
 }
 
-const warned = new Set<string>();
-/** Limits the remembered warnings, which would grow without bound if a program passed data as options. */
-const warningsMax = 100;
+/** A check of an options object, with the names that it accepts. */
+export type OptionsCheck = Check & { readonly names: readonly string[] };
 
-function warnOfUnknown(owner: string, option: string, known: readonly string[]): void {
-  const message = `${owner} ignores the unknown option ${JSON.stringify(option)}`;
-  if (warned.has(message) || warned.size >= warningsMax) return;
-  warned.add(message);
-  process.emitWarning(`${message}; ${suggestionFor(option, known)}`, {
-    type: 'DsysWarning',
-    code: 'unknown-option',
+/** Creates a check for an options object. The object and each option may be omitted or undefined. */
+export function optionsOf<Options>(checks: OptionChecks<Options>): OptionsCheck {
+  const known = new Map<string, Check>(Object.entries(checks));
+  const names = [...known.keys()];
+  const checkAll = optional((options, name, owner) => {
+    if (!isObject(options)) throw wrongArgument(`${owner}: ${name}`, 'an object', options);
+    for (const option of Object.keys(options)) {
+      const check = known.get(option);
+      if (check === undefined)
+        throw argumentError(
+          `${owner} has no option ${JSON.stringify(option)}`,
+          suggestionFor(option, names),
+        );
+      checkOption(check, options[option], option, owner);
+    }
   });
+  return Object.assign(checkAll, { names });
+}
+
+export function checkOption(check: Check, value: unknown, name: string, owner: string): void {
+  if (value === undefined && !refusesUndefined.has(check)) return;
+  const isEmpty = value === '' ? check !== aStringOrEmpty : Array.isArray(value) && !value.length;
+  if (isEmpty || (value === null && !refusesUndefined.has(check)))
+    throw argumentError(
+      `${owner}: ${name} is ${isEmpty ? 'empty' : 'null'}`,
+      'give it a value, or leave it out',
+    );
+  check(value, name, owner);
+}
+
+/** Reads a variable of dsys. A shell makes it empty if it is set from another one that is missing. */
+export function readVariable(name: string): string | undefined {
+  const value = process.env[name];
+  if (value !== '') return value;
+  throw argumentError(`${name} is empty`, `give it a value, or use the default: unset ${name}`);
 }
 
 export function expectAmong(what: string, word: string, words: readonly string[]): void {

@@ -25,6 +25,15 @@ export function parseExactJson(
   return JSON.parse(exact);
 }
 
+const stringOrNumber = /"[^"\\]*(?:\\.[^"\\]*)*"|-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/g;
+
+/** Like JSON.parse, but each number becomes the text that it is written as, such as `19.90`. */
+export function parseJsonAsTexts(text: string): unknown {
+  return JSON.parse(
+    text.replace(stringOrNumber, (token) => (token.startsWith('"') ? token : `"${token}"`)),
+  );
+}
+
 /** Converts the text to a number. An integer whose digits would change in the conversion stays a string. */
 export function numberOrDigits(written: string): number | string {
   const value = Number(written);

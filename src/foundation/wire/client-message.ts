@@ -318,6 +318,7 @@ const lockStatus = struct<LockStatus>({
   holder: nullable(lockHolder),
   client: clientName,
   waiting: count,
+  freeInMs: optional(count),
 });
 
 const excerpt = { value: nullable(value), bytes: count };

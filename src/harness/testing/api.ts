@@ -2,9 +2,57 @@
 // compile in any project.
 
 import type { FaultWarning } from '../../cluster/faults/warning.ts';
+import type { ConsensusName } from '../../core/model/configuration.ts';
+import type { ConflictRules } from '../../core/model/control-row.ts';
 import type { ConnectOptions, Db } from '../../database/client/api.ts';
 import type { HealthReport } from '../../database/status/health.ts';
+import type { EngineName } from '../../foundation/home/settings.ts';
 import type { Evidence } from '../../verification/checkers/evidence.ts';
+
+export interface StartOptions {
+  /** The number of nodes. Default: 3, or 4 with `pbft`. */
+  readonly nodes?: number;
+  /** `etcd`: the nodes are etcd servers (docs/guide/etcd.md). Default: dsys. */
+  readonly engine?: EngineName;
+  /**
+   * The command that starts your own server as each node, with placeholders such as `{port}`
+   * (docs/guide/your-own-servers.md). With `recipe` or `config`, it starts your application as `app1`.
+   */
+  readonly command?: readonly string[];
+  /** With `command`: a node is up when this succeeds, such as `GET /health`. Default: when it listens. */
+  readonly ready?: string;
+  /** Runs real servers from a recipe such as `postgres`, or from several (docs/reference/recipes.md). */
+  readonly recipe?: string | readonly string[];
+  /** Runs the services of this configuration file as the nodes (docs/reference/configuration.md). */
+  readonly config?: string;
+  /** `HOST:PORT` of servers that already run. The cluster is only the proxy in front of them. */
+  readonly upstream?: string | readonly string[];
+  /** With `recipe` or `config`: values of its settings, like `--set`. */
+  readonly settings?: Readonly<Record<string, string | number | boolean>>;
+  /**
+   * With `command`, `recipe` or `config`: allows `kill` with `loseUnsynced` (docs/guide/power-cuts.md).
+   */
+  readonly powerCuts?: boolean;
+  /** With `pbft`, one of four nodes may lie, or two of seven. Default: raft. */
+  readonly consensus?: ConsensusName;
+  /** Copies of each key. Default: as many as there are nodes, at most 3. */
+  readonly replication?: number;
+  /** What happens to concurrent writes at `one`, by key prefix. Default: the latest wins. */
+  readonly conflicts?: ConflictRules;
+  /** Labels for the nodes. The values of `{ role: 'worker,cache' }` are assigned in turn. */
+  readonly labels?: Readonly<Record<string, string>>;
+  /** Also serve Redis clients, at `redisUrl`. */
+  readonly redis?: boolean;
+  /** A deliberate bug in all nodes, as in `dsys up --bug`. */
+  readonly bug?: string;
+  /** How long the start may take. Default 60,000. */
+  readonly timeoutMs?: number;
+  /**
+   * Directory that keeps the page, history and logs if `check()` or the start fails (docs/guide/ci.md).
+   * Default: DSYS_ARTIFACTS, or none.
+   */
+  readonly artifacts?: string;
+}
 
 export interface TestCluster extends AsyncDisposable {
   /** The cluster's DSYS_HOME, for running commands alongside the test: `DSYS_HOME=… dsys status`. */

@@ -1,11 +1,13 @@
 // The checks of the arguments of the methods of a test cluster.
 
+import { consensusNames } from '../../core/model/configuration.ts';
 import { corruptions, messageKinds } from '../../foundation/faults/fault.ts';
 import { delayMsMax } from '../../foundation/faults/field-checks.ts';
-import { millisecondsIn } from '../../foundation/home/settings.ts';
+import { engineNames, millisecondsIn } from '../../foundation/home/settings.ts';
 import {
   aBoolean,
   aNumber,
+  anArray,
   anObject,
   anything,
   aString,
@@ -23,24 +25,59 @@ import type {
   LoseResponseOptions,
   SlowOptions,
   SplitOptions,
+  StartOptions,
 } from './api.ts';
 
-const isStringOrNumber = (value: unknown): boolean =>
-  typeof value === 'string' || typeof value === 'number';
+const isWord = (value: unknown): boolean => typeof value === 'string' && value !== '';
+const isStringOrNumber = (value: unknown): boolean => isWord(value) || typeof value === 'number';
 
 const amount = typeCheck("a number or a string such as '10KB' or '30%'", isStringOrNumber);
 
+/** Settings of dsys.yaml that take effect although `StartOptions` does not list them. */
+const otherSettings = {
+  partitions: aNumber,
+  leaders: aString,
+  zones: anArray,
+  deadNodeTimeout: milliseconds,
+};
+
+const startOptions = optionsOf<StartOptions>({
+  nodes: aNumber,
+  engine: oneOf(engineNames),
+  command: anything,
+  ready: aString,
+  recipe: (value, ...place) => {
+    for (const each of [value].flat()) aString(each, ...place);
+  },
+  config: aString,
+  upstream: anything,
+  settings: anObject,
+  powerCuts: aBoolean,
+  consensus: oneOf(consensusNames),
+  replication: aNumber,
+  conflicts: anObject,
+  labels: anObject,
+  redis: aBoolean,
+  bug: aString,
+  timeoutMs: milliseconds,
+  artifacts: aString,
+  ...otherSettings,
+});
+
 export const checks = {
-  target: typeCheck("a string such as 'node1' or 'leader'", (value) => typeof value === 'string'),
+  startOptions,
+  target: typeCheck("a string such as 'node1' or 'leader'", isWord),
   link: typeCheck('a target or an array of two targets', (value) => {
     const ends = [value].flat();
-    return [1, 2].includes(ends.length) && ends.every((end) => typeof end === 'string');
+    return [1, 2].includes(ends.length) && ends.every(isWord);
   }),
-  group: typeCheck('a target or an array of targets', (value) =>
-    [value].flat().every(isStringOrNumber),
-  ),
+  group: typeCheck('a target or an array of targets', (value) => {
+    const targets = [value].flat();
+    return targets.length > 0 && targets.every(isStringOrNumber);
+  }),
   time: typeCheck("milliseconds or a string such as '1h'", isStringOrNumber),
   goal: oneOf(waitGoals),
+  connectOptions: optionsOf({ name: aString, consistency: aString }),
   killOptions: optionsOf({ loseUnsynced: aBoolean }),
   splitOptions: optionsOf<SplitOptions>({ oneWay: aBoolean, reset: aBoolean }),
   isolateOptions: optionsOf({ reset: aBoolean }),

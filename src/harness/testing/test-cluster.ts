@@ -34,7 +34,7 @@ import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import { flakyLinks, onLinks, slowLinks } from '../../foundation/faults/proxy/settings.ts';
 import { clusterPaths } from '../../foundation/home/home.ts';
 import { checkLabels, type Labels } from '../../foundation/home/labels.ts';
-import { anObject, aString, isObject, wrongArgument } from '../../foundation/input/arguments.ts';
+import { aString, isObject, wrongArgument } from '../../foundation/input/arguments.ts';
 import { withVerdict } from '../../timeline/verdict.ts';
 import { writeArtifacts } from '../../verification/artifacts/artifacts.ts';
 import { partsOfCluster } from '../explain/failure-reports.ts';
@@ -141,7 +141,7 @@ export class LiveTestCluster implements TestCluster {
   }
 
   async connect(options: Pick<ConnectOptions, 'name' | 'consistency'> = {}): Promise<Db> {
-    anObject(options, 'options', 'connect');
+    checks.connectOptions(options, 'options', 'connect');
     const db = await connect({ ...options, cluster: this.#name, home: this.home });
     this.#connections.add(db);
     return db;

@@ -5,22 +5,8 @@ import { mkdtemp, realpath } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { reapOnExit, startTemporaryCluster } from '../../cluster/lifecycle/temporary-cluster.ts';
-import { type ConsensusName, consensusNames } from '../../core/model/configuration.ts';
-import type { ConflictRules } from '../../core/model/control-row.ts';
 import { forCaller } from '../../database/client/validation/caller-errors.ts';
 import { DsysError, exitCodes } from '../../foundation/errors.ts';
-import { type EngineName, engineNames } from '../../foundation/home/settings.ts';
-import {
-  aBoolean,
-  aNumber,
-  anArray,
-  anObject,
-  anything,
-  aString,
-  milliseconds,
-  oneOf,
-  optionsOf,
-} from '../../foundation/input/arguments.ts';
 import {
   artifactsDirectory,
   errorWithArtifacts,
@@ -30,7 +16,8 @@ import { logsOfError } from '../explain/failure-reports.ts';
 import { managerOf } from '../node-managers.ts';
 import { otherDatabaseWarnings } from '../servers/other-databases.ts';
 import { describeServers } from '../servers/server-source.ts';
-import type { TestCluster } from './api.ts';
+import type { StartOptions, TestCluster } from './api.ts';
+import { checks } from './parameters.ts';
 import { LiveTestCluster } from './test-cluster.ts';
 
 export type { FaultWarning } from '../../cluster/faults/warning.ts';
@@ -61,85 +48,10 @@ export type {
   LostResponses,
   SlowOptions,
   SplitOptions,
+  StartOptions,
   StreamFaultOptions,
   TestCluster,
 } from './api.ts';
-
-export interface StartOptions {
-  /** The number of nodes. Default: 3, or 4 with `pbft`. */
-  readonly nodes?: number;
-  /** `etcd`: the nodes are etcd servers (docs/guide/etcd.md). Default: dsys. */
-  readonly engine?: EngineName;
-  /**
-   * The command that starts your own server as each node, with placeholders such as `{port}`
-   * (docs/guide/your-own-servers.md). With `recipe` or `config`, it starts your application as `app1`.
-   */
-  readonly command?: readonly string[];
-  /** With `command`: a node is up when this succeeds, such as `GET /health`. Default: when it listens. */
-  readonly ready?: string;
-  /** Runs real servers from a recipe such as `postgres`, or from several (docs/reference/recipes.md). */
-  readonly recipe?: string | readonly string[];
-  /** Runs the services of this configuration file as the nodes (docs/reference/configuration.md). */
-  readonly config?: string;
-  /** `HOST:PORT` of servers that already run. The cluster is only the proxy in front of them. */
-  readonly upstream?: string | readonly string[];
-  /** With `recipe` or `config`: values of its settings, like `--set`. */
-  readonly settings?: Readonly<Record<string, string | number | boolean>>;
-  /**
-   * With `command`, `recipe` or `config`: allows `kill` with `loseUnsynced` (docs/guide/power-cuts.md).
-   */
-  readonly powerCuts?: boolean;
-  /** With `pbft`, one of four nodes may lie, or two of seven. Default: raft. */
-  readonly consensus?: ConsensusName;
-  /** Copies of each key. Default: as many as there are nodes, at most 3. */
-  readonly replication?: number;
-  /** What happens to concurrent writes at `one`, by key prefix. Default: the latest wins. */
-  readonly conflicts?: ConflictRules;
-  /** Labels for the nodes. The values of `{ role: 'worker,cache' }` are assigned in turn. */
-  readonly labels?: Readonly<Record<string, string>>;
-  /** Also serve Redis clients, at `redisUrl`. */
-  readonly redis?: boolean;
-  /** A deliberate bug in all nodes, as in `dsys up --bug`. */
-  readonly bug?: string;
-  /** How long the start may take. Default 60,000. */
-  readonly timeoutMs?: number;
-  /**
-   * Directory that keeps the page, history and logs if `check()` or the start fails (docs/guide/ci.md).
-   * Default: DSYS_ARTIFACTS, or none.
-   */
-  readonly artifacts?: string;
-}
-
-/** Settings of dsys.yaml that take effect although `StartOptions` does not list them. */
-const otherSettings = {
-  partitions: aNumber,
-  leaders: aString,
-  zones: anArray,
-  deadNodeTimeout: milliseconds,
-};
-
-const checkOptions = optionsOf<StartOptions>({
-  nodes: aNumber,
-  engine: oneOf(engineNames),
-  command: anything,
-  ready: aString,
-  recipe: (value, ...place) => {
-    for (const each of [value].flat()) aString(each, ...place);
-  },
-  config: aString,
-  upstream: anything,
-  settings: anObject,
-  powerCuts: aBoolean,
-  consensus: oneOf(consensusNames),
-  replication: aNumber,
-  conflicts: anObject,
-  labels: anObject,
-  redis: aBoolean,
-  bug: aString,
-  timeoutMs: milliseconds,
-  artifacts: aString,
-  ...otherSettings,
-});
 
 const name = 'test';
 const timeoutMsDefault = 60_000;
@@ -150,9 +62,9 @@ export function startCluster(
 ): Promise<TestCluster & { readonly url: string }>;
 export function startCluster(options?: StartOptions): Promise<TestCluster>;
 export async function startCluster(options: StartOptions = {}): Promise<TestCluster> {
-  checkOptions(options, 'options', 'startCluster');
+  checks.startOptions(options, 'options', 'startCluster');
   const { timeoutMs = timeoutMsDefault, bug, redis, artifacts: kept, ...others } = options;
-  const artifacts = artifactsDirectory(kept ?? undefined);
+  const artifacts = artifactsDirectory(kept);
   const {
     command,
     ready,

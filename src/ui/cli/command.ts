@@ -8,6 +8,7 @@ import * as Flags from '@oclif/core/flags';
 import type * as Interfaces from '@oclif/core/interfaces';
 import { settings } from '@oclif/core/settings';
 import type { Cluster } from '../../cluster/cluster.ts';
+import { argumentError, usageError } from '../../foundation/errors.ts';
 import type { Completions } from '../terminal/manifest.ts';
 import { type CommandResult, type Output, standardOutput } from './output.ts';
 import { expectedError, reportFailure, withUsableHint } from './usage-error.ts';
@@ -76,6 +77,9 @@ export abstract class DsysCommand<Class extends typeof Command> extends Command 
    */
   static completions: Completions | undefined;
 
+  /** Those whose empty text has a meaning, such as `VALUE` or `--initial`. For all others, it is refused. */
+  static mayBeEmpty: readonly string[] = [];
+
   /** For the commands that serve other commands over HTTP. */
   get createCommand(): CommandFactory {
     return (this.config as CommandConfig).createCommand;
@@ -119,13 +123,48 @@ export abstract class DsysCommand<Class extends typeof Command> extends Command 
     }
   }
 
-  #parseWith(args: Class['args']) {
+  async #parseWith(args: Class['args']) {
     const { flags: own, baseFlags, strict } = this.ctor as unknown as Class;
     const { flags, argv } = withLiteralValues(own, this.argv);
-    return this.parse(
+    refuseValuesOfSwitches({ ...baseFlags, ...own }, this.argv);
+    const parsed = await this.parse(
       { args: inAnyCase(args, argv), flags: inAnyCase(flags, argv), baseFlags, strict },
       argv,
     );
+    refuseEmpty(parsed.raw, (this.ctor as unknown as typeof DsysCommand).mayBeEmpty, args);
+    return parsed;
+  }
+}
+
+type Token = Interfaces.ParserOutput['raw'][number];
+
+/** A shell passes an empty text for a variable that is not set, as in `--prefix "$PREFIX"`. */
+function refuseEmpty(
+  tokens: readonly Token[],
+  mayBeEmpty: readonly string[],
+  args: Interfaces.ArgInput,
+): void {
+  for (const token of tokens) {
+    // oclif does not name the further words of an argument that has several.
+    const name = token.type === 'flag' ? token.flag : (token.arg ?? Object.keys(args).at(-1));
+    const shown = token.type === 'flag' ? `--${name}` : name.toUpperCase();
+    if (token.input !== '' || mayBeEmpty.includes(shown)) continue;
+    const isRequired = token.type === 'arg' && args[name]?.required;
+    throw argumentError(
+      `${shown} is empty`,
+      `give it a value${isRequired ? '' : ', or leave it out'}`,
+    );
+  }
+}
+
+/** oclif would read `--yes=false` as `--yes`, followed by the argument `false`. */
+function refuseValuesOfSwitches(flags: Interfaces.FlagInput, words: readonly string[]): void {
+  for (const word of words) {
+    if (word === '--') return;
+    const [, name = ''] = /^--([^=]+)=/.exec(word) ?? [];
+    const flag = flags[name] ?? Object.values(flags).find(({ aliases }) => aliases?.includes(name));
+    if (flag?.type === 'boolean')
+      throw usageError(`--${name} takes no value`, `write --${name} alone, or leave it out`);
   }
 }
 

@@ -3,7 +3,7 @@
 
 import type { Consistency } from '../../core/model/operation.ts';
 import type { Fence } from '../../database/client/api.ts';
-import type { DataMethod } from '../../database/client/default-consistency.ts';
+import type { DataMethod } from '../../database/client/unmerged-versions.ts';
 import { advice, dsys, ignoreFailure, usageError } from '../../foundation/errors.ts';
 import { parseDuration, parseWhole } from '../../foundation/home/settings.ts';
 import { recipeNames } from '../../foundation/package.ts';
@@ -19,6 +19,14 @@ export const clusterFlag = {
 /** Many other tools call this flag --force. */
 export const yesFlag = (description: string) =>
   Flags.boolean({ char: 'y', aliases: ['force'], description });
+
+export const allowFlag = <const Loss extends string>(options: readonly Loss[]) =>
+  Flags.option({
+    options,
+    multiple: true,
+    description: 'accept a loss that an error has named',
+    helpValue: 'LOSS',
+  })({ delimiter: ',', multipleNonGreedy: true });
 
 export const confirmLoadFlag = {
   yes: yesFlag('do not ask on an attached cluster'),

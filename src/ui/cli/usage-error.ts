@@ -202,6 +202,7 @@ const wrongValue = /^\s*Expected --(\S+?)=(.*) to be one of: (.*)/;
 
 function withoutBoilerplate(message: string): string {
   return message
+    .replace(/\n\nNote: --.*\nAlternatively, .*/, '')
     .replace(/\nSee more help with --help/g, '')
     .replace(/^The following errors? occurred:/, '');
 }

@@ -3,7 +3,7 @@
 
 import { loneSurrogate } from '../../database/client/dispatch/requests.ts';
 import { didYouMean } from '../../foundation/did-you-mean.ts';
-import { type DsysError, usageError } from '../../foundation/errors.ts';
+import { argumentError, type DsysError, usageError } from '../../foundation/errors.ts';
 import { type Field, readManifest } from '../terminal/manifest.ts';
 
 export interface Endpoint {
@@ -125,13 +125,27 @@ function matchFields(endpoint: Endpoint, given: unknown): ReadonlyMap<Field, unk
     throw usage('the request must be a JSON object', listFields(endpoint));
   const found = new Map<Field, unknown>();
   for (const [word, each] of Object.entries(given)) {
-    if (each === null) continue;
+    if (each === undefined) continue;
     const field = expectField(endpoint, word);
+    refuseBlank(field, each);
     if (found.has(field))
       throw usage(`the field ${field.name} is given under two names`, listFields(endpoint));
     found.set(field, each);
   }
   return found;
+}
+
+/** A missing key has the version null, so a condition that is null must not make the write unconditional. */
+function refuseBlank(field: Field, given: unknown): void {
+  const isEmpty = Array.isArray(given)
+    ? given.length === 0 || given.includes('')
+    : given === '' && field !== value;
+  if (given !== null && !isEmpty) return;
+  const hint =
+    field.name === 'if-version'
+      ? 'send 0 if the key must have no value, or leave it out to write in any case'
+      : `give it a value${field.required ? '' : ', or leave it out'}`;
+  throw argumentError(`the field ${field.name} is ${isEmpty ? 'empty' : 'null'}`, hint);
 }
 
 function expectField(endpoint: Endpoint, word: string): Field {
@@ -187,7 +201,7 @@ function textsOf(field: Field, given: unknown): readonly string[] {
   if (typeof given !== 'object') return given === undefined ? [] : [String(given)];
   const { name, multiple } = field;
   const isList = Array.isArray(given) && given.every((item) => typeof item !== 'object');
-  if (isList && (multiple || given.length === 0)) return given.map(String);
+  if (isList && multiple) return given.map(String);
   throw usage(
     `${name} must be ${multiple ? 'a list of texts' : 'one text, number or boolean'}`,
     field === value ? 'to store a JSON document, send it as the body of PUT /v1/kv/KEY' : undefined,
@@ -196,7 +210,7 @@ function textsOf(field: Field, given: unknown): readonly string[] {
 
 function flagOf({ name, type, allowNo }: Field, text: string): readonly string[] {
   if (type === 'option') return [`--${name}=${text}`];
-  if (text === 'true' || text === '') return [`--${name}`];
+  if (text === 'true') return [`--${name}`];
   if (text === 'false') return allowNo ? [`--no-${name}`] : [];
   throw usage(`${name} must be true or false`);
 }

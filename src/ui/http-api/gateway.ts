@@ -167,7 +167,11 @@ export class Gateway {
   #spawn({ verb, flags, args }: CommandLine) {
     const words = [verb, '--json', ...flags, '--', ...Object.values(args).flat()];
     // The token of this server must not become that of the server which `up` resumes.
-    const variables = { DSYS_CLUSTER: this.#name, DSYS_TOKEN: '', [keepDefaultVariable]: '1' };
+    const variables = {
+      DSYS_CLUSTER: this.#name,
+      DSYS_TOKEN: undefined,
+      [keepDefaultVariable]: '1',
+    };
     const child = spawn(process.execPath, [join(packageRoot(), 'bin/dsys.js'), ...words], {
       env: { ...ownEnvironment(), ...variables },
       stdio: ['ignore', 'pipe', 'ignore'],

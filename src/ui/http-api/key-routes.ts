@@ -2,7 +2,7 @@
 // request runs `get`, `put` or `del`; conditions follow section 13 of RFC 9110.
 
 import type { IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http';
-import { DsysError, type ErrorCode } from '../../foundation/errors.ts';
+import { DsysError } from '../../foundation/errors.ts';
 import { commandLineOf, type Endpoint, usage } from './endpoints.ts';
 import { type DataResult, type Gateway, outcomeOf } from './gateway.ts';
 import { type Reply, refusal, replyOf } from './responses.ts';
@@ -57,9 +57,17 @@ export class KeyRoutes {
     const fields: Fields = { ...query, key: keyOf(request) };
     const line = commandLineOf(this.#endpoints[method], fields);
     const condition = parseCondition(headers);
+    if (method !== 'PUT' && body.length > 0)
+      throw usage(`${method} takes no body`, 'put parameters into the query');
     if (line.verb === 'get') return readReply(await this.#gateway.execute(line), condition);
     if ('content-range' in headers)
       throw usage('a part of a value cannot be written', 'send the whole value');
+    // A tag that is empty or `null` matches nothing, so the write would be unconditional.
+    if (condition?.noneMatch?.some((tag) => !/^(\*|\d+|"[^"]+")$/.test(tag)))
+      throw usage(
+        'If-None-Match is neither * nor a list of ETags',
+        'send * to write only a new key',
+      );
     const write = (...flags: readonly string[]) =>
       this.#gateway.execute({ ...line, flags: [...line.flags, ...flags], value: body });
     if (condition === null) return resultReply(await write());
@@ -68,7 +76,11 @@ export class KeyRoutes {
     const only = onlyVersion(condition);
     if (only !== null) return resultReply(await write(`--if-version=${only}`));
     // The store compares with only one version. So read the version, and write unless it has changed since.
-    const read = commandLineOf(this.#endpoints.GET, { ...fields, ttl: null, context: null });
+    const read = commandLineOf(this.#endpoints.GET, {
+      ...fields,
+      ttl: undefined,
+      context: undefined,
+    });
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const found = await this.#gateway.execute(read);
       if (found.failure && found.failure.code !== 'key-not-found') return resultReply(found);
@@ -79,7 +91,7 @@ export class KeyRoutes {
       if (result.failure?.code !== 'condition-failed') return resultReply(result);
     }
     const message = 'other writers changed the key each time; nothing was written';
-    return refusal(new DsysError({ code: 'transaction-aborted', message, hint: 'try again' }), 409);
+    return refusal(new DsysError({ code: 'transaction-aborted', message, hint: 'try again' }));
   }
 }
 
@@ -114,24 +126,10 @@ function readReply(result: DataResult, condition: Condition | null): Reply {
   return withTag({ status: failed ? 304 : 200, headers, body }, result);
 }
 
-/**
- * Callers of these routes often look only at the status. So 404 means only that the key has no value, and 503
- * promises that nothing was changed: a write that is committed, but has not reached all replicas, gets 504.
- */
 function resultReply(result: DataResult): Reply {
-  const { failure } = result;
-  if (failure === undefined) return withTag(replyOf(outcomeOf(result)), result);
-  return replyOf(
-    outcomeOf(result),
-    failure.outcome === 'unknown' ? 504 : ownStatuses[failure.code],
-  );
+  const reply = replyOf(outcomeOf(result));
+  return result.failure === undefined ? withTag(reply, result) : reply;
 }
-
-const ownStatuses: Partial<Record<ErrorCode, number>> = {
-  'condition-failed': 412,
-  'cluster-not-found': 503,
-  'node-not-found': 400,
-};
 
 function withTag(reply: Reply, result: DataResult): Reply {
   const version = versionOf(result);
@@ -139,7 +137,7 @@ function withTag(reply: Reply, result: DataResult): Reply {
   return reply;
 }
 
-/** 0 for a write at `one` that is not in the log yet. Such a value has no ETag. */
+/** Negative for a write at `one` that is not in the log yet. Such a value has no ETag. */
 function versionOf({ json }: DataResult): number {
   return (json as KeyJson).version?.index ?? 0;
 }
@@ -176,5 +174,5 @@ function failedHeader({ match, noneMatch }: Condition, version: number | null) {
 function conditionFailed(header: string): Reply {
   const message = `the key does not satisfy ${header}`;
   const hint = 'read the key to get its current ETag';
-  return refusal(new DsysError({ code: 'condition-failed', message, hint }), 412);
+  return refusal(new DsysError({ code: 'condition-failed', message, hint }));
 }

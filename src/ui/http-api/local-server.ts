@@ -34,6 +34,11 @@ export async function listenLocally(
   answer: RequestListener,
 ): Promise<LocalServer> {
   const server = createServer(timeouts, answer);
+  // Node.js would ask for the body at once, even of a request that is then refused without reading it.
+  server.on('checkContinue', (request, response) => {
+    request.once('resume', () => response.headersSent || response.writeContinue());
+    answer(request, response);
+  });
   server.listen({ port: port ?? 0, host: '127.0.0.1' });
   await once(server, 'listening').catch((cause) => {
     throw portBusy(port, cause);
@@ -103,18 +108,19 @@ export async function readBody(
 
 const utf8 = new TextDecoder('utf-8', { fatal: true });
 
-/** Reads a JSON body, or returns undefined if it is empty. Integers beyond 2^53 become strings. */
+/** Reads a JSON body, or undefined if it is empty. By default, integers beyond 2^53 become strings. */
 export async function readJson(
   request: IncomingMessage,
   bytesMax: number,
   reserve?: (bytes: number) => void,
+  parse = (text: string) => parseExactJson(text, String),
 ): Promise<unknown> {
   const body = await readBody(request, bytesMax, reserve);
   if (body === null)
     throw new DsysError({ code: 'usage', message: `the request has more than ${bytesMax} bytes` });
   try {
     const text = utf8.decode(body);
-    return text.trim() === '' ? undefined : parseExactJson(text, String);
+    return text.trim() === '' ? undefined : parse(text);
   } catch (cause) {
     throw new DsysError({ code: 'usage', message: 'the request is not valid JSON', cause });
   }

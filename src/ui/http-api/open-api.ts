@@ -14,6 +14,7 @@ const answer = {
   additionalProperties: true,
   properties: {
     schema: { type: 'integer', const: 1 },
+    outcome: { ...text, enum: ['ok', 'failed', 'unknown'], description: 'Of a write.' },
     error: {
       type: 'object',
       required: ['code', 'message', 'hint', 'retryable', 'details'],
@@ -22,7 +23,7 @@ const answer = {
         message: text,
         hint: text,
         retryable: { type: 'boolean' },
-        details: { type: 'object' },
+        details: { type: 'object', additionalProperties: true },
       },
     },
   },
@@ -34,6 +35,8 @@ const allStatuses = [
   [401, 'The token is missing or wrong.'],
   [403, 'Host or Origin is foreign.'],
   [405, 'The command does not take this method. The header Allow lists those that it takes.'],
+  [412, 'A condition failed. Nothing was changed.'],
+  [415, 'The body has a Content-Encoding.'],
 ];
 const headers = {
   'dsys-exit-code': {
@@ -127,7 +130,7 @@ function keyPathOf(endpoints: ReadonlyMap<string, Endpoint>): object {
       { name: 'If-Match', in: 'header', ...described('ETags, or * for any value.') },
       { name: 'If-None-Match', in: 'header', ...described('ETags, or * for any value.') },
     ],
-    responses: { ...commonResponses, 412: json('If-Match or If-None-Match failed.'), ...responses },
+    responses: { ...commonResponses, ...responses },
   });
   const valueHeaders = {
     ...tag,

@@ -3,7 +3,9 @@
 
 import { once } from 'node:events';
 import type { OutgoingHttpHeaders, ServerResponse } from 'node:http';
-import { type DsysError, exitCodes } from '../../foundation/errors.ts';
+import { jsonObjectIn } from '../../foundation/atomic-files.ts';
+import { type DsysError, type ErrorCode, exitCodes } from '../../foundation/errors.ts';
+import { isObject } from '../../foundation/input/arguments.ts';
 import type { ResponseStream } from '../cli/command.ts';
 import { type Outcome, outcomeOf } from './gateway.ts';
 import { commonHeaders } from './local-server.ts';
@@ -19,11 +21,18 @@ export const statuses: Readonly<Record<number, readonly [status: number, meaning
   [exitCodes.done]: [200, 'Done. The body is what the command prints with --json.'],
   [exitCodes.failed]: [422, 'It certainly failed, or a check found a violation.'],
   [exitCodes.unknown]: [504, 'The outcome is unknown: it may still take effect.'],
-  [exitCodes.unavailable]: [503, 'The cluster is not available.'],
-  [exitCodes.notFound]: [404, 'There is no such cluster, node or key.'],
+  [exitCodes.unavailable]: [503, 'The cluster is not available. Nothing was changed.'],
+  [exitCodes.notFound]: [404, 'There is no such key, fault or run.'],
   [exitCodes.conflict]: [409, 'It conflicts with the state of the cluster.'],
   [exitCodes.usage]: [400, 'The request is invalid.'],
   [exitCodes.bug]: [500, 'A bug in dsys, or the command was interrupted.'],
+};
+
+/** Many callers look only at the status, and take 404 for a key without a value. */
+const statusesByCode: Partial<Record<ErrorCode, number>> = {
+  'condition-failed': 412,
+  'cluster-not-found': 503,
+  'node-not-found': 400,
 };
 
 /** How long a caller may leave the buffers of its connection full. */
@@ -31,12 +40,17 @@ const stalledMsMax = 10_000;
 /** A larger body is sent in pieces, so that a slow caller can be told from one that has stopped. */
 const pieceBytes = 256 << 10;
 
-export function replyOf(
-  { exitCode, output }: Outcome,
-  status = statuses[exitCode]?.[0] ?? 500,
-): Reply {
+export function replyOf(outcome: Outcome, status = statusOf(outcome)): Reply {
+  const { exitCode, output } = outcome;
   const headers = { 'content-type': 'application/json', 'dsys-exit-code': exitCode };
   return { status, headers, body: output };
+}
+
+function statusOf({ exitCode, output }: Outcome): number {
+  const hasOwn = exitCode === exitCodes.failed || exitCode === exitCodes.notFound;
+  const { error } = (hasOwn && jsonObjectIn(String(output))) || {};
+  const own = isObject(error) ? statusesByCode[error.code as ErrorCode] : undefined;
+  return own ?? statuses[exitCode]?.[0] ?? 500;
 }
 
 export function refusal(failure: DsysError, status?: number, headers?: OutgoingHttpHeaders): Reply {

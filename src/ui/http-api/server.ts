@@ -8,6 +8,7 @@ import type { IncomingMessage, ServerResponse } from 'node:http';
 import { parse } from 'node:querystring';
 import { limits } from '../../core/model/limits.ts';
 import { argumentError, DsysError } from '../../foundation/errors.ts';
+import { parseJsonAsTexts } from '../../foundation/input/exact-json.ts';
 import { asDsysError } from '../terminal/error-text.ts';
 import { commandLineOf, readEndpoints, unknown, usage } from './endpoints.ts';
 import { type Gateway, overloaded } from './gateway.ts';
@@ -66,7 +67,7 @@ class Router {
   }
 
   async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    const { url = '' } = request;
+    const url = originForm(request);
     const queryAt = url.includes('?') ? url.indexOf('?') : url.length;
     const path = url.slice(0, queryAt);
     const query = url.slice(queryAt + 1);
@@ -96,7 +97,7 @@ class Router {
         denied('Host or Origin is foreign', 'use the address that was printed at the start'),
         403,
       );
-    if (method === 'GET' && path === '/openapi.json') {
+    if ((method === 'GET' || method === 'HEAD') && path === '/openapi.json') {
       const body = JSON.stringify(openApiOf(this.#endpoints, `http://${headers.host}`));
       return { status: 200, headers: { 'content-type': 'application/json' }, body };
     }
@@ -106,6 +107,10 @@ class Router {
         'send the header Authorization: Bearer TOKEN',
       );
       return refusal(error, 401, { 'www-authenticate': 'Bearer' });
+    }
+    if (!/^(identity)?$/i.test(headers['content-encoding'] ?? '')) {
+      const error = usage('the body has a Content-Encoding', 'send it uncompressed');
+      return refusal(error, 415, { 'accept-encoding': 'identity' });
     }
     return `${path}/`.startsWith(keysPath)
       ? this.#answerKey(exchange)
@@ -142,18 +147,32 @@ class Router {
       const paths = [...this.#endpoints.keys()].map((verb) => `/v1/${verb}`);
       return refusal(unknown('nothing is served at', path, paths), 404);
     }
-    const methods = endpoint.isRead ? ['GET', 'POST'] : ['POST'];
+    const methods = endpoint.isRead ? ['GET', 'HEAD', 'POST'] : ['POST'];
     if (!methods.includes(request.method ?? '')) return wrongMethod(path, methods);
-    const body = await readJson(request, bodyBytesMax, reserve);
+    if ('if-match' in request.headers || 'if-none-match' in request.headers)
+      throw usage(
+        `${path} does not apply If-Match or If-None-Match`,
+        `use ${keysPath}KEY, or the field if-version`,
+      );
+    const body = await readJson(request, bodyBytesMax, reserve, parseJsonAsTexts);
     if (body !== undefined && query !== '')
       throw usage('the request has both a query and a body', 'use one of them');
-    const line = commandLineOf(endpoint, body ?? parseQuery(query));
+    const line = commandLineOf(endpoint, body === undefined ? parseQuery(query) : body);
     if (!line.isStream) return replyOf(await this.#gateway.run(line));
     using stream = openStream(response);
-    if (!stream.signal.aborted) await this.#gateway.stream(line, stream);
+    if (request.method === 'HEAD') stream.begin();
+    else if (!stream.signal.aborted) await this.#gateway.stream(line, stream);
     response.end();
     return null;
   }
+}
+
+/** The target may be a whole URL, whose host then replaces the header (RFC 9112, section 3.2.2). */
+function originForm({ url = '', headers }: IncomingMessage): string {
+  const [, host, rest = ''] = /^http:\/\/([^/?]*)(.*)$/i.exec(url) ?? [];
+  if (host === undefined) return url;
+  headers.host = host;
+  return rest;
 }
 
 /** The parser would replace bytes that are not UTF-8, and so make different keys equal. */

@@ -88,8 +88,7 @@ function withOutcome(
   error: DsysError,
   details: Readonly<Record<string, unknown>>,
 ): Readonly<Record<string, unknown>> {
-  const isUnknown = error.outcome === 'unknown' && error.code !== 'not-at-all';
-  return isUnknown ? { ...details, outcome: 'unknown' } : details;
+  return error.outcome === 'unknown' ? { ...details, outcome: 'unknown' } : details;
 }
 
 export type Warning = Pick<FaultWarning, 'message' | 'hint'>;

@@ -565,6 +565,10 @@ export async function lockLines(locks: readonly LockInfo[]): Promise<string[]> {
     { title: 'TOKEN', align: 'right', cell: ({ token }) => String(token ?? '-') },
     { title: 'AGE', align: 'right', cell: ({ ageMs }) => uptimeText(ageMs) },
     { title: 'WAITING', align: 'right', cell: ({ waiting }) => String(waiting) },
+    {
+      title: 'FREE UNLESS RENEWED',
+      cell: ({ freeInMs: ms }) => (ms === null ? '-' : `in ${uptimeText(ms)}`),
+    },
   ]);
 }
 

@@ -2,7 +2,8 @@
 
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
-import { parseLine, parseScript, runScript } from '../../../src/cluster/data/txn.ts';
+import { parseLine, parsePair, parseScript, runScript } from '../../../src/cluster/data/txn.ts';
+import type { DsysError } from '../../../src/foundation/errors.ts';
 import { inCluster } from '../../database/client/simulated.ts';
 
 it.each([
@@ -19,11 +20,11 @@ it.each([
   ['put language C# or F#', 'language', 'C# or F#'],
   ['put k "a" or "b"', 'k', '"a" or "b"'],
   ['put a=b c', 'a=b', 'c'],
-  ['put #tag', '#tag', ''],
+  ['check #tag', '#tag', ''],
   ['incr n   -2 #sold', 'n', '-2'],
   ['incr "my n" # by one', 'my n', ''],
   ['del "a # b" # gone', 'a # b', ''],
-])('reads %s without a warning', (line, key, value) => {
+])('reads %s', (line, key, value) => {
   expect(parseLine(line)).toEqual({ kind: expect.any(String), key, value });
 });
 
@@ -41,13 +42,37 @@ it.each([
   ['check stock=5', ['stock=5', ''], ['stock', '5']],
   ['incr stock=-1', ['stock=-1', ''], ['stock', '-1']],
   ['get "users":1', ['"users":1', ''], ['users:1', '']],
-])('keeps the text of %s, and shows how to write both meanings', (line, kept, other) => {
-  const [step] = parseScript(`# first\n\n${line}`);
-  expect([step?.key, step?.value]).toEqual(kept);
-  expect(step?.warning?.message).toMatch(/^line 3: /);
-  const offered = step?.warning?.hints.join('\n').replace(/^.*?write: /gm, '') ?? '';
+])('refuses %s, and shows how to write both meanings', async (line, literal, other) => {
+  const { message, hint } = await errorOf(() => parseScript(`# first\n\n${line}`));
+  expect(message).toMatch(/^line 3 has two readings/);
+  const offered = hint.replace('if so, write: ', '').replace(' ; if not, write: ', '\n');
   expect(parseScript(offered)).toEqual(
-    [kept, other].map(([key, value]) => ({ kind: step?.kind, key, value })),
+    [literal, other].map(([key, value]) => ({ kind: line.split(' ')[0], key, value })),
+  );
+});
+
+function errorOf(parse: () => unknown): Promise<DsysError> {
+  return Promise.resolve()
+    .then(parse)
+    .then(
+      () => expect.fail('it was accepted'),
+      (error) => error,
+    );
+}
+
+it('reads any pair whose key is a JSON string, and refuses a second = after any other key', async () => {
+  const text = fc.string({ unit: fc.constantFrom(...'a="\\\n ') });
+  fc.assert(
+    fc.property(text, text, (key, value) => {
+      const step = parsePair('put', `${JSON.stringify(key)}=${value}`);
+      expect(step).toEqual({ kind: 'put', key, value });
+    }),
+    { seed: 1 },
+  );
+  expect(parsePair('check', 'a=')).toEqual({ kind: 'check', key: 'a', value: '' });
+  for (const pair of ['a', '=b', '"a=b']) expect(() => parsePair('put', pair)).toThrow('KEY=VALUE');
+  expect((await errorOf(() => parsePair('put', 't:YQ===ann'))).hint).toContain(
+    `--put '"t:YQ"===ann', or --put '"t:YQ=="=ann'`,
   );
 });
 
@@ -58,6 +83,7 @@ it.each([
   ['put "k" "\\ud800"', 'invalid escape'],
   ['get "a" b', 'not a step'],
   ['put', 'not a step'],
+  ['put config', 'has no value'],
 ])('refuses %s', (line, message) => {
   expect(() => parseScript(`get a\n${line}`)).toThrow(new RegExp(`^line 2 .*${message}`));
 });

@@ -16,7 +16,7 @@ let home: string;
 beforeEach(() => {
   home = mkdtempSync(join(tmpdir(), 'dsys-home-'));
   vi.stubEnv('DSYS_HOME', home);
-  vi.stubEnv('DSYS_CLUSTER', '');
+  vi.stubEnv('DSYS_CLUSTER', undefined);
 });
 afterEach(() => {
   vi.unstubAllEnvs();

@@ -13,7 +13,7 @@ import { inCluster } from './simulated.ts';
 afterEach(() => vi.unstubAllEnvs());
 
 it('prefers the option to the variable, and names the one that is invalid', async () => {
-  vi.stubEnv('DSYS_CONSISTENCY', '');
+  vi.stubEnv('DSYS_CONSISTENCY', undefined);
   expect(readDefaultLevel()).toBe('quorum');
   vi.stubEnv('DSYS_CONSISTENCY', 'ALL');
   expect(readDefaultLevel()).toBe('all');

@@ -35,6 +35,10 @@ test.each([
   ['a:70000', 'etcd://HOST:2379'],
   ['http://a:1,https://b:2', 'https:// for every server'],
   ['http://a:1?tls=true', 'https:// for every server'],
+  ['a:1?tls=1', '?tls=true'],
+  ['a:1?tls=', 'etcd://HOST:2379'],
+  ['a:1?tls=false&tls=true', 'etcd://HOST:2379'],
+  ['https://a:1?tls=false', 'remove one'],
   ['fd00::1', '[fd00::1]:2379'],
   ['etcd://al:x/y@a:1', '%2F'],
 ])('%s is refused with a hint at %s', (url, hint) => {

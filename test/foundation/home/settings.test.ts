@@ -51,7 +51,7 @@ describe('dsys.yaml', () => {
   it('contains the settings of `dsys up`', async () => {
     const text =
       'name: lab\nnodes: 5\nreplication: 3\npartitions: 16\nbasePort: 9000\n' +
-      'zones: a, b\ndeadNodeTimeout: 10m\n';
+      'zones: [a, b]\ndeadNodeTimeout: 10m\n';
     expect(await parseConfig(text, 'dsys.yaml')).toEqual({
       name: 'lab',
       nodes: 5,
@@ -98,7 +98,7 @@ describe('dsys.yaml', () => {
       'use a number in this range',
     ],
     ['nodes: 31', 'nodes: "31" is not a whole number', 'use a number in this range'],
-    ['zones: [a, b]', 'zones must be text', 'use `zones: a,b,c`'],
+    ['zones: [a, ""]', 'zones: "" is not a valid zone name', 'use up to 64 letters'],
     ['nodes: [3]', 'nodes must be text or a number', 'see dsys up --help'],
     ['leaders: all', 'leaders: "all" is not a valid choice', 'use together or spread'],
     ['basePort: 80', 'basePort: "80" is not a whole number', 'use a number in this range'],

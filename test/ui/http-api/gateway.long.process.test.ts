@@ -56,6 +56,12 @@ test('a write that is committed, but not at all replicas, does not look as if it
     if (isCommitted) expect(status).toBe(504);
     return isCommitted;
   });
+  await eventually(async () => {
+    const { status, text } = await send('POST incr?key=n&consistency=all&timeout=1s');
+    const { outcome, error } = JSON.parse(text);
+    if (error?.code === 'not-at-all') expect([status, outcome]).toEqual([504, 'unknown']);
+    return error?.code === 'not-at-all';
+  });
   await dsys('heal');
 });
 

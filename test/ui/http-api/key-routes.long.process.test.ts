@@ -2,14 +2,15 @@
 
 import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
+import { get } from 'node:http';
 import { createInterface } from 'node:readline';
-import { afterAll, describe, expect, onTestFinished, test } from 'vitest';
+import { afterAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { eventually, Lab } from '../../commands/lab.ts';
 import { startServer } from '../../commands/served.ts';
 
 const lab = await Lab.open();
 await lab.up('--nodes', '1', '--partitions', '4');
-const { child, url, call, begin, open, send } = await startServer(lab);
+const { child, url, token, call, begin, open, send } = await startServer(lab);
 const timeout = '1m';
 const megabyte = Buffer.from(Array.from({ length: 1 << 20 }, (_, at) => at % 251));
 
@@ -72,13 +73,14 @@ test.each([
   ['if-none-match', '*', 304, 412, 200],
   ['if-none-match', '"1", W/"V"', 304, 412, 200],
   ['if-none-match', '"V0"', 200, 200, 200],
+  ['if-none-match', '', 200, 400, 400],
 ])('%s: %s', async (header, tags, read, write, create) => {
   for (const method of ['PUT', 'DELETE']) {
     const { etag = '' } = (await send('PUT kv/c', 'old')).headers;
     const headers = { [header]: tags.replace('V', JSON.parse(etag)) };
     expect((await send('GET kv/c', '', headers)).status).toBe(read);
     expect((await send(`${method} kv/c`, '', headers)).status).toBe(write);
-    expect((await send('GET kv/c')).headers.etag === etag).toBe(write === 412);
+    expect((await send('GET kv/c')).headers.etag === etag).toBe(write !== 200);
     await send('DELETE kv/c');
     expect((await send(`${method} kv/c`, '', headers)).status).toBe(create);
   }
@@ -117,6 +119,11 @@ test.each([
   ['GET kv/?key=caf%E9', {}, 400, /UTF-8/],
   ['PUT kv/a', { 'content-range': 'bytes 0-0/5' }, 400, /whole value/],
   ['GET kv/a?via=node9', {}, 400, /node-not-found/],
+  ['GET get?key=a&via=node9', {}, 400, /node-not-found/],
+  ['POST put?key=a&value=1&if-version=7', {}, 412, /condition-failed/],
+  ['POST txn', {}, 400, /no steps/],
+  ['POST txn?put=a%3D%3Db', {}, 400, /several =/],
+  ['PUT kv/a', { 'content-encoding': 'gzip' }, 415, /uncompressed/],
   ['DELETE kv/a?prefix=a', {}, 400, /no field/],
   ['PUT kv/a?consistency=one', { 'if-match': '*' }, 400, /quorum or all/],
 ])('%s is refused (%#)', async (target, headers, status, text) => {
@@ -124,6 +131,46 @@ test.each([
     status,
     text: expect.stringMatching(text),
   });
+});
+
+test.each(['19.90', '0.12345678901234567890', '1e400', '-0'])(
+  '%s keeps its digits',
+  async (text) => {
+    await open('POST put', `{"key":"price","value":${text},"timeout":"1m"}`);
+    expect((await send('GET kv/price')).text).toBe(text);
+  },
+);
+
+test('a condition in the body of a DELETE is not ignored', async () => {
+  await send('PUT kv/kept', 'x');
+  const body = '{"if-version":1}';
+  expect((await send('DELETE kv/kept', body, { 'content-length': body.length })).status).toBe(400);
+  expect((await send('GET kv/kept')).text).toBe('x');
+});
+
+test('HEAD works wherever GET does, and a target may be a whole URL', async () => {
+  expect((await fetch(`${url}/openapi.json`, { method: 'HEAD' })).status).toBe(200);
+  for (const path of ['locks', 'watch']) expect((await open(`HEAD ${path}`)).statusCode).toBe(200);
+  await send('PUT kv/whole', 'x');
+  const statusAt = async (origin: string) => {
+    const headers = { authorization: `Bearer ${token}` };
+    const sent = get(url, { path: `${origin}/v1/kv/whole?timeout=1m`, headers });
+    return (await once(sent, 'response'))[0].resume().statusCode;
+  };
+  expect([await statusAt(url), await statusAt('http://other.example')]).toEqual([200, 403]);
+});
+
+test.each([
+  [1, 200],
+  [2 ** 21, 413],
+])('a client that announces %i bytes is asked for them only if they fit', async (bytes, status) => {
+  const headers = { expect: '100-continue', 'content-length': bytes };
+  const request = begin('PUT kv/asked?timeout=1m', headers);
+  const onContinue = vi.fn(() => request.end('x'));
+  request.on('continue', onContinue).on('error', () => undefined);
+  expect((await once(request, 'response'))[0].statusCode).toBe(status);
+  expect(onContinue).toHaveBeenCalledTimes(status === 200 ? 1 : 0);
+  request.destroy();
 });
 
 test('the description has the routes', async () => {
@@ -153,7 +200,6 @@ test('data commands start no process, and each holder of a lock has its own name
     'incr?key=w',
     'get?key=w',
     'txn?get=w',
-    'txn',
     'scan?prefix=w',
     'del?key=w',
   ])
@@ -212,7 +258,7 @@ describe('limits', () => {
     expect((await Promise.race(all.map((each) => once(each, 'response'))))[0].statusCode).toBe(503);
     expect((await send('PUT kv/small', 'x')).status).toBe(200);
     for (const request of all) request.destroy();
-    await eventually(async () => (await send('POST txn', body)).status === 200);
+    await eventually(async () => (await send('POST locks', body)).status === 200);
   });
 
   test('a watcher that stops reading is disconnected, and one that reads gets everything', async () => {

@@ -25,7 +25,7 @@ afterEach(() => {
 const failure: FailureReport = { title: 'test echo', verdict: 'invalid', lines: ['it is wrong'] };
 
 test('the option overrides the variable, an empty one is unset, and nothing is created yet', () => {
-  vi.stubEnv('DSYS_ARTIFACTS', '');
+  vi.stubEnv('DSYS_ARTIFACTS', undefined);
   expect(artifactsDirectory(undefined)).toBe(null);
   vi.stubEnv('DSYS_ARTIFACTS', join(root, 'a/b'));
   expect(artifactsDirectory(undefined)).toBe(join(root, 'a/b'));

@@ -250,14 +250,19 @@ export const loneSurrogate = /\p{Surrogate}/u;
 const timeoutMsMax = 30 * 24 * 60 * 60 * 1000;
 const encoder = new TextEncoder();
 
-export function checkKey(key: string): void {
-  if (typeof key !== 'string') throw invalid(`a key must be a string, not ${typeof key}`);
-  if (key === '') throw invalid('the key is empty');
-  if (loneSurrogate.test(key)) throw invalid('the key contains half a Unicode character');
+export function checkKey(key: string, what = 'key'): void {
+  if (typeof key !== 'string') throw invalid(`a ${what} must be a string, not ${typeof key}`);
+  if (key === '') throw invalid(`the ${what} is empty`);
+  if (loneSurrogate.test(key)) throw invalid(`the ${what} contains half a Unicode character`);
   if (key.length * 3 <= limits.keyBytesMax) return;
   const bytes = utf8Length(key);
   if (bytes > limits.keyBytesMax)
-    throw invalid(`the key has ${bytes} bytes; at most ${limits.keyBytesMax} are allowed`);
+    throw invalid(`the ${what} has ${bytes} bytes; at most ${limits.keyBytesMax} are allowed`);
+}
+
+/** A longer prefix matches no key, and may not even fit into a request. */
+export function checkPrefix(prefix = ''): void {
+  if (prefix !== '') checkKey(prefix, 'prefix');
 }
 
 /** Returns a copy as bytes, because the caller may reuse its buffer before the write is sent. */
@@ -299,6 +304,8 @@ export function checkedContext({ context }: DeleteOptions): VersionVector | null
 
 export function checkCondition({ ifVersion, consistency }: DeleteOptions): void {
   if (ifVersion === undefined) return;
+  if (ifVersion === -1)
+    throw invalid('ifVersion is -1, so the value is not merged yet: read it at quorum first');
   if (!Number.isSafeInteger(ifVersion) || ifVersion < 0)
     throw invalid(`ifVersion must be the index of a version, or 0 for no value; not ${ifVersion}`);
   if (consistency === 'one')

@@ -12,6 +12,7 @@ import type { Change, Changes, WatchOptions } from '../api.ts';
 import { onAbort } from '../dispatch/call.ts';
 import {
   checkKey,
+  checkPrefix,
   expectKind,
   invalid,
   ownValue,
@@ -99,7 +100,8 @@ export class Watch implements Changes {
   }
 
   async #start(): Promise<void> {
-    const { key, from } = this.#options;
+    const { key, prefix, from } = this.#options;
+    checkPrefix(prefix);
     const groups =
       key === undefined
         ? await this.#requests.allPartitions()

@@ -9,6 +9,7 @@ import type { ClusterFacts } from '../../faults/blame.ts';
 import { diagnose } from '../../faults/diagnosis.ts';
 import type { Db, Transaction } from '../api.ts';
 import { type DbMethod, iteratorMethods, type Method, wrapMethods } from './checked-client.ts';
+import { runToItsEnd, unwatched } from './unawaited-functions.ts';
 
 const keyMethods: readonly DbMethod[] = ['put', 'get', 'del', 'incr'];
 const shownKeyLengthMax = 100;
@@ -18,9 +19,19 @@ type ReadFacts = (() => ClusterFacts) | undefined;
 export function withCallerErrors(db: Db, readFacts?: ReadFacts): Db {
   return wrapMethods(db, (method, name) => {
     if (name === 'transaction') return transactionOf(db, readFacts) as Method;
-    if (iteratorMethods.includes(name)) return (...args) => iteratorOf(method(...args), readFacts);
+    if (iteratorMethods.includes(name))
+      return (...args) =>
+        iteratorOf(
+          unwatched(() => method(...args)),
+          readFacts,
+        );
     const hasKey = keyMethods.includes(name);
-    return (...args) => forCaller(method(...args), hasKey ? args[0] : undefined, readFacts);
+    return (...args) =>
+      forCaller(
+        unwatched(() => method(...args)),
+        hasKey ? args[0] : undefined,
+        readFacts,
+      );
   });
 }
 
@@ -55,7 +66,7 @@ function callerError(cause: unknown, key: unknown, readFacts: ReadFacts): unknow
 function iteratorOf(items: unknown, readFacts: ReadFacts): unknown {
   const iterator = items as AsyncIterator<unknown>;
   const next = iterator.next.bind(iterator);
-  iterator.next = () => forCaller(next(), undefined, readFacts);
+  iterator.next = () => forCaller(unwatched(next), undefined, readFacts);
   return iterator;
 }
 
@@ -65,7 +76,7 @@ function transactionOf(db: Db, readFacts: ReadFacts): Db['transaction'] {
     let thrown: unknown;
     const own = async (tx: Transaction) => {
       try {
-        return await callback(attemptOf(tx, readFacts));
+        return await runToItsEnd(() => callback(attemptOf(tx, readFacts)));
       } catch (error) {
         thrown = error;
         throw error;
@@ -90,9 +101,9 @@ function attemptOf(tx: Transaction, readFacts: ReadFacts): Transaction {
     get id() {
       return tx.id;
     },
-    get: (...args) => forCaller(tx.get(...args), args[0], readFacts),
-    put: (...args) => tx.put(...args),
-    del: (...args) => tx.del(...args),
-    incr: (...args) => forCaller(tx.incr(...args), args[0], readFacts),
+    get: (...args) => unwatched(() => forCaller(tx.get(...args), args[0], readFacts)),
+    put: (...args) => unwatched(() => tx.put(...args)),
+    del: (...args) => unwatched(() => tx.del(...args)),
+    incr: (...args) => unwatched(() => forCaller(tx.incr(...args), args[0], readFacts)),
   };
 }

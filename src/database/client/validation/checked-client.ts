@@ -12,10 +12,14 @@ import {
   anObject,
   anything,
   aString,
+  aStringOrEmpty,
   type Check,
+  checkOption,
+  evenIfUndefined,
   isObject,
   milliseconds,
   type OptionChecks,
+  oneOf,
   optional,
   optionsOf,
   typeCheck,
@@ -54,7 +58,12 @@ const fence = typeCheck(
 );
 const timeoutMs = milliseconds;
 const ttlMs = milliseconds;
-const ifVersion = aNumber;
+/** A missing key has no version, so `read.version?.index` would make the write unconditional. */
+const ifVersion = evenIfUndefined(
+  typeCheck('the index of a version, or 0 for no value', (given) => typeof given === 'number'),
+);
+/** The empty prefix matches every key. */
+const prefix = aStringOrEmpty;
 
 const read: OptionChecks<ReadOptions> = {
   consistency: aString,
@@ -79,7 +88,8 @@ const batchForms = Object.entries<readonly [Record<string, Check>, Record<string
   ],
   del: [{ del: key }, { ifVersion }],
 }).map(([kind, [required, others]]) => {
-  return { kind, required: Object.entries(required), all: { ...required, ...others } };
+  const names = Object.keys({ ...required, ...others });
+  return { kind, required: Object.entries(required), names, others: others ?? {} };
 });
 
 const operations: Check = (given, name, owner) => {
@@ -93,9 +103,9 @@ const operations: Check = (given, name, owner) => {
         isObject(each) ? Object.keys(each).join(', ') : each,
       );
     for (const [field, check] of form.required) check(Reflect.get(each, field), field, owner);
-    const unused = unusedOption(`${owner}: ${form.kind}`, each, Object.keys(form.all));
+    const unused = unusedOption(`${owner}: ${form.kind}`, each, form.names);
     if (unused !== null) throw unused;
-    for (const [field, found] of givenOptions(each)) form.all[field]?.(found, field, owner);
+    checkStepOptions(each, form.others, owner);
   }
 };
 
@@ -104,7 +114,7 @@ type Signatures<Method extends string> = Readonly<Record<Method, Readonly<Record
 
 export type DbMethod = Extract<keyof Db, string>;
 
-const dbSignatures: Signatures<DbMethod> = {
+export const dbSignatures: Signatures<DbMethod> = {
   put: { key, value, options: optionsOf<PutOptions>({ ...write, ttlMs }) },
   get: { key, options: optionsOf<ReadOptions>(read) },
   del: { key, options: optionsOf<DeleteOptions>(write) },
@@ -112,7 +122,7 @@ const dbSignatures: Signatures<DbMethod> = {
   scan: {
     options: optionsOf<ScanOptions>({
       ...read,
-      prefix: key,
+      prefix,
       after: key,
       limit: aNumber,
       onUndecided: aFunction,
@@ -123,7 +133,7 @@ const dbSignatures: Signatures<DbMethod> = {
   lock: { name: aString, options: locking },
   elect: { name: aString, value: aString, options: locking },
   observe: { name: aString, options: optionsOf({ signal }) },
-  watch: { options: optionsOf<WatchOptions>({ key, prefix: key, from: aString, signal }) },
+  watch: { options: optionsOf<WatchOptions>({ key, prefix, from: aString, signal }) },
   conflicts: { options: optionsOf<ConflictOptions>({ ...read, key }) },
   status: { options: query },
   hashes: { options: query },
@@ -136,7 +146,7 @@ const dbSignatures: Signatures<DbMethod> = {
     node: aString,
     options: optionsOf<LeaveOptions>({
       timeoutMs,
-      how: aString,
+      how: oneOf(['leaving', 'lost']),
       force: aBoolean,
       storageId: aString,
     }),
@@ -168,14 +178,20 @@ const txSignatures: Signatures<TxMethod> = {
 
 const txDelete: OptionChecks<TransactionDeleteOptions> = { ifVersion };
 const txPut: OptionChecks<TransactionPutOptions> = { ifVersion, ttlMs: ttlOrKeep };
-const txOptions: Signatures<TxMethod> = { get: {}, put: txPut, del: txDelete, incr: {} };
+export const txOptions: Signatures<TxMethod> = { get: {}, put: txPut, del: txDelete, incr: {} };
 
 /** The transaction calls this itself, because it must learn of the errors of calls that are not awaited. */
 export function checkTxCall(method: TxMethod, args: readonly unknown[], options: unknown): void {
   const owner = `tx.${method}`;
   for (const [at, [name, check]] of Object.entries(txSignatures[method]).entries())
     check(args[at], name, owner);
-  for (const [name, given] of givenOptions(options)) txOptions[method][name]?.(given, name, owner);
+  if (options === null) anObject(options, 'options', owner);
+  if (isObject(options)) checkStepOptions(options, txOptions[method], owner);
+}
+
+function checkStepOptions(options: object, checks: Record<string, Check>, owner: string): void {
+  for (const [name, check] of Object.entries(checks))
+    if (name in options) checkOption(check, Reflect.get(options, name), name, owner);
 }
 
 export function unusedTxOption(method: TxMethod, options: unknown): DsysError | null {
@@ -183,8 +199,8 @@ export function unusedTxOption(method: TxMethod, options: unknown): DsysError | 
 }
 
 /**
- * Returns the error for an option that a step of a transaction would not apply. Other methods only warn of
- * such options, but here the same name often has a meaning for the method of `Db`, which the caller expects.
+ * Returns the error for an option that a step of a transaction would not apply. The same name often has a
+ * meaning for the method of `Db`, so the hint says where it belongs.
  */
 function unusedOption(owner: string, options: unknown, known: readonly string[]): DsysError | null {
   for (const [name, given] of givenOptions(options)) {
@@ -207,7 +223,7 @@ function remedyFor(option: string, known: readonly string[]): string {
 /** Anything but an object has no options, because `keys.map(tx.get)` passes an index in their place. */
 function givenOptions(options: unknown): readonly (readonly [string, unknown])[] {
   if (!isObject(options)) return [];
-  return Object.entries(options).filter(([, given]) => given !== undefined && given !== null);
+  return Object.entries(options).filter(([, given]) => given !== undefined);
 }
 
 export type Method = (...args: unknown[]) => unknown;
@@ -225,14 +241,11 @@ export function wrapMethods(db: Db, wrap: (method: Method, name: DbMethod) => Me
   return { ...Object.fromEntries(methods), [Symbol.asyncDispose]: () => db.close() };
 }
 
-/** `run` executes the checks. A simulation uses it to keep warnings out of the simulated program. */
-export function checkedDb(db: Db, run = (checks: () => void): void => checks()): Db {
+export function checkedDb(db: Db): Db {
   const checked = (method: Method, owner: string, signature: Record<string, Check>): Method => {
     const parameters = Object.entries(signature);
     return (...args) => {
-      run(() => {
-        for (const [at, [name, check]] of parameters.entries()) check(args[at], name, owner);
-      });
+      for (const [at, [name, check]] of parameters.entries()) check(args[at], name, owner);
       return method(...encodeValues(owner, args));
     };
   };

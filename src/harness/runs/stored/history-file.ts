@@ -14,6 +14,7 @@ import {
   errorMessage,
 } from '../../../foundation/errors.ts';
 import { clusterNames, hasCluster } from '../../../foundation/home/home.ts';
+import { readVariable } from '../../../foundation/input/arguments.ts';
 import { decodeText, jsonLinePieces } from '../../../foundation/input/text-file.ts';
 import type { HistoryText } from '../../../verification/checkers/history/history.ts';
 import { historyOfRecording, lastRecordedMs, readRecording } from './recording.ts';
@@ -46,7 +47,7 @@ export async function findHistory(
   if (word !== null && (existsSync(word) || /[./\\]/.test(word)))
     return { ...readHistoryFile(word), ...file };
   // DSYS_CLUSTER counts like --name, because scripts and `dsys serve` set it to select a cluster.
-  const name = clusterName ?? (process.env.DSYS_CLUSTER || undefined);
+  const name = clusterName ?? readVariable('DSYS_CLUSTER');
   if (word === null) return newestHistory(name);
   // A bare number could match a run of any cluster, so DSYS_CLUSTER narrows it down too.
   const run = await findAnyRun(word, /^\d+$/.test(word) ? name : clusterName);

@@ -8,6 +8,7 @@ import { expectNode } from '../../../cluster/faults/target.ts';
 import { withExplainHint } from '../../../cluster/status/failed-operations.ts';
 import type { Db, Fence, ReadResult } from '../../../database/client/api.ts';
 import { can } from '../../../database/client/capabilities.ts';
+import { unmergedIndex, withUnmergedVersions } from '../../../database/client/unmerged-versions.ts';
 import {
   advice,
   argumentError,
@@ -62,7 +63,10 @@ export async function runOperation<Result>(
   try {
     return await withConnection(cluster, async (db) => {
       const startedAt = performance.now();
-      const result = await operation(db, options);
+      const result = await operation(
+        flags.consistency === 'one' ? withUnmergedVersions(db) : db,
+        options,
+      );
       const durationMs = Math.round((performance.now() - startedAt) * 10) / 10;
       return { result, durationMs, replicas };
     });
@@ -119,8 +123,7 @@ export async function presentWrite<Result extends Written>(
   } catch (cause) {
     const failure = asDsysError(cause);
     if (failure.code === 'internal' || failure.exitCode === exitCodes.notFound) throw failure;
-    // The write is committed, but not applied by every replica yet.
-    const outcome = failure.code === 'not-at-all' ? 'ok' : failure.outcome;
+    const { outcome } = failure;
     const json = { outcome, ...facts, ...knownOf(failure), via: null, durationMs: null };
     return { json, text: () => [], names: [], failure };
   }
@@ -133,6 +136,11 @@ export async function presentWrite<Result extends Written>(
 function knownOf({ details }: DsysError): { readonly version: unknown; readonly acks: unknown } {
   const { committed, version, acks } = details;
   return committed === true ? { version, acks: acks ?? [] } : { version: null, acks: [] };
+}
+
+/** For example `version 118`. */
+export function versionText({ index }: Written['version']): string {
+  return `version ${index === unmergedIndex ? 'unmerged' : index}`;
 }
 
 /** For example `3 ms via node2`. */
@@ -150,7 +158,7 @@ function writtenLine(
 ): string {
   const { version, acks, via } = result;
   const acked = acks.length === 0 ? '' : ` acks ${acks.length}/${replicas} (${acks.join(',')})`;
-  const line = `OK ${printable(key)} version ${version.index} ${consistency}${acked}`;
+  const line = `OK ${printable(key)} ${versionText(version)} ${consistency}${acked}`;
   return `${line} ${evidence(durationMs, via)}`;
 }
 
@@ -169,7 +177,12 @@ export function keyNotFound(key: string): DsysError {
  */
 export async function readValue(argument: string | undefined, key: string): Promise<Uint8Array> {
   if (argument !== undefined && argument !== '-') return new TextEncoder().encode(argument);
-  if (argument === '-' || hasPipedInput()) return readStandardInput();
+  if (argument === '-' || hasPipedInput()) {
+    const value = await readStandardInput();
+    // A command that fails before the pipe prints nothing, and must not empty the value.
+    if (value.length === 0) throw missingValue(key);
+    return value;
+  }
   const { askText, canAsk } = await import('../../terminal/prompts.ts');
   if (!canAsk()) throw missingValue(key);
   const again = formatAdvice(advice`type a value; for an empty one, use ${dsys`put ${key} ${''}`}`);
@@ -205,8 +218,8 @@ function tooMuchInput(): DsysError {
 }
 
 function missingValue(key: string): DsysError {
-  return usageError(
-    `missing value for ${key}: stdin is empty`,
-    advice`use ${dsys`put ${key} VALUE`}, or ${dsys`put ${key}`} < FILE`,
-  );
+  return usageError(`missing value for ${key}: stdin is empty`, [
+    advice`use ${dsys`put ${key} VALUE`}, or ${dsys`put ${key}`} < FILE; `,
+    advice`for an empty value: ${dsys`put ${key} ${''}`}`,
+  ]);
 }

@@ -177,3 +177,12 @@ describe('an election', () => {
       await observing;
     }));
 });
+
+it('tells when a lock will be free unless its holder renews it', () =>
+  inCluster(async (db, { sleep }) => {
+    const lock = await db.lock('job', { ttlMs: 3_600_000 });
+    await sleep(5000);
+    const [{ freeInMs = null } = {}] = (await db.control()).locks;
+    expect(Math.round((freeInMs ?? 0) / 5000)).toBe(720);
+    await lock.release();
+  }));

@@ -213,3 +213,45 @@ it('an increment that is not awaited is too late even if its response needs no t
   await attempt.finish();
   expect([attempt.failure?.code, attempt.writes]).toEqual(['invalid-argument', []]);
 });
+
+describe('an async function that the callback has not awaited', () => {
+  type Credit = (tx: Transaction, timer: () => Promise<void>) => Promise<unknown>;
+
+  it.each<[string, Credit]>([
+    ['waits for a timer', async (tx, timer) => tx.put('credit', String(await timer()))],
+    [
+      'awaits a value, and then a timer',
+      async (tx, timer) => {
+        await tx.put('log', 'x');
+        await timer();
+        await tx.incr('credit');
+      },
+    ],
+    ['has thrown', async () => expect.fail('no account')],
+  ])('fails the transaction if it %s', (_, credit) =>
+    inCluster(async (bare, { sleep }) => {
+      const db = wrapped(bare);
+      const halfDone = db.transaction(async (tx) => {
+        tx.put('debit', '30');
+        void credit(tx, () => sleep(100));
+        await Promise.resolve();
+      });
+      await expect(halfDone).rejects.toThrow(/still running|no account/);
+      await sleep(200);
+      expect([await textOf(db, 'debit'), await textOf(db, 'credit')]).toEqual([null, null]);
+    }),
+  );
+
+  it('is not confused with the loser of a race, or with the work of another callback', () =>
+    inCluster(async (bare, { sleep }) => {
+      const db = wrapped(bare);
+      const write = (key: string, ms: number) =>
+        db.transaction(async (tx) => {
+          await Promise.race([tx.get(key), sleep(5000)]);
+          await Promise.all([db.get('other'), (async () => await sleep(ms))()]);
+          tx.put(key, 'x');
+        });
+      await Promise.all([write('a', 10), write('b', 200)]);
+      expect([await textOf(db, 'a'), await textOf(db, 'b')]).toEqual(['x', 'x']);
+    }));
+});

@@ -1,9 +1,11 @@
 // What a program in plain JavaScript is told when it gets an argument wrong, or an operation fails.
 
+import { Readable } from 'node:stream';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { expectNode } from '../../../../src/cluster/faults/target.ts';
 import type { Db } from '../../../../src/database/client/api.ts';
 import { connect } from '../../../../src/database/client/connect.ts';
+import { withDefaultLevel } from '../../../../src/database/client/default-consistency.ts';
 import { recordedDb } from '../../../../src/database/client/recording-client.ts';
 import { withCallerErrors } from '../../../../src/database/client/validation/caller-errors.ts';
 import { checkedDb } from '../../../../src/database/client/validation/checked-client.ts';
@@ -70,18 +72,33 @@ describe('an argument of the wrong type', () => {
 });
 
 describe('an unknown option', () => {
-  it('causes one warning with a suggestion, and the call goes on', async () => {
-    const warn = vi.spyOn(process, 'emitWarning').mockReturnValue();
-    await cluster.db.put('k', 'v', any({ ttl: '1h' }));
-    await cluster.db.put('k', 'v', any({ ttl: '1h', timeoutMs: 60_000 }));
-    await expect(startCluster(any({ node: 5, redis: 1 }))).rejects.toThrow('redis');
-    const kind = { type: 'DsysWarning', code: 'unknown-option' };
-    expect(warn.mock.calls).toEqual([
-      ['put ignores the unknown option "ttl"; did you mean ttlMs?', kind],
-      ['startCluster ignores the unknown option "node"; did you mean nodes?', kind],
-    ]);
+  it('is refused with a suggestion', async () => {
+    await expect(cluster.db.put('k', 'v', any({ ttl: '1h' }))).rejects.toMatchObject({
+      message: 'put has no option "ttl" (key "k")',
+      hint: 'did you mean ttlMs?',
+    });
+    await expect(startCluster(any({ node: 5 }))).rejects.toMatchObject({
+      hint: 'did you mean nodes?',
+    });
   });
 });
+
+it('a prefix that no key can have is refused before it is sent', () =>
+  inCluster(async (db) => {
+    const prefix = 'p'.repeat(5 << 20);
+    const why = 'the prefix has 5242880 bytes';
+    await expect(db.scan({ prefix })[Symbol.asyncIterator]().next()).rejects.toThrow(why);
+    await expect(db.watch({ prefix }).ready).rejects.toThrow(why);
+  }));
+
+it('the version of an unmerged write cannot be taken for that of a missing key', () =>
+  inCluster(async (bare) => {
+    const db = checkedDb(withDefaultLevel(bare, 'one', 'raft'));
+    const { version } = await db.put('k', 'v');
+    expect(version.index).toBe(-1);
+    await db.del('k', { consistency: 'all' });
+    await expect(db.put('k', 'w', { ifVersion: version.index })).rejects.toThrow('not merged yet');
+  }));
 
 describe('an error', () => {
   async function callerOf(call: () => Promise<unknown>): Promise<DsysError> {
@@ -139,4 +156,12 @@ describe('an error', () => {
         'tx.put: value must be',
       );
     }));
+});
+
+it('reads at one mark an unmerged version too', async () => {
+  const entry = () => ({ version: { index: 0 } });
+  const nodes = { get: async () => entry(), scan: () => Readable.from([entry()]) };
+  const db = withDefaultLevel(any(nodes), 'one', 'raft');
+  const found = [await db.get('k'), ...(await Readable.from(db.scan()).toArray())];
+  expect(found.map(({ version }) => version.index)).toEqual([-1, -1]);
 });

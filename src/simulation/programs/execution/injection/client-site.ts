@@ -67,10 +67,7 @@ export class ClientSite {
 
   connect(name: string, aheadMs: () => number): Db {
     const db = this.connectUntraced(name, aheadMs);
-    return checkedDb(
-      tracedDb(db, (call, lockMs) => this.#intercept(call, lockMs)),
-      outside,
-    );
+    return checkedDb(tracedDb(db, (call, lockMs) => this.#intercept(call, lockMs)));
   }
 
   heal(): void {
