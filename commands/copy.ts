@@ -1,15 +1,24 @@
 // `dsys copy FROM TO`: copies keys between clusters, snapshots and files.
 
 import type { Copied } from '../src/cluster/data/copy.ts';
-import { formats } from '../src/cluster/data/formats.ts';
-import { DsysError, usageError } from '../src/foundation/errors.ts';
+import { formats, losses } from '../src/cluster/data/formats.ts';
+import { DsysError, dsys, usageError } from '../src/foundation/errors.ts';
 import { clusterNames } from '../src/foundation/home/home.ts';
 import { count } from '../src/foundation/phrases.ts';
 import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
-import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
+import {
+  Args,
+  type ArgsOf,
+  DsysCommand,
+  Flags,
+  type FlagsOf,
+  type Input,
+} from '../src/ui/cli/command.ts';
+import { allowFlag, yesFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import { type CommandResult, noOutput } from '../src/ui/cli/output.ts';
 import type { Phases } from '../src/ui/terminal/phases.ts';
+import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
 import { durationText } from '../src/ui/terminal/text.ts';
 
 export default class Copy extends DsysCommand<typeof Copy> {
@@ -17,7 +26,7 @@ export default class Copy extends DsysCommand<typeof Copy> {
   static override description =
     'Keys with the same name are overwritten, others stay. The clusters may have different engines. A file ' +
     'is CSV, TSV, JSON or JSON lines, and the source can also be a snapshot. Every key is checked before ' +
-    'the first write. A file is replaced only when the new one is complete.';
+    'the first write, and if any data would be lost or changed, nothing is written.';
   static override group = 'data';
   static override args = {
     from: Args.string({
@@ -43,12 +52,17 @@ export default class Copy extends DsysCommand<typeof Copy> {
       description: 'store each row as JSON, with this column as its key',
       helpValue: 'COLUMN',
     }),
-    header: Flags.boolean({ description: 'CSV: the first row is a header, whatever its names' }),
+    header: Flags.boolean({
+      allowNo: true,
+      description: 'CSV: the first row is a header, whatever its names; --no-header: it is data',
+    }),
     encoding: Flags.custom<string>({
       parse: async (name) => parseEncoding(name),
       description: 'of a file that is not Unicode, such as windows-1252',
       helpValue: 'NAME',
     })(),
+    allow: allowFlag(losses),
+    yes: yesFlag('replace a file, or keys of an attached cluster, without asking'),
   };
   static override completions = { from: 'sources', to: 'destinations' } as const;
   static override examples = [
@@ -58,9 +72,8 @@ export default class Copy extends DsysCommand<typeof Copy> {
   ];
 
   async execute({ args, flags, output }: Input<typeof Copy>): Promise<CommandResult> {
-    const { copyKeys } = await import('../src/cluster/data/copy.ts');
     const { from, to } = args;
-    const { prefix = '', 'dry-run': dryRun } = flags;
+    const dryRun = flags['dry-run'];
     const usesStdout = to === '-' && !dryRun;
     if (usesStdout && output.json)
       throw usageError(
@@ -69,11 +82,8 @@ export default class Copy extends DsysCommand<typeof Copy> {
       );
     if (!dryRun && clusterNames().includes(to)) await openForWriting(to, output);
     const progress = await output.phases();
-    const options = { ...flags, prefix, dryRun, interruptible, progress, ...streams(progress) };
     const startedAt = performance.now();
-    const { warnings, ...copied } = await copyKeys(from, to, options).finally(() =>
-      progress.stop(),
-    );
+    const { warnings, ...copied } = await copy(args, flags, progress, this.argv);
     const elapsedMs = Math.round(performance.now() - startedAt);
     const json = { from, to, ...copied, dryRun, elapsedMs };
     if (!usesStdout)
@@ -81,6 +91,22 @@ export default class Copy extends DsysCommand<typeof Copy> {
     output.note(summaryLine(json));
     return { ...noOutput, warnings };
   }
+}
+
+async function copy(
+  { from, to }: ArgsOf<typeof Copy>,
+  flags: FlagsOf<typeof Copy>,
+  progress: Phases,
+  argv: readonly string[],
+): Promise<Copied> {
+  const { copyKeys } = await import('../src/cluster/data/copy.ts');
+  const { prefix = '', 'dry-run': dryRun } = flags;
+  const confirm = async (question: string) => {
+    progress.stop();
+    if (!flags.yes) await confirmOrRefuse(question, dsys`copy --yes ${argv}`);
+  };
+  const options = { ...flags, ...streams(progress), prefix, dryRun, confirm };
+  return copyKeys(from, to, { ...options, interruptible, progress }).finally(() => progress.stop());
 }
 
 function streams(progress: Phases) {

@@ -3,7 +3,7 @@
 
 import { openCluster } from '../src/cluster/cluster.ts';
 import { assert } from '../src/core/model/assert.ts';
-import { advice, type DsysError, dsys, usageError } from '../src/foundation/errors.ts';
+import { advice, dsys, usageError } from '../src/foundation/errors.ts';
 import { ranges } from '../src/foundation/home/settings.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import {
@@ -41,9 +41,8 @@ const formats: Readonly<Record<string, (flags: ExportFlags) => Exported | Promis
 export default class Export extends DsysCommand<typeof Export> {
   static override summary = 'write deployment files, dashboards or traces';
   static override description =
-    'compose, systemd and kubernetes run a new etcd cluster. Without --tls, anyone who can reach it ' +
-    'can read and write. prometheus and grafana monitor an existing cluster of dsys, and ' +
-    'traces are its latest operations for OpenTelemetry.';
+    'compose, systemd and kubernetes run a new etcd cluster, with TLS. prometheus and grafana monitor ' +
+    'an existing cluster of dsys, and traces are its latest operations for OpenTelemetry.';
   static override group = 'cluster';
   static override args = {
     format: Args.string({
@@ -63,8 +62,8 @@ export default class Export extends DsysCommand<typeof Export> {
       helpValue: 'a,b,c',
     }),
     tls: Flags.boolean({
-      default: false,
-      description: 'encrypt connections, and require certificates from clients and peers',
+      allowNo: true,
+      description: 'require certificates (default); with --no-tls, anyone can read and write',
     }),
     dir: Flags.string({
       description: 'directory for the files (default: this one)',
@@ -73,16 +72,16 @@ export default class Export extends DsysCommand<typeof Export> {
   };
   static override examples = [
     '<%= config.bin %> export compose',
-    '<%= config.bin %> export systemd --hosts 10.0.0.1,10.0.0.2,10.0.0.3 --tls',
+    '<%= config.bin %> export systemd --hosts 10.0.0.1,10.0.0.2,10.0.0.3',
     '<%= config.bin %> export prometheus',
   ];
 
   async execute({ args, flags }: Input<typeof Export>): Promise<CommandResult> {
     const directory = flags.dir ?? '.';
-    const exported = await formats[args.format]?.({ ...flags, directory });
+    refuseUnusedFlags(args.format, flags);
+    const exported = await formats[args.format]?.({ ...flags, tls: flags.tls ?? true, directory });
     assert(exported !== undefined, 'the parser accepts only known formats');
     const { steps, url, warnings } = exported;
-    if (flags.tls && url === null) throw noTls(args.format);
     const paths = writeExported(directory, exported);
     return {
       json: { format: args.format, files: paths, url, steps },
@@ -97,11 +96,16 @@ export default class Export extends DsysCommand<typeof Export> {
   }
 }
 
-function noTls(format: string): DsysError {
-  return usageError(
-    `--tls is for compose, systemd and kubernetes, not for ${format}`,
-    'leave it out',
-  );
+const formatsOfFlags = {
+  tls: ['compose', 'systemd', 'kubernetes'],
+  nodes: ['compose', 'kubernetes'],
+  hosts: ['systemd'],
+};
+
+function refuseUnusedFlags(format: string, flags: object): void {
+  for (const [flag, used] of Object.entries(formatsOfFlags))
+    if (Reflect.get(flags, flag) !== undefined && !used.includes(format))
+      throw usageError(`--${flag} is for ${used.join(', ')}, not for ${format}`, 'leave it out');
 }
 
 function machinesIn(hosts: string): readonly string[] {

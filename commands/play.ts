@@ -1,7 +1,7 @@
 // `dsys play SCENARIO`: runs a scenario on the running cluster, or on one of its own, and says what each
 // step shows. Exit code 1 if an expectation is not met, 2 if it has done nothing.
 
-import type { Cluster } from '../src/cluster/cluster.ts';
+import { type Cluster, kindOf } from '../src/cluster/cluster.ts';
 import { withTemporaryCluster } from '../src/cluster/lifecycle/temporary-cluster.ts';
 import { assertNotInterrupted } from '../src/cluster/wait-until.ts';
 import { advice, DsysError, dsys, usageError } from '../src/foundation/errors.ts';
@@ -15,13 +15,13 @@ import { type VerdictFacts, withVerdict } from '../src/timeline/verdict.ts';
 import { type ReportingOutput, withArtifacts } from '../src/ui/cli/artifacts.ts';
 import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
-import { artifactsFlag, clusterFlag, verboseFlag } from '../src/ui/cli/flags.ts';
+import { artifactsFlag, clusterFlag, confirmLoadFlag, verboseFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
 import { type CommandResult, verdictCodes } from '../src/ui/cli/output.ts';
 import { pageFlag, pageLines, writePage } from '../src/ui/cli/viewer.ts';
 import { columns } from '../src/ui/terminal/columns.ts';
 import { passagePrinter } from '../src/ui/terminal/passage-view.ts';
-import { askText, canAsk } from '../src/ui/terminal/prompts.ts';
+import { askText, canAsk, confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
 import { durationText, paletteFor } from '../src/ui/terminal/text.ts';
 import type { FailureReport } from '../src/verification/artifacts/artifacts.ts';
 import { type Evidence, evidenceLines } from '../src/verification/checkers/evidence.ts';
@@ -48,6 +48,7 @@ export default class Play extends DsysCommand<typeof Play> {
       exclusive: ['name'],
     }),
     html: pageFlag(),
+    ...confirmLoadFlag,
     ...artifactsFlag,
     ...verboseFlag,
   };
@@ -106,6 +107,12 @@ async function play(
   flags: FlagsOf<typeof Play>,
   output: ReportingOutput,
 ): Promise<Played> {
+  const existing = flags.fresh ? null : await openForWriting(flags.name, output);
+  if (existing !== null && kindOf(existing) === 'attached' && !flags.yes)
+    await confirmOrRefuse(
+      `overwrite the keys that the scenario uses in the attached cluster ${existing.paths.name}?`,
+      dsys`play SCENARIO --name ${existing.paths.name} --yes`,
+    );
   const steps: string[] = [];
   const print = passagePrinter((line) => output.note(line), paletteFor(process.stderr));
   await using collector = new TimelineCollector();
@@ -133,10 +140,11 @@ async function play(
         (evidence) => keepIdle(evidence, parts, output),
         (cause) => output.keepError(cause, parts),
       );
-      if (flags.html !== undefined) await writePage(flags.html, scenario.name, events());
+      if (flags.html !== undefined)
+        await writePage(flags.html, scenario.name, events(), parts().configuration);
       return playing;
     };
-    if (!flags.fresh) return playOn(await openForWriting(flags.name, output));
+    if (existing !== null) return playOn(existing);
     const wanted = { nodes: scenario.nodes, consensus: scenario.consensus ?? 'raft' };
     return withTemporaryCluster('play', wanted, { limit, progress }, playOn);
   });

@@ -80,6 +80,7 @@ export default class Run extends DsysCommand<typeof Run> {
   ].join('\n\n');
   static override usage = 'run [FLAGS] [-- SERVER...]';
   static override group = 'code';
+  static override mayBeEmpty = ['SERVER'];
   static override args = {
     server: Args.string({
       name: 'SERVER',
@@ -347,7 +348,7 @@ async function test(
       }),
     ),
   );
-  return presentVerdict(plan, result, output);
+  return presentVerdict(plan, result, output, config);
 }
 
 /** Beside the file of another tool, the error has the dsys.yaml that corresponds to it. */

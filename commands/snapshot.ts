@@ -1,6 +1,7 @@
 // `dsys snapshot save|restore|ls|rm NAME|FILE`: saves and restores the keys and settings of a cluster.
 
 import { kindOf, openStore } from '../src/cluster/cluster.ts';
+import type { Loss } from '../src/cluster/data/formats.ts';
 import type { Snapshot } from '../src/cluster/data/snapshot.ts';
 import { can } from '../src/database/client/capabilities.ts';
 import { readDiskLoss } from '../src/database/faults/lost-disks.ts';
@@ -9,8 +10,8 @@ import { clusterNames } from '../src/foundation/home/home.ts';
 import { ranges } from '../src/foundation/home/settings.ts';
 import { formatAdvice, formatAdviceForProgram } from '../src/foundation/invocation.ts';
 import { count } from '../src/foundation/phrases.ts';
-import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, numberFlag, timeFlag, yesFlag } from '../src/ui/cli/flags.ts';
+import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
+import { allowFlag, clusterFlag, numberFlag, timeFlag, yesFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import type { CommandResult, Output } from '../src/ui/cli/output.ts';
 import { columns } from '../src/ui/terminal/columns.ts';
@@ -53,6 +54,7 @@ export default class SnapshotCommand extends DsysCommand<typeof SnapshotCommand>
       description: 'restore: continue above the old versions and lock tokens',
     }),
     yes: yesFlag('restore: replace a cluster without asking'),
+    allow: allowFlag(['siblings', 'unmerged']),
     timeout: timeFlag({ description: 'restore: how long to wait for the start (default 30s)' }),
   };
   static override completions = { snapshot: 'snapshots', from: 'nodes' } as const;
@@ -117,14 +119,11 @@ async function remove(name: string): Promise<CommandResult> {
   };
 }
 
-async function save(
-  name: string,
-  flags: { readonly name?: string | undefined; readonly from?: string | undefined },
-): Promise<CommandResult> {
+async function save(name: string, flags: FlagsOf<typeof SnapshotCommand>): Promise<CommandResult> {
   const { pathOf, saveSnapshot, unusedName } = await import('../src/cluster/data/snapshot.ts');
   const { rescueLines } = await import('../src/ui/terminal/rescue-view.ts');
   const cluster = await openStore(flags.name);
-  const { snapshot, consistent, rescue, warnings } = await saveSnapshot(cluster, name, flags.from);
+  const { snapshot, consistent, rescue, warnings } = await saveSnapshot(cluster, name, flags);
   const isRescue = rescue !== undefined || readDiskLoss(cluster.paths, cluster.file) !== null;
   // Under its old name, the new cluster would replace the disks that have survived.
   const renamed = isRescue ? ['--name', unusedName('recovered', clusterNames())] : [];
@@ -156,6 +155,7 @@ async function restore(
     readonly 'base-port'?: number | undefined;
     readonly 'bump-versions': boolean;
     readonly yes: boolean;
+    readonly allow?: readonly Loss[] | undefined;
     readonly timeout?: number | undefined;
     readonly output: Output;
   },
@@ -178,7 +178,12 @@ async function restore(
   try {
     const { keys, warnings, versionsAbove } = await interruptible((signal) => {
       const limit = { timeoutMs: flags.timeout ?? defaultTimeoutMs, signal };
-      return restoreSnapshot(plan, { limit, progress, basePort: flags['base-port'] });
+      return restoreSnapshot(plan, {
+        limit,
+        progress,
+        basePort: flags['base-port'],
+        allow: flags.allow,
+      });
     });
     const selection = await selectCluster(name);
     const elapsedMs = Math.round(performance.now() - startedAt);

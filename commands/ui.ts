@@ -2,6 +2,7 @@
 
 import { openCluster } from '../src/cluster/cluster.ts';
 import { hasCluster } from '../src/foundation/home/home.ts';
+import { partsOfCluster } from '../src/harness/explain/failure-reports.ts';
 import type { TimelineEvent } from '../src/timeline/event.ts';
 import {
   Args,
@@ -48,7 +49,8 @@ export default class Ui extends DsysCommand<typeof Ui> {
       return serveCluster(flags, output, this.createCommand);
     const events = await eventsOf(run, name);
     if (html === undefined) return serveViewer(finishedSource(events), flags, output);
-    await writePage(html, run ?? 'dsys', events);
+    const live = run === undefined ? partsOfCluster(await openCluster(name)) : null;
+    await writePage(html, run ?? 'dsys', events, live?.configuration);
     return { json: { html }, text: () => pageLines(html), names: [html] };
   }
 }

@@ -58,9 +58,14 @@ class Transfers {
 async function save({ home }: BenchCluster) {
   const path = join(home, 'saved.jsonl');
   const words = [withPeakMemory, dsysProgram, 'snapshot', 'save', path, '--json'];
-  const { stdout, stderr, durationMs } = await execa(process.execPath, words, {
+  const { stdout, stderr, durationMs, exitCode } = await execa(process.execPath, words, {
     env: { DSYS_HOME: home },
+    reject: false,
   });
+  const peakMiB = Number(stderr.split('\n').at(-1)) / 1024;
+  // During faults, the command may find no instant to save.
+  if (exitCode === 3) return { sum: null, durationMs, peakMiB };
+  if (exitCode !== 0) throw new Error(stdout + stderr);
   const input = createReadStream(path);
   let sum = 0;
   for await (const line of createInterface({ input })) {
@@ -71,8 +76,7 @@ async function save({ home }: BenchCluster) {
   }
   input.destroy();
   rmSync(path);
-  const consistent: boolean = JSON.parse(stdout).consistent;
-  return { sum, consistent, durationMs, peakMiB: Number(stderr.split('\n').at(-1)) / 1024 };
+  return { sum, durationMs, peakMiB };
 }
 
 async function measure(name: string, rounds: number, cluster: BenchCluster, transfers: Transfers) {
@@ -84,8 +88,8 @@ async function measure(name: string, rounds: number, cluster: BenchCluster, tran
   return {
     name,
     snapshots: rounds,
-    wrong: saves.filter(({ sum }) => sum !== accounts * balance).length,
-    warnings: saves.filter(({ consistent }) => !consistent).length,
+    wrong: saves.filter(({ sum }) => sum !== null && sum !== accounts * balance).length,
+    refused: saves.filter(({ sum }) => sum === null).length,
     transfers: median(saves.map((each) => each.transfers)),
     durationMs: Math.round(median(saves.map((each) => each.durationMs))),
     pauseMs: Math.round(median(saves.map((each) => each.pauseMs))),
@@ -165,9 +169,7 @@ await runProgram({
       broken: phases.flatMap((phase) => [
         ...(phase.wrong > 0 ? [`${phase.name}: a sum was wrong`] : []),
         ...(phase.transfers === 0 ? [`${phase.name}: no transfers succeeded`] : []),
-        ...(phase.warnings > 0 && phase !== faulty
-          ? [`${phase.name}: a snapshot was not consistent`]
-          : []),
+        ...(phase.refused > 0 && phase !== faulty ? [`${phase.name}: a snapshot was refused`] : []),
       ]),
       missed: [
         ...(large.pauseMs > 2 * small.pauseMs ? ['writers pause longer with many keys'] : []),

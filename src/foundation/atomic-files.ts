@@ -10,6 +10,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from 'node:fs';
 import { type FileHandle, open, readdir } from 'node:fs/promises';
@@ -128,10 +129,12 @@ export function readGivenBytes(path: string, expected: string): Buffer {
   }
 }
 
-/** Writes a file that the user named. */
-export function writeGivenFile(path: string, text: string): void {
+/** Writes a file that the user named. If it is private, only its owner can read it, whatever it replaces. */
+export function writeGivenFile(path: string, text: string, { isPrivate = false } = {}): void {
   try {
-    if (!tryToReplace(path, text)) writeFileSync(path, text);
+    if (tryToReplace(path, text, isPrivate)) return;
+    if (isPrivate && statSync(path, { throwIfNoEntry: false })?.isFile()) chmodSync(path, 0o600);
+    writeFileSync(path, text, { mode: isPrivate ? 0o600 : 0o666 });
   } catch (cause) {
     throw new DsysError({
       code: 'invalid-argument',
@@ -146,14 +149,14 @@ export function writeGivenFile(path: string, text: string): void {
  * Replaces a file atomically, so that a full disk does not destroy the old content. Returns false if the file
  * must be written in place: for example a device, a link, or a file in a read-only directory.
  */
-function tryToReplace(path: string, text: string): boolean {
+function tryToReplace(path: string, text: string, isPrivate: boolean): boolean {
   const old = lstatSync(path, { throwIfNoEntry: false });
   if (!old?.isFile() || old.nlink > 1 || (old.mode & 0o200) === 0) return false;
   let draft: string | undefined;
   try {
     draft = writeDraft(path, text);
     chownSync(draft, old.uid, old.gid);
-    chmodSync(draft, old.mode);
+    if (!isPrivate) chmodSync(draft, old.mode);
     renameSync(draft, path);
     return true;
   } catch (cause) {

@@ -1,6 +1,6 @@
 // Tests `dsys copy` with snapshots, files and pipes, and what it says about the keys that it overwrites.
 
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { randomBlock } from '../../src/cluster/ports/port-blocks.ts';
@@ -59,17 +59,66 @@ test('a key that the destination cannot store is refused before any is written',
 
 test('a CSV file is loaded whole or not at all', async () => {
   const path = join(lab.home, 'zips.csv');
-  writeFileSync(path, `zip:1;01067\nzip:2;${'x'.repeat(2 ** 20 + 1)}\n`);
+  writeFileSync(path, `key;value\nzip:1;01067\nzip:2;${'x'.repeat(2 ** 20 + 1)}\n`);
   expect((await lab.json(['copy', path, 'lab'])).json.at('error')).toMatchObject({
-    message: expect.stringMatching(/line 2: zip:2: the value has .*\nno key was written/),
+    message: expect.stringMatching(/line 3: zip:2: the value has .*\nno key was written/),
   });
   expect(await dsys('scan --prefix zip --timeout 2m')).toBe('');
   expect((await lab.json(['copy', path, 'lab', '--prefix', 'zip:1'])).json.value).toMatchObject({
     source: 'file',
     keys: 1,
-    warnings: [{ kind: 'no-header' }],
+    warnings: [],
   });
   expect(await dsys('scan --prefix zip --timeout 2m')).toBe('zip:1\t01067\n');
+});
+
+test.each([
+  ['no-header', 'id,name\nloss,x', '', '--no-header'],
+  ['bar-quotes', 'key|value\nloss|"x"', '', '--format csv'],
+  ['times', 'key,value,expiresAt\nloss,x,2020-01-31 12:00:00', '', '--allow times'],
+  ['etcd-text', 'loss\nx\n', '--format etcd', '--allow etcd-text'],
+  ['title,fields', 'Title\nkey,value,age\nloss,x,3', '', '--allow title,fields'],
+  ['nulls', 'loss\tx\nother\t\\N', '--format postgres', '--allow nulls'],
+])(
+  'a file with the doubt %s is loaded only once that is resolved',
+  async (kinds, text, flags, fix) => {
+    const path = join(lab.home, 'rows.txt');
+    writeFileSync(path, text);
+    const line = `copy ${path} lab ${flags}`.trim();
+    const { code, json } = await lab.json(line.split(' '));
+    expect([code, json.at('error', 'details', 'refused')]).toEqual([
+      64,
+      expect.arrayContaining(kinds.split(',')),
+    ]);
+    expect(json.at('error', 'hint')).toContain(fix.split(',')[0]);
+    expect((await lab.run(['get', 'loss', '--timeout', '2m'])).code).toBe(4);
+    await dsys(`${line} ${fix}`);
+    expect(await dsys('get loss --timeout 2m')).toBe('x');
+    await dsys('del loss --timeout 2m');
+  },
+);
+
+test('an empty pipe is not a copy of no keys', async () => {
+  expect((await lab.run(['copy', '-', 'lab'])).code).toBe(64);
+  expect(await dsys('copy - lab --allow empty -q')).toBe('0\n');
+});
+
+test('an export replaces a file only when it is told to, and never by one that lacks keys', async () => {
+  const path = join(lab.home, 'export.csv');
+  const siblings = saveFile({ key: 'a', text: '1', siblings: [{ text: '1' }, { text: '2' }] });
+  writeFileSync(path, 'old');
+  for (const [line, why] of [
+    [`copy lab ${path} -p user`, `dsys copy --yes lab ${path} -p user`],
+    [`copy lab ${path} -p users --yes`, 'no key has the prefix'],
+    [`copy ${siblings} ${path} --yes`, '--allow siblings'],
+  ] as const)
+    expect(await lab.run(line.split(' '))).toMatchObject({
+      code: 64,
+      stderr: expect.stringContaining(why),
+    });
+  expect(readFileSync(path, 'utf8')).toBe('old');
+  await dsys(`copy lab ${path} -p user --yes`);
+  expect(readFileSync(path, 'utf8')).toContain('user1,saved');
 });
 
 test('binary values, expiry and concurrent values are shown, and go out and in through pipes', async () => {
@@ -108,6 +157,11 @@ test('a large Redis collection returns to its saved state each time', async () =
   using redis = connectOnce(`127.0.0.1:${lab.basePort + 29}`);
   await redis.rpush('list', ...numbers(3000));
   await dsys('snapshot save prepared');
+  expect(await lab.run(['copy', 'lab', '-'])).toMatchObject({
+    code: 64,
+    stdout: '',
+    stderr: expect.stringContaining('large Redis collections'),
+  });
   for (let round = 0; round < 2; round++) {
     await redis.rpush('list', 'later');
     expect(await dsys('copy prepared lab --prefix list')).toContain('1 key from snapshot prepared');
@@ -133,7 +187,7 @@ test('a restored cluster says how to start the Redis gateway again', async () =>
   );
 });
 
-test('an export never replaces a snapshot, and says if its prefix matches nothing', async () => {
+test('an export never replaces a snapshot', async () => {
   const path = saveFile({ key: 'a', text: '1' });
   const later = join(lab.home, 'later.jsonl');
   writeFileSync(later, '{"format":2,"cluster":"lab"}\n');
@@ -141,7 +195,4 @@ test('an export never replaces a snapshot, and says if its prefix matches nothin
     const { json } = await lab.json(['copy', 'lab', each, '--format', 'jsonl']);
     expect(json.at('error', 'code')).toBe('already-exists');
   }
-  expect((await lab.succeed(['copy', path, '-', '-p', 'typo'])).stderr).toContain(
-    'no key has the prefix',
-  );
 });

@@ -26,8 +26,8 @@ test.each([
     const rows = Array.from({ length: lines }, (_, at) => format(keyAt(at)));
     writeFileSync(path, extension === 'json' ? `[${rows.join()}]` : rows.join('\n'));
     for (const sides of [
-      [path, 'lab'],
-      ['lab', path],
+      [path, 'lab', '--no-header'],
+      ['lab', path, '--yes'],
     ]) {
       const words = [`--max-old-space-size=${heapMiB}`, entry, 'copy', ...sides, '--quiet'];
       const { stdout } = await execa(process.execPath, words, { env: { DSYS_HOME: lab.home } });

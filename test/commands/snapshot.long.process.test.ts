@@ -88,16 +88,20 @@ test('--bump-versions continues above every version and token, however often it 
   await expectHigherNumbers();
 });
 
-test('a save names the writes at one that a node could not merge yet', async () => {
+test('a save fails if a node cannot merge its writes at one, unless that is allowed', async () => {
   const dsys = (line: string) => lab.succeed(line.split(' '));
   const node = (await lab.json(['get', 'late', '--replicas'])).json.at('replicas', 0, 'node');
   await dsys(`isolate ${node}`);
   await dsys(`put late 1 --consistency one --via ${node} --timeout 2m`);
   await dsys('wait --for leader --timeout 2m');
-  const { stderr } = await dsys(`snapshot save ${join(lab.home, 'split.jsonl')}`);
+  const save = `snapshot save ${join(lab.home, 'split.jsonl')}`;
+  expect((await lab.run(save.split(' '))).code).toBe(64);
+  const { stderr } = await dsys(`${save} --allow unmerged`);
   expect(stderr).toContain(`not merged yet may be missing (1 on ${node})`);
   await dsys(`pause ${node}`);
-  expect((await dsys('copy lab - -p late')).stderr).toContain(`${node} did not say`);
+  expect((await dsys('copy lab - -p late --allow empty')).stderr).toContain(
+    `are missing (${node})`,
+  );
   await dsys(`resume ${node}`);
   await dsys('heal');
 });
@@ -110,9 +114,10 @@ test('large concurrent values never make a page or a key too large to be read', 
   const keys = Array.from({ length: 1000 }, (_, at) => `large:${at}`);
   const [first = '', second = ''] = keys.filter((key) => groupOfKey(key, 64) === 1);
   writeFileSync(path, [line(first, 3), line(second, 3), line('large:all', 4)].join('\n'));
-  expect((await lab.json(['copy', path, 'lab'])).json.at('warnings')).toMatchObject([
-    { kind: 'large-siblings', message: expect.stringContaining('large:all') },
-  ]);
+  expect((await lab.run(['copy', path, 'lab'])).code).toBe(64);
+  expect(
+    (await lab.json(['copy', path, 'lab', '--allow', 'siblings'])).json.at('warnings'),
+  ).toMatchObject([{ kind: 'large-siblings', message: expect.stringContaining('large:all') }]);
   await using db = await connect({ home: lab.home });
   const counts: Record<string, number> = {};
   for await (const { key, siblings } of db.scan({ prefix: 'large:', timeoutMs: 60_000 }))

@@ -1,4 +1,4 @@
-// The certificates of `dsys export --tls` pass the strict check of OpenSSL. Needs `openssl` on PATH.
+// The certificates of `dsys export` pass the strict check of OpenSSL. Needs `openssl` on PATH.
 
 import { afterEach, beforeEach, expect, test } from 'vitest';
 import { Lab } from '../commands/lab.ts';
@@ -26,9 +26,9 @@ test.each([
     ['etcd.shop', 'etcd.shop.svc.cluster.local', 'etcd-2.etcd-peers.shop.svc'],
   ],
 ])('%s %s has certificates for localhost and %j', async (target, namespace, names) => {
-  expect(
-    await succeeds(`dsys export ${target} --tls && NAMESPACE=${namespace} sh certificates.sh`),
-  ).toBe(true);
+  expect(await succeeds(`dsys export ${target} && NAMESPACE=${namespace} sh certificates.sh`)).toBe(
+    true,
+  );
   for (const name of ['localhost', ...names])
     expect(await verifies('server', `-purpose sslserver -verify_hostname ${name}`), name).toBe(
       true,
@@ -43,7 +43,7 @@ test.each([
 
 test('a renewal that fails keeps the old key and certificate', async () => {
   expect(
-    await succeeds('dsys export compose --tls && sh certificates.sh && cp -r tls/server before'),
+    await succeeds('dsys export compose && sh certificates.sh && cp -r tls/server before'),
   ).toBe(true);
   expect(await succeeds('echo damaged >tls/ca-key.pem && sh certificates.sh')).toBe(false);
   expect(await succeeds('diff -r before tls/server')).toBe(true);

@@ -76,7 +76,7 @@ test('a key without permission is refused before the first write', async () => {
   const path = saveRows('zebra,v');
   const details = { key: 'zebra', line: 302, written: 0 };
   await expectRefusal(path, 'app', { code: 'unauthorized', details });
-  expect(await lab.succeed(['copy', path, 'app', '--prefix', 'app/'])).toMatchObject({
+  expect(await lab.succeed(['copy', path, 'app', '--prefix', 'app/', '--yes'])).toMatchObject({
     stdout: expect.stringMatching(/^copied 300 keys .* an unknown number$/m),
     stderr: expect.stringContaining('the attached cluster app'),
   });
@@ -93,6 +93,25 @@ test('the limits of the server count, and a check changes no revision', async ()
   await expectRefusal(saveRows('_dsys/locks/a,v'), 'root', { details: { key: '_dsys/locks/a' } });
   expect((await post('kv/range', { key: btoa('a') })).at('header', 'revision')).toBe('1');
   expect((await lab.json(['copy', saveRows('last,v'), 'root'])).json.at('keys')).toBe(301);
+});
+
+test('a copy or a scenario asks before it overwrites keys of an attached cluster', async () => {
+  await startEtcd();
+  await attach('root');
+  const last = async () => (await lab.succeed(['get', 'last', '--timeout', '1m'])).stdout;
+  await lab.succeed(['copy', saveRows('last,old'), 'root']);
+  const path = saveRows('last,new');
+  for (const [words, question] of [
+    [['copy', path, 'root'], 'overwrite 301 keys of the attached cluster root?'],
+    [['play', 'lost-leader'], 'overwrite the keys that the scenario uses'],
+  ] as const)
+    expect(await lab.run(words)).toMatchObject({
+      code: 64,
+      stderr: expect.stringContaining(question),
+    });
+  expect(await last()).toBe('old');
+  await lab.succeed(['copy', path, 'root', '--yes']);
+  expect(await last()).toBe('new');
 });
 
 test('a dry run raises no alarm, even if the data exceeds the quota', async () => {

@@ -299,7 +299,15 @@ describe('a server with TLS and passwords', () => {
     ['inbox', null],
   ])('gets a copy of %s from a user who may not scan', async (key, overwritten) => {
     await lab.succeed(['put', key, 'Bob']);
-    const { stdout } = await lab.succeed(['copy', 'lab', 'app', '-p', key.slice(0, 3), '--json']);
+    const { stdout } = await lab.succeed([
+      'copy',
+      'lab',
+      'app',
+      '-p',
+      key.slice(0, 3),
+      '--json',
+      '--yes',
+    ]);
     expect(JSON.parse(stdout)).toMatchObject({ keys: 1, overwritten });
   });
 
@@ -317,7 +325,9 @@ describe('a server with TLS and passwords', () => {
 });
 
 test('exported settings start a cluster', async () => {
-  expect(await lab.run(['export', 'compose', '--dir', directory])).toMatchObject({ code: 0 });
+  expect(await lab.run(['export', 'compose', '--no-tls', '--dir', directory])).toMatchObject({
+    code: 0,
+  });
   const path = join(directory, 'compose.yaml');
   const { value } = await parseYaml(readFileSync(path, 'utf8'), path);
   const { services } = value as { services: Record<string, { command: string[] }> };

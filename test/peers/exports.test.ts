@@ -102,9 +102,9 @@ test.each<[command: string, flags: string, expected: Pairs]>([
     user(`"${id}"`, 'null'),
   ],
   ['psql -XAtc "SELECT row_to_json(users) FROM users"', '--key id', user(id, 'null')],
-  ['sqlite3 -csv db "SELECT * FROM kv"', '', pairs],
+  ['sqlite3 -csv db "SELECT * FROM kv"', '--no-header', pairs],
   ['sqlite3 -json db "SELECT * FROM kv"', '', pairs],
-  ['etcdctl get --prefix a/', '--format etcd', oneLine],
+  ['etcdctl get --prefix a/', '--format etcd --allow etcd-text', oneLine],
   ['etcdctl get --prefix "" -w json', '--format etcd', pairs],
   ['etcdctl get missing -w json', '', {}],
   ['consul kv export', '--format consul', pairs],
@@ -113,7 +113,7 @@ test.each<[command: string, flags: string, expected: Pairs]>([
   expect(await load(content, flags === '' ? [] : flags.split(' '))).toEqual(expected);
   if (flags === '') return;
   const { error } = JSON.parse((await lab.run(['copy', '-', 'lab', '--json'], content)).stdout);
-  expect(error.hint).toContain(flags.startsWith('--key') ? '--key' : flags);
+  expect(error.hint).toContain(flags.startsWith('--key') ? '--key' : flags.split(' --allow')[0]);
 });
 
 test.each([
@@ -139,7 +139,7 @@ test.each([
     const others = Object.fromEntries(controls.map((cell, at) => [cell + at, cell]));
     await load(JSON.stringify({ ...twice(texts), ...others }), ['--format', 'json']);
     const path = join(lab.home, `cells.${format}`);
-    await lab.succeed(['copy', 'lab', path]);
+    await lab.succeed(['copy', 'lab', path, '--yes']);
     writeFileSync(path, `control${separator}=40+2\n`, { flag: 'a' });
     // These options select the separator, quotes, UTF-8, trimming of spaces and evaluation of formulas.
     const filter = `--infilter=CSV:${separator.charCodeAt(0)},34,76,1,,0,false,true,,,true,,true`;

@@ -1,4 +1,4 @@
-// The way to production: the files of `dsys export systemd --tls` start three etcd servers, dsys attaches to
+// The way to production: the files of `dsys export systemd` start three etcd servers, dsys attaches to
 // them as the output says, and commands take care there. Needs `etcd` and `openssl` on PATH.
 
 import { readFileSync } from 'node:fs';
@@ -43,7 +43,7 @@ function startServer(host: string) {
 beforeAll(async () => {
   lab = await Lab.open();
   port = await randomBlock();
-  const words = ['export', 'systemd', '--hosts', hosts.join(), '--tls', '--dir', file('')];
+  const words = ['export', 'systemd', '--hosts', hosts.join(), '--dir', file('')];
   const { stdout, stderr } = await lab.succeed(words);
   expect(stderr).toBe('');
   const [, certify = ''] = /start it +(.*)/.exec(stdout) ?? [];

@@ -2,7 +2,7 @@
 // cluster, it reads the source twice: first to check every entry (check-entries.ts), then to write them
 // (bulk-writer.ts).
 
-import { existsSync } from 'node:fs';
+import { existsSync, statSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -17,8 +17,9 @@ import {
 } from '../../foundation/errors.ts';
 import { clusterNames } from '../../foundation/home/home.ts';
 import { adviceForCluster } from '../../foundation/invocation.ts';
+import { count } from '../../foundation/phrases.ts';
 import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
-import { type Cluster, openCluster } from '../cluster.ts';
+import { type Cluster, kindOf, openCluster } from '../cluster.ts';
 import { connectTo } from '../connection.ts';
 import { adviceWithoutFlags, diagnosed } from '../faults/cluster-facts.ts';
 import { LineFile } from '../processes/line-file.ts';
@@ -28,14 +29,17 @@ import { type MovedEntry, rulesOfCluster } from './entry.ts';
 import { formatEntry, parseSavedEntry, readLines } from './entry-lines.ts';
 import { type Exporting, expectExportFile, exportToFile } from './export-file.ts';
 import { asWriteError } from './file-draft.ts';
-import type { FileOptions } from './formats.ts';
-import { type DataWarning, Remarks } from './remarks.ts';
+import type { FileOptions, Loss } from './formats.ts';
+import { type DataWarning, Remarks, refuseLosses } from './remarks.ts';
 import { expectSnapshot, isPath, isSnapshot } from './snapshot.ts';
 import { readSourceCluster } from './source-cluster.ts';
 import { isSnapshotFile, openSourceFile } from './source-file.ts';
 
 interface CopyOptions extends FileOptions, Exporting {
   readonly prefix: string;
+  readonly allow?: readonly Loss[] | undefined;
+  /** Rejects unless the user agrees that something is replaced. */
+  confirm(question: string): Promise<void>;
   stdin(): AsyncIterable<Uint8Array>;
   /** Runs the writes, so that Ctrl-C waits for their count. Before them, it ends the process at once. */
   interruptible<Result>(work: (signal: AbortSignal) => Promise<Result>): Promise<Result>;
@@ -59,6 +63,7 @@ interface Source {
 /** A cluster, or the path of a file. */
 type Origin = Cluster | string;
 type Written = Omit<Copied, 'source' | 'destination'>;
+type Checked = Pick<Copied, 'keys' | 'warnings'>;
 type Side = 'from' | 'to';
 
 /** `from` names a snapshot or a file only if no cluster has this name. `-` is stdin or stdout. */
@@ -73,17 +78,15 @@ export async function copyKeys(from: string, to: string, options: CopyOptions): 
       origin,
       { ...options, name },
       async ({ kind, consistent, warnings, read }) => {
+        refuseLosses(warnings, options.allow);
         const written = await write(read);
-        const remarks = new Remarks();
-        if (written.keys === 0 && written.warnings.length === 0 && options.prefix !== '')
-          remarks.add('prefix', JSON.stringify(options.prefix));
         const destination = isExport ? 'file' : 'cluster';
         return {
           source: kind,
           destination,
           consistent,
           ...written,
-          warnings: [...warnings, ...written.warnings, ...remarks.warnings],
+          warnings: [...warnings, ...written.warnings, ...emptyPrefix(written, options)],
         };
       },
     );
@@ -94,6 +97,20 @@ export async function copyKeys(from: string, to: string, options: CopyOptions): 
     if (cause instanceof DsysError && 'side' in cause.details) throw withNextStep(cause, from);
     throw isExport && to !== '-' ? asWriteError(to, cause) : cause;
   }
+}
+
+/** A prefix that selects nothing is usually mistyped. */
+function emptyPrefix({ keys, warnings }: Checked, { prefix }: CopyOptions): readonly DataWarning[] {
+  const remarks = new Remarks();
+  if (keys === 0 && warnings.length === 0 && prefix !== '')
+    remarks.add('prefix', JSON.stringify(prefix));
+  return remarks.warnings;
+}
+
+/** The last step before the first write. A dry run fails where the copy would, but asks nothing. */
+async function approve(checked: Checked, question: string | null, options: CopyOptions) {
+  refuseLosses([...checked.warnings, ...emptyPrefix(checked, options)], options.allow);
+  if (question !== null && !options.dryRun) await options.confirm(question);
 }
 
 async function findOrigin(from: string): Promise<Origin> {
@@ -172,8 +189,13 @@ function prepareFile(path: string, options: CopyOptions) {
       message: `${path} is a snapshot, which an export does not replace`,
       hint: 'name another file; to load the snapshot, put it before the cluster',
     });
+  const approveExport = (checked: Checked) => {
+    const replaces = path !== '-' && existsSync(path) && statSync(path).size > 0;
+    const question = `replace ${path} by an export of ${count(checked.keys, 'key')}?`;
+    return approve(checked, replaces ? question : null, options);
+  };
   return async (read: Source['read']): Promise<Written> => ({
-    ...(await exportToFile(read(), file, options)),
+    ...(await exportToFile(read(), file, options, approveExport)),
     overwritten: null,
   });
 }
@@ -206,11 +228,11 @@ async function withSource(
 /** The keys go to a file first, because the reading may start over, and must not wait for the destination. */
 function withClusterSource(
   cluster: Cluster,
-  { prefix }: CopyOptions,
+  options: CopyOptions,
   work: (source: Source) => Promise<Copied>,
 ): Promise<Copied> {
   const save = (path: string) =>
-    readSourceCluster(cluster, prefix, async (entries) => {
+    readSourceCluster(cluster, options, async (entries) => {
       const file = new LineFile(path);
       try {
         for await (const entry of entries) file.write(formatEntry(entry));
@@ -237,13 +259,22 @@ function copyEntries(
   return withDestination(cluster, async (to) => {
     const expected = new Remarks();
     const counts = await checkEntries(read(), to, { ...options, remarks: expected });
-    if (options.dryRun) return { ...counts, warnings: expected.warnings };
+    const checked = { ...counts, warnings: expected.warnings };
+    await approve(checked, overwriteQuestion(cluster, counts), options);
+    if (options.dryRun) return checked;
     const remarks = new Remarks();
     const keys = await options.interruptible((signal) =>
       writeEntries(read(), to, { ...options, keys: counts.keys, remarks, signal }),
     );
     return { ...counts, keys, warnings: remarks.warnings };
   });
+}
+
+/** An attached cluster may be in production, and `dsys attach` has made it the default. */
+function overwriteQuestion(cluster: Cluster, { overwritten }: Counts): string | null {
+  if (kindOf(cluster) !== 'attached' || overwritten === 0) return null;
+  const keys = overwritten === null ? 'an unknown number of keys' : count(overwritten, 'key');
+  return `overwrite ${keys} of the attached cluster ${cluster.paths.name}?`;
 }
 
 async function withDestination<Result>(
@@ -293,7 +324,10 @@ function withNextStep(error: DsysError, from: string): DsysError {
     ...(hasBegun ? ['to finish the copy, repeat the command, which writes every key again'] : []),
   ];
   return error.with({
-    message: hasBegun ? error.message : `${error.message}\nno key was written`,
+    message:
+      hasBegun || 'refused' in error.details
+        ? error.message
+        : `${error.message}\nno key was written`,
     hint: steps.map((step, at) => [at === 0 ? '' : '; ', step]),
     details: { written: 0, uncertain: 0, ...error.details },
   });

@@ -15,7 +15,7 @@ import { readLines } from './entry-lines.ts';
 import { FileDraft } from './file-draft.ts';
 import { type ExportFormat, exportFormats, type Format, formatOfName } from './formats.ts';
 import { jsonFields } from './json-fields.ts';
-import { Remarks } from './remarks.ts';
+import { type DataWarning, Remarks } from './remarks.ts';
 import { extraColumns, formatRow, toCells } from './table-cells.ts';
 
 interface ExportFile {
@@ -55,16 +55,24 @@ function expectWritable(path: string): void {
   accessSync(exists ? path : dirname(path), constants.W_OK);
 }
 
+interface Exported {
+  readonly keys: number;
+  readonly warnings: readonly DataWarning[];
+}
+
+/** Nothing is written if `approve` rejects. */
 export async function exportToFile(
   entries: AsyncIterable<MovedEntry>,
   { path, format }: ExportFile,
   { dryRun, progress, print }: Exporting,
+  approve: (result: Exported) => Promise<void>,
 ) {
   const draft = new FileDraft(path === '-' || dryRun ? join(tmpdir(), 'dsys-export') : path);
   try {
     const records = new Records(join(draft.directory.path, 'records'), format);
     await records.collect(entries, progress);
     const result = { keys: records.keys, warnings: records.remarks.warnings };
+    await approve(result);
     if (dryRun) return result;
     if (path === '-') for await (const piece of records.pieces()) await print(piece);
     else await draft.publish(records.pieces());

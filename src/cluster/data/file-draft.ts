@@ -1,7 +1,7 @@
 // Writes a file that appears only when it is complete and durable, because the user may delete the cluster
 // right afterwards. Until then, a file with the same name stays as it is, however this process ends.
 
-import { existsSync, realpathSync, statSync } from 'node:fs';
+import { existsSync, realpathSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { isSystemError, noRoomCodes, syncAll } from '../../foundation/atomic-files.ts';
@@ -20,9 +20,8 @@ export class FileDraft {
 
   async publish(...parts: readonly (string | AsyncIterable<string | Buffer>)[]): Promise<void> {
     const whole = join(this.directory.path, 'whole');
-    // A private file must stay private when it is replaced.
-    const mode = statSync(this.#path, { throwIfNoEntry: false })?.mode ?? 0o644;
-    for (const part of parts) await writeFile(whole, part, { mode, flag: 'a' });
+    // The file has the values of a cluster, so it is as private as DSYS_HOME, whatever it replaces.
+    for (const part of parts) await writeFile(whole, part, { mode: 0o600, flag: 'a' });
     await syncAll([whole]);
     await rename(whole, this.#path);
     await syncAll([dirname(this.#path)]);

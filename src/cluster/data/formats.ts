@@ -3,6 +3,25 @@
 export const exportFormats = ['csv', 'tsv', 'json', 'jsonl'] as const;
 export const formats = [...exportFormats, 'etcd', 'consul', 'postgres'] as const;
 
+/** What `--allow` can accept (remarks.ts). */
+export const losses = [
+  'collections',
+  'empty',
+  'etcd-text',
+  'fields',
+  'key-spaces',
+  'leases',
+  'no-values',
+  'nulls',
+  'partial',
+  'rows',
+  'siblings',
+  'times',
+  'title',
+  'unmerged',
+] as const;
+
+export type Loss = (typeof losses)[number];
 export type ExportFormat = (typeof exportFormats)[number];
 export type Format = (typeof formats)[number];
 
@@ -14,7 +33,7 @@ export interface FileOptions {
   /** The column or field that has the key. The value is then the whole row as JSON. */
   readonly key?: string | undefined;
   readonly encoding?: string | undefined;
-  /** True if the first row is a header even if its names are not `key` and `value`. */
+  /** Whether a first row with other names than `key` and `value` is a header. */
   readonly header?: boolean | undefined;
 }
 

@@ -142,7 +142,9 @@ function fromEtcd({ key: encoded, value = '', lease }: Fields, remarks: Remarks)
       `the key ${JSON.stringify(encoded)} is not UTF-8 text in Base64`,
       'export with etcdctl get -w json, and leave out binary keys',
     );
+  // etcdctl leaves out an empty value, but with --keys-only it leaves out all of them.
   if (value === '') remarks.add('no-values', nameOf({ key }));
+  else remarks.dismiss('no-values');
   if (lease) remarks.add('leases', nameOf({ key }));
   return { key, bytes: value };
 }

@@ -34,7 +34,8 @@ import {
 import { writeEntries } from './bulk-writer.ts';
 import { rulesOfCluster, rulesOfSettings } from './entry.ts';
 import { startLogsAfter, versionAboveAllEarlier } from './first-version.ts';
-import { type DataWarning, Remarks } from './remarks.ts';
+import type { Loss } from './formats.ts';
+import { type DataWarning, Remarks, refuseLosses } from './remarks.ts';
 import { expectSnapshot } from './snapshot.ts';
 import { type Header, readEntries, savedWarnings, validateSnapshot } from './snapshot-file.ts';
 
@@ -153,7 +154,7 @@ async function startEmpty(
 async function fill(
   cluster: Cluster,
   { path, header, warnings }: RestorePlan,
-  { limit, progress }: Restoration,
+  { limit, progress, allow }: Restoration,
 ): Promise<Omit<Restored, 'versionsAbove'>> {
   progress.begin('writing the keys');
   const to = { ...rulesOfCluster(cluster), partitions: cluster.file.settings.partitions };
@@ -167,6 +168,7 @@ async function fill(
     const hint = advice`repeat the command; ${dsys`doctor`} checks the free disk space`;
     throw cause.with({ hint });
   });
+  refuseLosses(remarks.warnings, allow);
   progress.done(`keys written: ${keys}`);
   return { keys, warnings: [...warnings, ...remarks.warnings] };
 }
@@ -238,6 +240,7 @@ async function firstFree(
 }
 
 interface Restoration {
+  readonly allow?: readonly Loss[] | undefined;
   readonly basePort: number | undefined;
   readonly limit: WaitLimit;
   readonly progress: WaitProgress;

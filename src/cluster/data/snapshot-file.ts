@@ -26,7 +26,6 @@ import {
   readLines,
 } from './entry-lines.ts';
 import type { DataWarning } from './remarks.ts';
-import { inconsistentWarning } from './remarks.ts';
 import { visitUnique } from './repeated-keys.ts';
 
 /** The version of the file format. Increase it when the meaning of the lines changes. */
@@ -107,7 +106,9 @@ export async function* readEntries(path: string): AsyncGenerator<MovedEntry> {
 export function savedWarnings({ rescue, consistent }: Header): DataWarning[] {
   const hint =
     'this was reported when the snapshot was saved; check the data before you rely on it';
-  if (!isObject(rescue)) return consistent === false ? [inconsistentWarning(hint)] : [];
+  const torn = 'the keys were not read at one point in time, so transactions may be incomplete';
+  if (!isObject(rescue))
+    return consistent === false ? [{ kind: 'inconsistent', message: torn, hint }] : [];
   const listed = (name: string): unknown[] => (Array.isArray(rescue[name]) ? rescue[name] : []);
   const counted = (name: string, what: string) =>
     listed(name).length === 0 ? [] : [`${what}: ${listed(name).length}`];

@@ -13,6 +13,7 @@ import type { Cluster } from '../cluster.ts';
 import { adviceWithoutFlags, withDiagnosis } from '../faults/cluster-facts.ts';
 import { onMachineTime, rulesOfSettings } from './entry.ts';
 import { asWriteError } from './file-draft.ts';
+import type { Loss } from './formats.ts';
 import { type RescueReport, rescueEntries, selectSurvivors } from './rescue.ts';
 import { SnapshotDraft } from './snapshot-draft.ts';
 import { formatHeader, type Header, readHeader } from './snapshot-file.ts';
@@ -32,15 +33,24 @@ interface Saved extends ClusterReading {
   readonly rescue: RescueReport | undefined;
 }
 
+interface Saving {
+  readonly from?: string | undefined;
+  readonly allow?: readonly Loss[] | undefined;
+}
+
 /** Saves a snapshot. With `from`, the keys are read from the disks of these nodes (rescue.ts). */
-export async function saveSnapshot(cluster: Cluster, name: string, from?: string): Promise<Saved> {
+export async function saveSnapshot(
+  cluster: Cluster,
+  name: string,
+  { from, allow }: Saving = {},
+): Promise<Saved> {
   const path = pathOf(name);
   const survivors = from === undefined ? null : selectSurvivors(cluster, from, name);
   if (existsSync(path)) throw exists(name, from);
   if (!isPath(name)) mkdirSync(snapshotDirectory(), { recursive: true, mode: 0o700 });
   else if (name.endsWith('/') || !existsSync(`${dirname(path)}/`))
     throw argumentError(`cannot write ${path}`, 'name a file in a directory that exists');
-  const written = await writeSnapshot(cluster, path, survivors).catch((cause: unknown) => {
+  const written = await writeSnapshot(cluster, path, survivors, allow).catch((cause: unknown) => {
     throw notSaved(cluster, path, cause);
   });
   return { snapshot: await describe(name), ...written };
@@ -50,6 +60,7 @@ async function writeSnapshot(
   cluster: Cluster,
   path: string,
   from: readonly string[] | null,
+  allow: Saving['allow'],
 ): Promise<Omit<Saved, 'snapshot'>> {
   const draft = new SnapshotDraft(path);
   try {
@@ -64,7 +75,7 @@ async function writeSnapshot(
           );
     const { consistent, warnings } = rescue
       ? { consistent: false, warnings: [] }
-      : await withDiagnosis(cluster, () => readSourceCluster(cluster, '', write));
+      : await withDiagnosis(cluster, () => readSourceCluster(cluster, { allow }, write));
     await draft.finish(formatHeader({ ...headerOf(cluster, draft.keys), consistent, rescue }));
     return { consistent, rescue, warnings: [...warnings, ...draft.remarks.warnings] };
   } finally {

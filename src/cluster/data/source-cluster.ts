@@ -1,16 +1,18 @@
-// Reads a running cluster for `dsys snapshot save` and `dsys copy`, at one point in time. If that cannot be
-// had, it reads the keys one after the other and warns, because such a backup is better than none.
+// Reads a running cluster for `dsys snapshot save` and `dsys copy`, at one point in time or not at all.
 
 import { dirname } from 'node:path';
 import type { Db } from '../../database/client/api.ts';
 import { can } from '../../database/client/capabilities.ts';
+import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { type ExportedEntry, exportEntries } from '../../redis/storage/export.ts';
 import { bulkTimeoutMs as timeoutMs } from '../../redis/storage/log-cache.ts';
 import type { Cluster } from '../cluster.ts';
 import { kindOf } from '../cluster.ts';
 import { isRunning, liveProcess } from '../processes/node-process.ts';
+import { waitUntil } from '../wait-until.ts';
 import { onMachineTime } from './entry.ts';
-import { type DataWarning, inconsistentWarning, Remarks } from './remarks.ts';
+import type { Loss } from './formats.ts';
+import { type DataWarning, Remarks, refuseLosses } from './remarks.ts';
 
 export interface ClusterReading {
   /** True if the entries are a state that the cluster had at one instant. */
@@ -18,10 +20,16 @@ export interface ClusterReading {
   readonly warnings: readonly DataWarning[];
 }
 
+/** A healthy cluster merges a write at `one` within milliseconds. */
+const mergeMsMax = 5000;
+
 /** `save` is called again if the reading starts over, and must then discard the earlier entries. */
 export async function readSourceCluster(
   cluster: Cluster,
-  prefix: string,
+  {
+    prefix = '',
+    allow = [],
+  }: { readonly prefix?: string; readonly allow?: readonly Loss[] | undefined },
   save: (entries: AsyncIterable<ExportedEntry>) => Promise<void>,
 ): Promise<ClusterReading> {
   const { openUnrecorded } = await import('../../database/client/open-client.ts');
@@ -40,11 +48,16 @@ export async function readSourceCluster(
     const obstacle = old
       ? `${old.node} runs an earlier version of dsys`
       : await db.snapshot({ prefix, timeoutMs, partitionKeys }, read);
-    if (obstacle === null) return { consistent: true, warnings: remarks.warnings };
-    await read(db);
-    const remedy = old ? 'restart the nodes' : 'end the faults or stop the writers';
-    const hint = `${obstacle}; ${remedy}, then try again`;
-    return { consistent: false, warnings: [inconsistentWarning(hint), ...remarks.warnings] };
+    if (obstacle === null) {
+      refuseLosses(remarks.warnings, allow);
+      return { consistent: true, warnings: remarks.warnings };
+    }
+    const remedy = old ? advice`run ${dsys`restart all`}` : 'end the faults or stop the writers';
+    throw new DsysError({
+      code: 'unavailable',
+      message: `the keys cannot be read at one point in time: ${obstacle}`,
+      hint: advice`${remedy}, then try again`,
+    });
   } finally {
     await db.close();
   }
@@ -57,11 +70,20 @@ async function askNodes(cluster: Cluster, db: Db, remarks: Remarks) {
   // Such a node may only be busy.
   if (answers.some(({ ok, node }) => !ok && isRunning(paths, node)))
     answers = await db.status({ timeoutMs: 5000 });
-  for (const each of can(kindOf(cluster), 'writes at one') ? answers : []) {
-    const pending = each.ok ? each.answer.pendingOneWrites : 0;
-    if (pending > 0) remarks.add('unmerged', `${pending} on ${each.node}`);
-    if (!each.ok && liveProcess(paths, each.node) !== null)
-      remarks.add('unmerged', `${each.node} did not say whether it has any`);
-  }
-  return answers.flatMap((each) => (each.ok ? [each.answer] : []));
+  const statuses = answers.flatMap((each) => (each.ok ? [each.answer] : []));
+  if (!can(kindOf(cluster), 'writes at one')) return statuses;
+  for (const { ok, node } of answers)
+    if (!ok && liveProcess(paths, node) !== null) remarks.add('silent-node', node);
+  // Once a node has had no unmerged write, the log has all that it acknowledged before this command began.
+  let pending = statuses.filter(({ pendingOneWrites }) => pendingOneWrites > 0);
+  const ask = async () => {
+    const now = await db.status({ timeoutMs: 1000 });
+    const merged = now.filter((each) => each.ok && each.answer.pendingOneWrites === 0);
+    pending = pending.filter(({ node }) => !merged.some((each) => each.node === node));
+    return pending.length === 0 || null;
+  };
+  if (pending.length > 0) await waitUntil({ ask, everyMs: 20, timeoutMs: mergeMsMax });
+  for (const { node, pendingOneWrites } of pending)
+    remarks.add('unmerged', `${pendingOneWrites} on ${node}`);
+  return statuses;
 }

@@ -32,7 +32,7 @@ export function toCells(entry: MovedEntry): Cells {
   };
 }
 
-/** Somebody else's table may use the extra columns for other things, which are left out with a warning. */
+/** Somebody else's table may use the extra columns for other things, which would be left out. */
 export function fromCells(cells: Cells, remarks: Remarks): MovedEntry {
   const given = cells.encoding.trim().toLowerCase();
   const encoding = knownEncodings.includes(given) ? given : '';

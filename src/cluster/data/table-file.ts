@@ -60,6 +60,8 @@ export async function* readTable(
       : keyAndValue(header, remarks);
   // pandas and R leave the name of the first column empty, so only empty names at the end do not count.
   const width = Math.max(2, widthOf(names));
+  // COPY writes no header unless it is asked to.
+  const mayBeHeader = !header && options.header === undefined && options.format !== 'postgres';
   let isFirst = true;
   for await (const row of readRows(path, options, dialect)) {
     if (header !== undefined && row.line <= header.line) {
@@ -85,7 +87,7 @@ export async function* readTable(
     const { line } = row;
     const entry = inLine(line, () => columns.toEntry(cells));
     if (entry === null) continue;
-    if (isFirst && header === undefined) remarks.add('no-header', nameOf({ key: entry.key, line }));
+    if (isFirst && mayBeHeader) remarks.add('no-header', nameOf({ key: entry.key, line }));
     isFirst = false;
     yield { line, ...entry };
   }
@@ -217,7 +219,8 @@ async function findLayout(path: string, options: FileOptions): Promise<Layout> {
   const readings = await Promise.all(
     (declared === undefined ? separators : [declared]).map(async (delimiter) => {
       const rows = await readSample(path, options, delimiter);
-      const named = rows.find((row) => isNamed(namesOf(row)));
+      const named =
+        options.header === false ? undefined : rows.find((row) => isNamed(namesOf(row)));
       const header = named ?? rows.find(({ cells }) => hasHeader && !isBlank(cells[1] ?? ''));
       const table = rows.filter(({ line }) => line >= (header?.line ?? 0));
       // In the output of PostgreSQL and `dsys scan`, every space is data.

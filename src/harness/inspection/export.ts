@@ -171,7 +171,7 @@ function withSecurity(deployment: Deployment, exported: EtcdFiles): Exported {
       ),
       steps,
       url,
-      warnings: [{ message, hint: 'add --tls to prevent that' }, ...warnings],
+      warnings: [{ message, hint: 'leave out --no-tls to prevent that' }, ...warnings],
     };
   }
   // Published ports, port forwarding and ssh tunnels all reach a server at a loopback address.

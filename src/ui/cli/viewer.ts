@@ -1,7 +1,8 @@
 // Shared by the commands that show the page: serves it until Ctrl-C, or writes it to a file.
 
 import { existsSync, mkdirSync, statSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
 import { writeGivenFile } from '../../foundation/atomic-files.ts';
 import { usageError } from '../../foundation/errors.ts';
 import { whyUnwritable } from '../../foundation/writable.ts';
@@ -101,29 +102,34 @@ export const pageFlag = Flags.custom<string>({
   },
 });
 
+/** A page is meant to be passed on, so secrets are masked, including those of `configuration`. */
 export async function writePage(
   path: string,
   title: string,
   events: readonly TimelineEvent[],
+  configuration?: unknown,
 ): Promise<void> {
-  const { offlinePage } = await import('../../timeline/offline-page.ts');
+  const { maskedPage } = await import('../../verification/artifacts/artifacts.ts');
   mkdirSync(dirname(path), { recursive: true });
-  writeGivenFile(path, offlinePage({ title, events }));
+  writeGivenFile(path, maskedPage(title, events, configuration), { isPrivate: true });
 }
 
 export function pageLines(path: string | undefined): readonly string[] {
   return path === undefined ? [] : [`PAGE    ${path}`];
 }
 
-/** Opens the browser detached, so that it does not exit with dsys. */
+/**
+ * Opens the browser detached, so that it does not exit with dsys. Every user can see the arguments of a
+ * process, so it gets a private file that redirects to the address with the token.
+ */
 async function openBrowser(url: string, output: Output): Promise<void> {
-  const openers: Partial<Record<NodeJS.Platform, readonly string[]>> = {
-    darwin: ['open', url],
-    win32: ['cmd', '/c', 'start', '', url],
-  };
-  const [program = '', ...args] = openers[process.platform] ?? ['xdg-open', url];
+  const { TemporaryDirectory } = await import('../../foundation/temporary-directory.ts');
+  const file = join(new TemporaryDirectory(join(tmpdir(), 'dsys-open-')).path, 'dsys.html');
+  const redirect = `<!doctype html><meta http-equiv="refresh" content="0;url=${url}">\n`;
+  writeGivenFile(file, redirect, { isPrivate: true });
+  const program = process.platform === 'darwin' ? 'open' : 'xdg-open';
   const { execa } = await import('execa');
-  const browser = execa(program, args, { detached: true, stdio: 'ignore', reject: false });
+  const browser = execa(program, [file], { detached: true, stdio: 'ignore', reject: false });
   browser.once('error', () => output.note(`! cannot open a browser: ${program} is missing`));
   browser.unref();
 }

@@ -68,5 +68,5 @@ export async function confirmOrRefuse(question: string, command: Command): Promi
     );
   }
   if (await askYes(question)) return;
-  throw new DsysError({ code: 'declined', message: 'nothing was deleted' });
+  throw new DsysError({ code: 'declined', message: 'nothing was changed' });
 }

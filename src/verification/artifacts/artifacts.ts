@@ -11,6 +11,7 @@ import { dirname, join, resolve } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
 import { hasCode, readJsonObjectIfAny } from '../../foundation/atomic-files.ts';
 import { argumentError, type DsysError } from '../../foundation/errors.ts';
+import { readVariable } from '../../foundation/input/arguments.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import { whyUnwritable } from '../../foundation/writable.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
@@ -67,7 +68,7 @@ const logBytesMax = 32 << 20;
  * does not create it.
  */
 export function artifactsDirectory(given: string | undefined): string | null {
-  const wanted = given ?? process.env.DSYS_ARTIFACTS;
+  const wanted = given ?? readVariable('DSYS_ARTIFACTS');
   if (!wanted) return null;
   const why = whyUnwritable(wanted);
   if (why === null) return resolve(wanted);
@@ -103,7 +104,7 @@ export async function writeArtifacts(
     try {
       const content = await contentOf();
       mkdirSync(dirname(file), { recursive: true });
-      writeFileSync(file, content);
+      writeFileSync(file, content, { mode: 0o600 });
     } catch (cause) {
       warnings.push(warningOf(file, cause));
     }
@@ -131,7 +132,10 @@ export function writeJunit(
   try {
     const path = createUnique(directory, secrets.mask(suite.name), (name) => {
       const file = join(directory, `junit-${name}.xml`);
-      writeFileSync(file, formatJunit({ ...suite, name: `dsys.${name}`, cases }), { flag: 'wx' });
+      writeFileSync(file, formatJunit({ ...suite, name: `dsys.${name}`, cases }), {
+        flag: 'wx',
+        mode: 0o600,
+      });
       return file;
     });
     return { path, warnings: [] };
@@ -171,6 +175,15 @@ export async function errorWithArtifacts(
     Object.getOwnPropertyDescriptors(error.details),
   );
   return error.with({ message: lines.join('\n'), details, cause: error.cause });
+}
+
+export function maskedPage(
+  title: string,
+  events: readonly TimelineEvent[],
+  configuration: unknown,
+): string {
+  const secrets = secretsOf(configuration);
+  return offlinePage({ title: secrets.mask(title), events: maskEvents(events, secrets) });
 }
 
 function secretsOf(configuration: unknown): Secrets {

@@ -32,11 +32,8 @@ async function write(entries: Iterable<MovedEntry>, path: string, options = {}) 
   const pieces: string[] = [];
   const print = async (piece: string) => void pieces.push(piece);
   const file = expectExportFile(path, format);
-  const { warnings } = await exportToFile(Readable.from(entries), file, {
-    dryRun,
-    progress,
-    print,
-  });
+  const exporting = { dryRun, progress, print };
+  const { warnings } = await exportToFile(Readable.from(entries), file, exporting, async () => {});
   return { text: pieces.join(''), warnings: warnings.map(({ kind }) => kind) };
 }
 
@@ -113,11 +110,11 @@ test('what a file cannot hold is named', async () => {
   });
 });
 
-test('a file survives a failure and a dry run, and keeps its permissions and links', async () => {
+test('a file survives a failure and a dry run, keeps its links, and becomes private', async () => {
   const directory = mkdtempSync(join(folder, 'kept-'));
   const path = join(directory, 'private.csv');
   const link = join(directory, 'link.csv');
-  writeFileSync(path, 'old', { mode: 0o600 });
+  writeFileSync(path, 'old', { mode: 0o644 });
   symlinkSync(path, link);
   function* failing() {
     yield entry('a', '1');

@@ -188,6 +188,8 @@ async function checkCopy(move: Move, from: string, source: Contents, db: Db): Pr
     const options = { prefix: '', dryRun, progress: noProgress, interruptible };
     return copyKeys(from, move.to, {
       ...options,
+      allow: ['siblings'],
+      confirm: async () => undefined,
       stdin: expect.unreachable,
       print: expect.unreachable,
     });
@@ -271,7 +273,8 @@ export async function checkMoves(lab: Lab, names: readonly Store[], runs: number
     const contents = await contentsOf(source);
     rmSync(path, { force: true });
     const disks = move.route === 'rescue' ? 'all' : undefined;
-    if (move.route !== 'copy') await saveSnapshot(await openCluster(move.from), path, disks);
+    if (move.route !== 'copy')
+      await saveSnapshot(await openCluster(move.from), path, { from: disks });
     outcomes.add(
       move.route === 'restore'
         ? await checkRestore(move, path, contents, lab)

@@ -198,6 +198,7 @@ describe('the files of other tools', () => {
       ['a', '{"id":"k","format":2}', { key: 'id' }, '{"id":"k","format":2}'],
       ['a', 'key|value\nk|"hi"', {}, 'hi', 'bar-quotes'],
       ['a', '{"kvs":[{"key":"aw=="}]}', { format: 'etcd' }, '', 'no-values'],
+      ['a', 'k,x', { header: false }, 'x'],
       ['a', 'key,value,expiresAt\nk,x,2027-02-30T00:00:00Z', {}, 'x', 'times'],
       ['a', consul, { format: 'json' }, 'eA==', 'fields'],
       ['a', etcd, { format: 'etcd' }, 'x', 'leases', 'partial'],

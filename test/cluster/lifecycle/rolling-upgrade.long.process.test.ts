@@ -2,7 +2,7 @@
 // write stays readable, no node receives a message that it does not understand, and new features
 // work as soon as the last old node is gone.
 
-import { rmSync } from 'node:fs';
+import { existsSync, rmSync } from 'node:fs';
 import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -47,14 +47,19 @@ async function transaction(): Promise<{ code: number; error: unknown }> {
 }
 
 describe('a rolling upgrade', () => {
-  it('a snapshot of old nodes is saved with a warning, which a restore and a copy repeat', async () => {
-    const warning = 'not read at one point in time';
-    await older.succeed(['put', 'k', 'saved']);
-    expect((await lab.succeed(['snapshot', 'save', 'old'])).stderr).toContain(warning);
-    for (const [at, from] of ['lab', 'old'].entries()) {
-      const { json } = await lab.json(['copy', from, join(lab.home, `${at}.csv`)]);
-      expect([json.at('keys'), json.at('consistent')]).toEqual([1, false]);
+  it('old nodes cannot be read at one instant, so only a rescue saves their keys', async () => {
+    const warning = 'this snapshot was rescued';
+    await older.succeed(['put', 'k', 'saved', '--consistency', 'all']);
+    const path = join(lab.home, 'old.jsonl');
+    for (const words of [
+      ['snapshot', 'save', path],
+      ['copy', 'lab', path],
+    ]) {
+      const { code, json } = await lab.json(words);
+      expect([code, existsSync(path)]).toEqual([3, false]);
+      expect(json.at('error', 'message')).toContain('cannot be read at one point in time');
     }
+    await lab.succeed(['snapshot', 'save', 'old', '--from', 'all']);
     const restored = await lab.succeed([
       'snapshot',
       'restore',

@@ -112,6 +112,7 @@ export async function presentVerdict(
   plan: NamedPlan,
   result: WorkloadResult,
   output: ReportingOutput,
+  configuration: unknown,
 ): Promise<CommandResult> {
   const { run, operations: outcomes, faults, errors, failovers } = result;
   const history = historyOf(run);
@@ -120,7 +121,12 @@ export async function presentVerdict(
   if (verdict !== 'valid') await output.keep((title) => reportOfHistory(title, history, checked));
   const html = verdict === 'valid' ? undefined : join(run.directory, 'report.html');
   if (html !== undefined)
-    await writePage(html, `${run.name}: ${verdict}`, timelineWithResult(history, checked));
+    await writePage(
+      html,
+      `${run.name}: ${verdict}`,
+      timelineWithResult(history, checked),
+      configuration,
+    );
   const { workload, seed } = plan;
   const place = { run: run.name, directory: run.directory, history: run.history, html };
   return {
