@@ -18,7 +18,7 @@ live         commit   happy paths on real processes: bugs, their fixes, safety
 launcher     commit   power cuts and redirection, through real system calls
 seeds        commit   the simulator, with seeds that are new for each commit
 mutants      commit   a tenth of the mutants, chosen by the commit
-recipe       commit   one anomaly of a real server, and its control
+recipe       commit   one anomaly of a real server and its control; a second user is refused
 long         commit   the long tests, most of them with real processes
 torture      commit   real clusters under load, faults and random commands
 slow         nightly  the slowest of our own tests, and the large benchmarks
@@ -266,8 +266,9 @@ stage_all_mutants() {
 }
 
 stage_recipe() {
-  need redis-server lsof
+  need redis-server lsof etcd etcdctl postgres curl openssl
   bench correctness/recipes --rounds 1 --only redis-sentinel
+  vitest test/peers/vitest.config.ts other-users --testNamePattern 'gateway|etcd|postgres|redis|Redis|mail'
 }
 
 stage_torture() {
@@ -311,7 +312,8 @@ stage_peers() {
   need etcd redis-server postgres cc promtool lsof zsh fish curl python3 go rustc javac
   vitest test/peers/vitest.config.ts --exclude test/peers/recipes.test.ts --exclude 'test/peers/postgres/**' \
     --exclude 'test/peers/requests/**' --exclude 'test/peers/live/**' --exclude 'test/peers/launcher/**' \
-    --exclude 'test/peers/corpus/**' --exclude test/peers/exports.test.ts "${redis_tests[@]/#/--exclude=}"
+    --exclude 'test/peers/corpus/**' --exclude test/peers/exports.test.ts \
+    --exclude test/peers/other-users.test.ts "${redis_tests[@]/#/--exclude=}"
   npm run etcd:messages
   git diff --exit-code -- src/database/etcd
 }
@@ -397,10 +399,10 @@ stage_archive() {
 }
 
 stage_recipes() {
-  need etcd redis-server postgres patroni mongod nats-server rabbitmq-server lsof curl
+  need etcd redis-server postgres patroni mongod nats-server rabbitmq-server lsof curl etcdctl openssl
   local tests code=0
   # Both spend most of their time waiting, so they run side by side.
-  node node_modules/vitest/vitest.mjs run --config test/peers/vitest.config.ts recipes.test \
+  node node_modules/vitest/vitest.mjs run --config test/peers/vitest.config.ts recipes.test other-users \
     >"$work/recipes.log" 2>&1 &
   tests=$!
   bench correctness/recipes --rounds 1 || code=$?

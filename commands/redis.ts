@@ -1,9 +1,10 @@
 // `dsys redis`: serves a running cluster to Redis clients.
 
 import { openCluster } from '../src/cluster/cluster.ts';
+import { allowOtherUsers } from '../src/foundation/home/other-users.ts';
 import { ranges } from '../src/foundation/home/settings.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, numberFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, numberFlag, otherUsersFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 
 const defaultPort = 6379;
@@ -19,7 +20,11 @@ export default class Redis extends DsysCommand<typeof Redis> {
       description: `port of the gateway (default ${defaultPort})`,
       ...ranges.gatewayPort,
     })(),
-    stop: Flags.boolean({ description: 'stop the gateway', exclusive: ['port'] }),
+    ...otherUsersFlag('let all users of this machine connect'),
+    stop: Flags.boolean({
+      description: 'stop the gateway',
+      exclusive: ['port', 'allow-other-users'],
+    }),
   };
   static override examples = ['<%= config.bin %> redis', '<%= config.bin %> redis --port 7000'];
 
@@ -36,6 +41,7 @@ export default class Redis extends DsysCommand<typeof Redis> {
     }
     const port = flags.port ?? gatewayPort(cluster.paths, 'redis') ?? defaultPort;
     const gateway = await startGateway(cluster, 'redis', port);
+    allowOtherUsers(cluster.paths, flags['allow-other-users']);
     return {
       json: { redis: gateway },
       text: () => [

@@ -27,6 +27,7 @@ import {
   artifactsFlag,
   inHelpGroup,
   numberFlag,
+  otherUsersFlag,
   recipeFlag,
   timeFlag,
   verboseFlag,
@@ -125,6 +126,7 @@ export default class Run extends DsysCommand<typeof Run> {
         'runs once before the application starts, with its variables, such as a migration',
       helpValue: 'COMMAND',
     }),
+    ...otherUsersFlag('let all users of this machine connect: {password} is empty'),
     ...inHelpGroup('HAPPY PATH', requestsFlags),
     ...inHelpGroup('WORKLOAD AND FAULT', {
       workload: Flags.string({
@@ -268,6 +270,7 @@ async function sourceOf(
     setup: flags.setup === undefined ? undefined : parseCommandFlag('--setup', flags.setup),
     nodes,
     settings: Object.fromEntries(settings),
+    allowsOtherUsers: flags['allow-other-users'],
     powerCuts:
       flags['power-cuts'] || (faults !== 'all' && parseFaultKinds(faults).includes('power-cut')),
   };

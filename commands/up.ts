@@ -7,8 +7,9 @@ import { readBug } from '../src/cluster/processes/known-bugs.ts';
 import type { ClusterReport } from '../src/cluster/status/report.ts';
 import { consensusNames } from '../src/core/model/configuration.ts';
 import type { ConflictRules } from '../src/core/model/control-row.ts';
-import { advice, dsys, exitCodes, quoted } from '../src/foundation/errors.ts';
+import { advice, dsys, exitCodes, quoted, usageError } from '../src/foundation/errors.ts';
 import { checkLabelLists, splitLabels } from '../src/foundation/home/labels.ts';
+import { allowOtherUsers } from '../src/foundation/home/other-users.ts';
 import {
   engineNames,
   leaderChoices,
@@ -22,7 +23,13 @@ import { wrapWords } from '../src/foundation/wrapping.ts';
 import { type FaultNotice, faultNotice } from '../src/ui/cli/cluster/active-faults.ts';
 import { presentStatus } from '../src/ui/cli/cluster/status.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, labelFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
+import {
+  clusterFlag,
+  labelFlag,
+  numberFlag,
+  otherUsersFlag,
+  timeFlag,
+} from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
 import { removedLine } from '../src/ui/terminal/status-view.ts';
@@ -82,6 +89,7 @@ export default class Up extends DsysCommand<typeof Up> {
       description: 'also serve HTTP clients at this port; DSYS_TOKEN chooses their token',
       ...ranges.gatewayPort,
     })({ helpValue: 'PORT' }),
+    ...otherUsersFlag('let all users of this machine connect to etcd and the Redis gateway'),
     wait: Flags.option({ options: ['ready', 'listening', 'none'] as const })({
       default: 'ready' as const,
       description: 'return once the cluster has reached this state',
@@ -110,10 +118,11 @@ export default class Up extends DsysCommand<typeof Up> {
   async execute({ flags, output }: Input<typeof Up>): Promise<CommandResult> {
     const { timeout = defaultTimeoutMs, 'dry-run': dryRun, ...rest } = flags;
     return interruptible((signal) => {
-      const options: UpOptions = {
+      const options: UpRequest['options'] = {
         ...rest,
         labels: flags.label && checkLabelLists(splitLabels(flags.label)),
         basePort: flags['base-port'],
+        allowsOtherUsers: flags['allow-other-users'],
         deadNodeTimeout: flags['dead-node-timeout'],
         limit: { timeoutMs: timeout, signal },
       };
@@ -123,7 +132,7 @@ export default class Up extends DsysCommand<typeof Up> {
 }
 
 interface UpRequest {
-  readonly options: UpOptions;
+  readonly options: UpOptions & { readonly allowsOtherUsers: boolean | undefined };
   readonly dryRun: boolean;
   readonly output: Output;
   readonly signal: AbortSignal;
@@ -145,6 +154,8 @@ async function runUp(request: UpRequest): Promise<CommandResult> {
   const phases = await output.phases();
   try {
     const { name, gateways, result } = await withPlan(options, async (plan) => {
+      if (options.allowsOtherUsers !== undefined && plan.create === null)
+        assertHasNoPassword(readCluster(clusterPaths(plan.name)));
       const isRunning = plan.start.length === 0;
       return {
         ...plan,
@@ -152,6 +163,7 @@ async function runUp(request: UpRequest): Promise<CommandResult> {
       };
     });
     const cluster = readCluster(clusterPaths(name));
+    allowOtherUsers(cluster.paths, options.allowsOtherUsers);
     if (result === null)
       for (const [protocol, port] of gateways) await startGateway(cluster, protocol, port);
     const { http } = gatewayReports(cluster.paths);
@@ -162,6 +174,15 @@ async function runUp(request: UpRequest): Promise<CommandResult> {
   } finally {
     phases.stop();
   }
+}
+
+/** The servers of `dsys run` got their password at their first start, so only a new cluster can differ. */
+function assertHasNoPassword({ file }: Cluster): void {
+  if (file.servers === undefined) return;
+  throw usageError(
+    `who may connect to ${file.name} was decided when it was created`,
+    advice`end it, and pass --allow-other-users to ${dsys`run`} or leave it out`,
+  );
 }
 
 /** Waits for Ctrl-C and then stops the cluster. */

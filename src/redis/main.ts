@@ -11,6 +11,7 @@ import { FaultPlayer } from '../database/node/fault-player.ts';
 import { lossesIn } from '../database/node/loss-counter.ts';
 import { gatewayClient } from '../foundation/faults/losses.ts';
 import { followJumps } from '../foundation/home/clock-file.ts';
+import { admits } from '../foundation/home/other-users.ts';
 import { mapUncaughtErrors } from '../foundation/stack-traces.ts';
 import { GatewayFaults } from './faults.ts';
 import { jumps } from './keyspace.ts';
@@ -31,7 +32,9 @@ const cluster = { cluster: basename(home), home: dirname(home), name: gatewayCli
 const { db, kind } = await openClientWithFacts(cluster);
 const etcdLimits = { ...storageLimits, sharedKeysMax: limits.smallTransactionKeysMax };
 const gateway = new Gateway(db, kind === 'etcd' ? etcdLimits : storageLimits);
-const server = new RedisServer(gateway, new GatewayFaults(node, lossesIn(home)));
+const server = new RedisServer(gateway, new GatewayFaults(node, lossesIn(home)), (socket) =>
+  admits({ root: home }, socket),
+);
 const faults = new FaultPlayer({
   home,
   self: nodeId(node),

@@ -32,9 +32,16 @@ export class RedisServer {
   readonly #connections = new Set<Connection>();
   #port = 0;
 
-  constructor(gateway: Gateway, faults: GatewayFaults) {
+  /** Without `admits`, every client is served, as in a simulation. */
+  constructor(
+    gateway: Gateway,
+    faults: GatewayFaults,
+    admits?: (socket: Socket) => Promise<boolean>,
+  ) {
     this.#faults = faults;
-    this.listener = createServer({ noDelay: true, allowHalfOpen: true }, (socket) => {
+    const options = { noDelay: true, allowHalfOpen: true, pauseOnConnect: admits !== undefined };
+    this.listener = createServer(options, async (socket) => {
+      if (admits && !(await admits(socket))) return deny(socket);
       const connection = new Connection(socket, gateway, faults);
       this.#connections.add(connection);
       socket.on('close', () => this.#connections.delete(connection));
@@ -63,6 +70,29 @@ export class RedisServer {
     if (refuses && this.listener.listening) this.listener.close();
     if (!refuses && !this.listener.listening) this.listener.listen(this.#port, loopback);
   }
+}
+
+/** Redis responds in the same way in its protected mode. */
+function deny(socket: Socket): void {
+  const error =
+    'DENIED only the user who started this cluster can connect; ' +
+    'to let others in, that user can run: dsys redis --allow-other-users';
+  socket.on('error', () => socket.destroy());
+  socket.write(encode({ error }, 2));
+  closeGently(socket);
+}
+
+/**
+ * Closes the connection, but keeps reading what the client sends. Otherwise the system would reset the
+ * connection, and the client might lose its last responses.
+ */
+function closeGently(socket: Socket): void {
+  if (socket.destroyed) return;
+  socket.unpipe().resume();
+  socket.end(() => {
+    const timer = setTimeout(() => socket.destroy(), lingerMs);
+    socket.once('close', () => clearTimeout(timer));
+  });
 }
 
 class Connection implements Link {
@@ -98,7 +128,7 @@ class Connection implements Link {
     }
     this.#session.close();
     await this.#answers.sent;
-    this.#close();
+    closeGently(this.#socket);
   }
 
   push(message: Reply): void {
@@ -144,20 +174,6 @@ class Connection implements Link {
         if (answers.isFull) await answers.sent;
       }
     }
-  }
-
-  /**
-   * Closes the connection, but keeps reading what the client sends. Otherwise the system would reset the
-   * connection, and the client might lose its last responses.
-   */
-  #close(): void {
-    const socket = this.#socket;
-    if (socket.destroyed) return;
-    socket.unpipe().resume();
-    socket.end(() => {
-      const timer = setTimeout(() => socket.destroy(), lingerMs);
-      socket.once('close', () => clearTimeout(timer));
-    });
   }
 }
 

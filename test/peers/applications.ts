@@ -16,6 +16,11 @@ const ignore = () => undefined;
 /** `project`: where drivers are installed that do not come with dsys. */
 type Connect = (cluster: TestCluster, project: string) => Promise<Application> | Application;
 
+export function loginOf({ url }: Pick<TestCluster, 'url'>): { port: number; password: string } {
+  const { port, password } = new URL(String(url));
+  return { port: Number(port), password };
+}
+
 function onRedis(client: Redis | Cluster): Application {
   client.on('error', ignore);
   return {
@@ -41,13 +46,19 @@ export async function onPostgres(connectionString: unknown): Promise<Application
 }
 
 export const applications = {
-  'redis-sentinel': ({ urls }) => {
+  'redis-sentinel': ({ url, urls }) => {
+    const { password } = loginOf({ url });
     const sentinels = [urls.sentinel1, urls.sentinel2, urls.sentinel3]
       .map((url) => new URL(url ?? ''))
       .map(({ hostname, port }) => ({ host: hostname, port: Number(port) }));
-    return onRedis(new Redis({ sentinels, name: 'mymaster' }));
+    return onRedis(
+      new Redis({ sentinels, name: 'mymaster', password, sentinelPassword: password }),
+    );
   },
-  'redis-cluster': ({ urls }) => onRedis(new Cluster(Object.values(urls))),
+  'redis-cluster': ({ url, urls }) =>
+    onRedis(
+      new Cluster(Object.values(urls), { redisOptions: { password: loginOf({ url }).password } }),
+    ),
   mongodb: async ({ url }, project) => {
     const { MongoClient } = createRequire(join(project, 'package.json'))('mongodb');
     const client = await MongoClient.connect(url);

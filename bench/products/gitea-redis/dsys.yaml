@@ -26,9 +26,10 @@ services:
         HOST = {primary1.address}
         NAME = postgres
         USER = postgres
+        PASSWD = {password}
         [queue]
         TYPE = redis
-        CONN_STR = redis://{redis1.address}/0
+        CONN_STR = redis://default:{password}@{redis1.address}/0
         [mailer]
         ENABLED = true
         PROTOCOL = smtp

@@ -21,6 +21,7 @@ services:
         HOST = {primary1.address}
         NAME = postgres
         USER = postgres
+        PASSWD = {password}
         [security]
         INSTALL_LOCK = true
         [cron.update_checker]

@@ -20,6 +20,7 @@ services:
         Set($DatabasePort, {primary1.proxy-port});
         Set($DatabaseName, 'postgres');
         Set($DatabaseUser, 'postgres');
+        Set($DatabasePassword, '{password}');
         Set($SendmailPath, '/bin/true');
         Set($LogToSyslog, undef);
         Set(%GnuPG, Enable => 0);

@@ -9,7 +9,7 @@ services:
         [web]
         listen = 127.0.0.1:{port}
         [database]
-        uri = postgresql://postgres@{primary1.address}/
+        uri = postgresql://postgres:{password}@{primary1.address}/
         path = {dir}
         [queue]
         worker = True

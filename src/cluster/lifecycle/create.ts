@@ -2,7 +2,7 @@
 // cluster.json is written last, when everything else is durable; a directory without it can be
 // deleted safely.
 
-import { randomUUID } from 'node:crypto';
+import { randomBytes, randomUUID } from 'node:crypto';
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import type { ConsensusName } from '../../core/model/configuration.ts';
@@ -19,6 +19,7 @@ import {
   scratchDirectories,
 } from '../../foundation/home/home.ts';
 import { type Labels, labelsAt } from '../../foundation/home/labels.ts';
+import { allowOtherUsers } from '../../foundation/home/other-users.ts';
 import { removeAtomically } from '../../foundation/home/scratch.ts';
 import type { EngineName } from '../../foundation/home/settings.ts';
 import { wallMs } from '../../foundation/real-time.ts';
@@ -39,6 +40,8 @@ import { processFacts } from '../processes/processes.ts';
 import { removeSharedMemory } from '../processes/shared-memory.ts';
 import { serverNodes } from '../services/layout.ts';
 import type { WaitLimit } from '../wait-until.ts';
+
+const passwordBytes = 16;
 
 export interface NewCluster {
   readonly paths: ClusterPaths;
@@ -184,7 +187,14 @@ async function fillDirectory(plan: NewCluster): Promise<Cluster> {
     ...(plan.consensus === 'pbft' && { pbft: Object.fromEntries(signingKeys()) }),
   });
   const file = plan.engine === 'etcd' ? { ...created, etcd } : created;
-  return writeClusterFile(paths, { ...file, ...(plan.servers && { servers: plan.servers }) });
+  if (plan.servers === undefined) return writeClusterFile(paths, file);
+  const { password = randomBytes(passwordBytes).toString('hex') } = plan.servers;
+  const cluster = await writeClusterFile(paths, {
+    ...file,
+    servers: { ...plan.servers, password },
+  });
+  allowOtherUsers(paths, password === '');
+  return cluster;
 }
 
 async function writeClusterFile(paths: ClusterPaths, file: ClusterFile): Promise<Cluster> {

@@ -23,6 +23,7 @@ import {
 } from '../processes/proxy-process.ts';
 import { Tail } from '../processes/tail.ts';
 import { upstreamOf } from '../services/layout.ts';
+import { socketOf } from '../services/private-sockets.ts';
 import type { WaitLimit } from '../wait-until.ts';
 
 const initMsMax = 60_000;
@@ -133,7 +134,10 @@ export async function bringUp(
 export function portsOf(cluster: Cluster, name: string): number[] {
   if (upstreamOf(cluster, name) !== null) return [];
   if (hasProxy(cluster) && liveProcess(cluster.paths, proxyName) !== null) {
-    const own = namedPorts(cluster, name).map((port) => port.own);
+    // The proxy holds the ports of a server that listens on Unix sockets.
+    const own = namedPorts(cluster, name).flatMap((port) =>
+      socketOf(cluster, name, port.name) ? [] : port.own,
+    );
     const isClosed = readProxyState(cluster.paths)?.down.some((node) => node === name);
     const routes = isClosed ? routesOf(cluster).filter(({ to }) => to === name) : [];
     return [...own, ...routes.map(({ port }) => port)];

@@ -15,10 +15,9 @@ import {
   limitDuringFaults,
   nodesWithoutClients,
 } from '../faults/start-limits.ts';
-import { isAnswered } from '../ports/port-blocks.ts';
 import { lastLines } from '../processes/logs.ts';
 import { type ExitRecord, readExitRecord, recordedProcess } from '../processes/processes.ts';
-import { ownPorts } from '../processes/proxy-process.ts';
+import { isListening } from '../processes/proxy-process.ts';
 import { exitReason, readableLines, reasonLines } from '../status/failed-operations.ts';
 import { probeCluster } from '../status/probe.ts';
 import type { ClusterReport } from '../status/report.ts';
@@ -64,8 +63,7 @@ export async function waitForOwnPorts(
   const shortLimit = limitDuringFaults(cluster, limit);
   const pending = new Set(nodes.map(({ name }) => name));
   const ask = async (): Promise<true | null> => {
-    for (const name of pending)
-      if (await isAnswered(ownPorts(cluster, name).client)) pending.delete(name);
+    for (const name of pending) if (await isListening(cluster, name)) pending.delete(name);
     assertAlive(cluster, nodes);
     return pending.size === 0 || null;
   };

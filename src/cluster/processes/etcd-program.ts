@@ -1,11 +1,12 @@
 // The etcd servers of `dsys up --engine etcd`.
 
 import { mkdirSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { basename, dirname } from 'node:path';
 import { etcdMemberDirectory, hasLostEtcdData } from '../../database/faults/lost-disks.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import type { Cluster } from '../cluster.ts';
+import { removeSockets, socketOf } from '../services/private-sockets.ts';
 import { runProgram } from './child-process.ts';
 import { killProcess, spawnNode } from './node-process.ts';
 import type { PidRecord } from './processes.ts';
@@ -42,6 +43,7 @@ export async function spawnEtcd(cluster: Cluster, node: string): Promise<PidReco
       details: { node },
     });
   mkdirSync(directory, { recursive: true, mode: 0o700 });
+  removeSockets(cluster, node);
   const record = await spawnNode(cluster.paths, node, etcdCommand(cluster, node));
   await confirmAddresses(cluster.paths, [node]).catch(async (cause: unknown) => {
     await killProcess(record);
@@ -56,11 +58,15 @@ export function etcdCommand(cluster: Cluster, node: string): readonly string[] {
   const own = ownPorts(cluster, node);
   const advertised = publicPorts(cluster, node);
   const url = (port: number) => `http://127.0.0.1:${port}`;
+  const ownUrl = (name: 'client' | 'peer') => {
+    const socket = socketOf(cluster, node, name);
+    return socket === undefined ? url(own[name]) : `unix://${basename(socket)}`;
+  };
   const flags = {
     name: node,
-    'listen-client-urls': url(own.client),
+    'listen-client-urls': ownUrl('client'),
     'advertise-client-urls': url(advertised.client),
-    'listen-peer-urls': url(own.peer),
+    'listen-peer-urls': ownUrl('peer'),
     'initial-advertise-peer-urls': url(advertised.peer),
     'initial-cluster': nodes
       .map((name) => `${name}=${url(publicPorts(cluster, name).peer)}`)

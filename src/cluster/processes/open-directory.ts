@@ -13,6 +13,8 @@ import {
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { isOpenToOthers } from '../../foundation/nobody.ts';
+import type { Cluster } from '../cluster.ts';
+import { serviceOf } from '../services/layout.ts';
 
 /** No node can have this name. */
 const linkName = 'open.directory';
@@ -44,4 +46,11 @@ export function removeOpenDirectory(root: string): void {
 /** Unlike `rmSync`, `rm` does not follow a link that replaces a directory while it is being deleted. */
 export function removeHandedOver(path: string): void {
   spawnSync('rm', ['-rf', '--', path]);
+}
+
+/** The `{dir}` of a user's server. */
+export function dataDirectory(cluster: Cluster, node: string): string {
+  const { root } = cluster.paths;
+  const open = serviceOf(cluster, node)?.runsAsNobody ? openDirectoryOf(root) : null;
+  return join(open ?? root, node, 'data');
 }

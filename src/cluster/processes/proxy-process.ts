@@ -18,12 +18,14 @@ import { withStartLock } from '../lock-files.ts';
 import {
   assertPortsFree,
   busyPorts,
+  isAnswered,
   portsFrom,
   portsOfAddresses,
   randomBlock,
 } from '../ports/port-blocks.ts';
 import { nodesOfService, serviceOf, upstreamOf } from '../services/layout.ts';
 import type { NodePort } from '../services/placeholders.ts';
+import { isSocketAnswered, moveEtcdToSockets, socketOf } from '../services/private-sockets.ts';
 import { waitUntil } from '../wait-until.ts';
 import { lastLines } from './logs.ts';
 import { isRunning, killProcess, liveProcess, signalProcess } from './node-process.ts';
@@ -39,6 +41,8 @@ export interface Route {
   readonly target: number;
   /** The host of an upstream server. Default: this machine. */
   readonly host?: string;
+  /** Set if the node listens on this Unix socket instead of `target`. */
+  readonly socket?: string;
 }
 
 /** A connection through the proxy. If the caller was not identified, `from` is that of the route. */
@@ -134,7 +138,7 @@ export function routesOf(cluster: Cluster): readonly Route[] {
     if (ports.length === 0) return [];
     const { host, port: target } = upstreamOf(cluster, to) ?? {};
     if (host && target) return [{ port: outer.client, from: 'clients', to, target, host }];
-    return [
+    const routes: Route[] = [
       { port: outer.client, from: 'clients', to, target: own.client },
       { port: outer.peer, from: 'peers', to, target: own.peer },
       ...ports.slice(2).map(({ proxied: port, own: target }): Route => {
@@ -150,7 +154,17 @@ export function routesOf(cluster: Cluster): readonly Route[] {
       }),
       ...redirectedRoutes(cluster, to),
     ];
+    return routes.map((route) => {
+      const socket = socketOf(cluster, to, ports.find(({ own }) => own === route.target)?.name);
+      return socket === undefined ? route : { ...route, socket };
+    });
   });
+}
+
+/** Does the node itself accept the connections of clients? */
+export function isListening(cluster: Cluster, node: string): Promise<boolean> {
+  const socket = socketOf(cluster, node, portNamesOf(cluster, node)[0]);
+  return socket ? isSocketAnswered(socket) : isAnswered(ownPorts(cluster, node).client);
 }
 
 /**
@@ -219,6 +233,7 @@ export async function startProxy(cluster: Cluster): Promise<void> {
     // Kill a proxy that has outlived the nodes, because it may still listen at old addresses.
     await killProcess(liveProcess(paths, proxyName));
     await choosePorts(cluster);
+    moveEtcdToSockets(cluster);
   }
   if (liveProcess(paths, proxyName) === null) await spawnProxy(paths);
 }

@@ -24,7 +24,7 @@ export interface Site {
   readonly links: readonly number[];
 }
 
-type Facts = Pick<ServerFacts, 'services' | 'settings' | 'recipes'>;
+type Facts = Pick<ServerFacts, 'services' | 'settings' | 'recipes' | 'password'>;
 type Entries = readonly (readonly [name: string, value: string | number])[];
 
 export const host = '127.0.0.1';
@@ -76,6 +76,7 @@ export function placeholderValues(
         : []),
     ]),
     ...within('settings', Object.entries(settings)),
+    ['password', facts.password ?? ''],
   ];
   return Object.fromEntries(entries.map(([name, value]) => [name, String(value)]));
 }

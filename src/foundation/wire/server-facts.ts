@@ -27,6 +27,8 @@ export interface ServerFacts {
   readonly hasPowerCuts?: boolean | undefined;
   /** If set, the launcher lets the setup and the applications connect only to these, and to the cluster. */
   readonly allowed?: readonly string[] | undefined;
+  /** The value of `{password}`. A new cluster gets a random one, unless it is empty to let everybody in. */
+  readonly password?: string | undefined;
 }
 
 /** What a recipe keeps for itself when it is combined. */
@@ -53,6 +55,8 @@ export interface Service {
   readonly count: number;
   /** The names of each node's ports. Clients use the first one. */
   readonly ports: readonly string[];
+  /** The Unix sockets on which it listens instead of ports, as paths in the node's directory by port name. */
+  readonly sockets?: Texts | undefined;
   /** True if the service gets a port only in case it reads DSYS_PORT, and is not expected to listen on it. */
   readonly isPortOptional?: boolean | undefined;
   /** The contents of files to write before `init`, by their paths in the node's directory. */
@@ -111,6 +115,7 @@ export function readServerFacts(field: JsonField, nodes: number): ServerFacts {
     adapter: field.at('adapter').ifPresent(readAdapterFile) ?? undefined,
     recipes: field.at('recipes').ifPresent((all) => all.list().map(readRecipe)) ?? undefined,
     allowed: field.at('allowed').ifPresent(readList) ?? undefined,
+    password: textIn(field, 'password'),
     hasPowerCuts: field.at('hasPowerCuts').value === true || undefined,
   };
 }
@@ -122,6 +127,7 @@ function readService(field: JsonField): Service {
     directory: textIn(field, 'directory'),
     count: field.at('count').whole(1, Number.MAX_SAFE_INTEGER),
     ports: readList(field.at('ports')),
+    sockets: field.at('sockets').ifPresent(readTexts) ?? undefined,
     isPortOptional: field.at('isPortOptional').value === true || undefined,
     files: readTexts(field.at('files')),
     init: field.at('init').list().map(readList),

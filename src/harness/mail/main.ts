@@ -2,11 +2,13 @@
 
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
+import { createServer as createListener, type Server } from 'node:net';
 import { buffer } from 'node:stream/consumers';
 import { domainToASCII } from 'node:url';
 import { SMTPServer } from 'smtp-server';
 import { host } from '../../cluster/services/placeholders.ts';
 import { waitUntil } from '../../cluster/wait-until.ts';
+import { isFromOwner } from '../../foundation/peer-user.ts';
 import { decodeMail, type Mail } from '../../verification/requests/mail.ts';
 import { listLinks } from './links.ts';
 
@@ -50,9 +52,9 @@ async function respond(query: URLSearchParams, response: ServerResponse): Promis
 const http = createServer(({ url = '' }, response) =>
   respond(new URLSearchParams(url.split('?')[1]?.replaceAll('+', '%2B')), response),
 );
-await once(http.listen(httpPort, host), 'listening');
+await listen(http, httpPort);
 
-new SMTPServer({
+const smtp = new SMTPServer({
   // The proxy of `--requests` must be able to read each command by itself.
   disabledCommands: ['STARTTLS'],
   hidePIPELINING: true,
@@ -72,7 +74,17 @@ new SMTPServer({
     };
     buffer(stream).then(keep, done);
   },
-})
-  // A client that resets its connection causes an error, which must not end the server.
-  .on('error', ({ message }) => console.error(message))
-  .listen(smtpPort, host);
+});
+// A client that resets its connection causes an error, which must not end the server.
+smtp.on('error', ({ message }) => console.error(message));
+await listen(smtp.server, smtpPort);
+
+/** Mails hold links that log users in, so only this user may connect. Others get here through the proxy. */
+function listen(server: Server, port: number | undefined): Promise<unknown> {
+  const listener = createListener({ noDelay: true }, async (socket) => {
+    socket.on('error', () => socket.destroy());
+    if (await isFromOwner(socket)) server.emit('connection', socket);
+    else socket.destroy();
+  });
+  return once(listener.listen(port, host), 'listening');
+}

@@ -11,11 +11,12 @@ import {
   type IncomingHttpHeaders,
   type ServerHttp2Stream,
 } from 'node:http2';
-import { connect, createServer, type Server, type Socket } from 'node:net';
+import { createServer, type Server, type Socket } from 'node:net';
 import { pipeline, type Readable } from 'node:stream';
 import { DeleteRangeRequest, TxnRequest, TxnResponse } from '../../database/etcd/rpc.ts';
 import type { Access, Losses } from '../../foundation/faults/losses.ts';
-import { loopback, socketOptions } from './tcp-relay.ts';
+import { isFromOwner } from '../../foundation/peer-user.ts';
+import { connectTo, type Destination, loopback } from './tcp-relay.ts';
 
 const operations: Readonly<Record<string, string>> = {
   '/etcdserverpb.KV/Range': 'get',
@@ -30,11 +31,11 @@ const messageBytesMax = 64 << 20;
 
 type Loses = (what: 'request' | 'answer', accesses: readonly Access[]) => boolean;
 
-/** Starts the gRPC server on a free port. `port` is where the etcd server of `node` listens. */
-export function serveEtcdCalls(node: string, port: number, losses: Losses): Server {
+/** Starts the gRPC server on a free port. `target` is where the etcd server of `node` listens. */
+export function serveEtcdCalls(node: string, target: Destination, losses: Losses): Server {
   const loses: Loses = (what, accesses) => losses.loses(what, { node, accesses });
   const grpc = createHttp2Server().on('session', (session) => {
-    const etcd = connectHttp2(`http://${loopback}:${port}`);
+    const etcd = connectHttp2(`http://${loopback}`, { createConnection: () => connectTo(target) });
     etcd.on('error', () => session.destroy()).on('close', () => session.destroy());
     session.on('close', () => etcd.destroy());
     session.on('stream', (call, headers) => {
@@ -46,14 +47,13 @@ export function serveEtcdCalls(node: string, port: number, losses: Losses): Serv
     socket.pause().unshift(bytes);
     if (bytes.toString('latin1', 0, 3) === 'PRI') grpc.emit('connection', socket);
     // The same port serves HTTP/1, for example /health.
-    else
-      pipeline(socket, connect({ host: loopback, port, ...socketOptions }), socket, () =>
-        socket.destroy(),
-      );
+    else pipeline(socket, connectTo(target), socket, () => socket.destroy());
   };
-  return createServer({ noDelay: true }, (socket) => {
+  return createServer({ noDelay: true, pauseOnConnect: true }, async (socket) => {
     socket.on('error', () => socket.destroy());
-    socket.once('data', (bytes) => onGreeting(socket, bytes));
+    if (await isFromOwner(socket))
+      socket.once('data', (bytes) => onGreeting(socket, bytes)).resume();
+    else socket.destroy();
   }).listen(0, loopback);
 }
 

@@ -12,6 +12,7 @@ import {
 } from '../../cluster/processes/proxy-process.ts';
 import { serviceOf } from '../../cluster/services/layout.ts';
 import { hasLeaderAddress, leaderPort } from '../../cluster/services/leader-address.ts';
+import { admitsTo } from '../../cluster/services/private-sockets.ts';
 import { type NodeId, nodeId } from '../../core/model/ids.ts';
 import { seededRandom } from '../../core/model/random.ts';
 import { systemClock as clock } from '../../database/node/clock.ts';
@@ -23,6 +24,7 @@ import { Callers } from './callers.ts';
 import { trackLeader } from './leader-tracker.ts';
 import { FaultyProxy } from './proxy.ts';
 import { lookupInThread } from './socket-lookup.ts';
+import { serveSocketPorts } from './socket-ports.ts';
 
 const tickMs = 500;
 
@@ -40,6 +42,7 @@ const proxy = new FaultyProxy(routesOf(cluster), {
   serviceOf: (node) => serviceOf(cluster, node)?.name,
   counterOf: (rule) => counterIn(home, rule),
   isDown: (node) => isDown(cluster.paths, node),
+  admits: (node, client) => admitsTo(cluster, node, client),
   // Publish in the next turn, when the ports have been opened.
   onChange: () => setImmediate(publish),
   onError,
@@ -60,6 +63,7 @@ process.on('SIGUSR2', () => {
   faults.onSignal();
   setImmediate(() => proxy.listen());
 });
+for (const listener of serveSocketPorts(cluster)) listener.on('error', onError);
 faults.read();
 setImmediate(() => {
   hasStarted = true;

@@ -17,7 +17,7 @@ import { type Parties, StreamRules } from '../../foundation/faults/proxy/rules.t
 import type { StreamContext } from '../../foundation/faults/proxy/stream.ts';
 import { type Caller, type Callers, closedTooSoon } from './callers.ts';
 import { serveEtcdCalls } from './etcd-calls.ts';
-import { loopback, Relay, socketOptions } from './tcp-relay.ts';
+import { type Destination, loopback, Relay, socketOptions } from './tcp-relay.ts';
 
 interface ProxyOptions extends StreamContext {
   /** All nodes, including those without an address. */
@@ -28,6 +28,8 @@ interface ProxyOptions extends StreamContext {
   readonly counterOf: (rule: LossRule) => LossCounter;
   /** Has the node's server ended? Its addresses then refuse connections. */
   readonly isDown: (node: NodeId) => boolean;
+  /** May this client use the node? */
+  readonly admits: (node: NodeId, client: Socket) => true | Promise<boolean>;
   /** Called when `state` may have changed. */
   readonly onChange: () => void;
   readonly onError: (error: Error) => void;
@@ -92,9 +94,12 @@ export class FaultyProxy {
   }
 
   #addListener(route: Route): void {
-    const server = createServer({ ...socketOptions, pauseOnConnect: true }, (socket) =>
-      this.#accept(route, socket),
-    );
+    const server = createServer({ ...socketOptions, pauseOnConnect: true }, async (socket) => {
+      const verdict = this.#options.admits(route.to, socket);
+      if ((verdict === true || (await verdict)) && this.#listeners.has(route))
+        this.#accept(route, socket);
+      else socket.destroy();
+    });
     server.on('listening', () => this.#lostRoutes.delete(route));
     server.on('error', (error) => {
       if (!this.#lostRoutes.has(route)) this.#options.onError(error);
@@ -128,7 +133,10 @@ export class FaultyProxy {
       if (this.#hasKeyRule(route) && !this.#inspectors.has(route))
         this.#inspectors.set(
           route,
-          serveEtcdCalls(route.to, route.target, this.#losses).on('error', this.#options.onError),
+          serveEtcdCalls(route.to, destinationOf(route), this.#losses).on(
+            'error',
+            this.#options.onError,
+          ),
         );
     const connections = [...this.#connections];
     for (const connection of connections) this.#applyFaults(connection);
@@ -187,15 +195,16 @@ export class FaultyProxy {
         this.#noteCall(route, from);
     };
     const inspector = this.#hasKeyRule(route) ? this.#inspectors.get(route)?.address() : null;
-    const port = inspector instanceof Object ? inspector.port : route.target;
-    const relay = new Relay(socket, { host: route.host ?? loopback, port }, this.#options, forget);
+    const isDirect = !(inspector instanceof Object);
+    const target = isDirect ? destinationOf(route) : { host: loopback, port: inspector.port };
+    const relay = new Relay(socket, target, this.#options, forget);
     const number = this.#rules.nextNumber();
     const connection: Connection = {
       number,
       route,
       socket,
       relay,
-      isDirect: port === route.target,
+      isDirect,
     };
     if (typeof from === 'object') {
       connection.caller = { kind: 'node', ...from };
@@ -323,6 +332,10 @@ export class FaultyProxy {
     this.#guesses.set(route, { to: route.to, asClient: route.from === 'clients', reason });
     this.#options.onChange();
   }
+}
+
+function destinationOf({ host = loopback, target: port, socket }: Route): Destination {
+  return { host, port, socket };
 }
 
 /** Is the caller known well enough that another lookup would add nothing? */

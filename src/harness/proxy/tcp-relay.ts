@@ -1,6 +1,7 @@
 // One TCP connection through the proxy: binds two sockets to the faults of foundation/faults/proxy.
 
 import { connect, type Socket } from 'node:net';
+import { connectToSocket } from '../../cluster/services/private-sockets.ts';
 import {
   type Callee,
   type ConnectionRules,
@@ -12,19 +13,25 @@ import type { StreamContext } from '../../foundation/faults/proxy/stream.ts';
 export const loopback = '127.0.0.1';
 export const socketOptions = { allowHalfOpen: true, noDelay: true } as const;
 
+/** A TCP port, unless `socket` names a Unix socket. */
+export interface Destination {
+  readonly host: string;
+  readonly port: number;
+  readonly socket?: string | undefined;
+}
+
+export function connectTo({ host, port, socket }: Destination): Socket {
+  return socket === undefined ? connect({ host, port, ...socketOptions }) : connectToSocket(socket);
+}
+
 export class Relay {
   readonly #connection: FaultyConnection;
   readonly #onOver: () => void;
   #openSockets = 0;
 
   /** Forwards nothing until `apply` is first called. `onOver` is called when both sockets are closed. */
-  constructor(
-    caller: Socket,
-    target: { readonly host: string; readonly port: number },
-    context: StreamContext,
-    onOver: () => void,
-  ) {
-    const dial = () => this.#watch(connect({ ...target, ...socketOptions }), 'responses');
+  constructor(caller: Socket, target: Destination, context: StreamContext, onOver: () => void) {
+    const dial = () => this.#watch(connectTo(target), 'responses');
     this.#onOver = onOver;
     this.#connection = new FaultyConnection(
       new SocketEndpoint(caller),
@@ -88,8 +95,8 @@ class SocketEndpoint implements Callee {
   reset(): void {
     const socket = this.#socket;
     this.#socket = null;
-    // Send a TCP reset if the socket is connected and still writable. Otherwise it can only be closed.
-    if (socket?.writable && !socket.connecting) socket.resetAndDestroy();
+    // Send a reset if it is a TCP socket that is connected and still writable. Others can only be closed.
+    if (socket?.writable && !socket.connecting && socket.localPort) socket.resetAndDestroy();
     else socket?.destroy();
   }
 

@@ -23,7 +23,7 @@ export class CommitHold {
     this.#proxy = proxy;
     this.#traffic = traffic;
     this.#link = link;
-    this.#sessions = new LiveSessions(proxy.port, () => undefined);
+    this.#sessions = new LiveSessions(proxy.login, () => undefined);
   }
 
   /** Makes all commits wait. `release` must follow, even if this rejects. */
@@ -78,7 +78,7 @@ export class CommitHold {
     for (const change of changes) await this.#sessions.run(control, `ALTER SYSTEM ${change}`);
     await this.#sessions.run(control, 'SELECT pg_reload_conf()');
     // That only signals the postmaster, which signals all other processes before it accepts a new session.
-    const later = new LiveSessions(this.#proxy.port, () => undefined);
+    const later = new LiveSessions(this.#proxy.login, () => undefined);
     await later.run(control, '').finally(() => later.close());
   }
 }

@@ -12,7 +12,7 @@ import {
   WriteLog,
 } from '../../verification/postgres/write-log.ts';
 import type { DatabaseEffects, TimedWrite } from '../../verification/requests/observations.ts';
-import { LiveSessions } from './sessions.ts';
+import { LiveSessions, type Login } from './sessions.ts';
 import {
   moveProperties,
   restoreShared,
@@ -61,8 +61,8 @@ export class Database {
   #messageMs: number | null = null;
   #hasNewSchema = false;
 
-  constructor(port: number, signal?: AbortSignal) {
-    this.#sessions = new LiveSessions(port, () => this.#onSchemaChange(wallMs()), signal);
+  constructor(login: Login, signal?: AbortSignal) {
+    this.#sessions = new LiveSessions(login, () => this.#onSchemaChange(wallMs()), signal);
     this.#log = new WriteLog(this.#server, this.#sessions, this.#activity);
   }
 

@@ -12,11 +12,13 @@ import {
 } from '../../cluster/processes/proxy-process.ts';
 import { listens, serviceOf } from '../../cluster/services/layout.ts';
 import { host } from '../../cluster/services/placeholders.ts';
+import { admitsTo } from '../../cluster/services/private-sockets.ts';
 import type { WaitLimit } from '../../cluster/wait-until.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { RowSecurity } from '../../verification/postgres/row-security.ts';
 import type { OutsideObservations } from '../../verification/requests/observations.ts';
+import { serveSocketPorts } from '../proxy/socket-ports.ts';
 import { backendNodes } from '../servers/application.ts';
 import { serversOf } from '../servers/endpoints.ts';
 import { installLauncher } from '../servers/launcher/launcher.ts';
@@ -33,6 +35,7 @@ import { Programs } from './programs.ts';
 import { Redis } from './redis.ts';
 import { type Observer, ServerProxy } from './server-proxy.ts';
 import { type AllowedServers, databaseNode, redisNode } from './servers.ts';
+import type { Login } from './sessions.ts';
 import { Startup } from './startup.ts';
 import { leastPatience, Traffic } from './traffic.ts';
 import { liveTuning } from './tuning.ts';
@@ -87,7 +90,7 @@ export class LiveService {
   }
 
   constructor(cluster: Cluster, limit: Limit, scratch: string, allowed: AllowedServers) {
-    const { client: port } = ownPorts(cluster, databaseNode);
+    const login = loginOf(cluster, databaseNode);
     this.cluster = cluster;
     this.limit = limit;
     this.connections = new Connections(cluster, allowed);
@@ -100,9 +103,9 @@ export class LiveService {
     );
     const others = backendNodes(serversOf(cluster)).filter((node) => !stores.includes(node));
     this.mocks = new Mocks(cluster, limit, others);
-    this.database = new Database(port, limit.signal);
+    this.database = new Database(login, limit.signal);
     this.http = new HttpProxy(ownPorts(cluster, this.entry).client, limit.signal);
-    this.proxy = new ServerProxy(port, scratch);
+    this.proxy = new ServerProxy(login, scratch);
     this.traffic = new Traffic(this.proxy.links, limit.signal);
     this.startup = new Startup(this.traffic, limit.timeoutMs);
     this.proxy.observer = (message, link) => {
@@ -142,7 +145,7 @@ export class LiveService {
     await this.#listen();
     await new Programs(cluster, limit, backendNodes(serversOf(cluster))).start();
     if (cluster.nodes.includes(redisNode) && !applications.nodes.includes(redisNode))
-      this.redis = await Redis.connect(ownPorts(cluster, redisNode).client);
+      this.redis = await Redis.connect(loginOf(cluster, redisNode));
     await database.open();
     await runSetup(cluster, serversOf(cluster).setup, limit);
     await this.restart();
@@ -271,6 +274,7 @@ export class LiveService {
 
   async #accept(socket: Socket, { to, target: port }: Route): Promise<void> {
     const { applications, cluster, entry, mocks, proxy } = this;
+    if (!(await admitsTo(cluster, to, socket))) return void socket.destroy();
     if (port === ownPorts(cluster, entry).client) return this.http.accept(socket);
     if (applications.nodes.includes(to)) {
       this.http.relayed.add(`calls to ${to}, which is an application and not a mock`);
@@ -296,11 +300,20 @@ export class LiveService {
         socket.on('error', () => undefined).on('close', () => this.#sockets.delete(socket));
         this.#accept(socket, route).catch(() => socket.destroy());
       });
-      this.#listeners.push(listener);
-      await once(listener.listen(port, host), 'listening').catch((cause) => {
-        const message = `another program has taken port ${port}`;
-        throw new DsysError({ code: 'port-busy', message, hint: 'try again', cause });
-      });
+      await this.#addListener(listener.listen(port, host));
     }
+    await Promise.all(serveSocketPorts(this.cluster).map((each) => this.#addListener(each)));
   }
+
+  async #addListener(listener: Server): Promise<void> {
+    this.#listeners.push(listener);
+    await once(listener, 'listening').catch((cause) => {
+      const message = `another program has taken port ${cause.port}`;
+      throw new DsysError({ code: 'port-busy', message, hint: 'try again', cause });
+    });
+  }
+}
+
+function loginOf(cluster: Cluster, node: string): Login {
+  return { port: ownPorts(cluster, node).client, password: serversOf(cluster).password ?? '' };
 }

@@ -2,12 +2,13 @@
 
 import type { Cluster } from '../../cluster/cluster.ts';
 import { killProcess, liveProcess } from '../../cluster/processes/node-process.ts';
+import { dataDirectory } from '../../cluster/processes/open-directory.ts';
 import { readPidFile } from '../../cluster/processes/processes.ts';
 import { exitOf, waitForExitStatus } from '../../cluster/processes/server-exit.ts';
 import { nodesOfService, serviceOf, startOrder } from '../../cluster/services/layout.ts';
 import { assertNotInterrupted, type WaitLimit } from '../../cluster/wait-until.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
-import { dataDirectory, serversOf } from '../servers/endpoints.ts';
+import { serversOf } from '../servers/endpoints.ts';
 import { waitForServers } from '../servers/readiness.ts';
 import { startServer } from '../servers/server-program.ts';
 import { Directory, type Snapshot } from './directory.ts';

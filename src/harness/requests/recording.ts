@@ -3,6 +3,7 @@
 
 import { assertUnixLineEnds } from '../../cluster/processes/line-ends.ts';
 import { isMonitored, killProcess } from '../../cluster/processes/node-process.ts';
+import { dataDirectory } from '../../cluster/processes/open-directory.ts';
 import { ownPorts } from '../../cluster/processes/proxy-process.ts';
 import { errorLines, exitOf, outputOf } from '../../cluster/processes/server-exit.ts';
 import { fill, host } from '../../cluster/services/placeholders.ts';
@@ -23,7 +24,7 @@ import type { PathRequest, TimedWrite } from '../../verification/requests/observ
 import type { RequestsSettings } from '../../verification/requests/options.ts';
 import type { Trial } from '../../verification/requests/trial.ts';
 import { limits, pathTuning } from '../../verification/requests/tuning.ts';
-import { clientAddress, dataDirectory, launchOf } from '../servers/endpoints.ts';
+import { clientAddress, launchOf } from '../servers/endpoints.ts';
 import { throughProxy } from '../servers/launcher/launcher.ts';
 import { spawnServer } from '../servers/server-program.ts';
 import type { DatabaseState } from './database.ts';

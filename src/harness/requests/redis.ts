@@ -8,6 +8,7 @@ import { DsysError } from '../../foundation/errors.ts';
 import type { Words } from '../../redis/resp.ts';
 import { findsNothing, type Message } from '../../verification/protocols/message.ts';
 import { withoutValues } from '../../verification/requests/call-list.ts';
+import type { Login } from './sessions.ts';
 import { liveTuning } from './tuning.ts';
 
 const { redisKeysMax, redisMiBMax } = liveTuning;
@@ -48,10 +49,15 @@ export class Redis {
   readonly #client: Client;
   #sizes = new Map<string, number>();
 
-  static async connect(port: number): Promise<Redis> {
+  static async connect({ port, password }: Login): Promise<Redis> {
     const driver = await import('ioredis');
     return new Redis(
-      new driver.Redis({ host, port, retryStrategy: null }).on('error', () => undefined),
+      new driver.Redis({
+        host,
+        port,
+        ...(password && { username: 'default', password }),
+        retryStrategy: null,
+      }).on('error', () => undefined),
     );
   }
 

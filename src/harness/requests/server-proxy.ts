@@ -13,6 +13,7 @@ import { wallMs } from '../../foundation/real-time.ts';
 import { Conversation } from '../../verification/protocols/conversation.ts';
 import type { Message } from '../../verification/protocols/message.ts';
 import { openingIn } from '../../verification/protocols/postgres-frames.ts';
+import type { Login } from './sessions.ts';
 
 /** The names of the two sides in reports. */
 export const program = 'app';
@@ -39,21 +40,21 @@ export class ServerProxy {
   observer: Observer = () => null;
   /** While this is pending, nothing new reaches the server. */
   gate: Promise<unknown> | null = null;
-  /** The port of PostgreSQL itself. */
-  readonly port: number;
+  /** That of PostgreSQL itself. */
+  readonly login: Login;
   readonly #directory: string;
   #count = 0;
   #secureContext: Promise<SecureContext | null> | undefined;
 
   /** `directory` gets the certificate. */
-  constructor(port: number, directory: string) {
-    this.port = port;
+  constructor(login: Login, directory: string) {
+    this.login = login;
     this.#directory = directory;
   }
 
   async accept(
     socket: Socket,
-    callee: Callee = { kind: 'postgres', peer: server, port: this.port },
+    callee: Callee = { kind: 'postgres', peer: server, port: this.login.port },
   ): Promise<void> {
     const client = callee.kind === 'postgres' ? await this.#negotiate(socket) : socket;
     const link = new Link(`${program}#${++this.#count}`, socket, client, callee);

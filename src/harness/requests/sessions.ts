@@ -15,17 +15,23 @@ import {
 /** An application that keeps a lock must not make dsys wait forever. */
 const settings = { ...sessionSettings, lock_timeout: '30s' };
 
+/** How dsys itself connects to a server of a recipe. */
+export interface Login {
+  readonly port: number;
+  readonly password: string;
+}
+
 export class LiveSessions implements Sessions {
-  readonly #port: number;
+  readonly #login: Login;
   readonly #onNotification: () => void;
   readonly #sessions = new Map<string, Session>();
   readonly #signal: AbortSignal | undefined;
 
   /** After an abort of `signal`, the running queries and all later ones reject. */
-  constructor(port: number, onNotification: () => void, signal?: AbortSignal) {
+  constructor(login: Login, onNotification: () => void, signal?: AbortSignal) {
     signal?.addEventListener('abort', () => this.close());
     this.#signal = signal;
-    this.#port = port;
+    this.#login = login;
     this.#onNotification = onNotification;
   }
 
@@ -35,7 +41,7 @@ export class LiveSessions implements Sessions {
     assertNotInterrupted({ signal });
     let session = this.#sessions.get(database);
     if (session === undefined) {
-      session = new Session(this.#port, database, this.#onNotification);
+      session = new Session(this.#login, database, this.#onNotification);
       this.#sessions.set(database, session);
     }
     return session.run(text).finally(() => assertNotInterrupted({ signal }));
@@ -65,8 +71,8 @@ class Session {
   readonly #connected: Promise<unknown>;
   #endReason = 'its session has ended';
 
-  constructor(port: number, database: string, onNotification: () => void) {
-    this.#client = createClient(port, database);
+  constructor(login: Login, database: string, onNotification: () => void) {
+    this.#client = createClient(login, database);
     // Ignore the error event, because the next query reports a lost connection.
     this.#client.on('notification', onNotification).on('error', () => undefined);
     this.#client.connection.on('errorMessage', ({ severity, message }) => {
@@ -97,7 +103,7 @@ class Session {
   }
 }
 
-function createClient(port: number, database: string): pg.Client {
+function createClient({ port, password }: Login, database: string): pg.Client {
   const config = {
     host,
     port,
@@ -109,7 +115,7 @@ function createClient(port: number, database: string): pg.Client {
     pipeline: true,
     types: { getTypeParser: () => String },
     // pg would take these from the user's PG* variables.
-    password: account,
+    password: password || account,
     ssl: false,
     sslnegotiation: 'postgres',
     replication: 'false',

@@ -66,7 +66,7 @@ export const fileKeys = [
 export const serviceKeys = [
   ...['count', 'ports', 'files', 'init', 'command', 'env', 'ready', 'application'],
   ...['dependsOn', 'stopSignal', 'url', 'install', 'allowRoot', 'ignoreUdp', 'upstream'],
-  'redirect',
+  ...['redirect', 'sockets'],
 ];
 
 const portsMax = 16;
@@ -259,11 +259,13 @@ function readService(
   if (found.maybe('command') === null) found.fail(`the service ${name} has no \`command\``);
   const count = optional(found.maybe('count'), (each) => readCount(each, settings));
   const ready = readReady(found.maybe('ready'));
+  const ports = readPorts(found, ready.readyPath !== undefined);
   return {
     name,
     isApplication: readBoolean(found.maybe('application')) || undefined,
     count: count ?? 1,
-    ...readPorts(found, ready.readyPath !== undefined),
+    ...ports,
+    sockets: readSockets(found, ports.ports),
     files: readTexts(found.maybe('files'), assertFileName),
     init: readSteps(found.maybe('init')),
     command: readCommand(found.at('command')),
@@ -334,6 +336,18 @@ function readPorts(service: YamlValue, isHttp: boolean): Pick<Service, 'ports' |
   if (ports.length > portsMax) found.fail(`a service can have ${portsMax} ports`);
   if (isHttp && ports.length === 0) found.fail('`ready` with GET needs a port');
   return { ports };
+}
+
+function readSockets(service: YamlValue, ports: readonly string[]): Texts | undefined {
+  const found = service.maybe('sockets');
+  if (found === null) return undefined;
+  // Any process of nobody could replace the socket with a link, which the proxy would follow as root.
+  if (readBoolean(service.maybe('allowRoot')) === false)
+    found.fail('a service with `allowRoot: false` cannot have `sockets`', 'give it {password}');
+  return readTexts(found, (at, port) => {
+    at.oneOf(ports, port);
+    assertFileName(at, readArgument(at));
+  });
 }
 
 function readReady(found: YamlValue | null): Pick<Service, 'readyPath' | 'readyCommand'> {

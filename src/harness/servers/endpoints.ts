@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import type { Cluster } from '../../cluster/cluster.ts';
 import type { LaunchOptions } from '../../cluster/processes/child-process.ts';
-import { openDirectoryOf } from '../../cluster/processes/open-directory.ts';
+import { dataDirectory } from '../../cluster/processes/open-directory.ts';
 import {
   linkPort,
   namedPorts,
@@ -42,12 +42,6 @@ export interface Endpoint {
 export function serversOf({ file }: Pick<Cluster, 'file'>): ServerFacts {
   assert(file.servers !== undefined, 'the nodes of this cluster are servers of the user');
   return file.servers;
-}
-
-export function dataDirectory(cluster: Cluster, node: string): string {
-  const { root } = cluster.paths;
-  const open = serviceOf(cluster, node)?.runsAsNobody ? openDirectoryOf(root) : null;
-  return join(open ?? root, node, 'data');
 }
 
 /**

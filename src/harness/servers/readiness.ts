@@ -3,10 +3,9 @@
 import { connect } from 'node:net';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { hasSevereFaults, limitDuringFaults } from '../../cluster/faults/start-limits.ts';
-import { isAnswered } from '../../cluster/ports/port-blocks.ts';
 import { runBriefly } from '../../cluster/processes/child-process.ts';
 import { liveProcess } from '../../cluster/processes/node-process.ts';
-import { isServing, ownPorts } from '../../cluster/processes/proxy-process.ts';
+import { isListening, isServing, ownPorts } from '../../cluster/processes/proxy-process.ts';
 import { type Address, listens, serviceOf, upstreamOf } from '../../cluster/services/layout.ts';
 import { host } from '../../cluster/services/placeholders.ts';
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
@@ -101,7 +100,18 @@ async function obstacleOf(
   const refusal = upstream && (await refusalOf(upstream));
   if (refusal)
     return { node, what: refusal, hint: 'start the server, or correct its address', isFinal: true };
-  if (upstream === null && (service === undefined || listens(service)) && !(await isAnswered(port)))
+  const socket = service?.sockets?.[service.ports[0] ?? ''];
+  if (socket !== undefined && !(await isListening(cluster, node)))
+    return {
+      node,
+      what: `nothing listens on ${socket}`,
+      hint: 'let the server create it in {dir}',
+    };
+  if (
+    upstream === null &&
+    (service === undefined || listens(service)) &&
+    !(await isListening(cluster, node))
+  )
     return {
       node,
       what: `nothing listens on port ${port}`,

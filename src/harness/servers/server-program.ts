@@ -15,11 +15,13 @@ import {
   recordOrKill,
   spawnFailed,
 } from '../../cluster/processes/node-process.ts';
+import { dataDirectory } from '../../cluster/processes/open-directory.ts';
 import { descriptorMark, markVariable, type PidRecord } from '../../cluster/processes/processes.ts';
 import { confirmAddresses } from '../../cluster/processes/proxy-process.ts';
 import { exitOf } from '../../cluster/processes/server-exit.ts';
 import { serviceOf } from '../../cluster/services/layout.ts';
 import { fill } from '../../cluster/services/placeholders.ts';
+import { removeSockets } from '../../cluster/services/private-sockets.ts';
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
 import { assert } from '../../core/model/assert.ts';
 import { type ClusterPaths, nodePaths } from '../../foundation/home/home.ts';
@@ -27,7 +29,7 @@ import { handOver, nobody } from '../../foundation/nobody.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import type { CommandLine, Service } from '../../foundation/wire/server-facts.ts';
 import { nameOfCommand } from './command-line.ts';
-import { dataDirectory, launchOf, valuesOf } from './endpoints.ts';
+import { launchOf, valuesOf } from './endpoints.ts';
 import { confine, underLauncher } from './launcher/launcher.ts';
 import { startFailure } from './start-failure.ts';
 
@@ -46,6 +48,7 @@ export async function startServer(
   // Check the scripts only now, because `files` or `init` may have just created them.
   for (const command of [service.command, service.readyCommand ?? []])
     checkScripts(launchOf(cluster, command, node));
+  removeSockets(cluster, node);
   const server = underLauncher(cluster, node, launchOf(cluster, service.command, node));
   const launch = { ...server, stopSignal: service.stopSignal };
   return spawnServer(cluster.paths, node, launch, () => confirmAddresses(cluster.paths, [node]));

@@ -45,6 +45,7 @@ export interface ServerSource {
   /** The number of nodes. In a configuration file, this is the setting `nodes`. */
   readonly nodes?: number | undefined;
   readonly powerCuts?: boolean | undefined;
+  readonly allowsOtherUsers?: boolean | undefined;
 }
 
 const schemaName = 'dsys.schema.json';
@@ -53,7 +54,11 @@ const nodesDefault = 3;
 export async function describeServers(source: ServerSource): Promise<ServerConfig> {
   const config = await readSource(source);
   const servers = source.setup ? withSetup(config.servers, source.setup) : config.servers;
-  return { ...config, servers: source.powerCuts ? { ...servers, hasPowerCuts: true } : servers };
+  const chosen = {
+    ...(source.powerCuts && { hasPowerCuts: true }),
+    ...(source.allowsOtherUsers && { password: '' }),
+  };
+  return { ...config, servers: { ...servers, ...chosen } };
 }
 
 async function readSource(source: ServerSource): Promise<ServerConfig> {

@@ -54,7 +54,7 @@ function protocolOf(text: string): Protocol {
   throw new RedisError('NOPROTO unsupported protocol version');
 }
 
-/** There is no password, as in a new Redis: everybody on this machine is the user `default`. */
+/** There is no password, because the server checks who has connected. Every client is the user `default`. */
 function authenticate(words: Words): Reply {
   if (words.length === 1)
     throw new RedisError(

@@ -32,6 +32,11 @@ export const confirmLoadFlag = {
   yes: yesFlag('do not ask on an attached cluster'),
 };
 
+/** Without the flag, an existing cluster stays as it is. */
+export const otherUsersFlag = (description: string) => ({
+  'allow-other-users': Flags.boolean({ description, allowNo: true }),
+});
+
 export const artifactsFlag = {
   artifacts: Flags.string({
     description: 'keep the files of a failure and a JUnit report here (default: DSYS_ARTIFACTS)',

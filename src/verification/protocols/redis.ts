@@ -16,7 +16,9 @@ export function redisCommandOf(all: Words): Content {
   const command = excerptOf(first, 24).toUpperCase();
   const hash = command === 'EVALSHA' ? ` ${args[0]?.slice(0, 7)}` : '';
   // For EVAL, skip the script and the key count, because the keys are more informative.
-  const shown = command.startsWith('EVAL') ? args.slice(2) : args;
+  const named = command.startsWith('EVAL') ? args.slice(2) : args;
+  // AUTH, which is also an option of HELLO, is followed by a password.
+  const shown = { AUTH: [], HELLO: args.slice(0, 1) }[command] ?? named;
   const words = shown.slice(0, wordsShown).map((word) => excerptOf(word, 24));
   const ttlMs = ttlOf(command, args);
   return {

@@ -10,13 +10,14 @@ services:
   node:
     count: "{settings.nodes}"
     ports: [client, peer]
+    # etcd asks for no password, so it listens on Unix sockets. Their names must look like HOST:PORT.
+    sockets: { client: "client:0", peer: "peer:0" }
+    init: etcd --version
     command: >-
-      etcd --name {node} --data-dir {dir}
-      --listen-client-urls http://127.0.0.1:{port.client}
-      --advertise-client-urls http://{address.client}
-      --listen-peer-urls http://127.0.0.1:{port.peer}
-      --initial-advertise-peer-urls http://{address.peer}
-      --initial-cluster {member-urls}
+      sh -c 'cd "$DSYS_DIR" && exec etcd --name {node} --data-dir "$DSYS_DIR"
+      --listen-client-urls unix://client:0 --advertise-client-urls http://{address.client}
+      --listen-peer-urls unix://peer:0 --initial-advertise-peer-urls http://{address.peer}
+      --initial-cluster {member-urls}'
     ready: GET /health
     url: http://{address.client}
     install: "install it: sudo apt install etcd-server, or brew install etcd"

@@ -13,13 +13,17 @@ services:
   node:
     count: "{settings.nodes}"
     ports: [client]
+    # MongoDB asks for no password here, so it listens on a Unix socket.
+    sockets: { client: mongod.sock }
+    init: mongod --version
     # By default, a member that stops waits 15 seconds for its clients, and a secondary waits
     # 5 more seconds for a primary that is cut off.
     command: >-
-      mongod --replSet rs --dbpath {dir} --bind_ip 127.0.0.1 --port {port} --nounixsocket
+      sh -c 'cd "$DSYS_DIR" &&
+      exec mongod --replSet rs --dbpath "$DSYS_DIR" --bind_ip ./mongod.sock --port {port} --nounixsocket
       --wiredTigerCacheSizeGB 0.25 --oplogSize 64 --quiet
       --setParameter shutdownTimeoutMillisForSignaledShutdown=1000
-      --setParameter oplogNetworkTimeoutBufferSeconds=1
+      --setParameter oplogNetworkTimeoutBufferSeconds=1'
     url: mongodb://{address}/?directConnection=true
     install: "install MongoDB Community Server, for example: conda install -c conda-forge mongodb"
 

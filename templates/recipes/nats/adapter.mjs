@@ -11,7 +11,13 @@ export default ({ require }) => {
   const groupOf = async (client) => (await (await streams(client)).info('sets')).cluster;
   return {
     services: ['node'],
-    open: ({ url }) => connect({ servers: url, reconnect: false, ignoreClusterUpdates: true }),
+    open: ({ url }) =>
+      connect({
+        servers: url,
+        token: new URL(url).username,
+        reconnect: false,
+        ignoreClusterUpdates: true,
+      }),
     close: (client) => client.close(),
     async setUp(client) {
       const stream = { name: 'sets', subjects: ['sets.*'], num_replicas: 3 };

@@ -26,10 +26,13 @@ unsetEnv: [PGSSL*, PGGSS*, PGREQUIRE*, PGCHANNELBINDING, PGHOSTADDR, PGSERVICE*,
 services:
   etcd:
     ports: [client, peer]
+    # etcd asks for no password, so it listens on Unix sockets. Their names must look like HOST:PORT.
+    sockets: { client: "client:0", peer: "peer:0" }
+    init: etcd --version
     command: >-
-      etcd --name {node} --data-dir {dir} --initial-cluster {member-urls}
-      --listen-client-urls http://127.0.0.1:{port.client} --advertise-client-urls http://{address.client}
-      --listen-peer-urls http://127.0.0.1:{port.peer} --initial-advertise-peer-urls http://{address.peer}
+      sh -c 'cd "$DSYS_DIR" && exec etcd --name {node} --data-dir "$DSYS_DIR" --initial-cluster {member-urls}
+      --listen-client-urls unix://client:0 --advertise-client-urls http://{address.client}
+      --listen-peer-urls unix://peer:0 --initial-advertise-peer-urls http://{address.peer}'
     env: { ETCD_ENABLE_V2: "true" }
     ready: GET /health
     install: &install "install Patroni: sudo apt install patroni postgresql python3-etcd etcd-server"
@@ -46,11 +49,12 @@ services:
         restapi:
           listen: 127.0.0.1:{port.api}
           connect_address: {address.api}
+          authentication: { username: patroni, password: dsys{password} }
         watchdog:
           mode: "off"
           safety_margin: -1
         bootstrap:
-          initdb: [no-sync, locale: {settings.locale}, encoding: UTF8, auth: trust]
+          initdb: [no-sync, locale: {settings.locale}, encoding: UTF8, auth: scram-sha-256]
           dcs:
             ttl: {settings.ttl}
             loop_wait: 1
@@ -65,8 +69,9 @@ services:
           data_dir: data
           pgpass: pgpass
           authentication:
-            superuser: { username: postgres }
-            replication: { username: replicator }
+            # Patroni needs a password even with --allow-other-users, where the placeholder is empty.
+            superuser: { username: postgres, password: dsys{password} }
+            replication: { username: replicator, password: dsys{password} }
           # A former primary copies the new one. pg_rewind would be faster, but a fault during it can
           # leave a server that never starts again.
           remove_data_directory_on_diverged_timelines: true
@@ -86,19 +91,20 @@ services:
     # On macOS, the server refuses to start without a valid locale.
     env: { LC_ALL: C }
     ready: pg_isready -h 127.0.0.1 -p {port.client} -U postgres
-    url: postgres://postgres@{address.client}/postgres
+    url: postgres://postgres:dsys{password}@{address.client}/postgres
     install: *install
     allowRoot: false
 
-url: postgres://postgres@{leader.address}/postgres
+url: postgres://postgres:dsys{password}@{leader.address}/postgres
 
 # A driver that gets no URL reads the PG variables. Without them, it would use the server on port 5432.
 appEnv:
   # SQLAlchemy refuses the shorter postgres://.
-  DATABASE_URL: postgresql://postgres@{leader.address}/postgres
+  DATABASE_URL: postgresql://postgres:dsys{password}@{leader.address}/postgres
   PGHOST: 127.0.0.1
   PGPORT: "{leader.proxy-port}"
   PGUSER: postgres
+  PGPASSWORD: dsys{password}
   PGDATABASE: postgres
 
 adapter: ./adapter.mjs

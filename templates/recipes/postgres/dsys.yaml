@@ -34,11 +34,11 @@ x-server: &server
     -c synchronous_commit={settings.synchronous-commit}
     -c 'synchronous_standby_names={settings.replicas} (*)'
   # On macOS, the server refuses to start without a valid locale.
-  env: { LC_ALL: C }
+  env: { LC_ALL: C, PGPASSWORD: "{password}" }
   ready: pg_isready -h 127.0.0.1 -p {port} -U postgres
   # SIGTERM would wait for all clients to disconnect.
   stopSignal: SIGINT
-  url: postgres://postgres@{address}/postgres
+  url: postgres://postgres:{password}@{address}/postgres
   install: "install PostgreSQL: sudo apt install postgresql, or brew install postgresql@17"
   allowRoot: false
 
@@ -46,7 +46,10 @@ services:
   primary: &primary
     <<: *server
     ports: [client]
-    init: initdb -D {dir} -U postgres -A trust -E UTF8 --locale={settings.locale} --no-sync
+    # The password goes through a pipe, because every user can see arguments. With --allow-other-users it is empty.
+    init: >-
+      sh -c 'echo "$PGPASSWORD" | initdb -D "$DSYS_DIR" -U postgres -E UTF8 --locale="$DSYS_SETTINGS_LOCALE" --no-sync
+      -A trust ${PGPASSWORD:+-A scram-sha-256 --pwfile=/dev/stdin}'
   replica:
     <<: *server
     ports: [client]
@@ -59,10 +62,11 @@ services:
 # A driver that gets no URL reads the PG variables. Without them, it would use the server on port 5432.
 appEnv: &variables
   # SQLAlchemy refuses the shorter postgres://.
-  DATABASE_URL: postgresql://postgres@{primary1.address}/postgres
+  DATABASE_URL: postgresql://postgres:{password}@{primary1.address}/postgres
   PGHOST: 127.0.0.1
   PGPORT: "{primary1.proxy-port}"
   PGUSER: postgres
+  PGPASSWORD: "{password}"
   PGDATABASE: postgres
 
 when:
@@ -90,7 +94,9 @@ when:
       primary:
         <<: *managed
         ports: [client]
-        init: initdb -D {dir}/data-0 -U postgres -A trust -E UTF8 --locale={settings.locale} --no-sync
+        init: >-
+          sh -c 'echo "$PGPASSWORD" | initdb -D "$DSYS_DIR/data-0" -U postgres -E UTF8 --locale="$DSYS_SETTINGS_LOCALE"
+          --no-sync -A trust ${PGPASSWORD:+-A scram-sha-256 --pwfile=/dev/stdin}'
       replica:
         <<: *managed
         ports: [client]
@@ -103,12 +109,13 @@ when:
         ports: []
         dependsOn: [replica]
         command: node failover.mjs monitor
+        env: { PGPASSWORD: "{password}" }
         # It shares files with the servers, so it must run as the same user.
         allowRoot: false
-    url: postgres://postgres@{leader.address}/postgres
+    url: postgres://postgres:{password}@{leader.address}/postgres
     appEnv:
       <<: *variables
-      DATABASE_URL: postgresql://postgres@{leader.address}/postgres
+      DATABASE_URL: postgresql://postgres:{password}@{leader.address}/postgres
       PGPORT: "{leader.proxy-port}"
 
 adapter: ./adapter.mjs

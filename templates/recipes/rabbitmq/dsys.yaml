@@ -7,6 +7,8 @@ services:
     ports: [client, peer]
     files:
       plugins: "[]."
+      # Other nodes must know this secret. It is in a file, because every user can see arguments.
+      .erlang.cookie: test{password}
       rabbitmq.conf: |
         listeners.tcp.1 = 127.0.0.1:{port.client}
         distribution.listener.interface = 127.0.0.1
@@ -14,6 +16,7 @@ services:
         cluster_formation.classic_config.nodes.1 = node1@localhost
         cluster_formation.classic_config.nodes.2 = node2@localhost
         cluster_formation.classic_config.nodes.3 = node3@localhost
+        default_pass = guest{password}
         log.console = true
         log.console.use_colors = off
         log.file = false
@@ -53,10 +56,10 @@ services:
       RABBITMQ_ENABLED_PLUGINS_FILE: "{dir}/plugins"
       RABBITMQ_MNESIA_BASE: "{dir}/data"
       RABBITMQ_LOG_BASE: "{dir}"
-      RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: -setcookie test -erl_epmd_port {port.peer}
+      RABBITMQ_SERVER_ADDITIONAL_ERL_ARGS: -erl_epmd_port {port.peer}
     # Debian's /usr/sbin/rabbitmq-server would switch to the system's user and directories.
     command: sh -c 'PATH=/usr/lib/rabbitmq/bin:$PATH; exec rabbitmq-server'
-    url: amqp://{address}
+    url: amqp://guest:guest{password}@{address}
     install: "install RabbitMQ: sudo apt install rabbitmq-server"
 
 appEnv:

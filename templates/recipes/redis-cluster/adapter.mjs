@@ -7,12 +7,13 @@ const refused = /^(MOVED|CLUSTERDOWN|READONLY|LOADING) /;
 /** A set is spread over these keys, so that every primary has a part of it. */
 const partsOf = (key) => Array.from({ length: 16 }, (_, part) => `${key}${part}`);
 
-/** @type {import('dsys/testing').AdapterModule<{ own: string, connections: Map<string, any> }>} */
+/** @type {import('dsys/testing').AdapterModule<{ own: string, password: string, connections: Map<string, any> }>} */
 export default ({ settings, require }) => {
   const { Redis } = require('ioredis');
-  const at = ({ connections, own }, address = own) => {
+  const at = ({ connections, own, password }, address = own) => {
     // A client that never reconnects never sends a command twice.
-    const connect = () => new Redis(address, { retryStrategy: null }).on('error', () => undefined);
+    const connect = () =>
+      new Redis(address, { password, retryStrategy: null }).on('error', () => undefined);
     if (!connections.has(address)) connections.set(address, connect());
     return connections.get(address);
   };
@@ -26,8 +27,8 @@ export default ({ settings, require }) => {
       });
   return {
     services: ['node'],
-    async open({ address }) {
-      const client = { own: address, connections: new Map() };
+    async open({ address, url }) {
+      const client = { own: address, password: new URL(url).password, connections: new Map() };
       await at(client).ping();
       return client;
     },

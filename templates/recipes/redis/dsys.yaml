@@ -7,15 +7,20 @@ settings:
 
 services:
   redis:
+    # The password is in a file, because every user can see arguments.
+    files:
+      redis.conf: requirepass "{password}"
+    env: { REDISCLI_AUTH: "{password}" }
     command: >-
-      redis-server --dir {dir} --bind 127.0.0.1 --port {port}
+      redis-server {dir}/redis.conf --dir {dir} --bind 127.0.0.1 --port {port}
       --save '' --appendonly yes --appendfsync {settings.appendfsync}
     # Redis listens before it has loaded its data.
-    ready: sh -c 'redis-cli -p "$DSYS_PORT" ping | grep -q PONG'
-    url: redis://{address}
+    ready: sh -c 'redis-cli --user default -p "$DSYS_PORT" ping | grep -q PONG'
+    url: redis://default:{password}@{address}
     install: "install Redis: sudo apt install redis-server, or brew install redis"
 
 appEnv:
   REDIS_URL: "{url}"
+  REDIS_PASSWORD: "{password}"
 
 adapter: ./adapter.mjs

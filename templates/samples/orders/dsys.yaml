@@ -15,7 +15,9 @@ unsetEnv: [PGSSL*, PGGSS*, PGREQUIRE*, PGCHANNELBINDING, PGHOSTADDR, PGSERVICE*,
 
 services:
   db:
-    init: initdb -D {dir} -U postgres -A trust -E UTF8 --no-locale --no-sync
+    init: >-
+      sh -c 'echo "$DSYS_PASSWORD" | initdb -D "$DSYS_DIR" -U postgres -E UTF8 --no-locale --no-sync
+      -A trust ${DSYS_PASSWORD:+-A scram-sha-256 --pwfile=/dev/stdin}'
     command: postgres -D {dir} -h 127.0.0.1 -p {port} -k ''
     # On macOS, the server refuses to start without a valid locale.
     env: { LC_ALL: C }
@@ -27,13 +29,13 @@ services:
     command: node app.mjs
     env:
       PORT: "{port}"
-      DATABASE_URL: postgres://postgres@{db1.address}/postgres
+      DATABASE_URL: postgres://postgres:{password}@{db1.address}/postgres
       IDEMPOTENCY_KEY: "{settings.idempotency-key}"
     ready: GET /health
     url: http://{address}
 
 setup: >-
-  psql postgres://postgres@{db1.address}
-  -c 'create table orders (customer text, item int, key uuid unique)'
+  sh -c 'PGPASSWORD=$DSYS_PASSWORD psql postgres://postgres@{db1.address}
+  -c "create table orders (customer text, item int, key uuid unique)"'
 
 adapter: ./adapter.mjs

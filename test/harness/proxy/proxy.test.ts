@@ -38,6 +38,7 @@ async function openProxy() {
   const lookups: { suspects: unknown; answer: (caller: Caller) => void }[] = [];
   let isDown = false;
   const proxy = new FaultyProxy([{ port, from: 'clients', to: db1, target }], {
+    admits: () => true,
     clock: { ...systemClock, monotonicMs: () => 0 },
     random: seededRandom('proxy'),
     nodes: [db1, db2, db3, app1],

@@ -39,10 +39,10 @@ test('an application gets the variables of every recipe, and each recipe its own
   expect(serverNodes(servers)).toEqual(['primary1', 'redis1', 'shop1']);
   expect(usedNodes(servers)).toEqual([['primary1'], ['redis1']]);
   expect(servers).toMatchObject({
-    url: 'postgres://postgres@{primary1.address}/postgres',
+    url: 'postgres://postgres:{password}@{primary1.address}/postgres',
     appEnv: {
-      DATABASE_URL: 'postgresql://postgres@{primary1.address}/postgres',
-      REDIS_URL: 'redis://{redis1.address}',
+      DATABASE_URL: 'postgresql://postgres:{password}@{primary1.address}/postgres',
+      REDIS_URL: 'redis://default:{password}@{redis1.address}',
     },
     recipes: [{ settings: { replicas: '0' } }, { settings: { appendfsync: 'no' } }],
   });

@@ -11,6 +11,7 @@ import { LiveSessions } from '../../../src/harness/requests/sessions.ts';
 import { Traffic } from '../../../src/harness/requests/traffic.ts';
 import { startCluster, type TestCluster } from '../../../src/harness/testing/testing.ts';
 import type { Message } from '../../../src/verification/protocols/message.ts';
+import { loginOf } from '../applications.ts';
 
 const insert = 'INSERT INTO items VALUES (1)';
 const listener = createServer((socket) => void proxy.accept(socket));
@@ -25,8 +26,8 @@ beforeAll(async () => {
   const settings = { replicas: '0', 'synchronous-commit': 'on' };
   cluster = await startCluster({ recipe: 'postgres', settings });
   // The hold finds a session by the port of its client, so it must bypass the proxy of the cluster.
-  sessions = new LiveSessions(Number(new URL(String(cluster.url)).port), () => undefined);
-  proxy = new ServerProxy(Number(await run('SHOW port')), '');
+  sessions = new LiveSessions(loginOf(cluster), () => undefined);
+  proxy = new ServerProxy({ ...loginOf(cluster), port: Number(await run('SHOW port')) }, '');
   await run(`CREATE DATABASE ${control}`);
   await run(`CREATE TABLE public.items (id int UNIQUE DEFERRABLE INITIALLY DEFERRED);
     CREATE PROCEDURE public.add_two() LANGUAGE plpgsql
@@ -41,7 +42,7 @@ afterAll(() => {
 
 async function connect(): Promise<pg.Client> {
   const { port } = listener.address() as AddressInfo;
-  const client = new pg.Client({ host: '127.0.0.1', port, user: 'postgres' });
+  const client = new pg.Client({ ...loginOf(cluster), host: '127.0.0.1', port, user: 'postgres' });
   await client.connect();
   onTestFinished(() => client.end());
   return client.on('notice', ({ message }) => expect.fail(message));

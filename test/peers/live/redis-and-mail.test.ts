@@ -5,10 +5,11 @@ import { Redis as Client } from 'ioredis';
 import { afterAll, expect, it, onTestFinished } from 'vitest';
 import { Redis } from '../../../src/harness/requests/redis.ts';
 import { startCluster } from '../../../src/harness/testing/testing.ts';
+import { loginOf } from '../applications.ts';
 
 const cluster = await startCluster({ recipe: ['redis', 'mail'] });
 const url = String(cluster.url);
-const redis = await Redis.connect(Number(new URL(url).port));
+const redis = await Redis.connect(loginOf(cluster));
 afterAll(() => {
   redis.close();
   return cluster.stop();

@@ -3,6 +3,7 @@
 import { afterAll, afterEach, beforeAll, expect, it, vi } from 'vitest';
 import { LiveSessions } from '../../../src/harness/requests/sessions.ts';
 import { startCluster, type TestCluster } from '../../../src/harness/testing/testing.ts';
+import { loginOf } from '../applications.ts';
 
 const onNotification = vi.fn();
 let cluster: TestCluster;
@@ -12,7 +13,7 @@ const run = (text: string) => sessions.run('postgres', text);
 
 beforeAll(async () => {
   cluster = await startCluster({ recipe: 'postgres', settings: { replicas: '0' } });
-  sessions = new LiveSessions(Number(new URL(String(cluster.url)).port), onNotification);
+  sessions = new LiveSessions(loginOf(cluster), onNotification);
 });
 afterEach(() => {
   sessions.close();
@@ -64,11 +65,7 @@ it.each([true, false])('rejects a query when it is closed (connected: %s)', asyn
 
 it('ends a running query after an abort, and begins no other', async () => {
   const controller = new AbortController();
-  const own = new LiveSessions(
-    Number(new URL(String(cluster.url)).port),
-    vi.fn(),
-    controller.signal,
-  );
+  const own = new LiveSessions(loginOf(cluster), vi.fn(), controller.signal);
   await own.run('postgres', '');
   const result = own.run('postgres', 'SELECT pg_sleep(600)');
   controller.abort();

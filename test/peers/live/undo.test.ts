@@ -4,6 +4,7 @@ import pg from 'pg';
 import { afterAll, beforeAll, expect, it, onTestFinished } from 'vitest';
 import { Database } from '../../../src/harness/requests/database.ts';
 import { startCluster, type TestCluster } from '../../../src/harness/testing/testing.ts';
+import { loginOf } from '../applications.ts';
 import { kinds, rightAmount } from '../requests/effect-kinds.ts';
 
 const schema = `
@@ -66,7 +67,7 @@ beforeAll(async () => {
   await sql('ALTER SYSTEM SET fsync = off');
   await cluster.restart('primary1');
   await sql(schema);
-  database = new Database(Number(new URL(String(cluster.url)).port));
+  database = new Database(loginOf(cluster));
   await database.open();
   await database.keepAsTemplates();
   await database.renew();

@@ -8,12 +8,11 @@ import type { Cluster } from '../../../cluster/cluster.ts';
 import { withStartLock } from '../../../cluster/lock-files.ts';
 import type { Loss, PowerCuts } from '../../../cluster/nodes/node-manager.ts';
 import { killNode } from '../../../cluster/processes/node-process.ts';
-import { removeHandedOver } from '../../../cluster/processes/open-directory.ts';
+import { dataDirectory, removeHandedOver } from '../../../cluster/processes/open-directory.ts';
 import { serviceOf } from '../../../cluster/services/layout.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { nobody, searchVariables } from '../../../foundation/nobody.ts';
 import { packageRoot } from '../../../foundation/package.ts';
-import { dataDirectory } from '../endpoints.ts';
 import {
   createDelayMark,
   deleteSyncMark,
