@@ -75,17 +75,13 @@ describe('txn', () => {
     expect((await lab.run(['get', 'to'])).stdout).toBe('3');
   });
 
-  it('warns of a line with two meanings, also with --json and if it fails', async () => {
-    const warnings = [{ message: 'line 1: the quotes are part of the value' }];
-    for (const [script, code] of [
-      ['check note "hi"', 1],
-      ['put note "hi"', 0],
-    ] as const) {
-      const ran = await lab.run(['txn', '-', '--json'], script);
-      expect(ran).toMatchObject({ code, stderr: expect.stringContaining('warning: line 1') });
-      expect(JSON.parse(ran.stdout)).toMatchObject({ warnings });
-    }
-    expect((await lab.run(['get', 'note'])).stdout).toBe('"hi"');
+  it('refuses a line with two readings, and writes nothing', async () => {
+    const { code, stdout } = await lab.run(['txn', '-', '--json'], 'put note 1\nput note "hi"');
+    expect([code, JSON.parse(stdout).error.message]).toEqual([
+      64,
+      expect.stringMatching(/^line 2 has two/),
+    ]);
+    expect((await lab.run(['get', 'note'])).code).toBe(4);
   });
 
   it('names the line that it does not understand', async () => {

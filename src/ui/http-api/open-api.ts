@@ -14,7 +14,6 @@ const answer = {
   additionalProperties: true,
   properties: {
     schema: { type: 'integer', const: 1 },
-    outcome: { ...text, enum: ['ok', 'failed', 'unknown'], description: 'Of a write.' },
     error: {
       type: 'object',
       required: ['code', 'message', 'hint', 'retryable', 'details'],
@@ -30,6 +29,27 @@ const answer = {
 };
 
 const content = { schema: { $ref: '#/components/schemas/Answer' } };
+const objectOf = (properties: object) => ({
+  type: 'object',
+  additionalProperties: true,
+  properties,
+});
+const listOf = (items: object) => ({ type: 'array', items });
+const outcome = { ...text, enum: ['ok', 'failed', 'unknown'] };
+const version = { ...objectOf({ index: { type: 'integer' } }), type: ['object', 'null'] };
+const entry = { key: text, value: { type: ['string', 'null'] }, encoding: text, version };
+const written = { outcome, key: text, version, acks: listOf(text), via: text };
+
+/** The main fields of the results that programs read most. A test compares them with real responses. */
+const results: Readonly<Record<string, object>> = {
+  put: written,
+  del: written,
+  incr: { ...written, value: { type: 'integer' } },
+  get: { ...entry, found: { type: 'boolean' }, expiresAt: text, via: text },
+  scan: { entries: listOf(objectOf({ ...entry, expiresAt: text })), count: { type: 'integer' } },
+  txn: { outcome, committed: { type: 'boolean' }, reads: listOf(objectOf(entry)) },
+};
+
 const allStatuses = [
   ...Object.values(statuses),
   [401, 'The token is missing or wrong.'],
@@ -50,14 +70,17 @@ const commonResponses = Object.fromEntries(
 );
 
 export function openApiOf(endpoints: ReadonlyMap<string, Endpoint>, url: string): object {
-  const { version } = readManifest();
   const responses = allStatuses.map(([status, description]) => [
     status,
     { description, headers, content: { 'application/json': content } },
   ]);
   return {
     openapi: '3.1.0',
-    info: { title: 'dsys', version, description: 'The commands for one cluster.' },
+    info: {
+      title: 'dsys',
+      version: readManifest().version,
+      description: 'The commands for one cluster.',
+    },
     servers: [{ url }],
     security: [{ token: [] }],
     paths: Object.fromEntries([
@@ -83,8 +106,13 @@ function pathOf({ verb, summary, fields, isRead }: Endpoint): object {
     headers,
     content: { 'application/json': content, ...stream.content },
   };
+  const result = results[verb];
+  const typed = result && { schema: { allOf: [content.schema, objectOf(result)] } };
   const responses = {
     ...commonResponses,
+    ...(typed && {
+      200: { description: 'Done.', headers, content: { 'application/json': typed } },
+    }),
     ...(fields.some(({ name }) => name === 'follow') && { 200: respondOrStream }),
     ...(streams.includes(verb) && { 200: stream }),
   };

@@ -173,6 +173,33 @@ test.each([
   request.destroy();
 });
 
+interface Schema {
+  readonly type: string | string[];
+  readonly properties?: Record<string, Schema>;
+  readonly items?: Schema;
+}
+
+function expectEveryField(value: never, { type, properties = {}, items }: Schema): void {
+  const found = Array.isArray(value) ? 'array' : Number.isInteger(value) ? 'integer' : typeof value;
+  expect([type].flat()).toContain(found);
+  if (items !== undefined) expectEveryField(value[0], items);
+  for (const [name, field] of Object.entries(properties)) expectEveryField(value[name], field);
+}
+
+test.each([
+  ['put', { key: 'typed:n', value: 1 }],
+  ['incr', { key: 'typed:n' }],
+  ['del', { key: 'typed:n' }],
+  ['get', { key: 'typed:a' }],
+  ['scan', { prefix: 'typed:a' }],
+  ['txn', { get: 'typed:a' }],
+])('the result of %s has the fields of its description', async (verb, fields) => {
+  await send('PUT kv/typed:a?ttl=1d', Buffer.of(255));
+  const { paths } = JSON.parse(await (await fetch(`${url}/openapi.json`)).text());
+  const { schema } = paths[`/v1/${verb}`].post.responses[200].content['application/json'];
+  expectEveryField((await call(verb, { ...fields, timeout })) as never, schema.allOf[1]);
+});
+
 test('the description has the routes', async () => {
   const { paths } = JSON.parse(await (await fetch(`${url}/openapi.json`)).text());
   expect(Object.keys(paths['/v1/kv/{key}'])).toEqual(['get', 'put', 'delete']);
