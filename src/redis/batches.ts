@@ -59,6 +59,8 @@ interface Batch {
 }
 
 const entriesMax = 1024;
+/** A full batch takes seconds on a busy machine, which must not count as an outage. */
+const extraMsPerJob = 4;
 /** A guess of how many keys a script uses without naming them. */
 const unnamedKeys = 2;
 /** A batch that computes for longer than this is split, so that time is left for its commit. */
@@ -161,6 +163,7 @@ export class Batches {
     const { after, deadline, entries, names } = batch;
     for (const end of after) deadline.renew(await end);
     batch.hasBegun = true;
+    deadline.extraMs = (entries.length - 1) * extraMsPerJob;
     const parts: (readonly Entry[])[] = [entries];
     for (let part = parts.shift(); part !== undefined; part = parts.shift())
       parts.unshift(...(await this.#settle(part, deadline)));

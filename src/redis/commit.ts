@@ -64,7 +64,7 @@ export class Commit<Result> {
     work: (space: Keyspace) => Result,
     isShared = false,
   ) {
-    // A long pipeline must fail as quickly as a short one if the cluster is down.
+    // A long pipeline must not wait as long as bulk work if the cluster is down.
     this.#bulkKeysMin = bulkKeysMin + (isShared ? storage.limits.sharedKeysMax : 0);
     this.#storage = storage;
     this.#keys = keys;

@@ -5,7 +5,7 @@ import { hadNoEffect, isOutage, NotSent } from './resp.ts';
 const pausedMsMin = 500;
 
 /** How long a command may go without any progress. */
-const deadlineMs = 2000;
+export const deadlineMs = 2000;
 
 /**
  * The timeout of a command. It starts when the command arrives, and restarts whenever a command ahead of it
@@ -13,6 +13,8 @@ const deadlineMs = 2000;
  * cluster is down.
  */
 export class Deadline {
+  /** More time for large work. Commands behind it do not inherit this. */
+  extraMs = 0;
   #since = performance.now();
 
   get since(): number {
@@ -20,7 +22,7 @@ export class Deadline {
   }
 
   get leftMs(): number {
-    return this.#since + deadlineMs - performance.now();
+    return this.#since + deadlineMs + this.extraMs - performance.now();
   }
 
   renew(since: number): void {
@@ -39,7 +41,7 @@ export class Deadline {
     } catch (cause) {
       if (this.leftMs > -pausedMsMin || !hadNoEffect(cause)) throw cause;
       this.renew(performance.now());
-      return work({ timeoutMs: deadlineMs });
+      return work({ timeoutMs: deadlineMs + this.extraMs });
     }
   }
 

@@ -2,6 +2,7 @@
 
 import { setImmediate } from 'node:timers/promises';
 import { bytesOf } from '../foundation/wire/key-pattern.ts';
+import { deadlineMs } from './deadline.ts';
 import {
   BatchAborted,
   isExpired,
@@ -114,7 +115,8 @@ async function readPage(source: Source, { pattern, ...range }: KeyRange): Promis
   const now = timeOfDay();
   let count = 0;
   let sliceEndsAt = performance.now() + sliceMs;
-  for await (const entry of scanVisible(source, { ...range, prefix: pattern.prefix })) {
+  const options = { ...range, prefix: pattern.prefix, timeoutMs: deadlineMs };
+  for await (const entry of scanVisible(source, options)) {
     const key = bytesOf(entry.key);
     if (pattern.matches(key) && !isExpired(entry, now) && !isInternal(key))
       types.set(key, typeOf(entry.value));

@@ -2,6 +2,7 @@
 
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { DsysError } from '../../src/foundation/errors.ts';
+import type { Store } from '../../src/redis/keyspace.ts';
 import { Gateway } from '../../src/redis/session.ts';
 import { clientOf, MemoryStore } from './memory-store.ts';
 
@@ -123,6 +124,17 @@ describe('the timeout', () => {
 
   it('starts again when the command before has its response', async () => {
     expect(await timeoutsIf(async () => null)).toEqual([{ timeoutMs: 2000 }, { timeoutMs: 2000 }]);
+  });
+
+  it('grows with a pipeline, and holds for listings too', async () => {
+    vi.useFakeTimers({ toFake: ['performance'] });
+    const { store, send } = open();
+    const transaction = vi.spyOn(store as Store, 'transaction');
+    const scan = vi.spyOn(store as Store, 'scan');
+    await Promise.all(Array.from({ length: 1001 }, (_, at) => send(`set k${at} 1`)));
+    await send('scan 0');
+    expect(transaction.mock.calls.map(([, options]) => options?.timeoutMs)).toEqual([6000]);
+    expect(scan.mock.calls.map(([options]) => options?.timeoutMs)).toEqual([2000]);
   });
 
   it('does not start again when the cluster is silent', async () => {
