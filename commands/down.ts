@@ -50,12 +50,12 @@ async function stop(
   timeoutMs: number,
   output: Output,
 ): Promise<CommandResult & { readonly names: readonly string[] }> {
-  const { openStoppable, stopNodes } = await import('../src/cluster/lifecycle/down.ts');
+  const { openStoppable, stopExclusively } = await import('../src/cluster/lifecycle/down.ts');
   const cluster = await openStoppable(name);
   const { damage, upstreams } = cluster;
   if (damage !== null)
     output.note(`cluster.json cannot be used, so nodes are found by their processes: ${damage}`);
-  const result = await stopNodes(cluster, words, timeoutMs);
+  const result = await stopExclusively(cluster, words, timeoutMs);
   if (words.length === 0)
     for (const warning of unmatchedRules(cluster)) output.note(`warning: ${warning}`);
   const { stopped, already } = result;

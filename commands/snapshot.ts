@@ -51,7 +51,8 @@ export default class SnapshotCommand extends DsysCommand<typeof SnapshotCommand>
     }),
     'base-port': numberFlag({ description: 'restore: first port', ...ranges.basePort })(),
     'bump-versions': Flags.boolean({
-      description: 'restore: continue above the old versions and lock tokens',
+      description: 'restore: continue above the old versions and lock tokens (default)',
+      allowNo: true,
     }),
     yes: yesFlag('restore: replace a cluster without asking'),
     allow: allowFlag(['siblings', 'unmerged']),
@@ -68,7 +69,7 @@ export default class SnapshotCommand extends DsysCommand<typeof SnapshotCommand>
 
   async execute({ args, flags, output }: Input<typeof SnapshotCommand>): Promise<CommandResult> {
     if (flags.from !== undefined && args.action !== 'save') throw misplacedFrom(flags.from);
-    if (flags['bump-versions'] && args.action !== 'restore') throw misplacedBump();
+    if (flags['bump-versions'] !== undefined && args.action !== 'restore') throw misplacedBump();
     if (args.action === 'ls') return list();
     const name = expectName(args.action, args.snapshot);
     if (args.action === 'rm') return remove(name);
@@ -94,8 +95,8 @@ function misplacedFrom(from: string): DsysError {
 
 function misplacedBump(): DsysError {
   return usageError(
-    '--bump-versions works only with restore',
-    advice`for example: ${dsys`snapshot restore prepared --bump-versions`}`,
+    '--[no-]bump-versions works only with restore',
+    advice`for example: ${dsys`snapshot restore prepared --no-bump-versions`}`,
   );
 }
 
@@ -127,9 +128,8 @@ async function save(name: string, flags: FlagsOf<typeof SnapshotCommand>): Promi
   const isRescue = rescue !== undefined || readDiskLoss(cluster.paths, cluster.file) !== null;
   // Under its old name, the new cluster would replace the disks that have survived.
   const renamed = isRescue ? ['--name', unusedName('recovered', clusterNames())] : [];
-  const bumped = isRescue && can(kindOf(cluster), 'higher versions') ? ['--bump-versions'] : [];
   const commands = can(kindOf(cluster), 'processes')
-    ? advice`${dsys`down`} && ${dsys`snapshot restore ${name} ${[...renamed, ...bumped]}`}`
+    ? advice`${dsys`down`} && ${dsys`snapshot restore ${name} ${renamed}`}`
     : dsys`copy ${clusterNames().includes(name) ? pathOf(name) : name} ${cluster.paths.name}`;
   return {
     json: {
@@ -153,7 +153,7 @@ async function restore(
   flags: {
     readonly name?: string | undefined;
     readonly 'base-port'?: number | undefined;
-    readonly 'bump-versions': boolean;
+    readonly 'bump-versions'?: boolean | undefined;
     readonly yes: boolean;
     readonly allow?: readonly Loss[] | undefined;
     readonly timeout?: number | undefined;
@@ -162,12 +162,12 @@ async function restore(
 ): Promise<CommandResult> {
   const { planRestore, restoreSnapshot } = await import('../src/cluster/data/restore.ts');
   const { selectCluster } = await import('../src/ui/cli/cluster/selection.ts');
-  const bumpsVersions = flags['bump-versions'];
+  const bumpsVersions = flags['bump-versions'] ?? true;
   const plan = await planRestore(snapshot, { name: flags.name, bumpsVersions });
   const { name, exists, gatewaySteps: steps } = plan;
   const question = `replace cluster ${name} and all its data by snapshot ${snapshot}?`;
   const port = flags['base-port'] === undefined ? [] : ['--base-port', flags['base-port']];
-  const given = [...port, ...(bumpsVersions ? ['--bump-versions'] : [])];
+  const given = [...port, ...(bumpsVersions ? [] : ['--no-bump-versions'])];
   const confirmed = dsys`snapshot restore ${snapshot} --name ${name} ${given} --yes`;
   if (exists && !flags.yes) {
     for (const warning of plan.warnings) flags.output.note(warningLines(warning));
@@ -199,7 +199,9 @@ async function restore(
       },
       text: () => [
         `Cluster ${name} is ready with ${count(keys, 'key')} in ${durationText(elapsedMs)}`,
-        ...versionLines(versionsAbove, plan.canBumpVersions),
+        versionsAbove > 0
+          ? `Versions and lock tokens continue above ${versionsAbove}.`
+          : 'Versions and lock tokens start again, so old ones can match new values.',
         ...selection,
         ...steps.map((step) => `  → ${formatAdvice(step)}`),
       ],
@@ -209,14 +211,6 @@ async function restore(
   } finally {
     progress.stop();
   }
-}
-
-function versionLines(versionsAbove: number, canBump: boolean): string[] {
-  if (versionsAbove > 0) return [`Versions and lock tokens continue above ${versionsAbove}.`];
-  return [
-    'Versions and lock tokens start again, so old ones can match new values.',
-    ...(canBump ? ['If clients have kept any, restore with --bump-versions.'] : []),
-  ];
 }
 
 async function snapshotLines(snapshots: readonly Snapshot[]): Promise<string[]> {

@@ -12,7 +12,7 @@ import {
   mainCommandsHelp,
   rootHelpJson,
 } from '../../src/ui/cli/help.ts';
-import { interrupt } from '../../src/ui/cli/interrupt.ts';
+import { hangUps, interrupt } from '../../src/ui/cli/interrupt.ts';
 import { reportFailure, unknownCommand, wantsJson } from '../../src/ui/cli/usage-error.ts';
 import { asDsysError, failureText } from '../../src/ui/terminal/error-text.ts';
 import { readManifest } from '../../src/ui/terminal/manifest.ts';
@@ -41,10 +41,12 @@ export async function main(host: ProcessContext): Promise<void> {
     host.once(signal, () => onInterrupt(host, signal));
   }
   let terminalIsGone = false;
-  host.once('SIGHUP', () => {
+  const onHangUp = (): void => {
+    if (hangUps.areIgnored) return void host.once('SIGHUP', onHangUp);
     terminalIsGone = true;
     if (!interrupt('SIGHUP')) hangUp(host);
-  });
+  };
+  host.once('SIGHUP', onHangUp);
   watchStreams(host);
   const argv = host.argv.slice(2);
   const context = { argv, command: {} };

@@ -31,6 +31,8 @@ export interface Cluster {
   readonly nodes: readonly string[];
   /** Set in a server, whose requests share one open client (served-cluster.ts). */
   readonly connect?: () => Promise<Db>;
+  /** Set in a server for a read. Aborts when its caller has gone. */
+  readonly signal?: AbortSignal | undefined;
 }
 
 export function consensusOf({ file }: Pick<Cluster, 'file'>): ConsensusName {

@@ -1,6 +1,6 @@
 // Lock files that coordinate concurrent commands:
 //
-// - `up`: one command at a time creates or resumes a cluster
+// - `up`: one command at a time creates, resumes or stops a cluster
 // - `start`: one command at a time starts processes; otherwise two could start the same node and
 //   lose track of one of them
 // - `members`: one command at a time changes cluster.json
@@ -39,7 +39,7 @@ export async function withUpLock<Result>(
   const ask = () => tryLock(path) || null;
   if ((await waitUntil({ ...limit, ask, everyMs: pollMs })) !== null) return holding(path, work);
   assertNotInterrupted(limit);
-  throw held(`starting ${cluster.name}`, limit.timeoutMs);
+  throw held(`starting or stopping ${cluster.name}`, limit.timeoutMs);
 }
 
 export function withStartLock<Result>(

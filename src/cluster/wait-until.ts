@@ -50,6 +50,8 @@ export function yieldToEventLoop(): Promise<void> {
 export interface WaitLimit {
   readonly timeoutMs: number;
   readonly signal?: AbortSignal | undefined;
+  /** Told how far a long wait has come. */
+  readonly onProgress?: ((text: string) => void) | undefined;
 }
 
 /** The error for a wait that timed out or was interrupted by Ctrl-C. */

@@ -15,6 +15,7 @@ import type {
   ClusterId,
   ConnectionId,
   Incarnation,
+  LogIndex,
   NodeId,
   NodeProcess,
   StorageId,
@@ -22,6 +23,7 @@ import type {
 import type { Bounds } from './model/limits.ts';
 import type { Records, Reply, Request } from './model/operation.ts';
 import type { NodeEvent, PersistBatch, Recovered, StateBatch } from './model/records.ts';
+import type { MemoryPressure } from './model/status.ts';
 import type { ElectionDecision } from './raft/contract.ts';
 
 export type Input =
@@ -47,6 +49,8 @@ export type Input =
   | { readonly kind: 'members'; readonly listed: ListedMembers }
   /** A peer reports that this node was removed from the cluster. */
   | { readonly kind: 'removed'; readonly by: NodeId }
+  /** The heap of the process has become fuller or emptier. */
+  | { readonly kind: 'memory'; readonly pressure: MemoryPressure }
   /** The node should stop: transfer leaderships and refuse new requests. */
   | { readonly kind: 'drain' };
 
@@ -84,6 +88,8 @@ export interface Bootstrap {
   readonly featureLevel: number;
   /** Default: last write wins. */
   readonly conflicts?: ConflictRules;
+  /** Set if the cluster was restored from a snapshot: all its versions are higher. */
+  readonly versionsAbove?: LogIndex;
   /** Set only for a PBFT cluster: the Ed25519 public key of each member, in hexadecimal. */
   readonly pbft?: Readonly<Record<NodeId, string>>;
 }
@@ -102,7 +108,7 @@ export interface NodeOptions {
   readonly featureLevel?: number;
   readonly recovered: Recovered;
   readonly seed: string;
-  /** Replaces the values of model/limits.ts. Must be equal on all nodes. */
+  /** Replaces the values of model/limits.ts. Those that affect the state must be equal on all nodes. */
   readonly bounds?: Bounds;
   /** A 32-bit hash of the UTF-8 bytes of a key. Passed in, because core has no dependencies. */
   readonly hash: (text: string) => number;

@@ -15,6 +15,7 @@ import type {
   Term,
 } from './model/ids.ts';
 import type { Reply, Request, TentativeWrite } from './model/operation.ts';
+import type { MemoryPressure } from './model/status.ts';
 import type { PbftMessage } from './pbft/contract.ts';
 import type { RaftMessage } from './raft/contract.ts';
 import type { TransactionMessage } from './transactions/coordinator.ts';
@@ -30,6 +31,8 @@ export interface Alive {
   readonly kind: 'alive';
   /** The sender's physical clock (see clocks/hlc.ts). Only some heartbeats include it. */
   readonly wallMs?: number | undefined;
+  /** Absent: none. */
+  readonly pressure?: Exclude<MemoryPressure, 'none'> | undefined;
 }
 
 /** Sent by a node that received a client's request to the leader of the partition. */

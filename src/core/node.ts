@@ -10,6 +10,7 @@ import { Administration, Leases } from './calls/administration.ts';
 import { Applier } from './calls/applier.ts';
 import { type Call, Calls } from './calls/calls.ts';
 import { ForwardArrivals, Forwarding } from './calls/forwarding.ts';
+import { Heaps } from './calls/heaps.ts';
 import { Holds } from './calls/holds.ts';
 import { Reads, Turns, Watches } from './calls/reads.ts';
 import { Router } from './calls/router.ts';
@@ -61,6 +62,7 @@ function createParts(node: NodeOptions) {
     ...shared,
     lateMembers: new LateMembers(() => calls.now),
     saver,
+    heaps: new Heaps(liveness),
     holds,
     allReplicas,
     writes,
@@ -202,6 +204,9 @@ export class Node {
         return;
       case 'removed':
         this.#rebalancer.onRemoved();
+        return;
+      case 'memory':
+        this.#parts.heaps.set(this.#parts.self, input.pressure);
         return;
       case 'drain':
         this.#router.draining = true;
@@ -388,7 +393,10 @@ export class Node {
     const alive: PeerMessage =
       this.#heartbeats % heartbeatsPerClock === 0 ? { kind: 'alive', wallMs } : { kind: 'alive' };
     this.#heartbeats += 1;
-    for (const peer of this.#parts.liveness.peers) this.#parts.outbox.send(peer, alive);
+    const { self, liveness, heaps, outbox } = this.#parts;
+    const pressure = heaps.pressureOf(self);
+    const message = pressure === 'none' ? alive : { ...alive, pressure };
+    for (const peer of liveness.peers) outbox.send(peer, message);
   }
 
   #onMessage(from: NodeId, message: PeerMessage): void {
@@ -396,6 +404,7 @@ export class Node {
     switch (message.kind) {
       case 'alive':
         if (message.wallMs !== undefined) this.#parts.time.heard(from, message.wallMs);
+        this.#parts.heaps.set(from, message.pressure ?? 'none');
         this.#detector.heard(from);
         return;
       case 'membership':

@@ -6,6 +6,7 @@
 //   request ─► pbft: a place in the order ─► execute on the partition ─► answer from every node
 //                └─► rows that must be stored before its messages leave
 
+import { reasonFor } from './calls/heaps.ts';
 import {
   executeOrdered,
   onlyPartition,
@@ -35,7 +36,7 @@ import type { ReplicaQuery, Request, Result } from './model/operation.ts';
 import { nowhere, refuse } from './model/refusal.ts';
 import type { Excerpt, ReplicaView } from './model/replica-view.ts';
 import type { Digest } from './model/statement.ts';
-import type { NodeStatus } from './model/status.ts';
+import type { MemoryPressure, NodeStatus } from './model/status.ts';
 import type {
   CommittedBatch,
   Installation,
@@ -97,6 +98,7 @@ export class PbftNode {
   #replies: ClientReply[] = [];
   #reportedView: number | null = null;
   #isDraining = false;
+  #pressure: MemoryPressure = 'none';
 
   constructor(options: PbftNodeOptions) {
     this.#options = options;
@@ -113,7 +115,7 @@ export class PbftNode {
       this.#partition.setReplicas(this.#members);
     }
     this.#digester = this.#digestOf(this.#partition);
-    this.#applied = kept?.point?.index ?? logIndex(0);
+    this.#applied = kept?.point?.index ?? bootstrap.versionsAbove ?? logIndex(0);
     this.#wallMs = options.wallMs;
     this.#pbft = new Pbft({
       self,
@@ -158,6 +160,9 @@ export class PbftNode {
       case 'peer-down':
         this.#status.onPeer(input.peer, false);
         this.#pbft.onPeerDown(input.peer);
+        return;
+      case 'memory':
+        this.#pressure = input.pressure;
         return;
       case 'drain':
         this.#isDraining = true;
@@ -240,7 +245,12 @@ export class PbftNode {
   }
 
   get #facts() {
-    return { view: this.#pbft.view(), applied: this.#applied, partition: this.#partition };
+    return {
+      view: this.#pbft.view(),
+      applied: this.#applied,
+      partition: this.#partition,
+      isFull: this.#pressure !== 'none',
+    };
   }
 
   #newPartition(): Partition {
@@ -278,10 +288,16 @@ export class PbftNode {
     }
     const name = this.#options.seals.nameOf(request);
     const known = this.#answers.get(name);
+    const shortage = reasonFor(operation, this.#pressure);
     if (known !== undefined) {
       const reply = { connection, reply: { id, result: known } };
       this.#unsaved.hold({ messages: [], replies: [reply] });
-    } else if (!this.#isDraining) {
+    } else if (shortage === 'memory-full') {
+      // Other nodes may have room, and order the request. This one then executes it too.
+      const facts = { message: 'the heap of the nodes is full', reach: nowhere };
+      const result = refuse({ reason: 'memory-full', effect: 'unknown', ...facts });
+      this.#outbox.reply(connection, { id, result });
+    } else if (!this.#isDraining && shortage === null) {
       // If too many callers are waiting, forget the oldest without a response; its client will retry. A
       // refusal could be wrong, because the other nodes may still execute the request.
       const [oldest] = this.#callers.keys();

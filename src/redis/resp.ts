@@ -284,6 +284,7 @@ function textOf({ code, outcome, retryable, message, details }: DsysError): stri
   if (code === 'transaction-aborted')
     return 'TRYAGAIN other clients changed the same keys again and again: nothing was changed';
   if (code === 'feature-missing') return `ERR ${message}: nothing was changed`;
+  if (code === 'memory-full') return `OOM ${message}: nothing was changed`;
   if (code === 'overloaded') return clusterDown('the nodes have too much to do');
   const { needed, reachable, replicas } = details;
   if (code === 'unavailable' && Array.isArray(reachable) && Array.isArray(replicas))

@@ -114,7 +114,7 @@ test('every hint leads to the rescue, and the last disk gives a new cluster', as
   await expect(db.get('cart')).rejects.toMatchObject({ hint: expect.stringContaining(hint) });
   expect(await outputOf('snapshot save rescued --from node2')).toContain(hint);
 
-  const restore = 'snapshot restore rescued --name recovered --bump-versions';
+  const restore = 'snapshot restore rescued --name recovered';
   expect((await lab.shell(hint)).stdout).toContain(`dsys down && dsys ${restore}`);
   expect(readdirSync(join(lab.home, 'snapshots'))).toEqual(['rescued.jsonl']);
   await dsys('down');

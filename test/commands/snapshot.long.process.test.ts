@@ -59,10 +59,10 @@ test('a snapshot brings back settings and all keys, in a cluster of its own', as
   expect((await db.get('many:299')).text).toBe('299');
   const { siblings = [] } = await db.get('cart');
   expect(siblings.map(({ text }) => text)).toEqual(['plums', 'pears']);
-  expect(restored.stdout).toContain('Versions and lock tokens start again');
+  expect(restored.stdout).toContain('Versions and lock tokens continue above');
 });
 
-test('--bump-versions continues above every version and token, however often it is restored', async () => {
+test('a restore continues above every version and token, however often it is restored', async () => {
   const patient = { timeoutMs: 120_000 };
   let highest = 0;
   const expectHigherNumbers = async () => {
@@ -78,7 +78,7 @@ test('--bump-versions continues above every version and token, however often it 
   for (let round = 0; round < 2; round++) {
     await expectHigherNumbers();
     await dsys('down');
-    await dsys('snapshot restore prepared --bump-versions --yes --timeout 3m');
+    await dsys('snapshot restore prepared --yes --timeout 3m');
   }
   // A new member and a restarted one must also cope with a log that has no beginning.
   await dsys('kill all');
@@ -162,4 +162,33 @@ test('errors are explained', async () => {
     'short',
     'torn',
   ]);
+});
+
+test('an old version does not match after a restore of a PBFT cluster', async () => {
+  await using pbft = { lab: await Lab.open(), [Symbol.asyncDispose]: () => pbft.lab.close() };
+  const dsys = (line: string) => pbft.lab.succeed(`${line} --timeout 3m`.split(' '));
+  const version = async () => JSON.parse((await dsys('put seat Ann --json')).stdout).version.index;
+  await pbft.lab.up('--nodes', '4', '--consensus', 'pbft');
+  await pbft.lab.succeed(['snapshot', 'save', 'empty']);
+  const old = [await version(), await version(), await version()];
+  await dsys('down');
+  await dsys('snapshot restore empty --yes');
+  expect(await version()).toBeGreaterThan(Math.max(...old));
+});
+
+test('a value with a sibling expires, also after a restore, and its sibling stays', async () => {
+  await using own = { lab: await Lab.open(), [Symbol.asyncDispose]: () => own.lab.close() };
+  const dsys = (line: string) => own.lab.succeed(`${line} --timeout 3m`.split(' '));
+  await own.lab.up('--nodes', '1', '--conflicts', 'siblings');
+  await dsys('put session secret --ttl 1h');
+  await dsys('put session other --consistency one --context {}');
+  await dsys('wait --for converged');
+  await own.lab.succeed(['snapshot', 'save', 'both']);
+  for (let round = 0; round < 2; round++) {
+    expect((await dsys('get session')).stdout).toBe('secret\nother\n');
+    await dsys('advance 2h');
+    expect((await dsys('get session')).stdout).toBe('other');
+    await dsys('down');
+    await dsys('snapshot restore both --yes');
+  }
 });

@@ -1,6 +1,6 @@
 // Moves data to and from etcd, whose limits and permissions differ from those of dsys. Needs `etcd` on PATH.
 
-import { existsSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterEach, beforeEach, expect, onTestFinished, test, vi } from 'vitest';
@@ -155,4 +155,23 @@ test('a snapshot reads one revision, and starts again if that is compacted', asy
     for await (const { key, text } of view.scan()) if (key === 'zebra') found.push(text);
   });
   expect([obstacle, found, (await db.get('zebra', patient)).text]).toEqual([null, ['1'], '2']);
+});
+
+test('after a restore, revisions continue above the old ones', async () => {
+  const dsys = (line: string) => lab.succeed(`${line} --timeout 3m`.split(' '));
+  const version = async () => JSON.parse((await dsys('put seat Ann --json')).stdout).version.index;
+  await lab.up('--engine', 'etcd', '--nodes', '1');
+  await dsys('put kept yes');
+  await lab.succeed(['snapshot', 'save', 'before']);
+  let highest = await version();
+  for (let round = 0; round < 2; round++) {
+    await dsys('down');
+    await dsys('snapshot restore before --yes');
+    const kept = JSON.parse((await dsys('get kept --json')).stdout);
+    expect([kept.value, kept.version.index > highest]).toEqual(['yes', true]);
+    highest = await version();
+  }
+  // etcd sends a new member its latest snapshot, and its whole log only if there is none.
+  const files = readdirSync(join(lab.home, 'lab/node1/etcd/member/snap'));
+  expect(files.filter((name) => name.endsWith('.snap'))).not.toEqual([]);
 });

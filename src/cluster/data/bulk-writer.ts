@@ -15,6 +15,7 @@ import { assertNotInterrupted, type WaitProgress, waitUntil } from '../wait-unti
 import {
   checkEntry,
   findSiblingLoss,
+  hasExpired,
   type MovedEntry,
   type NamedKey,
   nameOf,
@@ -195,12 +196,21 @@ async function putAlone(entry: MovedEntry, to: Destination): Promise<void> {
 
 /**
  * Siblings are ordered by the time of their write. So this writes the oldest first, and all of them through
- * the same node, whose clock never goes back.
+ * the same node, whose clock never goes back. A value with a TTL stays in front, but must be written first,
+ * because a write at `one` cannot have one.
  */
-async function putSiblings({ key, value, siblings = [] }: MovedEntry, { db }: Destination) {
-  const older = siblings.slice(1).flatMap((sibling) => sibling.value ?? []);
-  const [oldest = value, ...later] = [value, ...older].reverse();
-  let last = await db.put(key, oldest, { timeoutMs });
+async function putSiblings(entry: MovedEntry, { db }: Destination) {
+  const { siblings = [], ...first } = entry;
+  const { put: key, value, ...ttl } = putOf(first);
+  const values = siblings
+    .slice(1)
+    .flatMap((sibling) => sibling.value ?? [])
+    .reverse();
+  const expires = first.expiresAt !== undefined && !hasExpired(first);
+  if (expires) values.unshift(value);
+  else if (first.expiresAt === undefined) values.push(value);
+  const [oldest = value, ...later] = values;
+  let last = await db.put(key, oldest, { timeoutMs, ...(expires && ttl) });
   try {
     for (const each of later) {
       // With an empty context, the value becomes a sibling instead of replacing the others.

@@ -69,8 +69,6 @@ export function checkEntry(entry: MovedEntry, { kind }: StoreRules): void {
   if (expiresAt === undefined || hasExpired(entry)) return;
   if (!can(kind, 'expiry'))
     throw refusal(entry, 'unsupported', ' has a TTL, but values in a PBFT cluster cannot expire');
-  if (siblings.length > 0)
-    throw refusal(entry, 'unsupported', ' has a TTL, but concurrent values cannot expire');
   if (expiresAt.getTime() - wallMs() > limits.ttlMsMax + ttlToleranceMs)
     throw refusal(entry, 'invalid-argument', ' expires in more than a year, the longest TTL');
 }
@@ -105,8 +103,9 @@ export function findSiblingLoss(
   return bytes > limits.siblingBytesMax ? 'large-siblings' : null;
 }
 
-export function hasExpired({ expiresAt }: MovedEntry): boolean {
-  return expiresAt !== undefined && expiresAt.getTime() <= wallMs();
+/** A TTL is that of the first value, so a key with concurrent values outlives it. */
+export function hasExpired({ expiresAt, siblings }: MovedEntry): boolean {
+  return siblings === undefined && expiresAt !== undefined && expiresAt.getTime() <= wallMs();
 }
 
 /**

@@ -52,7 +52,6 @@ interface RestorePlan {
   readonly warnings: readonly DataWarning[];
   /** True if versions and lock tokens continue above those of earlier clusters (first-version.ts). */
   readonly bumpsVersions: boolean;
-  readonly canBumpVersions: boolean;
 }
 
 /**
@@ -72,7 +71,6 @@ export async function planRestore(
     assertStopped(paths);
   }
   const { kind } = rulesOfSettings(header.settings);
-  if (bumpsVersions) expectCapability(kind, 'higher versions');
   const gatewaySteps = protocols.flatMap((protocol) => {
     const port =
       suggestPort(paths, protocol) ?? suggestPort(clusterPaths(header.cluster), protocol);
@@ -82,8 +80,7 @@ export async function planRestore(
     ];
   });
   const warnings = savedWarnings(header);
-  const versions = { bumpsVersions, canBumpVersions: can(kind, 'higher versions') };
-  return { path, header, name: paths.name, exists, gatewaySteps, warnings, ...versions };
+  return { path, header, name: paths.name, exists, gatewaySteps, warnings, bumpsVersions };
 }
 
 function suggestPort(paths: ClusterPaths, protocol: Protocol): number | null {

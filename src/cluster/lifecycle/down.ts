@@ -9,6 +9,7 @@ import { type Cluster, kindOf, readCluster } from '../cluster.ts';
 import { recordEvent } from '../events.ts';
 import { diagnosed } from '../faults/cluster-facts.ts';
 import { expectNode } from '../faults/target.ts';
+import { withUpLock } from '../lock-files.ts';
 import { gatewaysOf } from '../processes/gateways.ts';
 import { killLeftovers, killProcess, liveNodes, liveProcess } from '../processes/node-process.ts';
 import { readPidRecord } from '../processes/processes.ts';
@@ -74,6 +75,22 @@ export async function stopNodes(
   recordEvent(cluster.paths, { kind: 'down', detail: { nodes: stopped } });
   if (end.status === 'rejected') throw diagnosed(cluster, end.reason);
   return { stopped, already: names.filter((node) => !stopped.includes(node)) };
+}
+
+/** Like `stopNodes`, but not while `dsys up` runs, which would take a stopping node for a running one. */
+export async function stopExclusively(
+  ...[cluster, words, timeoutMs]: Parameters<typeof stopNodes>
+): Promise<DownResult> {
+  let hasLock = false;
+  const stop = () => {
+    hasLock = true;
+    return stopNodes(cluster, words, timeoutMs);
+  };
+  return withUpLock(cluster.paths, { timeoutMs }, stop).catch((cause: unknown) => {
+    // On a full or read-only disk, the lock cannot be created, and the nodes must be stopped anyway.
+    if (hasLock || (cause instanceof DsysError && cause.code === 'still-running')) throw cause;
+    return stop();
+  });
 }
 
 /** Deletes all files of a stopped cluster. */

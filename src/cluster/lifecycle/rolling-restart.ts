@@ -90,7 +90,8 @@ async function restart(cluster: Cluster, node: string, limit: WaitLimit): Promis
   assertNotInterrupted(limit);
   recordEvent(cluster.paths, { kind: 'rolling-restart', node });
   if (liveProcess(cluster.paths, node) !== null) await stopNode(cluster, node, limit.timeoutMs);
-  const pid = (await bringUp(storeManagerOf(cluster), [node], limit.timeoutMs)).get(node) ?? 0;
+  const pid =
+    (await bringUp(storeManagerOf(cluster), [node], { timeoutMs: limit.timeoutMs })).get(node) ?? 0;
   const downMs = Math.round(monotonicMs() - startedAt);
   await withConnection(cluster, (db) => waitUntilCaughtUp({ cluster, db, node, limit }));
   return { node, pid, downMs, caughtUpMs: Math.round(monotonicMs() - startedAt) };

@@ -1,7 +1,7 @@
 // Starts nodes of any kind, and undoes a start that has failed.
 
 import { existsSync, statSync } from 'node:fs';
-import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { type Advice, advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import type { Cluster } from '../cluster.ts';
 import { diagnosed } from '../faults/cluster-facts.ts';
@@ -76,8 +76,28 @@ export function nodesToUndo(
   if (!(cause instanceof DsysError)) return started;
   const { code, details } = cause;
   if (code === 'storage-wiped' || (code === 'start-failed' && 'exit' in details)) return [];
+  // A node with much data needs longer than any default timeout, and would have to begin again.
+  if (code === 'not-ready' && !file.servers) return [];
   const failed = file.servers && started.find(({ name }) => name === details.node);
   return failed ? [failed] : started;
+}
+
+/** Adds to the error of a start that has timed out which nodes go on starting. */
+export function noteStillStarting(
+  { file }: Cluster,
+  started: readonly StartedNode[],
+  cause: unknown,
+  wait: Advice,
+): unknown {
+  const running = started.filter((node) => !isGone(node)).map(({ name }) => name);
+  const isTimeout = cause instanceof DsysError && cause.code === 'not-ready';
+  if (!isTimeout || file.servers || running.length === 0) return cause;
+  return cause.with({
+    message: `${cause.message}\nleft running: ${running.join(', ')}`,
+    ...(cause.details.reason === 'not-listening' && {
+      hint: advice`go on waiting: ${wait}`,
+    }),
+  });
 }
 
 /** Undoes a start. The nodes that were still running then count as stopped, not as crashed. */
@@ -112,7 +132,7 @@ function alreadyStarted({ paths }: Cluster, names: readonly string[]): DsysError
 export async function bringUp(
   manager: NodeManager,
   names: readonly string[],
-  timeoutMs: number,
+  limit: WaitLimit,
 ): Promise<ReadonlyMap<string, number>> {
   const { cluster } = manager;
   await killLeftovers(cluster.paths, names);
@@ -120,12 +140,12 @@ export async function bringUp(
   const started: StartedNode[] = [];
   try {
     await startNodes(manager, names, started);
-    await manager.waitUntilBack(started, { timeoutMs });
+    await manager.waitUntilBack(started, limit);
   } catch (cause) {
     const failure = diagnosed(cluster, cause);
     await killStarted(cluster, nodesToUndo(cluster, started, cause));
     await stopIdleProxy(cluster);
-    throw failure;
+    throw noteStillStarting(cluster, started, failure, dsys`wait --for all-up --timeout 10m`);
   }
   return new Map(started.map(({ name, record }) => [name, record.pid]));
 }

@@ -1,9 +1,9 @@
 // `dsys up` creates or resumes a cluster and returns when it is ready. Faults outlast `dsys down`; if they
 // keep the cluster from getting ready, it is enough that the nodes run. If `up` fails, it kills the processes
 // that it started and deletes a new cluster. But if one node of an existing cluster cannot start, the others
-// keep running, because they are needed to repair it.
+// keep running, because they are needed to repair it. So do nodes that only need more time.
 
-import { DsysError } from '../../foundation/errors.ts';
+import { DsysError, dsys } from '../../foundation/errors.ts';
 import { clusterPaths } from '../../foundation/home/home.ts';
 import { count } from '../../foundation/phrases.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
@@ -23,7 +23,7 @@ import { hasProxy, stopIdleProxy } from '../processes/proxy-process.ts';
 import { protocolTitles } from '../processes/sidecar.ts';
 import type { WaitProgress } from '../wait-until.ts';
 import { createCluster, makeHome, removeAbandonedScratch, removeCluster } from './create.ts';
-import { killStarted, nodesToUndo, startNodes } from './start.ts';
+import { killStarted, nodesToUndo, noteStillStarting, startNodes } from './start.ts';
 import { keepsAddresses, nameAndConfig, planUp, type UpOptions, type UpPlan } from './up-plan.ts';
 
 export interface UpResult extends Reached {
@@ -143,7 +143,8 @@ async function startAndWait(attempt: Attempt): Promise<UpResult> {
     const keepsRunning = plan.create === null && !attempt.foreground;
     await killStarted(cluster, keepsRunning ? nodesToUndo(cluster, started, cause) : started);
     await stopIdleProxy(cluster);
-    if (plan.create === null) throw diagnosis;
+    if (plan.create === null)
+      throw noteStillStarting(cluster, started, diagnosis, dsys`up --timeout 10m`);
     const failure = cluster.file.servers ? withKeptLogs(cluster, cause) : cause;
     for (const [protocol] of plan.gateways) await stopGateway(cluster.paths, protocol);
     await removeUnused(cluster);

@@ -154,7 +154,9 @@ export async function admit(
   progress.begin(`starting ${name}`);
   const running = liveProcess(cluster.paths, name)?.pid;
   const pid =
-    running ?? (await bringUp(storeManagerOf(cluster), [name], startLimitMs)).get(name) ?? 0;
+    running ??
+    (await bringUp(storeManagerOf(cluster), [name], { timeoutMs: startLimitMs })).get(name) ??
+    0;
   if (running === undefined) progress.done(`${name} started (pid ${pid})`);
   const { zone, storageId, addresses } = member;
   const facts = { node: name, pid, address: addresses.client, zone, storageId, kept };

@@ -58,7 +58,7 @@ abstract class StoreNodes implements NodeManager {
       return { report: null, isReady: await waitUntilAvailable(cluster, limit) };
     // Connect now, so that the client library loads while the nodes are still starting.
     await using db = await connectTo(cluster);
-    await this.waitUntilStarted(started, limit);
+    await this.waitUntilStarted(started, { ...limit, onProgress: progress.begin });
     if (wait === 'listening') return { report: null, isReady: false };
     progress.begin('waiting for leaders');
     const { answers, isReady } = await waitForLeaders(cluster, { db, started, limit });

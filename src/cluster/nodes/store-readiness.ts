@@ -15,7 +15,7 @@ import {
   limitDuringFaults,
   nodesWithoutClients,
 } from '../faults/start-limits.ts';
-import { lastLines } from '../processes/logs.ts';
+import { lastLines, loadedPercent } from '../processes/logs.ts';
 import { type ExitRecord, readExitRecord, recordedProcess } from '../processes/processes.ts';
 import { isListening } from '../processes/proxy-process.ts';
 import { exitReason, readableLines, reasonLines } from '../status/failed-operations.ts';
@@ -40,18 +40,27 @@ export async function waitUntilListening(
   limit: WaitLimit,
 ): Promise<void> {
   const pending = new Set(nodes);
+  const shown = new Map<StartedNode, string>();
+  const showLoading = (node: StartedNode): void => {
+    const percent = loadedPercent(nodePaths(cluster.paths, node.name), node.record);
+    const text = `${node.name} is loading its data: ${percent}%`;
+    if (percent === null || shown.get(node) === text) return;
+    shown.set(node, text);
+    limit.onProgress?.(text);
+  };
   const done = await waitUntil({
     ...limit,
     everyMs: pollMs,
     ask: () => {
       for (const node of pending) if (hasStarted(node) || isGone(node)) pending.delete(node);
+      for (const node of pending) showLoading(node);
       return pending.size === 0 || null;
     },
   });
   assertAlive(cluster, nodes);
   if (done !== null) return;
-  const names = [...pending].map((node) => node.name);
-  throw notListening(names, limit);
+  const missing = [...pending].map((node) => shown.get(node) ?? notListening(node.name));
+  throw notReady(limit, missing, { reason: 'not-listening' });
 }
 
 /** Waits until etcd servers listen behind the proxy. A fault may prevent that, which is not an error. */
@@ -68,11 +77,12 @@ export async function waitForOwnPorts(
     return pending.size === 0 || null;
   };
   await waitUntil({ ...(shortLimit ?? limit), everyMs: pollMs, ask });
-  if (pending.size > 0 && shortLimit === null) throw notListening([...pending], limit);
+  if (pending.size > 0 && shortLimit === null)
+    throw notReady(limit, [...pending].map(notListening), { reason: 'not-listening' });
 }
 
-function notListening(names: readonly string[], limit: WaitLimit): DsysError {
-  return notReady(limit, [`${names.join(', ')} are not listening`], { reason: 'not-listening' });
+function notListening(node: string): string {
+  return `${node} is not listening`;
 }
 
 /**

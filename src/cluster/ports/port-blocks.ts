@@ -7,8 +7,8 @@ import { basename, dirname } from 'node:path';
 import type { Addresses } from '../../core/model/control-row.ts';
 import { type Advice, advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { homeDirectory } from '../../foundation/home/home.ts';
+import { nodeOfCommand } from '../../foundation/running-programs.ts';
 import { portsPerNode } from '../../foundation/wire/cluster-file.ts';
-import { nodeOfCommand } from '../processes/processes.ts';
 import { type Occupant, occupantText, portOccupant } from './port-occupant.ts';
 import { highestPort, lowestPort, reserveRandomPorts } from './reservations.ts';
 

@@ -6,8 +6,8 @@ import { spawnSync } from 'node:child_process';
 import { readdirSync, readlinkSync } from 'node:fs';
 import { hasCode, readTextIfPossible } from '../../foundation/atomic-files.ts';
 import { isRoot, nobody, searchVariables } from '../../foundation/nobody.ts';
+import { processCommand } from '../../foundation/running-programs.ts';
 import { runProgram } from '../processes/child-process.ts';
-import { processCommand } from '../processes/processes.ts';
 
 export interface Occupant {
   readonly pid: number;

@@ -8,8 +8,8 @@ import { constants } from 'node:os';
 import { join } from 'node:path';
 import { keepOutputTail } from '../../foundation/output-tail.ts';
 import { ownEnvironment, packageRoot } from '../../foundation/package.ts';
-import { clearTimeout, setTimeout } from '../../foundation/real-time.ts';
-import { markDescriptor } from './processes.ts';
+import { clearTimeout, setTimeout, wallMs } from '../../foundation/real-time.ts';
+import { markDescriptor, type PidRecord, processFacts } from './processes.ts';
 
 interface ProgramResult {
   readonly ok: boolean;
@@ -193,6 +193,7 @@ function detach(
 /** One line of JSON to the reaper (reaper.ts). */
 export type ReaperCommand =
   | { readonly directory: string }
+  | { readonly tree: PidRecord }
   | { readonly group: number; readonly runs: boolean };
 
 export interface Reaper {
@@ -200,6 +201,8 @@ export interface Reaper {
   watchDirectory(directory: string): void;
   /** Registers a process group to kill when the reaper ends. Returns a function that unregisters it. */
   watchGroup(group: number): () => void;
+  /** Registers a program, which is killed with all that it has started when the reaper ends. */
+  watchTree(pid: number): void;
   /** Makes the reaper clean up and exit, and waits for it. */
   end(): Promise<void>;
   /** Ends the reaper without any cleanup. */
@@ -227,6 +230,11 @@ export function spawnReaper(): Reaper {
     watchGroup(group) {
       give({ group, runs: true });
       return () => give({ group, runs: false });
+    },
+    watchTree(pid) {
+      const { startTime } = processFacts(pid);
+      if (startTime !== null)
+        give({ tree: { pid, startTime, startedAt: wallMs(), isGroup: true } });
     },
     end() {
       child.ref();

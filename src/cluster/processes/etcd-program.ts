@@ -1,13 +1,14 @@
 // The etcd servers of `dsys up --engine etcd`.
 
-import { mkdirSync } from 'node:fs';
-import { basename, dirname } from 'node:path';
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
+import { basename, dirname, join } from 'node:path';
 import { etcdMemberDirectory, hasLostEtcdData } from '../../database/faults/lost-disks.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import type { Cluster } from '../cluster.ts';
 import { removeSockets, socketOf } from '../services/private-sockets.ts';
 import { runProgram } from './child-process.ts';
+import { databaseAfter } from './etcd-database.ts';
 import { killProcess, spawnNode } from './node-process.ts';
 import type { PidRecord } from './processes.ts';
 import { confirmAddresses, ownPorts, publicPorts } from './proxy-process.ts';
@@ -42,9 +43,20 @@ export async function spawnEtcd(cluster: Cluster, node: string): Promise<PidReco
       message: `${node} did not start: ${directory} is missing: the data directory was deleted or emptied`,
       details: { node },
     });
-  mkdirSync(directory, { recursive: true, mode: 0o700 });
+  const { versionsAbove } = cluster.file.birth;
+  const isRestoring = versionsAbove !== undefined && !existsSync(directory);
+  mkdirSync(join(directory, 'snap'), { recursive: true, mode: 0o700 });
+  if (isRestoring)
+    writeFileSync(join(directory, 'snap', 'db'), databaseAfter(versionsAbove), { mode: 0o600 });
+  // A member that is added later must begin with a snapshot. From the log alone, it would count its revisions
+  // from 1.
+  const extra = isRestoring ? ['--snapshot-count', '1'] : [];
   removeSockets(cluster, node);
-  const record = await spawnNode(cluster.paths, node, etcdCommand(cluster, node));
+  const record = await spawnNode(
+    cluster.paths,
+    node,
+    etcdCommand(cluster, node).toSpliced(1, 0, ...extra),
+  );
   await confirmAddresses(cluster.paths, [node]).catch(async (cause: unknown) => {
     await killProcess(record);
     throw cause;

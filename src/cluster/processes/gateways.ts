@@ -14,6 +14,7 @@ import { advice, type Command, DsysError, dsys } from '../../foundation/errors.t
 import { type ClusterPaths, nodePaths } from '../../foundation/home/home.ts';
 import { chosenToken, newToken, storedToken, tokenFile } from '../../foundation/home/token-file.ts';
 import { wallMs } from '../../foundation/real-time.ts';
+import { processCommand } from '../../foundation/running-programs.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
 import { withStartLock } from '../lock-files.ts';
 import { assertPortsFree } from '../ports/port-blocks.ts';
@@ -23,7 +24,6 @@ import { liveProcess, stopNode } from './node-process.ts';
 import {
   isFromBeforeBoot,
   type PidRecord,
-  processCommand,
   readLastAction,
   readPidRecord,
   readSeenFaults,

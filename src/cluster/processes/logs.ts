@@ -1,6 +1,8 @@
 // Reads the logs of nodes: their ends for reports, and all of them merged by time. A log may have any size,
 // so it is never read at once.
 
+import { parseLoading } from '../../database/node/loading.ts';
+import type { NodePaths } from '../../foundation/home/home.ts';
 import { shortened } from '../../foundation/phrases.ts';
 import {
   blockBytes,
@@ -104,4 +106,12 @@ function findEndOfCompleteLines(path: string): number {
 function parseTime(line: string): number | null {
   const match = /\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:\.\d+)?Z/.exec(line.slice(0, 60));
   return (match && Date.parse(match[0])) || null;
+}
+
+/** How much of its data the process has read, or null if it is not loading any. */
+export function loadedPercent(
+  { log }: NodePaths,
+  { pid }: { readonly pid: number },
+): number | null {
+  return parseLoading(lastLines(log, 1).join(), pid);
 }

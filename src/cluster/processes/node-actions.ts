@@ -18,7 +18,7 @@ import { refuseRemoved, removedNodes, tryToRecoverWrites, type Warn } from '../m
 import type { Loss, NodeManager } from '../nodes/node-manager.ts';
 import { upstreamOf } from '../services/layout.ts';
 import { probeCluster } from '../status/probe.ts';
-import { waitUntil } from '../wait-until.ts';
+import { type WaitLimit, waitUntil } from '../wait-until.ts';
 import { gatewaysOf, resumeGateway } from './gateways.ts';
 import { effectOf, killNode, pauseNode, resumeNode, type SignalName } from './node-process.ts';
 import { type ProcessCondition, readPidRecord, recordedProcess } from './processes.ts';
@@ -37,7 +37,7 @@ interface ActionRequest {
   readonly losesUnsynced?: boolean;
   /** How long a process may take to exit, or a started node to respond. */
   readonly timeoutMs: number;
-  /** Called with problems that do not fail the command. */
+  /** Called with progress, and with problems that do not fail the command. */
   readonly warn: Warn;
 }
 
@@ -139,14 +139,15 @@ async function selectAndAct(manager: NodeManager, request: ActionRequest): Promi
 async function perform(
   manager: NodeManager,
   nodes: readonly string[],
-  { action, signal, timeoutMs }: ActionRequest,
+  { action, signal, timeoutMs, warn }: ActionRequest,
 ): Promise<ReadonlyMap<string, number>> {
   const { cluster } = manager;
-  if (action === 'start') return startAll(manager, nodes, timeoutMs);
+  const limit = { timeoutMs, onProgress: warn };
+  if (action === 'start') return startAll(manager, nodes, limit);
   if (action === 'stop') return stopInOrder(cluster, nodes, timeoutMs);
   if (action === 'restart') {
     await stopInOrder(cluster, nodes, timeoutMs);
-    return startAll(manager, nodes, timeoutMs);
+    return startAll(manager, nodes, limit);
   }
   const act = {
     kill: (node: string) => killNode(cluster, node, signal),
@@ -160,13 +161,13 @@ async function perform(
 async function startAll(
   manager: NodeManager,
   names: readonly string[],
-  timeoutMs: number,
+  limit: WaitLimit,
 ): Promise<ReadonlyMap<string, number>> {
   const { cluster } = manager;
   const nodes = names.filter((name) => cluster.nodes.includes(name));
   const pids = new Map<string, number>();
-  for await (const group of manager.groupsToStart(nodes, 'restart', { timeoutMs }))
-    for (const [node, pid] of await bringUp(manager, group, timeoutMs)) pids.set(node, pid);
+  for await (const group of manager.groupsToStart(nodes, 'restart', limit))
+    for (const [node, pid] of await bringUp(manager, group, limit)) pids.set(node, pid);
   for (const name of names.filter((each) => !nodes.includes(each))) {
     const gateway = await resumeGateway(cluster, name);
     if (gateway !== null) pids.set(name, gateway.pid);

@@ -10,6 +10,7 @@ import { advice, DsysError, dsys, ifFlag } from '../../foundation/errors.ts';
 import { type ClusterPaths, type NodePaths, nodePaths } from '../../foundation/home/home.ts';
 import { ownEnvironment } from '../../foundation/package.ts';
 import { wallMs } from '../../foundation/real-time.ts';
+import { type RunningProgram, runningPrograms } from '../../foundation/running-programs.ts';
 import type { Cluster } from '../cluster.ts';
 import { waitUntil } from '../wait-until.ts';
 import { spawnDetached } from './child-process.ts';
@@ -22,11 +23,9 @@ import {
   ProcessTable,
   ProcessTree,
   processFacts,
-  type RunningProgram,
   readPidFile,
   readPidRecord,
   recordedProcess,
-  runningPrograms,
   send,
   signalIfAlive,
   writeLastAction,

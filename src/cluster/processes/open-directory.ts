@@ -12,18 +12,22 @@ import {
 } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { isOtherDirectory } from '../../foundation/home/copies.ts';
 import { isOpenToOthers } from '../../foundation/nobody.ts';
 import type { Cluster } from '../cluster.ts';
 import { serviceOf } from '../services/layout.ts';
 
 /** No node can have this name. */
 const linkName = 'open.directory';
+/** The link back to the cluster's directory. A copy of that directory must not use or delete these files. */
+const ownerName = 'owner.directory';
 
 /** `root` is the directory of the cluster. */
 export function createOpenDirectory(root: string): string {
   const given = realpathSync(tmpdir());
   const path = mkdtempSync(join(isOpenToOthers(given) ? given : '/tmp', 'dsys-servers-'));
   symlinkSync(path, join(root, linkName));
+  symlinkSync(root, join(path, ownerName));
   chmodSync(path, 0o711);
   return path;
 }
@@ -35,7 +39,8 @@ export function openDirectoryOf(root: string): string | null {
   const path = readlinkSync(link);
   // After a reboot, another user may have created something with the same name.
   const stats = lstatSync(path, { throwIfNoEntry: false });
-  return stats?.isDirectory() && stats.uid === 0 ? path : null;
+  if (!stats?.isDirectory() || stats.uid !== 0) return null;
+  return isOtherDirectory(join(path, ownerName), root) ? null : path;
 }
 
 export function removeOpenDirectory(root: string): void {

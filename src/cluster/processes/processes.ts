@@ -2,7 +2,6 @@
 // records what a command did to it, and `exit.json` why it exited. Each applies only to a process
 // with the same pid and start time.
 
-import { execFileSync } from 'node:child_process';
 import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
 import { uptime } from 'node:os';
 import { basename, dirname, join } from 'node:path';
@@ -13,8 +12,16 @@ import {
   writeFileWhole,
 } from '../../foundation/atomic-files.ts';
 import type { Advice } from '../../foundation/errors.ts';
+import { isOtherDirectory, rootOfProcess } from '../../foundation/home/copies.ts';
 import type { NodePaths } from '../../foundation/home/home.ts';
 import { wallMs } from '../../foundation/real-time.ts';
+import {
+  programsFromPs,
+  type RunningProgram,
+  readComm,
+  runningPrograms,
+  runPs,
+} from '../../foundation/running-programs.ts';
 import { waitUntil } from '../wait-until.ts';
 
 /** Identifies a process. The start time is needed because pids are reused. */
@@ -77,10 +84,13 @@ export function readPidRecord(paths: NodePaths, listPrograms = runningPrograms):
   return readPidFile(paths) ?? findProcess(paths, listPrograms());
 }
 
-/** Null if the file is missing or damaged. */
+/** Null if the file is missing or damaged, or was copied from the directory that the process uses. */
 export function readPidFile(paths: NodePaths): PidRecord | null {
   try {
-    return parsePidRecord(readFileSync(paths.pid, 'utf8'));
+    const record = parsePidRecord(readFileSync(paths.pid, 'utf8'));
+    const directory = record.server?.directory;
+    const root = directory === undefined ? rootOfProcess(record.pid) : dirname(directory);
+    return root !== null && isOtherDirectory(root, dirname(paths.root)) ? null : record;
   } catch {
     return null;
   }
@@ -206,31 +216,6 @@ export function processFacts(pid: number): ProcessFacts {
   return process.platform === 'linux' ? factsFromProc(pid) : factsFromPs(pid);
 }
 
-/**
- * The command line of a process, or null if it cannot be read. White space in arguments is kept, because
- * nodes are recognized by their directories.
- */
-export function processCommand(pid: number): string | null {
-  if (process.platform !== 'linux') return ps(pid, 'command=');
-  const text = readTextIfPossible(`/proc/${pid}/cmdline`);
-  return text === null ? null : text.replace(/\0+$/, '').replaceAll('\0', ' ') || readComm(pid);
-}
-
-export interface RunningProgram {
-  readonly pid: number;
-  readonly command: string;
-}
-
-/** All processes with a readable command line. */
-export function runningPrograms(): RunningProgram[] {
-  if (process.platform !== 'linux') return programsFromPs();
-  const pids = readdirSync('/proc').filter((name) => /^\d+$/.test(name));
-  return pids.map(Number).flatMap((pid) => {
-    const command = processCommand(pid);
-    return command === null ? [] : [{ pid, command }];
-  });
-}
-
 /** Converts a `startTime` to milliseconds since the epoch. */
 function startedAt(startTime: string): number {
   if (process.platform !== 'linux') return Date.parse(startTime);
@@ -271,8 +256,6 @@ function factsFromProc(pid: number): ProcessFacts {
  * are.
  */
 const neutral = { LC_ALL: 'C', TZ: 'UTC' };
-/** A UTF-8 locale for reading command lines. In the C locale, `ps` would escape non-ASCII characters. */
-const readable = { LC_ALL: 'en_US.UTF-8' };
 
 function factsFromPs(pid: number): ProcessFacts {
   return parsePs(runPs(['-p', String(pid), '-o', 'state=,lstart='], neutral));
@@ -303,14 +286,6 @@ export function isFormerStartTime(
 
 /** The longest expected delay between the start of a process and the writing of its record. */
 const spawnMsMax = 10_000;
-
-function programsFromPs(flags: readonly string[] = []): RunningProgram[] {
-  const lines = runPs([...flags, '-axo', 'pid=,command='], readable)?.split('\n') ?? [];
-  return lines.flatMap((line) => {
-    const [, pid, command] = /^\s*(\d+) (.+)$/.exec(line) ?? [];
-    return pid === undefined || command === undefined ? [] : [{ pid: Number(pid), command }];
-  });
-}
 
 interface ProcessEntry extends ProcessId {
   readonly parent: number;
@@ -397,30 +372,6 @@ function entryOf(
   const [pid = 0, parent = 0, leader = 0] = pids.map(Number);
   if (startTime === null) return [];
   return [{ pid, parent, leader, startTime, isPaused: condition === 'paused', isBlocked }];
-}
-
-function readComm(pid: number): string | null {
-  return readTextIfPossible(`/proc/${pid}/comm`)?.trim() ?? null;
-}
-
-function ps(pid: number, columns: string): string | null {
-  return runPs(['-p', String(pid), '-o', columns], readable);
-}
-
-function runPs(args: readonly string[], language: NodeJS.ProcessEnv): string | null {
-  const env = { ...process.env, ...language };
-  try {
-    return (
-      execFileSync('ps', args, {
-        encoding: 'utf8',
-        stdio: 'pipe',
-        env,
-        maxBuffer: 64 << 20,
-      }).trim() || null
-    );
-  } catch {
-    return null;
-  }
 }
 
 // A program and all processes that it has started, directly or not. A process group is not enough: every
@@ -549,17 +500,6 @@ export function send(pid: number, signal: NodeJS.Signals | 0): boolean {
     if (hasCode(cause, 'ESRCH') || hasCode(cause, 'EPERM')) return false;
     throw cause;
   }
-}
-
-/** The node, gateway or proxy that has this command line, in any DSYS_HOME. */
-export function nodeOfCommand(
-  command: string,
-): { readonly clusterRoot: string; readonly node: string } | null {
-  const usual =
-    /(?:node\.cjs|(?:proxy|redis)\/main\.js|dsys\.js serve)(?: \S+){0,3} --home (\S.*) --node (\S+)$/s;
-  const etcd = /--data-dir (\S.*)\/([^/]+)\/etcd$/s;
-  const [, clusterRoot, node] = usual.exec(command) ?? etcd.exec(command) ?? [];
-  return clusterRoot === undefined || node === undefined ? null : { clusterRoot, node };
 }
 
 /**

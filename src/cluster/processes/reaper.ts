@@ -6,16 +6,18 @@ import { basename, dirname, join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { clusterNames, clusterPaths, nodePaths } from '../../foundation/home/home.ts';
 import { finishSwap, parseScratch } from '../../foundation/home/scratch.ts';
+import { nodeOfCommand, runningPrograms } from '../../foundation/running-programs.ts';
 import { pause } from '../wait-until.ts';
 import type { ReaperCommand } from './child-process.ts';
 import { killProcess } from './node-process.ts';
 import { removeOpenDirectory } from './open-directory.ts';
-import { nodeOfCommand, readPidRecord, runningPrograms, signalIfAlive } from './processes.ts';
+import { type PidRecord, readPidRecord, signalIfAlive } from './processes.ts';
 import { removeSharedMemory } from './shared-memory.ts';
 
 const pollMs = 20;
 
 const directories: string[] = [];
+const trees: PidRecord[] = [];
 const groups = new Set<number>();
 
 createInterface({ input: process.stdin }).on('line', obey).on('error', end).on('close', end);
@@ -23,12 +25,14 @@ createInterface({ input: process.stdin }).on('line', obey).on('error', end).on('
 function obey(line: string): void {
   const order = JSON.parse(line) as ReaperCommand;
   if ('directory' in order) directories.push(order.directory);
+  else if ('tree' in order) trees.push(order.tree);
   else if (order.runs) groups.add(order.group);
   else groups.delete(order.group);
 }
 
 async function end(): Promise<void> {
   for (const group of groups) signalIfAlive(-group, 'SIGKILL');
+  await Promise.allSettled(trees.map(killProcess));
   for (const directory of directories) {
     const scratch = parseScratch(directory);
     if (scratch !== null) finishSwap(scratch);

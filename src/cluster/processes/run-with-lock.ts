@@ -1,15 +1,20 @@
 // Runs a program while this process holds a lock. The program and everything that it has started end when
-// the lock is lost, and when this process ends.
+// the lock is lost, and when this process ends, even by SIGKILL.
 
+import { isatty } from 'node:tty';
 import type { Lock } from '../../database/client/api.ts';
 import { DsysError } from '../../foundation/errors.ts';
+import { findProgram } from '../../foundation/search-path.ts';
 import { waitUntil } from '../wait-until.ts';
-import { startForeground } from './child-process.ts';
+import { spawnReaper, startForeground } from './child-process.ts';
 import { ProcessTree } from './processes.ts';
 
 /** A program that ignores a request to stop gets a stronger one after this time. */
 const stopMs = 5000;
 const pollMs = 50;
+
+/** False under `nohup`, in a cron job and in a service. */
+export const hasTerminal = [0, 1, 2].some(isatty);
 
 export async function runWithLock(options: {
   readonly lock: Lock;
@@ -24,7 +29,9 @@ export async function runWithLock(options: {
     DSYS_LOCK_NAME: lock.name,
     DSYS_LOCK_TOKEN: String(lock.token),
   };
-  const program = startForeground({ command, env, stdoutToStderr });
+  const reaper = spawnReaper();
+  const program = startForeground({ command: withHangUps(command), env, stdoutToStderr });
+  if (program.pid !== null) reaper.watchTree(program.pid);
   const tree = program.pid === null ? null : new ProcessTree(program.pid);
   let stopping: Promise<void> | null = null;
   const stop = (first: NodeJS.Signals | null): void => {
@@ -49,6 +56,7 @@ export async function runWithLock(options: {
     signal.removeEventListener('abort', onSignal);
     lock.lost.removeEventListener('abort', onLost);
     process.removeListener('exit', onExit);
+    reaper.dismiss();
   }
 }
 
@@ -57,8 +65,13 @@ export async function runWithLock(options: {
  * second one to mean "stop at once".
  */
 function isFromTerminal(signal: NodeJS.Signals): boolean {
-  const hasTerminal = process.stdin.isTTY || process.stdout.isTTY || process.stderr.isTTY;
   return hasTerminal && ['SIGINT', 'SIGQUIT', 'SIGHUP'].includes(signal);
+}
+
+/** Node.js undoes `nohup` for the programs that it starts, so it is applied again. */
+function withHangUps(command: readonly string[]): readonly string[] {
+  const canRun = ['nohup', command[0] ?? ''].every((name) => findProgram(name) !== null);
+  return hasTerminal || !canRun ? command : ['nohup', '--', ...command];
 }
 
 /**

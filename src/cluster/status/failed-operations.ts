@@ -101,7 +101,12 @@ export const reasonLines = 60;
 
 /** Finds out why the node exited. `lines` must hold at least the last `reasonLines` lines of its output. */
 export function exitReason(lines: readonly string[], directory: string): ExitReason | null {
-  return fatalLine(lines.at(-1) ?? '') ?? outOfMemory(lines) ?? fullDisk(directory);
+  return lastFatal(lines) ?? outOfMemory(lines) ?? fullDisk(directory);
+}
+
+/** A node that cannot write exit.json says so after its error. Normal log lines come from a later start. */
+function lastFatal(lines: readonly string[]): ExitReason | null {
+  return fatalLine(lines.findLast((line) => ownLine.test(line) || fatalLine(line) !== null) ?? '');
 }
 
 /**
@@ -122,11 +127,15 @@ const ownLine = /^\d{4}-\d\d-\d\dT/;
 function outOfMemory(lines: readonly string[]): ExitReason | null {
   const at = lines.findLastIndex((line) => memoryError.test(line));
   if (at === -1 || lines.slice(at).some((line) => ownLine.test(line))) return null;
+  // Before it aborts, V8 prints the size of the heap after its last collections: "-> 4041.2 (4130.6) MB".
+  const [, usedMb] = [...lines.join().matchAll(/-> ([\d.]+) \([\d.]+\) MB/g)].at(-1) ?? [];
+  const size =
+    usedMb === undefined ? 'MEGABYTES' : String(2 ** Math.ceil(Math.log2(1.9 * Number(usedMb))));
   return {
     exitCode: 128 + constants.signals.SIGABRT,
     code: null,
     message: 'it ran out of memory',
-    hint: advice`start it with more: NODE_OPTIONS=--max-old-space-size=4096 ${dsys`start all`}`,
+    hint: advice`start it with more: NODE_OPTIONS=--max-old-space-size=${size} ${dsys`start all`}`,
   };
 }
 

@@ -7,6 +7,7 @@ import { can } from '../../database/client/capabilities.ts';
 import type { EtcdStatus } from '../../database/etcd/statuses.ts';
 import { readDiskLoss, readRefusal, rescueAdvice } from '../../database/faults/lost-disks.ts';
 import { groupViews } from '../../database/status/group-views.ts';
+import { crowdedNodes } from '../../database/status/health.ts';
 import { isDoubted, isHidden, type NodeState } from '../../database/status/reachability.ts';
 import { readTextIfAny } from '../../foundation/atomic-files.ts';
 import {
@@ -34,7 +35,7 @@ import type { BlockerFacts } from '../membership/blockers.ts';
 import { isOutdated } from '../membership/pending-moves.ts';
 import { gatewayReports } from '../processes/gateways.ts';
 import { bugOf } from '../processes/known-bugs.ts';
-import { lastLines } from '../processes/logs.ts';
+import { lastLines, loadedPercent } from '../processes/logs.ts';
 import { liveProcess } from '../processes/node-process.ts';
 import {
   isFromBeforeBoot,
@@ -72,8 +73,7 @@ export function probeStore(cluster: Cluster): Promise<ClusterReport> {
 }
 
 export async function probeCluster(cluster: Cluster, db: Db): Promise<ClusterReport> {
-  const { answers, control } = await askCluster(cluster, db, firstTryMs, retryMs);
-  return reportFrom(cluster, answers, control);
+  return reportFrom(cluster, await askCluster(cluster, db, firstTryMs, retryMs));
 }
 
 export interface Observation extends BlockerFacts {
@@ -91,8 +91,9 @@ export async function observeCluster(
   // If every node can respond, a short first attempt would only make busy nodes do the work twice.
   const canAllRespond = silentNodes(cluster, new Map()).length === cluster.nodes.length;
   const firstMs = canAllRespond ? slowMs : firstTryMs;
-  const { answers, control } = await askCluster(cluster, db, firstMs, slowMs);
-  const report = reportFrom(cluster, answers, control);
+  const responses = await askCluster(cluster, db, firstMs, slowMs);
+  const { answers, control } = responses;
+  const report = reportFrom(cluster, responses);
   const groups = [report.consensus.control, ...report.consensus.partitions];
   const views = groupViews([...answers.values()], groups.length);
   return {
@@ -106,22 +107,33 @@ export async function observeCluster(
   };
 }
 
+interface Responses {
+  /** By node name. */
+  readonly answers: ReadonlyMap<string, NodeStatus>;
+  readonly crowded?: readonly string[];
+  readonly control: ControlState | null;
+}
+
 async function askCluster(
   cluster: Cluster,
   db: Db,
   firstMs: number,
   slowMs: number,
-): Promise<{ answers: ReadonlyMap<string, NodeStatus>; control: ControlState | null }> {
+): Promise<Responses> {
   const delayMs = clientDelayMs(cluster);
   const ask = (ms: number) =>
     Promise.all([askNodes(cluster, db, ms + delayMs), askControl(cluster, db, ms + delayMs)]);
-  const [answers, control] = await ask(firstMs);
-  if (firstMs === slowMs) return { answers, control };
+  const [{ answers, crowded = [] }, control] = await ask(firstMs);
+  if (firstMs === slowMs) return { answers, crowded, control };
   if (silentNodes(cluster, answers).length === 0 && (control !== null || answers.size === 0))
     return { answers, control };
   // Ask for the control group's state again too, because the only quick node may be one that is cut off.
   const [later, laterControl] = await ask(slowMs);
-  return { answers: new Map([...answers, ...later]), control: laterControl ?? control };
+  return {
+    ...later,
+    answers: new Map([...answers, ...later.answers]),
+    control: laterControl ?? control,
+  };
 }
 
 /**
@@ -170,28 +182,30 @@ export async function reportOfResponses(
   const byName = new Map(answers.map((status) => [status.node as string, status]));
   let control = await askControl(cluster, db, firstTryMs);
   if (slowMs !== undefined && answers.length > 0) control ??= await askControl(cluster, db, slowMs);
-  return reportFrom(cluster, byName, control);
+  return reportFrom(cluster, { answers: byName, control });
 }
 
 /** Builds the report for nodes that have no status. `ready` are those that count as up. */
 export function reportOfProcesses(cluster: Cluster, ready: readonly string[]): ClusterReport {
-  return reportFrom(cluster, new Map(), null, ready);
+  return reportFrom(cluster, { answers: new Map(), control: null }, ready);
 }
 
-/** Statuses by node name. If every running node refuses this client, the refusal is thrown. */
+/** If every running node refuses this client, the refusal is thrown. */
 async function askNodes(
   cluster: Cluster,
   db: Db,
   timeoutMs: number,
-): Promise<Map<string, NodeStatus>> {
-  if (!hasRunningNodes(cluster)) return new Map();
+): Promise<Omit<Responses, 'control'>> {
+  if (!hasRunningNodes(cluster)) return { answers: new Map() };
   const answers = await db.status({ timeoutMs });
   if (!answers.some((answer) => answer.ok)) assertNotRefused(answers);
   // Use the name in the response, because an etcd address may lead to a different server, as behind a load
   // balancer.
-  return new Map(
-    answers.flatMap((each) => (each.ok ? [[each.answer.node as string, each.answer]] : [])),
-  );
+  const statuses = answers.flatMap((each) => (each.ok ? each.answer : []));
+  return {
+    answers: new Map(statuses.map((each) => [each.node, each])),
+    crowded: crowdedNodes(answers),
+  };
 }
 
 /** Reads the state of the control group. Returns null if no node responds. */
@@ -220,8 +234,7 @@ function assertNotRefused(answers: readonly NodeAnswer<NodeStatus>[]): void {
  */
 function reportFrom(
   cluster: Cluster,
-  answered: ReadonlyMap<string, NodeStatus>,
-  control: ControlState | null,
+  { answers: answered, crowded, control }: Responses,
   ready: readonly string[] = [],
 ): ClusterReport {
   const running = [...answered].filter(
@@ -273,6 +286,7 @@ function reportFrom(
     isEtcd: etcd !== undefined,
     effects,
     lostDisks: diskLoss?.lost,
+    crowded,
     ...gatewayReports(cluster.paths),
   });
   return withDiskLoss(report, diskLoss, [...answers.values()]);
@@ -370,6 +384,7 @@ function stateFacts(
     lastAction: readLastAction(paths),
     exit: readExitRecord(paths),
     answered: answers.has(name),
+    isLoading: !answers.has(name) && record !== null && loadedPercent(paths, record) !== null,
     // The age of a server that dsys did not start is unknown.
     ageMs: record === null ? Number.POSITIVE_INFINITY : Math.max(0, wallMs() - record.startedAt),
     beforeBoot: record !== null && isFromBeforeBoot(record),

@@ -245,6 +245,7 @@ interface MembershipChanges {
 interface ReportInput extends ReachabilityFacts {
   readonly cluster: Omit<ClusterReport['cluster'], 'epoch'>;
   readonly nodes: readonly NodeReport[];
+  readonly crowded?: readonly string[] | undefined;
   /** State of the control group, if a node reported it. */
   readonly control?: ControlRow | null;
   /** Has the node begun a join that is not known to have finished? Default: any node may have. */
@@ -479,6 +480,7 @@ export interface StateFacts {
   readonly exit: ExitRecord | null;
   /** True if the node responded to a status query in time. */
   readonly answered: boolean;
+  readonly isLoading?: boolean;
   /** Milliseconds since the process was started. */
   readonly ageMs: number;
   /** The machine has been rebooted since the process was started. */
@@ -496,7 +498,8 @@ const connectingMsMax = 2_000;
 export function nodeState(facts: StateFacts): NodeState {
   if (facts.condition === 'gone') return endedState(facts);
   if (facts.condition === 'paused') return 'paused';
-  if (!facts.answered) return facts.ageMs < startingMsMax ? 'starting' : 'unreachable';
+  if (!facts.answered)
+    return facts.isLoading || facts.ageMs < startingMsMax ? 'starting' : 'unreachable';
   return isSuspected(facts) ? 'suspect' : 'up';
 }
 

@@ -26,6 +26,7 @@ import { validateRequest } from './router.ts';
 import { refusalOf } from './writes.ts';
 
 interface PbftFacts {
+  readonly isFull: boolean;
   readonly view: PbftView;
   /** The number of commands that were applied. */
   readonly applied: LogIndex;
@@ -152,6 +153,7 @@ export class PbftStatusQueries {
       localHealth: 0,
       transactions: [],
       counters: counters(),
+      ...(facts.isFull && { isFull: true }),
       pbft: { view: view.view, primary, isChanging, executed, checkpoint },
     };
   }

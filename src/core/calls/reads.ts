@@ -305,6 +305,8 @@ export class Watches {
     const { after } = operation;
     if (after === null) {
       this.#calls.answer(call, { kind: 'changes', upTo: replica.appliedIndex, changes: [] });
+    } else if (after < partition.changes.floor && isUnchanged(request, after)) {
+      this.#calls.answer(call, { kind: 'changes', upTo: replica.appliedIndex, changes: [] });
     } else if (after < partition.changes.floor) {
       const message = `${nameOf(replica)} has only the changes after ${partition.changes.floor} here`;
       this.#calls.refuse(call, replica, { reason: 'compacted', message });
@@ -354,6 +356,14 @@ export class Watches {
       this.#calls.refuse(call, replica, { reason: 'not-leader', message });
     }
   }
+}
+
+/**
+ * Large writes of other keys can displace all changes between two requests of a watcher. It has missed
+ * nothing if its key still has a version from before.
+ */
+function isUnchanged({ partition, operation }: WatchRequest, after: LogIndex): boolean {
+  return operation.what === 'key' && partition.lastChangeOf(operation.text) <= after;
 }
 
 function mayKeepWatcher({ call, replica }: WatchRequest): boolean {

@@ -33,6 +33,7 @@ import type { Replica, Replicas } from '../replicas/replica.ts';
 import type { Administration, Leases } from './administration.ts';
 import type { Call, Caller, Calls } from './calls.ts';
 import { type Forwarding, Route } from './forwarding.ts';
+import type { Heaps } from './heaps.ts';
 import type { Holds } from './holds.ts';
 import { type Reads, readResult, scanResult, type Turns, type Watches } from './reads.ts';
 import type { StatusQueries } from './status-queries.ts';
@@ -50,6 +51,7 @@ interface RouterOptions {
   readonly writes: Writes;
   readonly reads: Reads;
   readonly turns: Turns;
+  readonly heaps: Heaps;
   readonly holds: Holds;
   readonly tentativeWrites: TentativeWrites;
   readonly forwarding: Forwarding;
@@ -84,8 +86,9 @@ export class Router {
   }
 
   #routeToGroup(call: Call, operation: GroupOperation): void {
-    const { calls, replicas, liveness } = this.#options;
-    const refused = this.#validate(call.request, operation) ?? this.#overload();
+    const { calls, replicas, liveness, heaps } = this.#options;
+    const refused =
+      this.#validate(call.request, operation) ?? this.#overload() ?? heaps.refusalOf(operation);
     if (refused !== null) {
       calls.refuse(call, null, refused);
       return;

@@ -18,6 +18,7 @@ import { withKnownAddresses } from '../replicas/known-members.ts';
 import type { Detector, Liveness } from '../replicas/liveness.ts';
 import type { Replica, Replicas } from '../replicas/replica.ts';
 import type { Leases } from './administration.ts';
+import type { Heaps } from './heaps.ts';
 import { viewOfReplica } from './replica-query.ts';
 import type { TentativeWrites } from './tentative-writes.ts';
 import type { TransactionCalls } from './transaction-calls.ts';
@@ -29,6 +30,7 @@ export interface StatusQueriesOptions {
   readonly members: readonly Member[];
   readonly replicas: Replicas;
   readonly liveness: Liveness;
+  readonly heaps: Heaps;
   readonly detector: Detector;
   readonly tentativeWrites: TentativeWrites;
   readonly transactions: Pick<TransactionCalls, 'open'>;
@@ -84,6 +86,7 @@ export class StatusQueries {
       localHealth: detector.localHealth,
       transactions: this.#options.transactions.open,
       counters: this.#options.counters(),
+      ...(this.#options.heaps.pressureOf(self) !== 'none' && { isFull: true }),
       ...(this.#options.time.aheadMs > 0 && { advance: this.#advance() }),
     };
   }

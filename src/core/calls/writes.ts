@@ -367,6 +367,11 @@ export class AllReplicas {
 const checkTicks = 10;
 /** The maximum number of expiries that are proposed for one partition in one check. */
 const proposalsMax = 1024;
+/**
+ * The maximum number of a node's expiries that are proposed and not applied. They must be a small part of the
+ * changes that it keeps, or watchers that are between two requests would lose their place.
+ */
+const openMax = 4096;
 
 /** Drops unused pins, and proposes to delete the expired values of the partitions that this node leads. */
 export class Expirations {
@@ -374,6 +379,10 @@ export class Expirations {
   readonly #clock: HybridClock;
   readonly #time: ClusterTime;
   readonly #holds: Holds;
+  /** How many expiries each replica has proposed in its last check. */
+  readonly #proposed = new WeakMap<Replica, number>();
+  /** The position of the replica that is checked first, so that each gets its turn. */
+  #first = 0;
   #ticks = 0;
 
   constructor(replicas: Replicas, clock: HybridClock, time: ClusterTime, holds: Holds) {
@@ -386,22 +395,35 @@ export class Expirations {
   tick(ticks: number): void {
     this.#ticks += ticks;
     if (this.#ticks < checkTicks) return;
-    for (const replica of this.#replicas.all) {
+    const { all } = this.#replicas;
+    let room = openMax;
+    for (const replica of all) {
       if (replica.machine.kind === 'data') replica.machine.partition.pins.tick(this.#ticks);
-      if (replica.raft.isLeader && !this.#holds.has(replica)) this.#check(replica);
+      if (replica.raft.isLeader && replica.isProposed('expire'))
+        room -= this.#proposed.get(replica) ?? 0;
     }
     this.#ticks = 0;
+    const first = this.#first;
+    for (let at = 0; at < all.length && room > 0; at++) {
+      const replica = all[(first + at) % all.length];
+      if (replica?.raft.isLeader && !this.#holds.has(replica)) room -= this.#check(replica, room);
+      if (room <= 0) this.#first = first + at + 1;
+    }
   }
 
-  #check(replica: Replica): void {
+  /** Returns the number of expiries that it has tried to propose. */
+  #check(replica: Replica, room: number): number {
     const { machine } = replica;
     // Skip a partition until its last proposed expiry has been applied.
-    if (machine.kind !== 'data' || replica.isProposed('expire')) return;
+    if (machine.kind !== 'data' || replica.isProposed('expire')) return 0;
     const { partition } = machine;
-    if (!partition.hasExpiries) return;
-    for (const { key, version } of partition.expired(this.#time.reachedMs, proposalsMax)) {
+    if (!partition.hasExpiries) return 0;
+    const due = partition.expired(this.#time.reachedMs, Math.min(room, proposalsMax));
+    this.#proposed.set(replica, due.length);
+    for (const { key, version } of due) {
       const command = { kind: 'expire', key, version, hlc: this.#clock.now() } as const;
-      if (replica.propose(command, 'expire').kind !== 'proposed') return;
+      if (replica.propose(command, 'expire').kind !== 'proposed') break;
     }
+    return due.length;
   }
 }

@@ -14,6 +14,8 @@ const singlyMax = 32;
  * earlier if their number exceeds twice the number of keys plus this amount.
  */
 const notesMin = 1024;
+/** A removed key stays in memory until the next sort, so it also sorts after this many plus an eighth. */
+const removalsMin = 64;
 
 /**
  * The keys that have a value, in UTF-16 code unit order, for scans. Writes only record which keys
@@ -24,15 +26,22 @@ export class KeyOrder {
   readonly #live: LiveKeys;
   #sorted: string[] = [];
   #notes: string[] = [];
+  #removals = 0;
 
   constructor(live: LiveKeys) {
     this.#live = live;
   }
 
   /** Notes that the key was added or removed. */
-  note(key: string): void {
+  note(key: string, isRemoved = false): void {
+    const { liveCount } = this.#live;
     this.#notes.push(key);
-    if (this.#notes.length > notesMin + 2 * this.#live.liveCount) this.keys();
+    if (isRemoved) this.#removals += 1;
+    if (
+      this.#notes.length > notesMin + 2 * liveCount ||
+      this.#removals > removalsMin + liveCount / 8
+    )
+      this.keys();
   }
 
   clear(): void {
@@ -45,6 +54,7 @@ export class KeyOrder {
     if (this.#notes.length > singlyMax) this.#mergeNotes();
     else for (const key of this.#notes) this.#place(key);
     if (this.#notes.length > 0) this.#notes = [];
+    this.#removals = 0;
     return this.#sorted;
   }
 

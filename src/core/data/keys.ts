@@ -124,15 +124,32 @@ export class Keys implements KeyView {
     return result.version === stored.version ? result : { ...result, version: stored.version };
   }
 
-  merge(at: Position, write: TentativeWrite): MergeOutcome {
+  merge(at: Position, write: TentativeWrite, keepsTtl = false): MergeOutcome {
     const { group, resolver } = this.#options;
     const value = write.value === null ? null : ownBytes(write.value);
     const sanitized = { ...write, value, context: knownAt(write.context, group, at) };
     const current = this.get(write.key);
     const purgedUpTo = this.#purgedUpTo;
-    const decision = decideMerge({ current, write: sanitized, at, resolver, purgedUpTo });
-    this.#store(decision, { at, expiresAt: null, txn: null });
+    const hasTtl = keepsTtl && current !== null && this.expiries.timeOf(current) !== undefined;
+    const decision = decideMerge({ current, write: sanitized, at, resolver, purgedUpTo, hasTtl });
+    this.#store(decision, { at, expiresAt: decision.keepsTtl ? undefined : null, txn: null });
     return decision.outcome;
+  }
+
+  /** Removes the key's value. Its siblings stay, because they were written without a TTL. */
+  expire(key: string, at: Position, hlc: Timestamp): void {
+    const current = this.get(key);
+    const [next, ...siblings] = current?.siblings ?? [];
+    const execution = { at, hlc, expiresAt: null, txn: null };
+    if (current === null || next === undefined) {
+      const operation = { kind: 'delete', key, ifVersion: null, context: null } as const;
+      this.write({ ...execution, operation });
+      return;
+    }
+    const version = { ...current.version, index: at.index, term: at.term, hlc: next.hlc };
+    const item = { kind: 'item', key, value: next.value, dot: next.dot, version } as const;
+    const kept = siblings.length === 0 ? item : { ...item, siblings };
+    this.#store({ item: kept, conflict: null }, execution);
   }
 
   /** Removes the tombstones whose log index is at most `passed`, and returns how many there were. */
@@ -202,6 +219,8 @@ export function timeAfter(ttlMs: number, wallMs: number): number | null {
 
 /** The estimated size of a row that is not loaded. */
 const storedBytes = 256;
+/** The heap that a packed row takes, without its key. */
+const packedHeapBytes = 160;
 
 /**
  * The keys of a partition, including tombstones. Rows are immutable and replaced as a whole, so a
@@ -238,6 +257,11 @@ export class Items implements LiveKeys {
   /** The approximate size of all keys and values. */
   get bytes(): number {
     return this.#bytes + (this.#stored?.live ?? 0) * storedBytes;
+  }
+
+  /** The heap that the rows that are not loaded will take. */
+  get unloadedBytes(): number {
+    return this.#stored === null ? 0 : this.#stored.keyBytes + this.#stored.live * packedHeapBytes;
   }
 
   /** False while `bytes` includes an estimate for rows that are not loaded. */
@@ -339,7 +363,7 @@ export class Items implements LiveKeys {
     this.#bytes += weightOf(after) - weightOf(before);
     if (isLive(after) === wasLive) return;
     this.#liveCount += wasLive ? -1 : 1;
-    this.#order.note(after.key);
+    this.#order.note(after.key, wasLive);
   }
 }
 

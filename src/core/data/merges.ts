@@ -58,6 +58,8 @@ interface MergeDecision {
   readonly item: KeyRow | null;
   /** null when there is no conflict, or both writes have the same value. */
   readonly conflict: NewConflict | null;
+  /** True if the value of the new row expires when that of the old one would have. */
+  readonly keepsTtl?: boolean;
 }
 
 interface MergeQuestion {
@@ -67,6 +69,8 @@ interface MergeQuestion {
   readonly resolver: Resolver;
   /** The log index up to which tombstones were purged; 0 if no purge can affect this write. */
   readonly purgedUpTo: LogIndex;
+  /** True if the value of `current` expires. */
+  readonly hasTtl?: boolean;
 }
 
 /**
@@ -198,7 +202,8 @@ type Version = Omit<Sibling, 'value'> & { readonly value: Uint8Array | null };
 
 /**
  * Merges a tentative write into a key with the policy `siblings`. All values that the writer has not seen
- * are kept, the latest first.
+ * are kept, the latest first. Only a value with a TTL stays in front, because the key's TTL is that of its
+ * first value.
  */
 function mergeSibling(question: MergeQuestion): MergeDecision {
   const { current, write, at } = question;
@@ -207,6 +212,8 @@ function mergeSibling(question: MergeQuestion): MergeDecision {
   const set = current === null ? undefined : setOf(current);
   const merged = add(set, write.context, incoming);
   const live = values(merged).filter(isLive).sort(question.resolver.latestFirst);
+  const expiring = question.hasTtl ? live.findIndex(({ dot }) => dot.origin === logOrigin) : -1;
+  if (expiring > 0) live.unshift(...live.splice(expiring, 1));
   const [first, ...others] = live.slice(0, question.resolver.siblingsMax);
   const dropped = live[question.resolver.siblingsMax];
   const { dot, hlc, value } = first ?? incoming.value;
@@ -216,6 +223,7 @@ function mergeSibling(question: MergeQuestion): MergeDecision {
     outcome: others.length > 0 ? 'won' : 'replaced',
     item: others.length > 0 ? { ...item, siblings: others } : item,
     conflict: dropped === undefined ? null : conflictWith(item, dropped),
+    keepsTtl: expiring >= 0,
   };
 }
 
@@ -254,7 +262,7 @@ function mergeIncrement(question: MergeQuestion, delta: number): MergeDecision {
   const version = { index: at.index, term: at.term, vector, hlc };
   const value = formatDecimal(number);
   const item: KeyRow = { kind: 'item', key: write.key, value, version, dot: write.dot };
-  return { outcome: 'replaced', item, conflict: null };
+  return { outcome: 'replaced', item, conflict: null, keepsTtl: question.hasTtl === true };
 }
 
 /**

@@ -14,6 +14,8 @@ import { ownBytes } from './hash.ts';
 const blockBytes = 16_384;
 /** Rows with larger values are not packed, because it would save little. */
 const packedValueBytesMax = 512;
+/** A block keeps the keys of its unused rows alive, so it must not have long ones. */
+const packedKeyLengthMax = 512;
 const uint32Max = 2 ** 32 - 1;
 
 /** Where the parts of a packed row are. */
@@ -197,6 +199,7 @@ function isOrdinary(row: ItemRow): row is OrdinaryRow {
   return (
     row.value !== null &&
     row.value.length <= packedValueBytesMax &&
+    row.key.length <= packedKeyLengthMax &&
     row.dot === null &&
     isOnlyLog(vector) &&
     counterOf(vector, logOrigin) === index &&

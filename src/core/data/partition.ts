@@ -156,6 +156,11 @@ export class Partition {
     return this.#keys.items.isLoaded ? { bytes: this.bytes } : {};
   }
 
+  /** The heap that the keys that are not loaded will take. */
+  get unloadedBytes(): number {
+    return this.#keys.items.unloadedBytes;
+  }
+
   /** The number of keys that have a value. */
   get keys(): number {
     return this.#keys.items.liveCount;
@@ -278,6 +283,11 @@ export class Partition {
     return this.#keys.get(key);
   }
 
+  /** An index at or after the last change of the key. A missing key may have been deleted and purged. */
+  lastChangeOf(key: string): LogIndex {
+    return this.read(key)?.version.index ?? this.#keys.purgedUpTo;
+  }
+
   stored(row: KeyRow): Stored {
     return this.#keys.stored(row);
   }
@@ -378,7 +388,7 @@ export class Partition {
     return result;
   }
 
-  #applyMerge(at: Position, { write }: MergeCommand): ApplyResult {
+  #applyMerge(at: Position, { write, keepsTtl }: MergeCommand): ApplyResult {
     const { follows = 0 } = write;
     // Postpone the merge if an earlier write that must come first (`follows`) is not merged yet, or if a
     // transaction has locked the key. The node that accepted the write will offer it again.
@@ -386,7 +396,7 @@ export class Partition {
     if (this.transactions.locks.isLocked(write.key)) return locked;
     this.#advance(laterOf(this.#hlc, write.hlc));
     const isNew = this.#keys.merged.add(write.dot);
-    const outcome = isNew ? this.#keys.merge(at, write) : 'known';
+    const outcome = isNew ? this.#keys.merge(at, write, keepsTtl) : 'known';
     this.#sessions.evict(this.#hlc);
     return { kind: 'merged', dot: write.dot, outcome };
   }
@@ -403,8 +413,7 @@ export class Partition {
     if (this.#keys.expiries.table.get(key)?.version !== version) return { kind: 'done' };
     if (this.transactions.locks.isLocked(key)) return locked;
     this.#advance(laterOf(hlc, successor(this.#hlc)));
-    const operation = { kind: 'delete', key, ifVersion: null, context: null } as const;
-    this.#keys.write({ at, hlc: this.#hlc, operation, expiresAt: null, txn: null });
+    this.#keys.expire(key, at, this.#hlc);
     return { kind: 'done' };
   }
 

@@ -352,6 +352,8 @@ export class RowTable<Row extends StateRow & RemovedRow> {
 export interface StoredItems {
   /** The number of keys with a value that were not taken. */
   readonly live: number;
+  /** The size of the keys that were not taken. */
+  readonly keyBytes: number;
   /** All tombstones that were not taken, in any order. */
   takeTombstones(): readonly ItemRow[];
   /** null when there is no such key or it was already taken. */
@@ -378,6 +380,10 @@ class ItemsInHand implements StoredItems {
   constructor(items: readonly ItemRow[]) {
     this.#rows = new Map(items.map((row) => [row.key, row]));
     this.live = items.filter(({ value }) => value !== null).length;
+  }
+
+  get keyBytes(): number {
+    return [...this.#rows.keys()].reduce((sum, key) => sum + key.length, 0);
   }
 
   takeTombstones(): readonly ItemRow[] {

@@ -34,6 +34,11 @@ export interface WriteOptions {
 export interface MergeCommand {
   readonly kind: 'merge';
   readonly write: TentativeWrite;
+  /**
+   * Set from the feature level `mergedExpiry` on. Without it, the merge removes the key's TTL, as it did on
+   * the replicas that have applied this entry with an earlier version.
+   */
+  readonly keepsTtl?: boolean;
 }
 
 /**

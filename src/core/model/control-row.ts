@@ -84,6 +84,8 @@ export const features = {
   sets: 5,
   /** Transactions with more than `smallTransactionKeysMax` keys. */
   largeTransactions: 6,
+  /** A value keeps its TTL when it gets a sibling, or is incremented at `one`. */
+  mergedExpiry: 7,
 } as const;
 
 export type Feature = keyof typeof features;
@@ -96,7 +98,7 @@ declare const DSYS_FEATURE_LEVEL: number | undefined;
 
 /** The highest level that this version supports. */
 export const featureLevelOfThisBuild: number =
-  typeof DSYS_FEATURE_LEVEL === 'number' ? DSYS_FEATURE_LEVEL : features.largeTransactions;
+  typeof DSYS_FEATURE_LEVEL === 'number' ? DSYS_FEATURE_LEVEL : features.mergedExpiry;
 
 /**
  * Feature levels, which allow rolling upgrades. Every member announces the highest level that its

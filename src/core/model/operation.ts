@@ -286,7 +286,7 @@ export interface Stored {
   readonly version: Version;
   /** Other values, which were written concurrently. Absent: none. */
   readonly siblings?: readonly Uint8Array[];
-  /** Milliseconds since the epoch. Absent: it does not expire. */
+  /** When `value` expires, in milliseconds since the epoch. Absent: never. Siblings do not expire. */
   readonly expiresAt?: number;
 }
 
@@ -416,6 +416,8 @@ export interface Refusal {
     | 'unavailable'
     /** A limit was exceeded (limits.ts); retry later. Effect none. */
     | 'overloaded'
+    /** The heap of a node is full. Effect none; in PBFT unknown, because other nodes may have room. */
+    | 'memory-full'
     /** ifVersion does not match; `version` is the present one. Effect none. */
     | 'condition-failed'
     /** The value to increment is not a safe integer. Effect none. */

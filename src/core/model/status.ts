@@ -71,6 +71,8 @@ export interface NodeStatus {
   readonly counters: Readonly<Record<string, number>>;
   /** The partition states that are kept for snapshots. Absent if the node's version cannot keep any. */
   readonly pins?: number;
+  /** Set while the node's heap is full, so that the cluster refuses to store more. */
+  readonly isFull?: boolean;
   /** Only in a PBFT cluster. */
   readonly pbft?: PbftStatus;
   /** Only after the time of the cluster has jumped. */
@@ -93,3 +95,9 @@ export interface PbftStatus {
   /** The latest position at which a quorum has proved that it has the same state. */
   readonly checkpoint: LogIndex;
 }
+
+/**
+ * `full`: the node stores no further values. `critical`: deletes must wait too, because their tombstones take
+ * memory until they are purged.
+ */
+export type MemoryPressure = 'none' | 'full' | 'critical';

@@ -54,6 +54,7 @@ export class RescuedPartition {
       live: 0,
       take,
       takeTombstones: () => tombstones,
+      keyBytes: 0,
       takeRest: () => [],
       keysFrom: () => [],
     };

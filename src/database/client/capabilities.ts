@@ -100,13 +100,6 @@ const missing = {
       'start etcd with --force-new-cluster on a copy of one data directory (docs/guide/recovery.md)',
     ],
   },
-  'higher versions': {
-    pbft: ['--bump-versions, because its nodes must have signed every index', 'leave it out'],
-    etcd: [
-      '--bump-versions, because etcd chooses its revisions',
-      'leave it out, or restore a backup of etcd with etcdutl snapshot restore --bump-revision',
-    ],
-  },
   redis: { pbft: 'Redis clients, because their commands need transactions' },
   'network faults': {
     attached: [

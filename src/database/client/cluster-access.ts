@@ -9,6 +9,7 @@ import { readTextIfAny } from '../../foundation/atomic-files.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { type ActiveFault, isActive, parseFaultFile } from '../../foundation/faults/file.ts';
 import { followJumps } from '../../foundation/home/clock-file.ts';
+import { assertOwnNodes } from '../../foundation/home/copies.ts';
 import { type ClusterPaths, readClusterFile, resolveCluster } from '../../foundation/home/home.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import type { ClusterFile, EtcdFacts } from '../../foundation/wire/cluster-file.ts';
@@ -69,6 +70,7 @@ async function accessFromHome(options: ConnectOptions): Promise<ClusterAccess> {
   const paths = await resolveCluster(options.cluster, home);
   const cluster = readClusterFile(paths);
   if (cluster.servers !== undefined) expectCapability('servers', 'store');
+  assertOwnNodes(paths, cluster);
   return {
     clusterId: cluster.clusterId,
     nodes: addressesIn(cluster),

@@ -26,7 +26,12 @@ import type {
 import { excerptBytes, type ReplicaState } from '../../core/model/replica-view.ts';
 import type { NodeStatus, ReplicaHash } from '../../core/model/status.ts';
 import { DsysError, ignoreFailure } from '../../foundation/errors.ts';
-import { assessHealth, type HealthFacts, type HealthReport } from '../status/health.ts';
+import {
+  assessHealth,
+  crowdedNodes,
+  type HealthFacts,
+  type HealthReport,
+} from '../status/health.ts';
 import { isHidden } from '../status/reachability.ts';
 import type {
   AdministerOptions,
@@ -289,7 +294,13 @@ export class Database implements Db {
       ({ node, ok }) => ({ name: node, state: ok ? 'up' : 'unreachable' }) as const,
     );
     const ids = answers.flatMap(({ groups }) => groups.map(({ group }) => group));
-    const facts = { partitions: Math.max(1, ...new Set(ids)), ...known, nodes, answers };
+    const facts = {
+      partitions: Math.max(1, ...new Set(ids)),
+      ...known,
+      nodes,
+      answers,
+      crowded: crowdedNodes(responses),
+    };
     const via = responses.find(
       (each) => each.ok && (!known.isEtcd || each.answer.groups[0]?.leader),
     );

@@ -443,10 +443,19 @@ export class RecentEvents {
   }
 }
 
-/** A buffer that keeps at least the latest `max` events, and fewer than twice as many. */
+/** An event keeps its keys in memory, so it counts once more for each such part of a long key. */
+const keyLengthPerEvent = 128;
+
+function weightOf(event: NodeRecord): number {
+  const keys = 'keys' in event ? event.keys : [];
+  return keys.reduce((sum, key) => sum + Math.floor(key.length / keyLengthPerEvent), 1);
+}
+
+/** A buffer that keeps the latest events, with a weight between `max` and twice as much. */
 class Latest {
   readonly #max: number;
   #events: NodeRecord[] = [];
+  #weight = 0;
 
   constructor(max: number) {
     this.#max = max;
@@ -454,7 +463,14 @@ class Latest {
 
   add(event: NodeRecord): void {
     this.#events.push(event);
-    if (this.#events.length >= 2 * this.#max) this.#events = this.#events.slice(-this.#max);
+    this.#weight += weightOf(event);
+    if (this.#weight < 2 * this.#max) return;
+    this.#weight = 0;
+    const first = this.#events.findLastIndex((each) => {
+      this.#weight += weightOf(each);
+      return this.#weight >= this.#max;
+    });
+    this.#events = this.#events.slice(first);
   }
 
   between(since: number, until: number): readonly NodeRecord[] {

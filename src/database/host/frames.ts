@@ -189,5 +189,6 @@ export class AliveFrames {
 
 function isOnlyAlive(messages: readonly PeerMessage[]): boolean {
   const message = messages[0];
-  return message?.kind === 'alive' && message.wallMs === undefined && messages.length === 1;
+  if (message?.kind !== 'alive' || messages.length > 1) return false;
+  return message.wallMs === undefined && message.pressure === undefined;
 }

@@ -5,7 +5,7 @@ import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { NodeOptions } from '../../core/contract.ts';
 import type { Member } from '../../core/model/control-row.ts';
-import { type NodeId, nodeId } from '../../core/model/ids.ts';
+import { groupId, type NodeId, nodeId } from '../../core/model/ids.ts';
 import type { Records } from '../../core/model/operation.ts';
 import { seededRandom } from '../../core/model/random.ts';
 import { Node } from '../../core/node.ts';
@@ -34,7 +34,9 @@ import { openZeroMqTransport } from '../transport/transport.ts';
 import { systemClock } from './clock.ts';
 import { Counters, NodeLog } from './exit-report.ts';
 import { FaultPlayer } from './fault-player.ts';
+import { boundsForHeap, HeapGuard, processHeap } from './heap-guard.ts';
 import { openIdentity } from './identity.ts';
+import { logLoading } from './loading.ts';
 import { Loop } from './loop.ts';
 import { lossesIn } from './loss-counter.ts';
 import { createMemberReader } from './member-reader.ts';
@@ -64,7 +66,7 @@ export async function openNode(options: AssemblyOptions): Promise<OpenedNode> {
   const { storageId } = member;
   const { incarnation } = await openIdentity(directory, { clusterId, node: self, storageId });
   eraseUnsynced(directory);
-  const files = await openFileStorage({ directory, onWarning: line });
+  const files = await openFileStorage({ directory, onWarning: line, onRead: logLoading(line) });
   const storage = new FaultyStorage({ inner: files, timer: systemClock });
   const recovered = await storage.recover();
   const counters = new Counters({ log: line, nowMs: systemClock.monotonicMs });
@@ -79,6 +81,7 @@ export async function openNode(options: AssemblyOptions): Promise<OpenedNode> {
     members,
     recovered,
     seed,
+    bounds: boundsForHeap(),
     hash: hashText,
     wallMs: systemClock.wallMs(),
     counters: () => counters.all(),
@@ -111,6 +114,8 @@ export async function openNode(options: AssemblyOptions): Promise<OpenedNode> {
     clock: faults.clock,
     aheadMs: followJumps(options.home, systemClock.wallMs),
     faults,
+    heap: guardHeap(node, cluster.settings.partitions),
+    log: line,
     trace: log,
     counters,
     peers: new Peers(members),
@@ -121,6 +126,16 @@ export async function openNode(options: AssemblyOptions): Promise<OpenedNode> {
   const port = metricsPortOf(cluster, member);
   const monitoring = { node: { machine: node, recorder, loop }, directory, port, log: line };
   return { loop, log, monitoring };
+}
+
+function guardHeap(node: Node | PbftNode, partitions: number): HeapGuard {
+  const groups = Array.from({ length: partitions }, (_, at) => groupId(at + 1));
+  const unloadedBytes = () =>
+    groups.reduce((sum, group) => {
+      const machine = node.replica(group)?.machine;
+      return machine?.kind === 'data' ? sum + machine.partition.unloadedBytes : sum;
+    }, 0);
+  return new HeapGuard(processHeap(unloadedBytes), systemClock.monotonicMs);
 }
 
 function openLog(home: string, self: NodeId): NodeLog {

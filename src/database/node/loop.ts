@@ -1,17 +1,21 @@
 // Runs the host of a node with the clock and the event loop of the process.
 
 import { limits } from '../../core/model/limits.ts';
+import type { MemoryPressure } from '../../core/model/status.ts';
 import type { Node } from '../../core/node.ts';
 import type { PbftNode } from '../../core/pbft-node.ts';
 import type { Clock } from '../../foundation/io.ts';
 import type { Recorder } from '../events/recorder.ts';
 import { Host, type HostOptions, type Sent } from '../host/host.ts';
 import type { FaultPlayer } from './fault-player.ts';
+import type { HeapGuard } from './heap-guard.ts';
 
 export interface LoopOptions extends Omit<HostOptions, 'onWork' | 'node' | 'wallMs'> {
   readonly node: Node | PbftNode;
   readonly recorder: Recorder;
   readonly clock: Clock;
+  readonly log: (line: string) => void;
+  readonly heap: Pick<HeapGuard, 'pressure'>;
   readonly faults: Pick<FaultPlayer, 'read' | 'onTick' | 'onSignal'>;
 }
 
@@ -26,6 +30,7 @@ export class Loop {
   #flushedAt = 0;
   #onDrained: (() => void) | null = null;
   #isStopping = false;
+  #pressure: MemoryPressure = 'none';
 
   constructor(options: LoopOptions) {
     this.#options = options;
@@ -44,6 +49,7 @@ export class Loop {
 
   async start(): Promise<void> {
     this.#options.faults.read();
+    this.#checkHeap();
     await this.#options.transport.start(this.#host);
     this.#ticker.arm(1);
     this.#scheduleFlush('step');
@@ -92,8 +98,17 @@ export class Loop {
   #onTicks(ticks: number): void {
     const { node, clock, faults } = this.#options;
     faults.onTick();
+    this.#checkHeap();
     this.#host.step({ kind: 'tick', ticks, wallMs: clock.wallMs() });
     if (node.drained) this.#onDrained?.();
+  }
+
+  #checkHeap(): void {
+    const pressure = this.#options.heap.pressure();
+    if (pressure === this.#pressure) return;
+    this.#pressure = pressure;
+    this.#options.log(`memory pressure: ${pressure}`);
+    this.#host.step({ kind: 'memory', pressure });
   }
 
   /**

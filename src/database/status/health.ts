@@ -4,6 +4,7 @@
 
 import { liarsMax, quorumOf } from '../../core/model/configuration.ts';
 import { byNumber } from '../../core/model/ids.ts';
+import type { DsysError } from '../../foundation/errors.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import { count } from '../../foundation/phrases.ts';
 import { type GroupView, groupViews } from './group-views.ts';
@@ -44,6 +45,8 @@ export interface HealthFacts extends ReachabilityFacts {
   readonly placement?: readonly (readonly string[])[] | undefined;
   /** The nodes that could not start again. One that still runs goes on with its open files. */
   readonly lostDisks?: readonly string[] | undefined;
+  /** The nodes that refused to be asked, because they accept no more clients. */
+  readonly crowded?: readonly string[] | undefined;
   /** What corrupt nodes can do, if the cluster does not tolerate them. */
   readonly warning?: string | null;
 }
@@ -75,6 +78,15 @@ export function assessHealth(facts: HealthFacts): HealthReport & { groups: Group
   const report =
     facts.partitions === 0 ? assessServers(facts, causes) : assessData(facts, groups, causes);
   return { ...report, groups };
+}
+
+/** The nodes that refused the client's connection for lack of file descriptors. */
+export function crowdedNodes(
+  answers: readonly { readonly node: string; readonly error?: DsysError }[],
+): string[] {
+  return answers
+    .filter(({ error }) => error?.details.fault === 'node-full')
+    .map(({ node }) => node);
 }
 
 /** Reads fail at a leader whose heartbeats are dropped, until another node takes over. */
@@ -146,6 +158,8 @@ function assessData(
     const why = [...causes, ...drops].join(', ') || `no ${leader} has a quorum`;
     return { health: 'unavailable', healthReason: `${what}${share(unavailable)}; ${why}` };
   }
+  if (facts.answers.some(({ isFull }) => isFull))
+    return { health: 'unavailable', healthReason: `writes to all data; ${causes.join(', ')}` };
   const problems = [...causes];
   const lacking = partitions.filter(({ isUnderReplicated }) => isUnderReplicated);
   if (causes.length === 0 && lacking.length > 0)
@@ -203,6 +217,8 @@ function ownProblem({ name, state }: Node, facts: HealthFacts): string | null {
   const { effects = [], lostDisks = [] } = facts;
   if (isDown(state)) return state === 'paused' ? state : 'down';
   if (effects.some((each) => each.kind === 'corrupt' && each.node === name)) return 'corrupt';
+  if (facts.crowded?.includes(name)) return 'at the limit of open files';
+  if (facts.answers.some(({ node, isFull }) => node === name && isFull)) return 'out of memory';
   if (state === 'unreachable' || isHidden(effects, name)) return 'unreachable';
   if (state === 'starting') return state;
   if (lostDisks.includes(name)) return 'running without a disk';

@@ -22,6 +22,7 @@ export class EngineItems implements StoredItems, UndecodedItems {
   #tombstones: number[] = [];
   #left = 0;
   #live = 0;
+  #keyBytes = 0;
 
   constructor(digest: GroupDigest) {
     this.#digest = digest;
@@ -32,8 +33,12 @@ export class EngineItems implements StoredItems, UndecodedItems {
     return this.#live;
   }
 
+  get keyBytes(): number {
+    return this.#keyBytes;
+  }
+
   add(value: Span): void {
-    this.#pack.add(value);
+    this.#keyBytes += this.#pack.add(value);
     this.#digest.addWithoutKey(checksumOf(value));
     if (isTombstone(value)) this.#tombstones.push(this.#left);
     else this.#live += 1;
@@ -93,6 +98,7 @@ export class EngineItems implements StoredItems, UndecodedItems {
     if (!this.#hasFlag(number, inDigest)) this.#digest.setKey(row.key, checksumOf(value));
     this.#setFlags(number, taken | inDigest);
     if (!isTombstone(value)) this.#live -= 1;
+    this.#keyBytes -= Buffer.byteLength(row.key);
     this.#left -= 1;
     if (this.#left === 0) this.#clear();
     return row;
@@ -130,8 +136,8 @@ class ItemPack {
     return this.#starts.length;
   }
 
-  /** Throws unless `value` is an item row with a higher key than the previous one. */
-  add({ memory, start, end }: Span): void {
+  /** Returns the size of the key. Throws unless it is an item row with a higher key than the previous one. */
+  add({ memory, start, end }: Span): number {
     const key = itemKeySpan(memory, start + valueHeadBytes);
     if (this.#lastKey !== null) {
       if (compare(this.#lastKey, key) >= 0) throw new Error('the rows are not sorted');
@@ -141,6 +147,7 @@ class ItemPack {
     this.#memory.push(memory);
     this.#starts.push(start);
     this.#ends.push(end);
+    return key.end - key.start;
   }
 
   /** Returns the number of the row, or null. */

@@ -53,7 +53,7 @@ import {
 } from './engine-items.ts';
 import { corrupt, type DiskFailure, engineError, messageOf } from './files.ts';
 import { checkFormat } from './format.ts';
-import { forEachValue, Tables } from './table-file.ts';
+import { forEachValue, type ReadProgress, Tables } from './table-file.ts';
 
 /** The part of a batch that belongs to one group. */
 export interface GroupWrite {
@@ -73,6 +73,7 @@ interface EngineOptions {
   readonly logMark: () => LogMark;
   /** If set, `load` checks the items with a value but leaves them to `item` and `items`. Only for reading. */
   readonly isLazy?: boolean;
+  readonly onRead?: ReadProgress | undefined;
 }
 
 type Level = ClassicLevel<Buffer, Buffer>;
@@ -112,7 +113,8 @@ export class StorageEngine {
 
   /** Rejects with `storage-locked` or `storage-corrupt`. The directory must exist. */
   static async open(options: EngineOptions): Promise<StorageEngine> {
-    const tables = await Tables.check(options.location, { caches: !options.isLazy }).catch(
+    const { location, isLazy, onRead } = options;
+    const tables = await Tables.check(location, { caches: !isLazy, onRead }).catch(
       (cause: unknown) => {
         throw engineError(options, cause);
       },

@@ -156,11 +156,19 @@ export class DiskFailure {
 }
 
 /** The errors of Node.js have a code, those of LevelDB only the text. */
+const noDescriptors = /too many open files/i;
 const noRoom = /ENOSPC|EDQUOT|EFBIG|No space left|Disk quota|File too large/i;
 
 export function diskError(cause: unknown): DsysError {
   if (cause instanceof DsysError) return cause;
   const why = messageOf(cause);
+  if (noDescriptors.test(why))
+    return new DsysError({
+      code: 'disk-failed',
+      message: `it reached its limit of open files: ${why}; acknowledged writes are safe`,
+      hint: advice`raise the limit with ulimit -n, then start the node again: ${dsys`start all`}`,
+      cause,
+    });
   const isFull = noRoom.test(why);
   const what = isFull ? 'the disk is full' : 'the disk reported an error';
   return new DsysError({
@@ -199,7 +207,11 @@ export function engineError(
     });
   }
   const why = messageOf(cause);
-  if (noRoom.test(why) || /\b(EIO|EROFS|EACCES|EMFILE)\b|Input\/output|denied/i.test(why)) {
+  if (
+    noRoom.test(why) ||
+    noDescriptors.test(why) ||
+    /\b(EIO|EROFS|EACCES)\b|Input\/output|denied/i.test(why)
+  ) {
     return diskError(cause);
   }
   return corrupt(directory, `${finding ?? `${location} is damaged`}: ${why}`, cause);

@@ -23,12 +23,14 @@ import { type EngineRows, type GroupWrite, StorageEngine } from './engine.ts';
 import type { LogMark } from './engine-items.ts';
 import { corrupt, DiskFailure, diskError, type Files, type LogEnd, realFiles } from './files.ts';
 import { type Scanned, scanLog } from './recovery.ts';
+import type { ReadProgress } from './table-file.ts';
 import { LogCheckpoint, Segments, segmentBytesDefault, Wal } from './wal.ts';
 
 interface FileStorageOptions {
   /** The directory of the node, which contains wal/ and state/. */
   readonly directory: string;
   readonly onWarning: (text: string) => void;
+  readonly onRead?: ReadProgress | undefined;
   readonly segmentBytes?: number;
   /** The file operations of the log, for tests. */
   readonly files?: Files;
@@ -83,6 +85,7 @@ class FileStorage implements Storage {
       directory,
       location: join(directory, 'state'),
       failure: this.#failure,
+      onRead: this.#options.onRead,
       logMark: () => this.#logMark,
     });
   }

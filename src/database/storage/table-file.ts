@@ -222,6 +222,9 @@ class VarintReader {
   }
 }
 
+/** Called after each table file that a starting node has read. */
+export type ReadProgress = (read: number, total: number) => void;
+
 const tablePattern = /^\d+\.(ldb|sst)$/;
 const suffix = '.damaged';
 
@@ -241,9 +244,16 @@ export class Tables {
   }
 
   /** Checks every table in `location`, and renames the damaged ones. `caches` speeds up `inUse`. */
-  static async check(location: string, { caches = true } = {}): Promise<Tables> {
+  static async check(
+    location: string,
+    { caches = true, onRead }: { caches?: boolean; onRead?: ReadProgress | undefined } = {},
+  ): Promise<Tables> {
     const tables = new Tables(location);
-    for (const name of await tables.#names()) await tables.#check(name, caches);
+    const names = await tables.#names();
+    for (const [at, name] of names.entries()) {
+      await tables.#check(name, caches);
+      onRead?.(at + 1, names.length);
+    }
     return tables;
   }
 

@@ -105,6 +105,8 @@ interface Domain {
   readonly name: string;
   readonly allowedKeys: ReadonlySet<string>;
   readonly onRejected: (address: string) => void;
+  /** Asked when a key is allowed. Default: always. */
+  readonly hasRoom?: (() => boolean) | undefined;
 }
 
 const domains = new Map<string, Domain>();
@@ -150,8 +152,13 @@ function replyTo(request: readonly Buffer[]): (string | Buffer)[] {
   const hasKey = String(mechanism) === 'CURVE' && key !== undefined && key.length === 32;
   const isAllowed = hasKey && domain?.allowedKeys.has(encodeZ85(key)) === true;
   if (!isAllowed) domain?.onRejected(String(address));
-  const [code, text] = isAllowed ? ['200', 'ok'] : ['400', 'unknown key'];
+  const [code, text] = isAllowed ? admit(domain) : ['400', 'unknown key'];
   return ['1.0', id ?? '', code, text, '', ''];
+}
+
+/** The status for a temporary failure, 300, would close the connection without telling the client why. */
+function admit(domain: Domain | undefined): readonly [code: string, text: string] {
+  return domain?.hasRoom?.() === false ? ['500', 'too many open files'] : ['200', 'ok'];
 }
 
 const z85Alphabet =

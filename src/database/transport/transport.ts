@@ -14,6 +14,7 @@ import {
   removeDomain,
   routingIdOf,
 } from './admission.ts';
+import { hasRoomForClient } from './descriptors.ts';
 import { PeerLinks } from './peer-link.ts';
 import {
   newServerSocket,
@@ -136,15 +137,20 @@ class ZeroMqTransport implements Transport {
   }
 
   async #addDomain(
-    audience: string,
+    audience: keyof Domains,
     allowedKeys: ReadonlySet<string>,
     events: TransportEvents,
   ): Promise<string> {
     const name = `dsys/${audience}/${this.#options.self}/${this.#instance}`;
     const onRejected = (address: string): void =>
       events.onDrop('unauthorized', `${address} has no key for the socket of ${audience}`);
+    const hasRoom = (): boolean => {
+      if (audience === 'peers' || hasRoomForClient()) return true;
+      events.onDrop('too-many-clients', 'this node is close to its limit of open files');
+      return false;
+    };
     this.#domains.push(name);
-    await addDomain({ name, allowedKeys, onRejected });
+    await addDomain({ name, allowedKeys, onRejected, hasRoom });
     return name;
   }
 

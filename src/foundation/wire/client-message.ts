@@ -192,6 +192,7 @@ const refusal = struct<Refusal>({
     'lease-gone': 17,
     'lock-held': 18,
     compacted: 19,
+    'memory-full': 20,
   }),
   effect: word({ none: 1, unknown: 2, committed: 3 }),
   message: text(4096),
@@ -272,6 +273,7 @@ const nodeStatus = struct<NodeStatus>({
   ),
   advance: optional(struct({ aheadMs: real, settled: list(group, groupsMax) })),
   pins: optional(count),
+  isFull: optional(flag),
 });
 
 const topology = struct<Topology>({

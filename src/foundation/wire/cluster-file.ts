@@ -18,6 +18,7 @@ import {
 import {
   type ClusterId,
   clusterId,
+  logIndex,
   type NodeId,
   nodeId,
   type StorageId,
@@ -262,12 +263,16 @@ function readInitialConfiguration(field: JsonField): InitialConfiguration {
   const conflicts = field.at('conflicts').ifPresent(readRules);
   const members = readMembers(field.at('members'));
   const pbft = field.at('pbft').ifPresent((keys) => readSigningKeys(keys, members));
+  const versionsAbove = field
+    .at('versionsAbove')
+    .ifPresent((each) => each.whole(1, Number.MAX_SAFE_INTEGER));
   return {
     members,
     settings: readSettings(field.at('settings')),
     featureLevel: field.at('featureLevel').whole(features.baseline, featureLevelMax),
     ...(conflicts === null ? {} : { conflicts }),
     ...(pbft === null ? {} : { pbft }),
+    ...(versionsAbove === null ? {} : { versionsAbove: logIndex(versionsAbove) }),
   };
 }
 

@@ -67,7 +67,7 @@ export const command = union<Command>({
       options: optional(struct<WriteOptions>({ fence: nullable(fence), wallMs: count })),
     },
   ],
-  merge: [2, { write: loggedTentativeWrite }],
+  merge: [2, { write: loggedTentativeWrite, keepsTtl: optional(flag) }],
   watermark: [3, { node, incarnation, index }],
   'member-started': [4, { node, storageId, incarnation, featureLevel }],
   'owner-released': [5, { node }],

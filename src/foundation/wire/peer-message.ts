@@ -155,7 +155,7 @@ const pbftMessage = union<PbftMessage>({
 
 export const peerMessage = union<PeerMessage>({
   group: [1, { group, message: raftMessage }],
-  alive: [2, { wallMs: optional(real) }],
+  alive: [2, { wallMs: optional(real), pressure: optional(word({ full: 1, critical: 2 })) }],
   forward: [3, { request, to: optional(struct<NodeProcess>({ storageId, incarnation })) }],
   forwarded: [4, { reply }],
   'propose-merge': [5, { group, writes: list(tentativeWrite, limits.journalWritesMax) }],

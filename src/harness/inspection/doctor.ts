@@ -22,11 +22,6 @@ import {
   liveProcess,
   nodeVersionFix,
 } from '../../cluster/processes/node-process.ts';
-import {
-  nodeOfCommand,
-  type RunningProgram,
-  runningPrograms,
-} from '../../cluster/processes/processes.ts';
 import { clusterList } from '../../cluster/status/probe.ts';
 import { recoverySteps } from '../../cluster/status/recovery.ts';
 import type { ClusterReport } from '../../cluster/status/report.ts';
@@ -46,6 +41,11 @@ import { clusterPaths, homeDirectory } from '../../foundation/home/home.ts';
 import { compilerCommand, compilerHint } from '../../foundation/native-code.ts';
 import { packageRoot } from '../../foundation/package.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
+import {
+  nodeOfCommand,
+  type RunningProgram,
+  runningPrograms,
+} from '../../foundation/running-programs.ts';
 import { findProgram } from '../../foundation/search-path.ts';
 import { findInstallation } from '../../simulation/postgres/installation.ts';
 import { buildLauncher } from '../servers/launcher/installation.ts';
@@ -64,6 +64,7 @@ export interface CheckResult {
 type Check = () => CheckResult | Promise<CheckResult>;
 
 const syncSlowMs = 20;
+const openFilesMin = 1024;
 const spaceMiBMin = 512;
 const loadTimeoutMs = 10_000;
 /** An open transaction that is older than this is reported as stuck. */
@@ -76,6 +77,7 @@ export async function runDoctor(): Promise<CheckResult[]> {
     'DSYS_HOME writable': homeWritable,
     'disk sync': diskSync,
     'disk space': diskSpace,
+    'open files': openFiles,
     'loopback ports': loopbackPorts,
     'zeromq loads': () => packageLoads('zeromq loads', 'zeromq'),
     'storage engine loads': () => packageLoads('storage engine loads', 'classic-level'),
@@ -105,6 +107,16 @@ export function nodeVersion(node = process.versions.node): CheckResult {
   return isSlower
     ? { ...check, fix: 'a new cluster is up to a quarter faster on Node.js 24' }
     : check;
+}
+
+/** Nodes inherit the limit of the command that starts them, and need a descriptor for each client. */
+async function openFiles(): Promise<CheckResult> {
+  const name = 'open files';
+  const { readFileLimit } = await import('../../database/transport/descriptors.ts');
+  const limit = readFileLimit();
+  const found = Number.isFinite(limit) ? `at most ${limit}` : 'unlimited';
+  if (limit >= openFilesMin) return { name, verdict: 'ok', found, fix: '' };
+  return { name, verdict: 'warn', found, fix: 'nodes accept few clients; raise it: ulimit -n' };
 }
 
 /** Only the option `postgres` of `simulate` needs these programs, so their absence is a warning. */

@@ -9,6 +9,9 @@ import type { Output } from './output.ts';
 const controller = new AbortController();
 let cleaningUp = 0;
 
+/** Node.js cannot tell that `nohup` has started it, so a command that should survive a logout sets this. */
+export const hangUps = { areIgnored: false };
+
 /**
  * Runs work that watches `signal` and cleans up when it aborts. For an HTTP request, that happens when the
  * caller disconnects.

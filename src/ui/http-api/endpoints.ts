@@ -25,6 +25,8 @@ export interface CommandLine {
   readonly value: Uint8Array | undefined;
   /** True if the command prints a line for each event, and runs until the caller disconnects. */
   readonly isStream: boolean;
+  /** Set for a command that changes nothing. It ends when this aborts. */
+  readonly callerGone?: AbortSignal;
 }
 
 const reads = 'status wait faults get scan conflicts locks watch events logs explain check'.split(

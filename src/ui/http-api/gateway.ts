@@ -6,7 +6,7 @@
 //                 └─ up, kill, split, status, …    ─► in a process of its own
 
 import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
+import { addAbortListener, once } from 'node:events';
 import { join } from 'node:path';
 import { spawnReaper } from '../../cluster/processes/child-process.ts';
 import { ServedCluster } from '../../cluster/served-cluster.ts';
@@ -64,7 +64,7 @@ export class Gateway {
   }
 
   /**
-   * Runs a command to its end, even if the caller disconnects, because a half-done change is worse than an
+   * Runs a command. A change goes on if the caller disconnects, because a half-done change is worse than an
    * unreported one.
    */
   async run(line: CommandLine): Promise<Outcome> {
@@ -117,7 +117,8 @@ export class Gateway {
   async #execute(line: CommandLine, stream?: ResponseStream): Promise<DataResult> {
     try {
       const { command, flags } = await this.#parse(line);
-      const served = { cluster: await this.#cluster.open(), value: line.value, stream, checkSize };
+      const cluster = { ...(await this.#cluster.open()), signal: line.callerGone };
+      const served = { cluster, value: line.value, stream, checkSize };
       const output = standardOutput({ json: true, quiet: false }, (text) => stream?.write(text));
       const input = { args: line.args, flags, output, served };
       return command.withUsableHint(await command.execute(input).catch(failed));
@@ -139,6 +140,7 @@ export class Gateway {
 
   async #collect(line: CommandLine): Promise<Outcome> {
     const child = this.#spawn(line);
+    using _ = line.callerGone && addAbortListener(line.callerGone, () => interrupt(child));
     const [chunks, [exitCode]] = await Promise.all([child.stdout.toArray(), once(child, 'close')]);
     if (chunks.length > 0)
       return { exitCode: exitCode ?? exitCodes.bug, output: Buffer.concat(chunks) };

@@ -20,6 +20,7 @@ export interface KeyRequest {
   readonly query: Fields;
   readonly headers: IncomingHttpHeaders;
   readonly body: Uint8Array;
+  readonly callerGone: AbortSignal;
 }
 
 /** The fields of a result that become headers or the body. */
@@ -53,13 +54,14 @@ export class KeyRoutes {
   }
 
   async answer(request: KeyRequest): Promise<Reply> {
-    const { method, query, headers, body } = request;
+    const { method, query, headers, body, callerGone } = request;
     const fields: Fields = { ...query, key: keyOf(request) };
     const line = commandLineOf(this.#endpoints[method], fields);
     const condition = parseCondition(headers);
     if (method !== 'PUT' && body.length > 0)
       throw usage(`${method} takes no body`, 'put parameters into the query');
-    if (line.verb === 'get') return readReply(await this.#gateway.execute(line), condition);
+    if (line.verb === 'get')
+      return readReply(await this.#gateway.execute({ ...line, callerGone }), condition);
     if ('content-range' in headers)
       throw usage('a part of a value cannot be written', 'send the whole value');
     // A tag that is empty or `null` matches nothing, so the write would be unconditional.

@@ -1,8 +1,9 @@
 // Sends the responses of the HTTP API. A caller that stops reading is disconnected, so that its response does
 // not stay in memory.
 
-import { once } from 'node:events';
+import { once, setMaxListeners } from 'node:events';
 import type { OutgoingHttpHeaders, ServerResponse } from 'node:http';
+import type { Socket } from 'node:net';
 import { jsonObjectIn } from '../../foundation/atomic-files.ts';
 import { type DsysError, type ErrorCode, exitCodes } from '../../foundation/errors.ts';
 import { isObject } from '../../foundation/input/arguments.ts';
@@ -78,6 +79,19 @@ export async function send(
   // were closed now.
   if (request.complete) response.end();
   else request.once('end', () => response.end()).resume();
+}
+
+const closings = new WeakMap<Socket, AbortSignal>();
+
+/** Aborts when the connection closes. Its requests share the signal, because creating one is slow. */
+export function callerGone(socket: Socket): AbortSignal {
+  const known = closings.get(socket);
+  if (known !== undefined) return known;
+  const closing = new AbortController();
+  setMaxListeners(0, closing.signal);
+  if (socket.once('close', () => closing.abort()).destroyed) closing.abort();
+  closings.set(socket, closing.signal);
+  return closing.signal;
 }
 
 export function openStream(response: ServerResponse): ResponseStream & Disposable {

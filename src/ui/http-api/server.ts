@@ -22,7 +22,7 @@ import {
   readJson,
 } from './local-server.ts';
 import { openApiOf } from './open-api.ts';
-import { openStream, type Reply, refusal, replyOf, send } from './responses.ts';
+import { callerGone, openStream, type Reply, refusal, replyOf, send } from './responses.ts';
 
 /**
  * The maximum size of a request body. It fits the largest value even if JSON escapes every byte as `\u0000`.
@@ -130,6 +130,7 @@ class Router {
       query: parseQuery(query),
       headers,
       body,
+      callerGone: callerGone(request.socket),
     });
   }
 
@@ -158,7 +159,8 @@ class Router {
     if (body !== undefined && query !== '')
       throw usage('the request has both a query and a body', 'use one of them');
     const line = commandLineOf(endpoint, body === undefined ? parseQuery(query) : body);
-    if (!line.isStream) return replyOf(await this.#gateway.run(line));
+    const read = endpoint.isRead && { callerGone: callerGone(request.socket) };
+    if (!line.isStream) return replyOf(await this.#gateway.run({ ...line, ...read }));
     using stream = openStream(response);
     if (request.method === 'HEAD') stream.begin();
     else if (!stream.signal.aborted) await this.#gateway.stream(line, stream);

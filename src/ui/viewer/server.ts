@@ -29,6 +29,7 @@ import {
   listenLocally,
   readJson,
 } from '../http-api/local-server.ts';
+import { callerGone } from '../http-api/responses.ts';
 import { type Chunk, History } from './history.ts';
 
 export interface ViewerSource {
@@ -157,7 +158,9 @@ async function runAction(
   { run }: ViewerSource,
 ): Promise<void> {
   if (run === null) return refuse(response, 409, 'this run is over and cannot be changed');
-  const { exitCode, output } = await run(parseCommand(await readJson(request, bodyBytesMax)));
+  const { exitCode, output } = await run(
+    parseCommand(await readJson(request, bodyBytesMax), request),
+  );
   sendResult(response, { exitCode, json: JSON.parse(String(output)) });
 }
 
@@ -229,7 +232,7 @@ export async function streamHistory(options: {
 }
 
 /** Accepts the commands of the HTTP API, except those that never end or that write to a directory. */
-function parseCommand(words: unknown): CommandLine {
+function parseCommand(words: unknown, { socket }: IncomingMessage): CommandLine {
   if (!isTexts(words)) throw refused('expected a list of words');
   const [verb = '', ...rest] = words;
   const endpoint = readEndpoints().get(verb);
@@ -238,7 +241,7 @@ function parseCommand(words: unknown): CommandLine {
   const line = commandLineOf(endpoint, fields);
   if (line.isStream || 'artifacts' in fields)
     throw refused(`the page cannot run ${verb} in this way`);
-  return line;
+  return endpoint.isRead ? { ...line, callerGone: callerGone(socket) } : line;
 }
 
 function parseKeyQuery(body: unknown): KeyQuery {

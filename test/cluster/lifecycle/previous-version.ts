@@ -11,7 +11,7 @@ const copied = ['bin', 'package.json', 'src', 'tsconfig.json', 'commands', 'temp
 
 /** The differences of an old build: the file below src, the old text, and the current text. */
 const older: readonly (readonly [string, string, string])[] = [
-  ['core/model/control-row.ts', ': features.largeTransactions;', ': features.elasticity;'],
+  ['core/model/control-row.ts', ': features.mergedExpiry;', ': features.elasticity;'],
   ['foundation/wire/peer-message.ts', 'transaction: [15,', 'transaction: [1015,'],
   ['foundation/wire/client-message.ts', 'transact: [15,', 'transact: [1015,'],
   ['foundation/wire/client-message.ts', "'lease-begin': [17,", "'lease-begin': [1017,"],

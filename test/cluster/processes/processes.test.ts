@@ -17,11 +17,9 @@ import {
 import {
   isFormerStartTime,
   nodeArguments,
-  nodeOfCommand,
   type PidRecord,
   parseProcStat,
   parsePs,
-  processCommand,
   processFacts,
   readLastAction,
   readPidRecord,
@@ -31,6 +29,7 @@ import {
 } from '../../../src/cluster/processes/processes.ts';
 import { clusterPaths, type NodePaths, nodePaths } from '../../../src/foundation/home/home.ts';
 import { ownEnvironment } from '../../../src/foundation/package.ts';
+import { nodeOfCommand, processCommand } from '../../../src/foundation/running-programs.ts';
 
 let directory: string;
 let child: ChildProcess;

@@ -42,3 +42,12 @@ test('A request that a client may not send is not ordered for another node eithe
   node.step({ kind: 'message', from: nodeId('b'), message: { kind: 'pbft', message: relay } });
   expect(node.view().waiting).toBe(0);
 });
+
+test('A node with a full heap refuses a put, but does not claim that no other node orders it', () => {
+  const node = newNode(nodeId('a'));
+  node.step({ kind: 'memory', pressure: 'full' });
+  node.step({ kind: 'request', connection: connectionId('c'), request: writeIssued(0) });
+  const refusal = { reason: 'memory-full', effect: 'unknown' };
+  expect(node.takeReady().replies).toMatchObject([{ reply: { result: { refusal } } }]);
+  expect([node.view().waiting, node.status().isFull]).toEqual([0, true]);
+});

@@ -4,7 +4,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { execa } from 'execa';
 import { describe, expect, it, vi } from 'vitest';
-import { runningPrograms } from '../../../src/cluster/processes/processes.ts';
+import { runningPrograms } from '../../../src/foundation/running-programs.ts';
 import { startCluster } from '../../../src/harness/testing/testing.ts';
 import { connectUnrecorded } from './unrecorded-client.ts';
 

@@ -20,6 +20,9 @@ const silenceMsMax = 500;
  */
 const bytesPerMs = 10_000;
 
+/** How long a client keeps away from a node that accepts no more clients. */
+const nodeFullMs = 2000;
+
 interface PoolEvents {
   onUp(node: NodeId): void;
   onDown(node: NodeId, unsent: readonly Attempt[], lost: readonly Attempt[]): void;
@@ -107,7 +110,7 @@ export class ConnectionPool {
 
   reachabilityOf(node: NodeId): Reachability {
     if (!this.knows(node)) return 'down';
-    const connection = this.#connections.get(node);
+    const connection = this.#current(node);
     if (connection === undefined) return 'fresh';
     if (connection.fault !== null) return 'down';
     const { platform } = this.#options;
@@ -130,7 +133,7 @@ export class ConnectionPool {
 
   /** The connection to a known node, which is opened if there is none. */
   connection(node: NodeId): NodeConnection {
-    return this.#connections.get(node) ?? this.#open(node);
+    return this.#current(node) ?? this.#open(node);
   }
 
   faults(nodes: readonly NodeId[]): NodeFaults {
@@ -144,6 +147,19 @@ export class ConnectionPool {
   async close(): Promise<void> {
     const connections = [...this.#connections.values(), ...this.#leaving];
     await Promise.all(connections.map((connection) => connection.close()));
+  }
+
+  /**
+   * Forgets a connection that a full node refused a while ago, so that the next call tries again. If idle
+   * clients tried by themselves, their attempts would take the node's last descriptors.
+   */
+  #current(node: NodeId): NodeConnection | undefined {
+    const connection = this.#connections.get(node);
+    if (connection?.fault !== 'node-full') return connection;
+    if (this.#options.platform.nowMs() - connection.heardAt < nodeFullMs) return connection;
+    this.#connections.delete(node);
+    void connection.close();
+    return undefined;
   }
 
   #disconnect(node: NodeId, when: 'now' | 'when answered'): void {

@@ -205,7 +205,7 @@ export function noNodeResponds(call: Call, faults: NodeFaults): DsysError {
     if (permanent === undefined) continue;
     const { code, reason, hint } = permanent;
     const message = `${node} at ${address} ${reason}`;
-    return failureOf(call, { code, message, hint, details: { node, address } });
+    return failureOf(call, { code, message, hint, details: { node, address, fault } });
   }
   if (call.via !== null)
     return failureOf(call, {
@@ -236,6 +236,11 @@ const permanentFaults: Readonly<
     reason:
       'does not have the key that cluster.json lists for it; another program may be listening',
     hint: advice`find out what listens there: ${dsys`doctor`}`,
+  },
+  'node-full': {
+    code: 'overloaded',
+    reason: 'accepts no more clients, because it is close to its limit of open files',
+    hint: 'close clients that you no longer need, or restart the nodes with a higher limit: ulimit -n',
   },
   'no-sockets': {
     code: 'overloaded',
@@ -272,6 +277,7 @@ export function aborted(call: Call): DsysError {
 
 const codes: Readonly<Partial<Record<Refusal['reason'], ErrorCode>>> = {
   overloaded: 'overloaded',
+  'memory-full': 'memory-full',
   'condition-failed': 'condition-failed',
   'not-a-number': 'not-a-number',
   'session-expired': 'session-expired',
@@ -291,6 +297,7 @@ const codes: Readonly<Partial<Record<Refusal['reason'], ErrorCode>>> = {
 
 const hints: Readonly<Partial<Record<Refusal['reason'], Advice>>> = {
   overloaded: 'nothing was changed: send fewer requests at once, or try again later',
+  'memory-full': advice`delete keys, or give the nodes a larger heap: NODE_OPTIONS=--max-old-space-size=MEGABYTES ${dsys`restart all`}`,
   'condition-failed': 'read the key again and decide with its new version',
   'not-a-number': advice`the value and the sum must be integers within ±(2^53 - 1); see ${dsys`get`}`,
   invalid: 'correct the request',

@@ -248,7 +248,8 @@ export class NodeConnection {
    */
   #onDown(fault: ConnectionFault): void {
     const wasDown = this.#fault !== null;
-    if (!wasDown || isPermanent(fault)) this.#fault = fault;
+    if (!wasDown || isPermanent(fault) || fault === 'node-full') this.#fault = fault;
+    if (fault === 'node-full') this.#heardAt = this.#platform.nowMs();
     this.#isUp = false;
     this.#owesResponses = false;
     if (wasDown && !this.isAwaited && this.#inFlight.size === 0) return;

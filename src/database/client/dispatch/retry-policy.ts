@@ -69,6 +69,7 @@ export function decideRetry(attempt: RefusedAttempt): RetryDecision {
         return { kind: 'rename', issueAfter: refusal.issueAfter };
       return fail(refused(call, { ...refusal, effect: 'unknown' }));
     case 'invalid':
+    case 'memory-full':
     case 'clock-ahead':
     case 'member-exists':
     case 'member-unknown':

@@ -63,7 +63,12 @@ export class Watch implements Changes {
       throw invalid('watch a key or a prefix, not both');
     if (key !== undefined) checkKey(key);
     if (signal?.aborted) this.#fail(interrupted());
-    else if (signal !== undefined) onAbort(signal, () => this.#fail(interrupted()));
+    // The caller's signal may outlive many watches, and must not keep them in memory.
+    else if (signal !== undefined)
+      onAbort(
+        this.#abort.signal,
+        onAbort(signal, () => this.#fail(interrupted())),
+      );
     this.ready = this.#start();
     // The caller gets the error when it reads the next change.
     this.ready.catch((error: unknown) => this.#fail(error));

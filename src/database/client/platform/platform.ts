@@ -19,6 +19,8 @@ export type ConnectionFault =
   | 'wrong-node'
   /** The node speaks another version of the protocol. */
   | 'protocol-mismatch'
+  /** The node has too many open files to accept another client. This socket does not try again. */
+  | 'node-full'
   /** This process has too many open files. */
   | 'no-sockets';
 

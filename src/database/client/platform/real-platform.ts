@@ -42,6 +42,9 @@ const pausedMs = 5000;
 /** A connection is opened only if this many file descriptors are free. It uses about five of them. */
 const filesPerConnection = 16;
 
+/** See transport/admission.ts. */
+const nodeFullStatus = 500;
+
 export async function loadPlatform(): Promise<ClientPlatform> {
   return {
     nowMs: monotonicMs,
@@ -132,6 +135,7 @@ export class ZeroMqSocket implements ClientSocket {
   #connectedAt = 0;
   /** True if the node accepted the connection but sent nothing. It may be paused, so this is not an error. */
   #isSilent = false;
+  #isDisconnected = false;
 
   constructor(dealer: Dealer, address: string, events: SocketEvents) {
     this.#dealer = dealer;
@@ -146,7 +150,10 @@ export class ZeroMqSocket implements ClientSocket {
     // Nothing is listening at the address.
     dealer.events.on('close', () => this.#onRefused());
     dealer.events.on('connect:retry', () => this.#onDown('unreachable'));
-    dealer.events.on('handshake:error:auth', () => this.#onDown('key-refused'));
+    dealer.events.on('handshake:error:auth', ({ error }) => {
+      if (error.status === nodeFullStatus) this.#onNodeFull(address);
+      else this.#onDown('key-refused');
+    });
     dealer.events.on('handshake:error:protocol', () => this.#onDown('wrong-node'));
     dealer.events.on('handshake:error:other', () => this.#onHandshakeFailure());
     dealer.connect(address);
@@ -191,7 +198,16 @@ export class ZeroMqSocket implements ClientSocket {
   }
 
   #onDown(fault: Parameters<SocketEvents['onDown']>[0]): void {
-    if (!this.#dealer.closed && !this.#isSilent) this.#events.onDown(fault);
+    if (!this.#dealer.closed && !this.#isSilent && !this.#isDisconnected)
+      this.#events.onDown(fault);
+  }
+
+  /** After a refusal, ZeroMQ may reconnect at once, which would keep the node busy. */
+  #onNodeFull(address: string): void {
+    if (this.#dealer.closed || this.#isDisconnected) return;
+    this.#onDown('node-full');
+    this.#isDisconnected = true;
+    this.#dealer.disconnect(address);
   }
 
   #onRefused(): void {

@@ -196,7 +196,9 @@ export function checkMerges(
   references.onApplied((applied) => {
     const { group, index, command, result } = applied;
     if ('purged' in result && result.purged > 0) purgedAt.set(group, index);
+    if (command.kind === 'expire') checkSurvivors(applied, command.key);
     if (command.kind !== 'merge' || result.kind === 'locked') return;
+    if (command.keepsTtl) checkTtl(applied, command.write);
     const isNew = mergedOnce.isFirst(group, command.write.dot, index);
     if (policyOf(rules, command.write.key) === 'siblings')
       checkSiblings(
@@ -271,6 +273,32 @@ function checkSiblings(applied: Applied, write: TentativeWrite, isFirst: boolean
   throw new Violation('siblings', `${facts} index ${index}, expected ${expected || 'none'}`, {
     group,
   });
+}
+
+/** A value that survives a merge keeps its TTL, and no other value gets it. An increment is no new value. */
+function checkTtl(
+  { group, index, before, expiresAt, partition }: Applied,
+  write: TentativeWrite,
+): void {
+  const row = partition.read(write.key);
+  if (before === null || row === null || expiresAt === undefined) return;
+  const expiring = dotName(dotOf(before));
+  const names = versionsOf(row).map(dotName);
+  const survives = write.delta !== undefined || names.includes(expiring);
+  const isFirst = write.delta !== undefined || names[0] === expiring;
+  const found = partition.stored(row).expiresAt;
+  if (survives ? isFirst && found === expiresAt : found === undefined) return;
+  const facts = `group ${group}: the merge at index ${index} has changed which value of ${write.key} expires`;
+  throw new Violation('expiry', facts, { group });
+}
+
+/** An expiry leaves the siblings of the value, which were written without a TTL. */
+function checkSurvivors({ group, index, before, partition }: Applied, key: string): void {
+  const left = versionsOf(partition.read(key)).map(dotName);
+  const lost = before?.siblings?.find(({ dot }) => !left.includes(dotName(dot)));
+  if (lost === undefined) return;
+  const facts = `group ${group}: the expiry at index ${index} removed ${dotName(lost.dot)} of ${key}`;
+  throw new Violation('expiry', facts, { group });
 }
 
 function checkWinner({ group, index, partition }: Applied, write: TentativeWrite): void {

@@ -37,6 +37,8 @@ export interface Applied {
   readonly changes: readonly Change[];
   /** The key's row before a write, merge or expiry was applied. */
   readonly before: KeyRow | null;
+  /** When the value of that row was to expire. */
+  readonly expiresAt?: number | undefined;
   /** The transactions that locked each key before the entry. */
   readonly lockedBy: ReadonlyMap<string, ReadonlySet<string>>;
 }
@@ -148,6 +150,7 @@ export class References {
     const lockedBy = locksIn(partition);
     const key = keyOf(command);
     const before = key === null ? null : partition.read(key);
+    const expiresAt = before === null ? undefined : partition.stored(before).expiresAt;
     const result = partition.apply({ index, term }, command);
     if (result.kind === 'locked') reference.locked.add(index);
     const changes = this.changesBetween(group, logIndex(index - 1), index) ?? [];
@@ -165,6 +168,7 @@ export class References {
       result,
       partition,
       before,
+      expiresAt,
       changes,
       lockedBy,
     };

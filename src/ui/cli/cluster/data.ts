@@ -38,6 +38,7 @@ interface CallOptions {
   readonly timeoutMs?: number;
   readonly via?: string;
   readonly fence?: Fence;
+  readonly signal?: AbortSignal;
 }
 
 interface Measured<Result> {
@@ -57,7 +58,8 @@ export async function runOperation<Result>(
   const via = flags.via === undefined ? {} : { via: expectNode(flags.via, cluster.nodes) };
   const timeoutMs = flags.timeout === undefined ? {} : { timeoutMs: flags.timeout };
   const fence = flags.fence === undefined ? {} : { fence: flags.fence };
-  const options = { consistency: flags.consistency, ...timeoutMs, ...via, ...fence };
+  const signal = cluster.signal && { signal: cluster.signal };
+  const options = { consistency: flags.consistency, ...timeoutMs, ...via, ...fence, ...signal };
   const replicas = Math.min(cluster.file.settings.replicationFactor, cluster.nodes.length);
   const began = Date.now();
   try {

@@ -1,10 +1,11 @@
 // Shared by `dsys lock` and `dsys elect`: takes a lock, runs a command or waits for Ctrl-C, and releases it.
 
 import { withConnection } from '../../../cluster/connection.ts';
+import { hasTerminal, runWithLock } from '../../../cluster/processes/run-with-lock.ts';
 import type { Lock, Office } from '../../../database/client/api.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import type { ServedRequest } from '../command.ts';
-import { interruptible, untilAborted } from '../interrupt.ts';
+import { hangUps, interruptible, untilAborted } from '../interrupt.ts';
 import { type CommandResult, noOutput, type Output } from '../output.ts';
 import { openForWriting } from './attached.ts';
 
@@ -24,6 +25,7 @@ export interface HoldRequest {
 
 export async function holdLock(request: HoldRequest): Promise<CommandResult> {
   const { lock: name, candidate, flags, output, served } = request;
+  if (request.command.length > 0 && !hasTerminal) hangUps.areIgnored = true;
   const cluster = served?.cluster ?? (await openForWriting(flags.name, output));
   const hold = (signal: AbortSignal) =>
     withConnection(cluster, async (db) => {
@@ -56,7 +58,6 @@ async function useLock(
     if (lock.lost.aborted) throw lock.lost.reason;
     throw new DsysError({ code: 'interrupted', message: `released ${name}` });
   }
-  const { runWithLock } = await import('../../../cluster/processes/run-with-lock.ts');
   const stdoutToStderr = output.json;
   const exitCode = await runWithLock({ lock, command, signal, stdoutToStderr });
   if (!output.json) {
