@@ -84,6 +84,9 @@ const values = [
 const withService = (db: unknown) => ({ services: { db, a: { command: 'a' } } });
 const valuesFor = (key: string) => {
   if (key === 'stopSignal') return [...values, ...signalNames, 'SIGNOTHING'];
+  // A schema cannot check that these name a port or a service of the same file.
+  if (key === 'sockets')
+    return [...scalars, [], {}, ['a'], ...['a', 1, ['a'], { a: 1 }].map((client) => ({ client }))];
   return key === 'dependsOn' ? [null, 'a', [], ['a'], {}, [['a']]] : values;
 };
 
