@@ -1,5 +1,5 @@
 // Clusters that released versions have stored open with this one, whole. The archives were written by
-// `dsys up --nodes 3 --partitions 4`, some writes, and `dsys down` of the commit that they are named after.
+// `dsys up --nodes 3 --partitions 4`, some writes, and `dsys down` of the commit or format that they are named after.
 
 import { execFileSync } from 'node:child_process';
 import { Redis } from 'ioredis';
@@ -54,6 +54,19 @@ describe.each(ways)('%s', (way) => {
     ).toEqual(values);
     expect((await lab.run(['put', 'user:1', 'new', ...patiently])).code).toBe(0);
     expect((await lab.run(['wait', '--for', 'converged', ...patiently])).code).toBe(0);
+  });
+
+  // `first` was written with a TTL of an hour, and then got a sibling. 528c38f removed the TTL at that point.
+  test.each([
+    ['528c38f', 'second\nfirst\n'],
+    ['merged-expiry', 'second'],
+  ])('the cluster of %s, with labels and concurrent values', async (archive, cart) => {
+    await open(archive, way);
+    await lab.succeed(['advance', '2h', ...patiently]);
+    const read = async (key: string) => (await lab.succeed(['get', key, ...patiently])).stdout;
+    for (const [key, value] of Object.entries({ ...stored, cart }))
+      expect(await read(key)).toBe(value);
+    await lab.succeed(['wait', '--for', 'converged', ...patiently]);
   });
 
   test('the cluster of d06040a, with a Redis collection of each type', async () => {

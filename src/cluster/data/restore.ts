@@ -3,6 +3,7 @@
 // belongs to the whole old cluster or to the whole new one.
 
 import { dirname } from 'node:path';
+import { type LogIndex, logIndex } from '../../core/model/ids.ts';
 import { can, expectCapability } from '../../database/client/capabilities.ts';
 import { syncAll, syncTree } from '../../foundation/atomic-files.ts';
 import { type Advice, advice, DsysError, dsys } from '../../foundation/errors.ts';
@@ -33,7 +34,7 @@ import {
 } from '../wait-until.ts';
 import { writeEntries } from './bulk-writer.ts';
 import { rulesOfCluster, rulesOfSettings } from './entry.ts';
-import { startLogsAfter, versionAboveAllEarlier } from './first-version.ts';
+import { assertHigherVersions, startLogs, versionAboveAllEarlier } from './first-version.ts';
 import type { Loss } from './formats.ts';
 import { type DataWarning, Remarks, refuseLosses } from './remarks.ts';
 import { expectSnapshot } from './snapshot.ts';
@@ -106,7 +107,7 @@ export async function restoreSnapshot(plan: RestorePlan, how: Restoration): Prom
     const reaper = reapOnExit({ root: scratch.path });
     try {
       const startedAt = monotonicMs();
-      const versionsAbove = plan.bumpsVersions ? versionAboveAllEarlier() : 0;
+      const versionsAbove = plan.bumpsVersions ? versionAboveAllEarlier() : logIndex(0);
       const started = await startEmpty(plan, { ...how, home: scratch.path, versionsAbove });
       const cluster = readCluster(clusterPaths(plan.name, scratch.path));
       const written = await fill(cluster, plan, how);
@@ -130,20 +131,20 @@ async function prepareToReplace(paths: ClusterPaths): Promise<void> {
 
 /** Starts the new cluster in `home`. It gets its final ports at once, because etcd cannot change them. */
 async function startEmpty(
-  { name, header, bumpsVersions }: RestorePlan,
+  { name, header }: RestorePlan,
   {
     progress,
     versionsAbove,
     ...given
-  }: Restoration & { readonly home: string; readonly versionsAbove: number },
+  }: Restoration & { readonly home: string; readonly versionsAbove: LogIndex },
 ): Promise<UpPlan> {
   const { settings } = header;
-  const prepare = (cluster: Cluster) => startLogsAfter(cluster, versionsAbove);
-  const options: UpOptions = { ...given, wait: 'ready', ...(bumpsVersions && { prepare }) };
+  const options: UpOptions = { ...given, wait: 'ready', prepare: startLogs };
   const again = async () => {
     const ports = [portOf(name), header.basePort];
     const basePort = given.basePort ?? (await firstFree(ports, nodesOf(settings), name));
-    return planCreate(name, { ...settings, ...(basePort && { basePort }) }, options);
+    const plan = await planCreate(name, { ...settings, ...(basePort && { basePort }) }, options);
+    return { ...plan, create: plan.create && { ...plan.create, versionsAbove } };
   };
   return (await executePlan(await again(), { options, progress, again })).plan;
 }
@@ -157,10 +158,13 @@ async function fill(
   const to = { ...rulesOfCluster(cluster), partitions: cluster.file.settings.partitions };
   const remarks = new Remarks();
   const writing = { keys: header.keys, remarks, progress, signal: limit.signal };
-  const keys = await withConnection(cluster, (db) =>
-    writeEntries(readEntries(path), { ...to, db }, writing),
-  ).catch((cause: unknown) => {
-    if (!(cause instanceof DsysError) || cause.code === 'interrupted') throw cause;
+  const keys = await withConnection(cluster, async (db) => {
+    const written = await writeEntries(readEntries(path), { ...to, db }, writing);
+    await assertHigherVersions(cluster, db);
+    return written;
+  }).catch((cause: unknown) => {
+    if (!(cause instanceof DsysError) || ['interrupted', 'unsupported'].includes(cause.code))
+      throw cause;
     // The error's own hint would be about nodes that no longer exist when the user reads it.
     const hint = advice`repeat the command; ${dsys`doctor`} checks the free disk space`;
     throw cause.with({ hint });

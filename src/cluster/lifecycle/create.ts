@@ -7,7 +7,7 @@ import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { basename, dirname } from 'node:path';
 import type { ConsensusName } from '../../core/model/configuration.ts';
 import type { ConflictRules, Leaders, Member } from '../../core/model/control-row.ts';
-import { clusterId, nodeId, storageId } from '../../core/model/ids.ts';
+import { clusterId, type LogIndex, nodeId, storageId } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
 import type { EtcdCluster } from '../../database/etcd/members.ts';
 import { syncAll, syncTree, writeFileDurably } from '../../foundation/atomic-files.ts';
@@ -56,6 +56,8 @@ export interface NewCluster {
   /** All labels except the zone. The values of a list are assigned in turn. */
   readonly labels?: Labels;
   readonly conflicts?: ConflictRules;
+  /** Default 0. */
+  readonly versionsAbove?: LogIndex;
   /** With `etcd`, the nodes are etcd servers. Default: dsys. */
   readonly engine?: EngineName;
   /** Set if the nodes are a user's own servers. */
@@ -184,6 +186,7 @@ async function fillDirectory(plan: NewCluster): Promise<Cluster> {
   const signingKeys = () => members.map(({ node }) => [node, signingKeyIn(paths, node)]);
   const created = newClusterFile(facts, {
     ...(plan.conflicts && { conflicts: plan.conflicts }),
+    ...(plan.versionsAbove && { versionsAbove: plan.versionsAbove }),
     ...(plan.consensus === 'pbft' && { pbft: Object.fromEntries(signingKeys()) }),
   });
   const file = plan.engine === 'etcd' ? { ...created, etcd } : created;

@@ -26,7 +26,7 @@ import type { Replica } from './replica.ts';
 
 interface Peer {
   connected: boolean;
-  process: NodeProcess | null;
+  upAs: NodeProcess | null;
   silentTicks: number;
   /** Silent for at least `silenceTicks`. */
   isSilent: boolean;
@@ -79,7 +79,7 @@ export class Liveness {
 
   /** The last process of the peer that was up; null if there has been none. */
   processOf(node: NodeId): NodeProcess | null {
-    return this.#peers.get(node)?.process ?? null;
+    return this.#peers.get(node)?.upAs ?? null;
   }
 
   silentTicks(node: NodeId): number {
@@ -102,13 +102,13 @@ export class Liveness {
   }
 
   /** Returns true when the peer has restarted since its last connection, and so leads no group. */
-  up(node: NodeId, process: NodeProcess): boolean {
+  up(node: NodeId, upAs: NodeProcess): boolean {
     const peer = this.#peers.get(node);
     if (!peer) return false;
-    const restarted = peer.process !== null && !isSameProcess(peer.process, process);
+    const restarted = peer.upAs !== null && !isSameProcess(peer.upAs, upAs);
     if (restarted) peer.wellTicks = 0;
     peer.connected = true;
-    peer.process = process;
+    peer.upAs = upAs;
     peer.silentTicks = 0;
     peer.isSilent = false;
     return restarted;
@@ -140,7 +140,7 @@ export class Liveness {
 function newPeer(): Peer {
   return {
     connected: false,
-    process: null,
+    upAs: null,
     silentTicks: 0,
     isSilent: false,
     wellTicks: 0,

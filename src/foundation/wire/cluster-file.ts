@@ -103,12 +103,14 @@ const hint = [
 
 export function newClusterFile(
   file: Omit<ClusterFile, 'schema' | 'birth' | 'removed'>,
-  { conflicts = {}, pbft }: Pick<InitialConfiguration, 'conflicts' | 'pbft'> = {},
+  {
+    conflicts = {},
+    ...others
+  }: Pick<InitialConfiguration, 'conflicts' | 'pbft' | 'versionsAbove'> = {},
 ): ClusterFile {
   const { members, settings } = file;
   const rules = Object.keys(conflicts).length === 0 ? {} : { conflicts };
-  const keys = pbft === undefined ? {} : { pbft };
-  const birth = { members, settings, featureLevel: featureLevelOfThisBuild, ...rules, ...keys };
+  const birth = { members, settings, featureLevel: featureLevelOfThisBuild, ...rules, ...others };
   return { schema: 1, ...file, birth, removed: [] };
 }
 
