@@ -35,7 +35,10 @@ export async function runToItsEnd<Result>(
   try {
     result = await current.run(work, callback);
   } finally {
-    if (--callbacks === 0) stopHooks();
+    if (--callbacks === 0) {
+      stopHooks();
+      current.disable();
+    }
     unawaited = [...work].filter(([, { waiters }]) => waiters === 0);
     work.clear();
   }
