@@ -2,7 +2,8 @@
 
 import { kindOf } from '../src/cluster/cluster.ts';
 import { deleteKeys } from '../src/cluster/data/delete-keys.ts';
-import { advice, type DsysError, dsys, usageError } from '../src/foundation/errors.ts';
+import { looksLikePattern, notAPattern } from '../src/cluster/data/wildcards.ts';
+import { advice, dsys, usageError } from '../src/foundation/errors.ts';
 import { count } from '../src/foundation/phrases.ts';
 import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
 import { presentWrite, runOperation, tryToRead } from '../src/ui/cli/cluster/data.ts';
@@ -11,9 +12,6 @@ import { dataFlags, fenceFlag, ifVersionFlag, yesFlag } from '../src/ui/cli/flag
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
 import { printable } from '../src/ui/terminal/text.ts';
-
-/** Users of Redis and of shells expect `user:*` to be a pattern. */
-const pattern = /^[^*]+\*$/;
 
 export default class Del extends DsysCommand<typeof Del> {
   static override summary = 'delete a key, or all keys with a prefix';
@@ -57,8 +55,9 @@ async function deleteOne(
   const condition = flags['if-version'] === undefined ? {} : { ifVersion: flags['if-version'] };
   // The response to a delete does not say whether the key existed. Only a key that looks like a pattern is
   // read first, because a read also appears in recordings, and uses up a fault that counts requests.
-  if (served === undefined && pattern.test(key) && (await tryToRead(key, flags))?.found === false)
-    throw notAPattern(key, 'no key has this name');
+  const isSuspect = looksLikePattern(key) && flags['if-version'] === undefined;
+  if (isSuspect && (await tryToRead(key, flags, served?.cluster))?.found === false)
+    throw notAPattern(key, 'name');
   return presentWrite({ key, flags, output, served }, (db, options) =>
     db.del(key, { ...options, ...condition }),
   );
@@ -81,17 +80,10 @@ async function deleteMany(
     (db, options) => deleteKeys(db, { ...options, prefix }),
     cluster,
   );
-  if (keys === 0 && pattern.test(prefix)) throw notAPattern(prefix, 'no key has this prefix');
+  if (keys === 0 && looksLikePattern(prefix)) throw notAPattern(prefix, 'prefix');
   return {
     json: { outcome: 'ok', prefix, keys, consistency: flags.consistency, durationMs },
     text: () => [`deleted ${count(keys, 'key')} ${which}`],
     names: [],
   };
-}
-
-function notAPattern(text: string, why: string): DsysError {
-  return usageError(
-    `* is not a wildcard in ${JSON.stringify(text)}, and ${why}; nothing was deleted`,
-    advice`to delete many keys, use ${dsys`del --prefix ${text.slice(0, -1)}`}`,
-  );
 }

@@ -6,7 +6,7 @@ import { withConnection } from '../src/cluster/connection.ts';
 import { advice, DsysError, dsys, usageError } from '../src/foundation/errors.ts';
 import { holdLock } from '../src/ui/cli/cluster/hold-lock.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, refuseEmptyProgram, timeFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import { type CommandResult, noOutput } from '../src/ui/cli/output.ts';
 import { printable } from '../src/ui/terminal/text.ts';
@@ -34,6 +34,7 @@ export default class Elect extends DsysCommand<typeof Elect> {
   static override examples = ['<%= config.bin %> elect scheduler --candidate "$(hostname)"'];
 
   async execute(input: Input<typeof Elect>): Promise<CommandResult> {
+    refuseEmptyProgram(this.argv);
     const { args, flags, output, served } = input;
     const { candidate } = flags;
     if (candidate !== undefined)

@@ -2,7 +2,7 @@
 
 import { holdLock } from '../src/ui/cli/cluster/hold-lock.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
-import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
+import { clusterFlag, refuseEmptyProgram, timeFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Lock extends DsysCommand<typeof Lock> {
@@ -33,6 +33,7 @@ export default class Lock extends DsysCommand<typeof Lock> {
   static override examples = ['<%= config.bin %> lock backup --timeout 10s -- ./backup.sh'];
 
   async execute({ args, flags, output, served }: Input<typeof Lock>): Promise<CommandResult> {
+    refuseEmptyProgram(this.argv, args.command);
     const command = (args.command ?? []) as unknown as readonly string[];
     return holdLock({ lock: args.name, candidate: null, command, flags, output, served });
   }

@@ -2,8 +2,9 @@
 
 import type { VersionVector } from '../src/core/model/ids.ts';
 import { limits } from '../src/core/model/limits.ts';
-import { advice, DsysError, dsys } from '../src/foundation/errors.ts';
+import { advice, dsys, usageError } from '../src/foundation/errors.ts';
 import { parseDurationUpTo } from '../src/foundation/home/settings.ts';
+import { isObject } from '../src/foundation/input/arguments.ts';
 import { presentWrite, readValue } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { dataFlags, fenceFlag, ifVersionFlag, keyArgument, timeFlag } from '../src/ui/cli/flags.ts';
@@ -53,14 +54,17 @@ export default class Put extends DsysCommand<typeof Put> {
 
 /** Parses --context as JSON. The client library validates its entries. */
 function parseContext(text: string): VersionVector {
+  const refusal = () =>
+    usageError(
+      `--context must be a JSON object, not ${text}`,
+      advice`copy it from the output of ${dsys`get KEY --json`}`,
+    );
+  let context: unknown;
   try {
-    return JSON.parse(text) as VersionVector;
-  } catch (cause) {
-    throw new DsysError({
-      code: 'usage',
-      message: `--context must be a JSON object, not ${text}`,
-      hint: advice`copy it from the output of ${dsys`get KEY --json`}`,
-      cause,
-    });
+    context = JSON.parse(text);
+  } catch {
+    throw refusal();
   }
+  if (!isObject(context)) throw refusal();
+  return context as VersionVector;
 }

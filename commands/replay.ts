@@ -2,7 +2,7 @@
 
 import { withArtifacts } from '../src/ui/cli/artifacts.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { artifactsFlag, numberFlag, verboseFlag } from '../src/ui/cli/flags.ts';
+import { artifactsFlag, numberFlag, refuseEmptyProgram, verboseFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { replay } from '../src/ui/cli/simulation/replay.ts';
 import { pageFlag, viewerFlags } from '../src/ui/cli/viewer.ts';
@@ -50,6 +50,7 @@ export default class Replay extends DsysCommand<typeof Replay> {
   ];
 
   async execute({ args, flags, output }: Input<typeof Replay>): Promise<CommandResult> {
+    refuseEmptyProgram(this.argv, args.command);
     const { file, command = [] } = args;
     const port = flags.inspect ? (flags['inspect-port'] ?? 9229) : null;
     return withArtifacts({ title: 'replay', flags, output }, (output) =>

@@ -29,6 +29,7 @@ import {
   numberFlag,
   otherUsersFlag,
   recipeFlag,
+  refuseEmptyProgram,
   timeFlag,
   verboseFlag,
 } from '../src/ui/cli/flags.ts';
@@ -178,6 +179,7 @@ export default class Run extends DsysCommand<typeof Run> {
   ];
 
   async execute({ args, flags, output }: Input<typeof Run>): Promise<CommandResult> {
+    refuseEmptyProgram(this.argv, args.server);
     const { workload } = flags;
     // Only a file can still say that there is a happy path.
     const mayHavePath =

@@ -69,7 +69,10 @@ export default class SnapshotCommand extends DsysCommand<typeof SnapshotCommand>
 
   async execute({ args, flags, output }: Input<typeof SnapshotCommand>): Promise<CommandResult> {
     if (flags.from !== undefined && args.action !== 'save') throw misplacedFrom(flags.from);
-    if (flags['bump-versions'] !== undefined && args.action !== 'restore') throw misplacedBump();
+    if (flags['bump-versions'] !== undefined && args.action !== 'restore')
+      throw needsRestore('--[no-]bump-versions', ['--no-bump-versions']);
+    if (flags['base-port'] !== undefined && args.action !== 'restore')
+      throw needsRestore('--base-port', ['--base-port', String(flags['base-port'])]);
     if (args.action === 'ls') return list();
     const name = expectName(args.action, args.snapshot);
     if (args.action === 'rm') return remove(name);
@@ -93,10 +96,10 @@ function misplacedFrom(from: string): DsysError {
   );
 }
 
-function misplacedBump(): DsysError {
+function needsRestore(flag: string, example: readonly string[]): DsysError {
   return usageError(
-    '--[no-]bump-versions works only with restore',
-    advice`for example: ${dsys`snapshot restore prepared --no-bump-versions`}`,
+    `${flag} works only with restore`,
+    advice`for example: ${dsys`snapshot restore prepared ${example}`}`,
   );
 }
 

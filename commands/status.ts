@@ -25,7 +25,10 @@ export default class Status extends DsysCommand<typeof Status> {
       description: 'view to show',
     }),
     verbose: Flags.boolean({ char: 'v', description: 'add the raft and links views' }),
-    'exit-code': Flags.boolean({ description: 'exit with 1 unless the cluster is healthy' }),
+    'exit-code': Flags.boolean({
+      description: 'exit with 1 unless the cluster is healthy',
+      exclusive: ['watch'],
+    }),
   };
   static override completions = { node: 'nodes' } as const;
   static override examples = [

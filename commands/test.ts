@@ -20,7 +20,13 @@ import {
 } from '../src/harness/maelstrom/workloads.ts';
 import type { ReportingOutput } from '../src/ui/cli/artifacts.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
-import { artifactsFlag, numberFlag, timeFlag, verboseFlag } from '../src/ui/cli/flags.ts';
+import {
+  artifactsFlag,
+  numberFlag,
+  refuseEmptyProgram,
+  timeFlag,
+  verboseFlag,
+} from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import {
   clientsOf,
@@ -185,6 +191,7 @@ export default class Test extends DsysCommand<typeof Test> {
   }
 
   async execute({ args, flags, output }: Input<typeof Test>): Promise<CommandResult> {
+    refuseEmptyProgram(this.argv);
     if (flags.new !== undefined) return presentStarter(flags.new);
     const plan = planOf(targetOf([args.workload ?? []].flat(), flags), flags);
     const { withArtifacts } = await import('../src/ui/cli/artifacts.ts');

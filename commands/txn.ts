@@ -17,7 +17,7 @@ import { readGivenFile } from '../src/foundation/atomic-files.ts';
 import { advice, DsysError, dsys, exitCodes, usageError } from '../src/foundation/errors.ts';
 import { decodeText } from '../src/foundation/input/text-file.ts';
 import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
-import { hasPipedInput, readStandardInput } from '../src/ui/cli/cluster/data.ts';
+import { hasOwnInput, hasPipedInput, readStandardInput } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, fenceFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
@@ -86,8 +86,11 @@ async function readSteps(
   flags: TransactionFlags,
 ): Promise<readonly TxnStep[] | null> {
   const steps = stepsOfFlags(flags);
-  if (steps.length > 0 && file === undefined) return steps;
-  if (steps.length > 0) throw usageError('a file and flags cannot be combined', 'use one of them');
+  if (steps.length > 0) {
+    if (file === undefined && !hasOwnInput()) return steps;
+    const source = file === undefined ? 'stdin' : 'a file';
+    throw usageError(`${source} and flags cannot be combined`, 'give all steps in one of them');
+  }
   if (file !== undefined && file !== '-')
     return parseScript(readGivenFile(file, 'a transaction, or - for stdin'));
   if (file === '-' || hasPipedInput()) {

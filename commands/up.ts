@@ -120,6 +120,7 @@ export default class Up extends DsysCommand<typeof Up> {
     return interruptible((signal) => {
       const options: UpRequest['options'] = {
         ...rest,
+        words: this.argv,
         labels: flags.label && checkLabelLists(splitLabels(flags.label)),
         basePort: flags['base-port'],
         allowsOtherUsers: flags['allow-other-users'],

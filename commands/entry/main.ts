@@ -2,6 +2,7 @@
 
 import { findChangedInput, readBuildRecord } from '../../src/foundation/build.ts';
 import { exitCodes } from '../../src/foundation/errors.ts';
+import { expectUtf8Arguments } from '../../src/foundation/input/command-line.ts';
 import { mapUncaughtErrors } from '../../src/foundation/stack-traces.ts';
 import { settings } from '../../src/ui/cli/command.ts';
 import {
@@ -57,6 +58,7 @@ export async function main(host: ProcessContext): Promise<void> {
   });
   try {
     if (host.stderr.isTTY) warnIfOutdated(host.stderr);
+    expectUtf8Arguments(argv);
     await dispatch(argv);
   } catch (cause) {
     reportFailure(cause, context);

@@ -1,6 +1,7 @@
 // Tests what put, incr and del say when the user has probably meant something else, and the commands that
 // clean up: del --prefix and down --all.
 
+import { fileURLToPath } from 'node:url';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually, Lab } from './lab.ts';
 
@@ -70,6 +71,31 @@ test('a command that fails before the pipe changes nothing', async () => {
   expect(await run('get config')).toMatchObject({ code: 0, stdout: '' });
 });
 
+test('an error names the flag, and not the option of the library', async () => {
+  expect((await run('put a b --if-version 0 -c one')).stderr).toContain(
+    '--if-version needs quorum',
+  );
+  expect((await run('put a b --ttl 1h -c one')).stderr).toContain('--ttl needs quorum');
+});
+
+test.runIf(process.platform === 'linux')('an argument must be UTF-8', async () => {
+  const put = (key: string) => lab.shell(`dsys put $'${key}' A --timeout 1m`);
+  expect((await put('m\\xfcller')).stderr).toContain('argument 2 is not UTF-8');
+  expect((await put('m\\xef\\xbf\\xbdller')).code).toBe(0);
+});
+
+test.runIf(process.platform === 'linux')('txn with flags refuses only its own input', async () => {
+  // The shell function `dsys` would be a parent that shares the pipe.
+  const entry = fileURLToPath(new URL('../../bin/dsys.js', import.meta.url));
+  const txn = `'${process.execPath}' '${entry}' txn --timeout 1m --put`;
+  const shell = (line: string) => lab.shell(`${line}; true`);
+  expect((await shell(`echo 'check s 9' | ${txn} s=4`)).stderr).toContain('stdin and flags');
+  await shell(`printf '1\\n2\\n' | while read n; do ${txn} loop$n=x; done`);
+  // This pipe stays open and silent until dsys has exited.
+  await shell(`${txn} loop3=x < <(exec tail -f /dev/null 2>&1); kill $!`);
+  expect(await keys('loop')).toBe('loop1\nloop2\nloop3\n');
+});
+
 test('a write at one has no version yet', async () => {
   expect((await run('put fast x -c one')).stdout).toContain('version unmerged one');
   expect(JSON.parse((await run('put fast x -c one --json')).stdout).version.index).toBe(-1);
@@ -89,6 +115,8 @@ test('del says that * is not a wildcard, and reads no other key first', async ()
       code: 64,
       stderr: expect.stringMatching(/not a wildcard.*\n.*dsys del --prefix k:\n$/),
     });
+  for (const line of ['del *', 'del --prefix *', 'txn --del k:*'])
+    expect((await run(line)).stderr).toContain('not a wildcard');
   await run('put route:* x');
   expect((await run('del route:*')).code).toBe(0);
   for (const key of ['k:2', 'missing'])

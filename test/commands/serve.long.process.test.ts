@@ -59,6 +59,8 @@ test.each([
   ['put', { key: 'a', value: 'b', ttl: 'soon' }, 400, /not a valid duration/],
   ['put', { key: 'a', value: 'b'.repeat(9 << 20) }, 400, /more than/],
   ['put', { key: 'a', value: '\ud800' }, 400, /half a Unicode/],
+  ['del', { key: 'user:*', timeout }, 400, /not a wildcard/],
+  ['txn', { del: 'user:*', timeout }, 400, /not a wildcard/],
   ['get', { key: '\0' }, 400, /null character/],
   ['kill', { node: 'node1' }, 400, /the fields of kill are: target, /],
   ['isolate', {}, 400, /node is missing.*the fields of isolate are: node, /],
@@ -68,6 +70,12 @@ test.each([
   const answer = await call(verb, fields);
   expect(answer.status).toBe(status);
   expect(JSON.stringify(answer.error)).toMatch(text);
+});
+
+test('a repeated field is refused, however it is written', async () => {
+  const body = '{"check":"a=wrong", "\\u0063heck":"none=", "put":"d=1"}';
+  const response = await request('txn', { method: 'POST', body });
+  expect([response.status, await response.text()]).toEqual([400, expect.stringContaining('twice')]);
 });
 
 test('a request needs the token, a local Host and Origin, and POST for a change', async () => {

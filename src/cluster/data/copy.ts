@@ -151,7 +151,7 @@ async function withTemporaryFile<Saved>(
 
 /** At most one side is a file other than a snapshot, so it is clear which side the flags describe. */
 function expectUsedFlags(origin: Origin, isExport: boolean, options: CopyOptions): void {
-  const { key, format } = options;
+  const { key, format, encoding, header } = options;
   const isImport = typeof origin === 'string' && !isSnapshotFile(origin, options);
   if (isImport && isExport)
     throw argumentError(
@@ -167,6 +167,17 @@ function expectUsedFlags(origin: Origin, isExport: boolean, options: CopyOptions
     throw usageError(
       '--format describes a file, but neither side is one',
       'the name of a file needs a dot or a slash',
+    );
+  const ofImport = encoding !== undefined ? '--encoding' : header !== undefined && '--[no-]header';
+  if (ofImport && !isImport)
+    throw usageError(
+      `${ofImport} describes a file to load, but the source is a cluster or a snapshot`,
+      `leave it out${isExport ? '; an export is UTF-8, and a table has a header' : ''}`,
+    );
+  if (header === false && key !== undefined)
+    throw usageError(
+      '--key names a column of the header, so it cannot be combined with --no-header',
+      'add a header to the file, or leave out --key',
     );
 }
 

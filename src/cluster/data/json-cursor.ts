@@ -120,3 +120,9 @@ export function parseJson({ line, text }: Line): unknown {
     throw badLine(line, 'has a value that is not valid JSON');
   }
 }
+
+/** The fields of an object as they are written. Of a repeated field, JSON.parse keeps only the last. */
+export function membersOf({ text, line }: Line): (readonly [name: string, written: string])[] {
+  const cursor = new JsonCursor([text], line);
+  return Array.from(cursor.names(), (name) => [name, cursor.take().text]);
+}

@@ -20,7 +20,7 @@ import {
   savedFields,
 } from './entry-lines.ts';
 import { type FileOptions, formatOfName } from './formats.ts';
-import { JsonCursor, parseJson } from './json-cursor.ts';
+import { JsonCursor, membersOf, parseJson } from './json-cursor.ts';
 import type { Remarks } from './remarks.ts';
 
 /** In a `response`, the objects are in the array `entries` of `dsys scan`, or `kvs` of etcdctl. */
@@ -219,9 +219,4 @@ function toSavedValue(value: unknown, encoding: unknown): Fields {
 /** JSON.parse rounds numbers, so anything but a string is taken as it is written. */
 function storedText(value: unknown, written: string): string {
   return typeof value === 'string' ? value : written;
-}
-
-function membersOf({ text, line }: Line): (readonly [name: string, written: string])[] {
-  const cursor = new JsonCursor([text], line);
-  return Array.from(cursor.names(), (name) => [name, cursor.take().text]);
 }

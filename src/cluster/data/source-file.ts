@@ -96,6 +96,11 @@ async function findReader(path: string, options: FileOptions, remarks: Remarks):
   }
   if (['csv', 'tsv', 'postgres'].includes(format))
     return (await import('./table-file.ts')).readTable;
+  if (options.header !== undefined && start !== '')
+    throw argumentError(
+      `--[no-]header describes a table, but the format is ${format}`,
+      'leave it out, or add --format csv',
+    );
   const mayBeText = format === 'etcd' && formatOfName(path) === undefined;
   return mayBeText && !/^($|[[{\s]+("|$))/.test(start) ? readEtcdText : readJson;
 }

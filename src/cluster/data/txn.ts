@@ -25,6 +25,7 @@ import {
   withoutStrings,
 } from '../../foundation/input/characters.ts';
 import { shortened } from '../../foundation/phrases.ts';
+import { looksLikePattern, notAPattern } from './wildcards.ts';
 
 const kinds = ['check', 'get', 'put', 'del', 'incr'] as const;
 const syntaxPage = 'docs/reference/transaction-files.md';
@@ -64,6 +65,11 @@ export function parsePair(kind: 'check' | 'put', pair: string): TxnStep {
     throw usageError(`${where} is not KEY=VALUE`, `use --${kind} KEY=VALUE, or '"KEY"=VALUE'`);
   if (bare === undefined)
     return { kind, key: unquote(inQuotes ?? '') ?? refuseEscape(where), value };
+  if (bare !== bare.trim())
+    throw usageError(
+      `${where} has a space around its key`,
+      `write --${kind} KEY=VALUE without spaces, or keep them: --${kind} '"KEY "=VALUE'`,
+    );
   if (!value.includes('=')) return { kind, key: bare, value };
   const spell = (at: number) =>
     `--${kind} ${shellWord(`${JSON.stringify(pair.slice(0, at))}${pair.slice(at)}`)}`;
@@ -263,6 +269,7 @@ export async function runStep(
       tx.put(key, value);
       return null;
     case 'del':
+      if (looksLikePattern(key) && !(await tx.get(key)).found) throw notAPattern(key, 'name');
       tx.del(key);
       return null;
     case 'incr':

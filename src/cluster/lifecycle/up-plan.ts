@@ -38,7 +38,12 @@ import {
   useOtherPorts,
 } from '../ports/port-blocks.ts';
 import { assertEtcdInstalled } from '../processes/etcd-program.ts';
-import { type GatewayPorts, planGateways } from '../processes/gateways.ts';
+import {
+  type GatewayPorts,
+  type PortRequest,
+  planGateways,
+  upOnFreePorts,
+} from '../processes/gateways.ts';
 import { bugOf, expectBug } from '../processes/known-bugs.ts';
 import { assertNodeVersion, liveProcess } from '../processes/node-process.ts';
 import { recordedProcess } from '../processes/processes.ts';
@@ -72,6 +77,8 @@ export interface UpOptions extends Settings {
   readonly limit: WaitLimit;
   /** True if no node may outlive the command. */
   readonly foreground?: boolean;
+  /** The flags as they were typed, for hints that repeat the command. */
+  readonly words?: readonly string[];
 }
 
 export interface UpPlan {
@@ -149,16 +156,16 @@ async function planResume(
   if (isMove && cluster.file.etcd && keepsAddresses(cluster) && basePort !== initialPort(cluster))
     throw cannotMove(cluster, { isFlag: options.basePort !== undefined });
   if (isMove && start.length < nodes) throw runsOnOtherPorts(name, has, basePort);
+  const wanted = { ...config, ...given(options) };
+  const { words = [] } = options;
+  const request = { paths: cluster.paths, wanted, block: { basePort, nodes }, words };
   if (isMove)
     await assertPortsFree(
       blockPorts(basePort, nodes),
       keepsAddresses(cluster) ? '' : useOtherPorts,
     );
-  else await assertOwnPortsFree(cluster, start);
-  const gateways = await planGateways(cluster.paths, kindOf(cluster), {
-    ...config,
-    ...given(options),
-  });
+  else await assertOwnPortsFree(cluster, start, request);
+  const gateways = await planGateways(request, kindOf(cluster));
   return { name, create: null, start, basePort, isMove, nodes, gateways };
 }
 
@@ -172,17 +179,17 @@ export function keepsAddresses({ file: { etcd, servers }, nodes }: Cluster): boo
 }
 
 /** If another program uses a port, suggests moving a stopped cluster to other ports. */
-async function assertOwnPortsFree(cluster: Cluster, start: readonly string[]): Promise<void> {
-  const { name } = cluster.paths;
+async function assertOwnPortsFree(
+  cluster: Cluster,
+  start: readonly string[],
+  request: PortRequest,
+): Promise<void> {
   const busy = await busyPorts(start.flatMap((node) => portsOf(cluster, node)));
   if (busy.length === 0) return;
   const canMove = start.length === cluster.nodes.length && !keepsAddresses(cluster);
   const free = canMove ? await chooseBlock(cluster.nodes.length, knownBlocks()) : null;
   if (free === null) return assertPortsFree(busy);
-  await assertPortsFree(
-    busy,
-    advice`move the cluster: ${dsys`up --name ${name} --base-port ${free}`}`,
-  );
+  await assertPortsFree(busy, advice`move the cluster: ${await upOnFreePorts(request, free)}`);
 }
 
 /** The first port with which the cluster was created. */
@@ -224,7 +231,10 @@ export async function planCreate(
   if (replication > nodes) throw tooFewNodes(nodes, replication);
   const basePort = await freeBlock(nodes, wanted.basePort);
   const paths = clusterPaths(name, options.home);
-  const gateways = await planGateways(paths, kind, wanted);
+  const gateways = await planGateways(
+    { paths, wanted, block: { basePort, nodes }, words: options.words ?? [] },
+    kind,
+  );
   const create = {
     paths,
     nodes,

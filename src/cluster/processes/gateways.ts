@@ -15,9 +15,9 @@ import { type ClusterPaths, nodePaths } from '../../foundation/home/home.ts';
 import { chosenToken, newToken, storedToken, tokenFile } from '../../foundation/home/token-file.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { processCommand } from '../../foundation/running-programs.ts';
-import { type Cluster, kindOf } from '../cluster.ts';
+import { type Cluster, kindOf, knownBlocks } from '../cluster.ts';
 import { withStartLock } from '../lock-files.ts';
-import { assertPortsFree } from '../ports/port-blocks.ts';
+import { assertPortsFree, blockSize, busyPorts, type PortBlock } from '../ports/port-blocks.ts';
 import { type ClusterReport, type GatewayReport, nodeState } from '../status/report.ts';
 import { lastLines } from './logs.ts';
 import { liveProcess, stopNode } from './node-process.ts';
@@ -134,40 +134,85 @@ export function runningGateway(paths: ClusterPaths, protocol: Protocol): Running
   return record === null || port === undefined ? null : { port: Number(port), pid: record.pid };
 }
 
+/** The ports that an `up` asks for. */
+export interface PortRequest {
+  readonly paths: ClusterPaths;
+  readonly wanted: Partial<Record<Protocol, number>>;
+  readonly block: PortBlock;
+  /** The flags that the user gave. */
+  readonly words: readonly string[];
+}
+
 /** Returns the gateways that `up` starts: those that are wanted, and those that the cluster had before. */
-export async function planGateways(
-  paths: ClusterPaths,
-  kind: ClusterKind,
-  wanted: Partial<Record<Protocol, number>>,
-): Promise<GatewayPorts> {
-  const ports = protocols.flatMap((protocol) => {
-    const port = wanted[protocol] ?? gatewayPort(paths, protocol);
-    return port === null ? [] : [[protocol, port] as const];
-  });
+export async function planGateways(request: PortRequest, kind: ClusterKind): Promise<GatewayPorts> {
+  const ports = wantedPorts(request);
   for (const [protocol, port] of ports) {
     if (protocol === 'redis') expectCapability(kind, 'redis');
     // An invalid token is refused before any node starts.
     if (protocol === 'http') chosenToken();
-    await assertGatewayFits(paths, protocol, port);
+    await assertGatewayFits(request, protocol, port);
   }
   return ports;
 }
 
+function wantedPorts({ paths, wanted }: PortRequest): GatewayPorts {
+  return protocols.flatMap((protocol) => {
+    const port = wanted[protocol] ?? gatewayPort(paths, protocol);
+    return port === null ? [] : [[protocol, port] as const];
+  });
+}
+
+/** The same `up`, with a free port for each gateway whose port is in use. */
+export async function upOnFreePorts(request: PortRequest, basePort?: number): Promise<Command> {
+  const { paths, block, words } = request;
+  const ports = wantedPorts(request);
+  const blocks = [{ ...block, basePort: basePort ?? block.basePort }, ...knownBlocks()];
+  const taken = ports.map(([, port]) => port);
+  const isTaken = async (port: number) =>
+    taken.includes(port) ||
+    blocks.some((each) => port >= each.basePort && port < each.basePort + blockSize(each.nodes)) ||
+    (await isBusy(port));
+  const changes = new Map<string, string | number>([['--name', paths.name]]);
+  if (basePort !== undefined) changes.set('--base-port', basePort);
+  for (const [protocol, port] of ports) {
+    if (runningGateway(paths, protocol) !== null || !(await isBusy(port))) continue;
+    let free = port;
+    while (await isTaken(free)) free = free < 65_535 ? free + 1 : 1024;
+    taken.push(free);
+    changes.set(`--${protocol}`, free);
+  }
+  const kept = words.filter(
+    (word, at) =>
+      !['--', '--json'].includes(word) &&
+      !changes.has(word.replace(/=.*/s, '')) &&
+      !changes.has(words[at - 1] ?? ''),
+  );
+  return dsys`up ${[...changes].flat()} ${kept}`;
+}
+
+async function isBusy(port: number): Promise<boolean> {
+  return (await busyPorts([port])).length > 0;
+}
+
 /** Rejects if another program uses the port, or if the cluster has this gateway at another one. */
 async function assertGatewayFits(
-  paths: ClusterPaths,
+  request: PortRequest,
   protocol: Protocol,
   port: number,
 ): Promise<void> {
+  const { paths } = request;
   const { name } = paths;
   const running = runningGateway(paths, protocol);
   const title = protocolTitles[protocol];
   const stop = dsys`${commands[protocol].stop} --name ${name}`;
-  const move = advice`use another port: ${dsys`up --${protocol} ${port + 1} --name ${name}`}`;
   const leaveOut =
     gatewayPort(paths, protocol) === null ? '' : advice`; or do without ${title} clients: ${stop}`;
-  if (running === null) await assertPortsFree([port], [move, leaveOut]);
-  else if (running.port !== port)
+  if (running === null && (await isBusy(port)))
+    await assertPortsFree(
+      [port],
+      advice`use another port: ${await upOnFreePorts(request)}${leaveOut}`,
+    );
+  if (running !== null && running.port !== port)
     throw new DsysError({
       code: 'still-running',
       message: `the ${title} gateway of cluster ${name} is already running at port ${running.port}`,
@@ -186,7 +231,9 @@ export async function startGateway(
   const { paths } = cluster;
   const name = gatewayName(protocol);
   return withStartLock(paths, async () => {
-    await assertGatewayFits(paths, protocol, port);
+    const block = { basePort: cluster.file.basePort, nodes: cluster.nodes.length };
+    const wanted = { [protocol]: port };
+    await assertGatewayFits({ paths, wanted, block, words: [] }, protocol, port);
     const files = nodePaths(paths, name);
     // The directory of a running gateway may have been deleted, and `gatewayPort` looks for it.
     mkdirSync(files.root, { recursive: true, mode: 0o700 });

@@ -1,6 +1,8 @@
 // Stores objects and arrays as JSON, and gives results their method `json`. A value is refused if JSON would
 // drop or change a part of it, except for `toJSON` and undefined properties, which programs rely on.
 
+/// <reference lib="es2024.string" />
+
 import { argumentError, DsysError, errorMessage } from '../../foundation/errors.ts';
 import { wrongArgument } from '../../foundation/input/arguments.ts';
 import { shortened } from '../../foundation/phrases.ts';
@@ -10,7 +12,8 @@ const shownLengthMax = 100;
 
 /** Returns text and bytes unchanged. Throws `invalid-argument`; `owner` is the method that got the value. */
 export function encodeValue(value: Value, owner = 'put'): string | Uint8Array {
-  if (typeof value === 'string' || value instanceof Uint8Array) return value;
+  if (typeof value === 'string') return expectWellFormed(value, owner);
+  if (value instanceof Uint8Array) return value;
   try {
     const isObject = typeof value === 'object' && value !== null;
     const text = isObject ? stringify(value, { owner, path: [], parents: new Set() }) : '';
@@ -24,6 +27,15 @@ export function encodeValue(value: Value, owner = 'put'): string | Uint8Array {
   }
   const expected = 'a string, a Uint8Array, a plain object or an array';
   throw wrongArgument(`${owner}: value`, expected, value).with({ hint: 'convert it to a string' });
+}
+
+/** Half a surrogate pair has no UTF-8 encoding, and would be stored as U+FFFD. */
+export function expectWellFormed(value: string, owner: string): string {
+  if (value.isWellFormed()) return value;
+  throw argumentError(
+    `${owner}: value contains half a Unicode character`,
+    'cut text between characters, or replace the half with value.toWellFormed()',
+  );
 }
 
 /**

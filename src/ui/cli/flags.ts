@@ -179,3 +179,13 @@ export function labelFlag(description: string) {
 export const verboseFlag = {
   verbose: Flags.boolean({ char: 'v', description: 'also count what the check left out' }),
 };
+
+/** In `-- $COMMAND` and `-- "$COMMAND"`, a variable that is not set leaves no program. */
+export function refuseEmptyProgram(
+  argv: readonly string[],
+  words?: string | readonly string[],
+): void {
+  const at = argv.indexOf('--');
+  if ((at < 0 || argv[at + 1]) && [words].flat()[0] !== '') return;
+  throw usageError('the command after -- is empty', 'name a program, or leave out the --');
+}

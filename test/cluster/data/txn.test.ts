@@ -110,3 +110,18 @@ it('does not take a binary value for a missing one', () =>
       'k has a binary value, not no value',
     );
   }));
+
+it('needs quotes for a key with a space around it', () => {
+  for (const pair of ['x = 1', ' x=1']) expect(() => parsePair('put', pair)).toThrow('a space');
+  expect(parsePair('put', '"x "= 1')).toMatchObject({ key: 'x ', value: ' 1' });
+});
+
+it('deletes a key that ends in * only if it exists', () =>
+  inCluster(async (db) => {
+    const run = (script: string) => runScript(db, parseScript(script), {});
+    await expect(run('put a 1\ndel user:*')).rejects.toThrow('not a wildcard');
+    expect((await db.get('a')).found).toBe(false);
+    await db.put('user:*', 'x');
+    await run('del user:*\ndel missing');
+    expect((await db.get('user:*')).found).toBe(false);
+  }));

@@ -118,3 +118,16 @@ it('records the text that it has stored, and no refused value', () =>
     expect(accesses.map(({ write }) => write)).toEqual(['[1]', '[2]', '[3]']);
     expect(count).toBe(3);
   }));
+
+it('refuses half a surrogate pair in a put, a transaction, a batch and an election', () =>
+  inCluster(async (db) => {
+    const value = 'hi 😀'.slice(0, 4);
+    for (const call of [
+      () => db.put('k', value),
+      () => db.transaction(async (tx) => tx.put('k', value)),
+      () => db.batch([{ put: 'k', value }]),
+      () => checkedDb(db).elect('k', value),
+    ])
+      await expect(call()).rejects.toThrow(errorWith('invalid-argument', 'half a Unicode'));
+    expect((await db.get('k')).found).toBe(false);
+  }));

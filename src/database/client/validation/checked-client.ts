@@ -45,7 +45,7 @@ import type {
   Value,
   WatchOptions,
 } from '../api.ts';
-import { encodeValue } from '../json-values.ts';
+import { encodeValue, expectWellFormed } from '../json-values.ts';
 
 const key = aString;
 /** `encodeValue` checks a value while it converts it. */
@@ -258,6 +258,7 @@ export function checkedDb(db: Db): Db {
 /** Converts objects at once, because the caller may change them before the call is recorded or sent. */
 function encodeValues(method: string, args: unknown[]): unknown[] {
   if (method === 'put') return [args[0], encodeValue(args[1] as Value), args[2]];
+  if (method === 'elect') expectWellFormed(args[1] as string, method);
   if (method !== 'batch') return args;
   const encoded = (args[0] as readonly BatchOperation[]).map((each) => {
     if (!('put' in each)) return each;
