@@ -106,9 +106,10 @@ function presentSiblings(
 ): CommandResult {
   const { json, result, output } = options;
   const { siblings = [], version } = result;
+  const order = result.expiresAt ? 'the one that expires' : 'the latest';
   const context = JSON.stringify(version?.vector ?? {});
   output.note(
-    `${siblings.length} values were written concurrently, the latest first; to replace them:`,
+    `${siblings.length} values were written concurrently, ${order} first; to replace them:`,
   );
   output.note(`  ${formatAdvice(dsys`put`)} ${printable(key)} VALUE --context '${context}'`);
   const lines = siblings.map(({ value, text }) => text ?? jsonValue(value, null).value ?? '');

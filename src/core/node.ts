@@ -22,6 +22,7 @@ import { ClusterTime, HybridClock } from './clocks/hlc.ts';
 import type { Input, NodeOptions, Ready } from './contract.ts';
 import type { PeerMessage } from './messages.ts';
 import { assertNever } from './model/assert.ts';
+import { hasFeature, type Supports } from './model/control-row.ts';
 import type { GroupId, LogIndex, NodeId, NodeProcess } from './model/ids.ts';
 import { limits } from './model/limits.ts';
 import { seededRandom } from './model/random.ts';
@@ -52,14 +53,18 @@ function createParts(node: NodeOptions) {
   );
   const time = new ClusterTime(clock, () => liveness.peers);
   const calls = new Calls(outbox, liveness, bounds);
+  // A joining node has no control state yet. The initial level is safe, because levels never decrease.
+  const supports: Supports = (feature) =>
+    hasFeature(replicas.controlRow?.featureLevel ?? node.bootstrap.featureLevel, feature);
   const shared = { self, node, replicas, outbox, durability, clock, time, liveness, calls, bounds };
   const holds = new Holds(calls);
   const saver = new StateSaver(shared);
   const allReplicas = new AllReplicas(calls, liveness);
-  const writes = new Writes(calls, allReplicas, liveness, clock, time, bounds);
+  const writes = new Writes(calls, allReplicas, liveness, clock, time, bounds, supports);
   const reads = new Reads(calls, writes, allReplicas, liveness);
   return {
     ...shared,
+    supports,
     lateMembers: new LateMembers(() => calls.now),
     saver,
     heaps: new Heaps(liveness),
@@ -69,7 +74,7 @@ function createParts(node: NodeOptions) {
     reads,
     turns: new Turns(calls, reads),
     administration: new Administration(calls, liveness),
-    tentativeWrites: new TentativeWrites({ ...shared, holds }),
+    tentativeWrites: new TentativeWrites({ ...shared, holds, supports }),
     transactions: new TransactionCalls({ ...shared, writes }),
     leases: new Leases(calls, reads, replicas, clock),
     watches: new Watches(calls, reads, bounds),
@@ -144,7 +149,6 @@ export class Node {
       partitions,
       forwarding,
       status: this.#status,
-      featureLevelAtBirth: bootstrap.featureLevel,
     });
     this.#applier = new Applier({
       ...parts,

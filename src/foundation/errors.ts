@@ -56,7 +56,11 @@ export const errorCodes = {
   unavailable: facts(3, true, 'too few replicas are reachable for this consistency level'),
   'not-at-all': facts(2, false, 'committed by a quorum, but not yet applied by every replica'),
   overloaded: facts(3, true, 'a limit was reached and nothing was done; retry later'),
-  'condition-failed': facts(1, false, '--if-version did not match; nothing was written'),
+  'condition-failed': facts(
+    1,
+    false,
+    '--if-version or --context did not match; nothing was written',
+  ),
   'not-a-number': facts(1, false, 'the value to increment is not a whole number'),
   'not-json': facts(1, false, 'json() was called for a value that is not JSON'),
   fenced: facts(1, false, 'the lock of the fence was released or lost; nothing was changed'),

@@ -92,7 +92,7 @@ export function nameOf({ key, line }: NamedKey): string {
   return line === undefined ? shown : `line ${line}: ${shown}`;
 }
 
-/** Why such a cluster gets only the latest of the entry's concurrent values, or null if it gets all. */
+/** Why such a cluster gets only the first of the entry's concurrent values, or null if it gets all. */
 export function findSiblingLoss(
   { key, siblings }: MovedEntry,
   { conflicts }: StoreRules,

@@ -18,17 +18,17 @@ const kinds = {
     'if you write at one, heal the cluster and try again',
   ],
   siblings: [
-    'only the latest of several concurrent values is kept',
+    'only the first of several concurrent values is kept',
     'a cluster with --conflicts siblings keeps all of them',
     'siblings',
   ],
   'large-siblings': [
-    'a cluster gets only the latest of concurrent values that have about 4 MiB or more together',
+    'a cluster gets only the first of concurrent values that have about 4 MiB or more together',
     'it would refuse the others, but a snapshot file has all of them',
     'siblings',
   ],
   'table-siblings': [
-    'a table holds only the latest of several concurrent values',
+    'a table holds only the first of several concurrent values',
     'a .jsonl file holds all of them',
     'siblings',
   ],

@@ -8,7 +8,7 @@
 
 import { isInRange } from '../data/keys.ts';
 import { assert } from '../model/assert.ts';
-import { hasFeature } from '../model/control-row.ts';
+import type { Supports } from '../model/control-row.ts';
 import { controlGroup, type GroupId, groupId } from '../model/ids.ts';
 import { type Bounds, limits, utf8Length } from '../model/limits.ts';
 import {
@@ -44,7 +44,7 @@ import type { Writes } from './writes.ts';
 interface RouterOptions {
   readonly hash: Hash;
   readonly partitions: number;
-  readonly featureLevelAtBirth: number;
+  readonly supports: Supports;
   readonly replicas: Replicas;
   readonly calls: Calls;
   readonly liveness: Liveness;
@@ -249,16 +249,13 @@ export class Router {
 
   /** Returns the refusal for an invalid or unsupported request, or null. */
   #validate(request: Request, operation: GroupOperation) {
-    const { partitions, replicas, featureLevelAtBirth } = this.#options;
+    const { partitions, supports } = this.#options;
     const groupOf = (key: string) => this.#groupOfKey(key);
     const fault = validateRequest(request, operation, { partitions, groupOf });
     if (fault !== null) return { reason: 'invalid', message: fault } as const;
-    // A joining node has no control state yet. The initial level is a safe fallback, because levels never
-    // decrease.
-    const level = replicas.controlRow?.featureLevel ?? featureLevelAtBirth;
     if (!needsCoordination(request)) return null;
     const isLarge = isLargeTransaction(operation);
-    if (hasFeature(level, isLarge ? 'largeTransactions' : 'coordination')) return null;
+    if (supports(isLarge ? 'largeTransactions' : 'coordination')) return null;
     const missing = isLarge ? 'large transactions' : 'transactions and locks';
     const message = `this needs all nodes to run a version with ${missing}`;
     return { reason: 'feature-missing', message } as const;

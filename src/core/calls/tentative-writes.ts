@@ -3,17 +3,16 @@
 // their merge is applied. Invariant: a write leaves the journal only when its merge is applied here.
 
 import type { HybridClock } from '../clocks/hlc.ts';
-import type { NodeOptions } from '../contract.ts';
 import { type Journal, tentativeVersion } from '../data/journal.ts';
 import { countUnseenBytes, parseDecimal } from '../data/merges.ts';
 import type { Partition } from '../data/partition.ts';
 import { commandSize } from '../model/command.ts';
-import { hasFeature } from '../model/control-row.ts';
+import type { Supports } from '../model/control-row.ts';
 import type { Dot, NodeId } from '../model/ids.ts';
 import type { Bounds } from '../model/limits.ts';
 import type { SessionRef, TentativeWrite, WriteOperation } from '../model/operation.ts';
 import type { Durability, Outbox } from '../replicas/durability.ts';
-import type { Replica, Replicas, StateMachine } from '../replicas/replica.ts';
+import type { Replica, StateMachine } from '../replicas/replica.ts';
 import type { Call, Calls } from './calls.ts';
 import type { Holds } from './holds.ts';
 
@@ -36,8 +35,7 @@ export interface TentativeRequest {
 
 export interface TentativeWritesOptions {
   readonly self: NodeId;
-  readonly node: Pick<NodeOptions, 'bootstrap'>;
-  readonly replicas: Replicas;
+  readonly supports: Supports;
   readonly calls: Calls;
   readonly holds: Holds;
   readonly clock: HybridClock;
@@ -138,9 +136,7 @@ export class TentativeWrites {
     // Writes that a snapshot holds back are offered again later.
     if (replica.machine.kind !== 'data' || this.#options.holds.has(replica)) return;
     const { partition } = replica.machine;
-    const level =
-      this.#options.replicas.controlRow?.featureLevel ?? this.#options.node.bootstrap.featureLevel;
-    const options = hasFeature(level, 'mergedExpiry') ? { keepsTtl: true } : {};
+    const options = this.#options.supports('mergedExpiry') ? { keepsTtl: true } : {};
     for (const write of writes) {
       if (partition.hasMerged(write.dot) || replica.isProposed(nameOf(write.dot))) continue;
       // The write was acknowledged, so it is merged even if its timestamp is too far ahead for this clock.

@@ -7,6 +7,7 @@ import type { ApplyResult, Partition } from '../data/partition.ts';
 import type { SessionResult } from '../model/applied-state.ts';
 import { assert } from '../model/assert.ts';
 import { commandSize } from '../model/command.ts';
+import type { Supports } from '../model/control-row.ts';
 import { type LogIndex, type NodeId, type Version, zeroTimestamp } from '../model/ids.ts';
 import { type Bounds, limits } from '../model/limits.ts';
 import type { Result, SessionRef, WriteOperation } from '../model/operation.ts';
@@ -37,6 +38,7 @@ export class Writes {
   readonly #clock: HybridClock;
   readonly #time: ClusterTime;
   readonly #bounds: WriteBounds;
+  readonly #supports: Supports;
   readonly #queue: WriteQueue;
   /** The total size of the writes that wait because a transaction has locked their key. */
   #lockedBytes = 0;
@@ -48,7 +50,9 @@ export class Writes {
     clock: HybridClock,
     time: ClusterTime,
     bounds: WriteBounds,
+    supports: Supports,
   ) {
+    this.#supports = supports;
     this.#calls = calls;
     this.#allReplicas = allReplicas;
     this.#liveness = liveness;
@@ -130,7 +134,14 @@ export class Writes {
     // ignores a timestamp that is too far ahead.
     this.#clock.update(session.issuedAt);
     const hlc = this.#clock.now();
-    const command = { kind: 'write', operation, session, hlc, ...options } as const;
+    const command = {
+      kind: 'write',
+      operation,
+      session,
+      hlc,
+      ...options,
+      ...this.#siblingRule(request),
+    } as const;
     this.#calls.propose<ApplyResult>(call, replica, command, {
       onApplied: (result, index) => {
         if (result.kind === 'locked') this.#waitForLock(request);
@@ -139,6 +150,12 @@ export class Writes {
       },
       onEnd: () => this.#queue.end(size),
     });
+  }
+
+  #siblingRule({ replica: { machine }, operation }: WriteRequest): { keepsUnseen?: true } | null {
+    if (operation.kind === 'increment' || operation.context === null) return null;
+    const policy = machine.kind === 'data' && machine.partition.resolver.policyOf(operation.key);
+    return policy === 'siblings' && this.#supports('mergedExpiry') ? { keepsUnseen: true } : null;
   }
 
   #onWritten({ call, replica }: WriteRequest, { version, number }: Written, index: LogIndex): void {

@@ -52,6 +52,7 @@ interface Execution {
   readonly expiresAt: number | null | undefined;
   /** The name of the transaction, if the write belongs to one. */
   readonly txn: string | null;
+  readonly keepsUnseen?: boolean | undefined;
 }
 
 interface Decision {
@@ -115,9 +116,10 @@ export class Keys implements KeyView {
   }
 
   write(execution: Execution): SessionResult {
-    const { at, hlc, operation } = execution;
+    const { at, hlc, operation, keepsUnseen } = execution;
+    const { group } = this.#options;
     const current = this.get(operation.key);
-    const decision = decideWrite({ group: this.#options.group, current, operation, at, hlc });
+    const decision = decideWrite({ group, current, operation, at, hlc, keepsUnseen });
     const stored = this.#store(decision, execution);
     const { result } = decision;
     if (stored === null || result.kind !== 'written') return result;

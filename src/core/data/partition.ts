@@ -373,7 +373,8 @@ export class Partition {
     return result;
   }
 
-  #executeOnce(at: Position, { operation, session, options }: WriteCommand): ApplyResult {
+  #executeOnce(at: Position, command: WriteCommand): ApplyResult {
+    const { operation, session, options, keepsUnseen } = command;
     const hlc = this.#hlc;
     const obstacle = this.transactions.admit(operation.key, options?.fence ?? null);
     if (obstacle === 'locked') return locked;
@@ -383,7 +384,7 @@ export class Partition {
       return refused;
     }
     const expiresAt = expiryOf(operation, options?.wallMs);
-    const result = this.#keys.write({ at, hlc, operation, expiresAt, txn: null });
+    const result = this.#keys.write({ at, hlc, operation, expiresAt, txn: null, keepsUnseen });
     this.#sessions.remember(session, hlc, result);
     return result;
   }

@@ -1,7 +1,7 @@
 // What a quorum write does to a key. It is ordered after everything that the log contains, so it
 // always takes effect and gets a greater timestamp: dropping an acknowledged write in favor of an
 // older one would not be linearizable. The context only decides whether the replaced value is
-// recorded as a conflict.
+// recorded as a conflict or, with the policy `siblings`, whether the write is refused.
 
 import { covers, emptyVector, merge, withDot } from '../clocks/vector.ts';
 import {
@@ -37,6 +37,8 @@ interface WriteQuestion {
   readonly at: Position;
   /** Greater than the timestamp of `current`. */
   readonly hlc: Timestamp;
+  /** See `WriteCommand`. */
+  readonly keepsUnseen?: boolean | undefined;
 }
 
 interface WriteDecision {
@@ -72,6 +74,8 @@ function decidePutOrDelete(question: WriteQuestion, operation: PutOrDelete): Wri
   const value = operation.kind === 'put' ? ownBytes(operation.value) : null;
   // If the writer sent a context, find a value that it has not seen, which is recorded as a conflict.
   const unseen = context === null ? undefined : versionsOf(current).find(isUnseenBy(context));
+  if (question.keepsUnseen && unseen !== undefined && unseen.value !== null)
+    return refused('condition-failed', found);
   return {
     ...written({ question, value, context: context ?? emptyVector, number: null }),
     conflict: unseen === undefined ? null : overwritten(question, unseen, value),

@@ -22,6 +22,11 @@ export interface WriteCommand {
   readonly hlc: Timestamp;
   /** Only for writes that have a fence or expire. */
   readonly options?: WriteOptions;
+  /**
+   * Set for a write with a context to a key with the policy `siblings`, from the feature level `mergedExpiry`
+   * on. The write is refused if the key has a value that its writer has not seen.
+   */
+  readonly keepsUnseen?: boolean;
 }
 
 export interface WriteOptions {

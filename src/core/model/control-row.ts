@@ -84,7 +84,7 @@ export const features = {
   sets: 5,
   /** Transactions with more than `smallTransactionKeysMax` keys. */
   largeTransactions: 6,
-  /** A value keeps its TTL when it gets a sibling, or is incremented at `one`. */
+  /** A merge keeps the TTL of a surviving value, and a write keeps the siblings that it has not seen. */
   mergedExpiry: 7,
 } as const;
 
@@ -134,3 +134,6 @@ export function policyOf(rules: ConflictRules, key: string): ConflictPolicy {
   }
   return policy;
 }
+
+/** Tells whether the cluster has enabled a feature, as far as this node knows. */
+export type Supports = (feature: Feature) => boolean;

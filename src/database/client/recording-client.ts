@@ -353,6 +353,8 @@ class RecordedAttempt implements Transaction {
   readonly #tx: Transaction;
   readonly #reads = new Map<string, KeyAccess>();
   readonly #writes = new Map<string, KeyAccess>();
+  /** How often each key was put or deleted. */
+  readonly #replacements = new Map<string, number>();
 
   constructor(tx: Transaction) {
     this.#tx = tx;
@@ -380,22 +382,34 @@ class RecordedAttempt implements Transaction {
   readonly put: Transaction['put'] = (key, given, options) => {
     const value = encodeIfValid(given);
     this.#tx.put(key, value, options);
-    this.#noteWrite(key, recordedValue(value), options);
+    this.#noteReplacement(key, recordedValue(value), options);
   };
 
   readonly del: Transaction['del'] = (key, options) => {
     this.#tx.del(key, options);
-    this.#noteWrite(key, null, options);
+    this.#noteReplacement(key, null, options);
   };
 
   readonly incr: Transaction['incr'] = async (key, ...rest) => {
     // An increment also reads the key, so record a read. Its error can be ignored here, because `incr` below
     // shares the same request and reports it.
     this.get(key).catch(() => undefined);
+    const replacements = this.#replacements.get(key);
     const sum = await this.#tx.incr(key, ...rest);
-    this.#noteWrite(key, String(sum), { ttlMs: 'keep' });
+    // A put that was called in the meantime comes after the increment.
+    if (this.#replacements.get(key) === replacements)
+      this.#noteWrite(key, String(sum), { ttlMs: 'keep' });
     return sum;
   };
+
+  #noteReplacement(
+    key: string,
+    write: string | null,
+    options: TransactionPutOptions | undefined,
+  ): void {
+    this.#replacements.set(key, (this.#replacements.get(key) ?? 0) + 1);
+    this.#noteWrite(key, write, options);
+  }
 
   #noteWrite(key: string, write: string | null, options: TransactionPutOptions | undefined): void {
     const before = this.#writes.get(key);

@@ -65,10 +65,7 @@ export async function openNode(options: AssemblyOptions): Promise<OpenedNode> {
   const { clusterId, members, clientPublicKey } = cluster;
   const { storageId } = member;
   const { incarnation } = await openIdentity(directory, { clusterId, node: self, storageId });
-  eraseUnsynced(directory);
-  const files = await openFileStorage({ directory, onWarning: line, onRead: logLoading(line) });
-  const storage = new FaultyStorage({ inner: files, timer: systemClock });
-  const recovered = await storage.recover();
+  const { files, storage, recovered } = await recover(directory, line);
   const counters = new Counters({ log: line, nowMs: systemClock.monotonicMs });
   const { recorder, records } = startRecorder(self);
   const seed = `${cluster.seed}/${incarnation}`;
@@ -126,6 +123,13 @@ export async function openNode(options: AssemblyOptions): Promise<OpenedNode> {
   const port = metricsPortOf(cluster, member);
   const monitoring = { node: { machine: node, recorder, loop }, directory, port, log: line };
   return { loop, log, monitoring };
+}
+
+async function recover(directory: string, log: (line: string) => void) {
+  eraseUnsynced(directory);
+  const files = await openFileStorage({ directory, onWarning: log, onRead: logLoading(log) });
+  const storage = new FaultyStorage({ inner: files, timer: systemClock });
+  return { files, storage, recovered: await storage.recover() };
 }
 
 function guardHeap(node: Node | PbftNode, partitions: number): HeapGuard {

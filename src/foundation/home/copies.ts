@@ -43,8 +43,13 @@ export function assertOwnNodes(paths: ClusterPaths, file: ClusterFile): void {
   if (other === undefined) return;
   throw new DsysError({
     code: 'port-busy',
-    message: `cluster ${paths.name} is not running in ${dirname(paths.root)}: the nodes at its ports belong to its copy in ${dirname(other)}`,
-    hint: advice`start this one beside it: ${dsys`up --base-port N`}; or use the other one: export DSYS_HOME=${dirname(other)}`,
+    message:
+      `cluster ${paths.name} is not running in ${dirname(paths.root)}: ` +
+      `the nodes at its ports belong to its copy in ${dirname(other)}`,
+    hint: [
+      advice`start this one beside it: ${dsys`up --base-port N`}; `,
+      `or use the other one: export DSYS_HOME=${dirname(other)}`,
+    ],
     details: { cluster: paths.name, directory: other },
   });
 }

@@ -65,6 +65,7 @@ export const command = union<Command>({
       session,
       hlc: timestamp,
       options: optional(struct<WriteOptions>({ fence: nullable(fence), wallMs: count })),
+      keepsUnseen: optional(flag),
     },
   ],
   merge: [2, { write: loggedTentativeWrite, keepsTtl: optional(flag) }],

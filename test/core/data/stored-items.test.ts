@@ -32,6 +32,7 @@ const isItem = (row: StateRow): row is ItemRow => row.kind === 'item';
 
 /** Fails if an item is taken twice. */
 class StoredRows implements StoredItems {
+  readonly keyBytes = 0;
   readonly #items: StoredItems;
   readonly #taken = new Set<string>();
 

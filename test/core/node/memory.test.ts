@@ -1,7 +1,7 @@
 // Tests what nodes do when their heap, or their memory for recent changes, is full.
 
 import { beforeEach, describe, expect, it } from 'vitest';
-import { type LogIndex, logIndex, type NodeId } from '../../../src/core/model/ids.ts';
+import { groupId, type LogIndex, logIndex, type NodeId } from '../../../src/core/model/ids.ts';
 import type { Operation } from '../../../src/core/model/operation.ts';
 import { put, World } from './world.ts';
 
@@ -9,10 +9,12 @@ let world: World;
 let leader: NodeId;
 let follower: NodeId;
 
+const groupOf = (key: string) => groupId(world.groupOf(key));
+
 function open(options: ConstructorParameters<typeof World>[0]): void {
   world = new World(options);
   world.runUntilLed();
-  leader = world.leaderOf(world.groupOf('old')) as NodeId;
+  leader = world.leaderOf(groupOf('old')) as NodeId;
   follower = world.names.find((name) => name !== leader) as NodeId;
   world.put(leader, 'old', 'value');
 }
@@ -26,7 +28,7 @@ const remove = (key: string): Operation => ({
 
 function transact(value: Uint8Array | null): Operation {
   const part = { reads: [], writes: [{ key: 'new', value, ttlMs: 0 }], fences: [] };
-  return { kind: 'transact', parts: [{ group: world.groupOf('new'), part }] };
+  return { kind: 'transact', parts: [{ group: groupOf('new'), part }] };
 }
 
 function setFull(node: NodeId, isFull: boolean): void {
@@ -81,7 +83,7 @@ describe('a watch of a key, after other writes have displaced its changes', () =
   const watch = (text: string) =>
     world.call(leader, {
       kind: 'watch',
-      group: world.groupOf(text),
+      group: groupOf(text),
       what: 'key',
       text,
       after: seen,
@@ -93,7 +95,7 @@ describe('a watch of a key, after other writes have displaced its changes', () =
 
   beforeEach(() => {
     open({ partitions: 1, bounds: { changeBytesMax: 4000 } });
-    seen = logIndex(world.node(leader).replica(world.groupOf('old'))?.appliedIndex ?? 0);
+    seen = logIndex(world.node(leader).replica(groupOf('old'))?.appliedIndex ?? 0);
   });
 
   it.each(['old', 'missing'])('goes on if the key is unchanged: %s', (key) => {
@@ -112,15 +114,18 @@ it('keys that expire together do not displace the changes of a watch between two
   open({ nodes: 1, partitions: 32 });
   const expiring = (at: number) => ({ key: `k${at}`, value: Buffer.from('v'), ttlMs: 3_600_000 });
   const byGroup = new Map(
-    world.groups().map((group) => [group, [] as ReturnType<typeof expiring>[]]),
+    world
+      .groups()
+      .map(groupId)
+      .map((group) => [group, [] as ReturnType<typeof expiring>[]]),
   );
-  for (let at = 0; at < 36_000; at++) byGroup.get(world.groupOf(`k${at}`))?.push(expiring(at));
+  for (let at = 0; at < 36_000; at++) byGroup.get(groupOf(`k${at}`))?.push(expiring(at));
   for (const [group, writes] of [...byGroup].filter(([, { length }]) => length > 0))
     world.call(leader, {
       kind: 'transact',
       parts: [{ group, part: { reads: [], writes, fences: [] } }],
     });
-  const group = world.groupOf('old');
+  const group = groupOf('old');
   expect(world.node(leader).status().keys).toBe(36_001);
   world.setClock(7_200_000);
   for (let round = 0; round < 30; round++) {

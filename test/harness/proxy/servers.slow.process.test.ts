@@ -302,5 +302,6 @@ test.each([
   { command: '' },
   { ready: 'GET /' },
 ])('startCluster refuses %j', async (options) => {
-  await expect(startCluster(options as never)).rejects.toMatchObject({ code: 'usage' });
+  const code = options.command === '' ? 'invalid-argument' : 'usage';
+  await expect(startCluster(options as never)).rejects.toMatchObject({ code });
 });

@@ -297,7 +297,10 @@ const codes: Readonly<Partial<Record<Refusal['reason'], ErrorCode>>> = {
 
 const hints: Readonly<Partial<Record<Refusal['reason'], Advice>>> = {
   overloaded: 'nothing was changed: send fewer requests at once, or try again later',
-  'memory-full': advice`delete keys, or give the nodes a larger heap: NODE_OPTIONS=--max-old-space-size=MEGABYTES ${dsys`restart all`}`,
+  'memory-full': [
+    'delete keys, or give the nodes a larger heap: ',
+    advice`NODE_OPTIONS=--max-old-space-size=MEGABYTES ${dsys`restart all`}`,
+  ],
   'condition-failed': 'read the key again and decide with its new version',
   'not-a-number': advice`the value and the sum must be integers within ±(2^53 - 1); see ${dsys`get`}`,
   invalid: 'correct the request',
@@ -335,6 +338,7 @@ export function refused(call: Call, refusal: Refusal): DsysError {
 
 function conditionOf({ operation }: Call, { version }: Refusal, notation: Notation): string {
   const expected = 'ifVersion' in operation ? operation.ifVersion : null;
+  if (expected === null) return 'the key has a concurrent value that the context has not seen';
   const found =
     version === null || version.index === 0 ? 'does not exist' : `has version ${version.index}`;
   return `${notation.ifVersion(expected)} does not match: the key ${found}`;

@@ -95,6 +95,10 @@ export class Attempt implements Transaction {
    * write is too late, and fails the transaction. `ended`: a call can no longer change the outcome.
    */
   #phase: 'running' | 'returned' | 'sealed' | 'ended' = 'running';
+  /** The keys that were put or deleted. That is immediate, so it can overtake a call that has to read. */
+  readonly #replaced = new Set<string>();
+  /** The results of the increments that had to read their key, for the calls that waited with them. */
+  readonly #firstSums = new Map<string, TransactionWrite>();
 
   constructor(options: AttemptOptions) {
     this.#options = options;
@@ -122,8 +126,10 @@ export class Attempt implements Transaction {
   async get(key: string, options?: unknown): Promise<TransactionValue> {
     try {
       this.#checkCall('get', [key], options);
-      const written = this.#writes.get(key);
-      const read = written === undefined ? await this.#read(key) : await this.#pending(written);
+      const own = this.#writes.get(key);
+      let read = await (own === undefined ? this.#read(key) : this.#pending(own));
+      const sum = own === undefined ? this.#firstSums.get(key) : undefined;
+      if (sum !== undefined) read = await this.#pending(sum);
       const { value, version } = read;
       const found = value !== null;
       return withJson(key, {
@@ -146,6 +152,7 @@ export class Attempt implements Transaction {
       const isKept = ttlMs === 'keep';
       const ttl = isKept ? this.#ttlOf(key) : checkTtl(ttlMs === undefined ? {} : { ttlMs });
       this.#addCondition(key, options);
+      this.#replaced.add(key);
       this.#write({ key, value: bytes, ttlMs: ttl === undefined ? 0 : ttl });
     } catch (error) {
       this.#throw(error);
@@ -156,6 +163,7 @@ export class Attempt implements Transaction {
     try {
       this.#checkCall('del', [key], options);
       this.#addCondition(key, options ?? {});
+      this.#replaced.add(key);
       this.#write({ key, value: null, ttlMs: 0 });
     } catch (error) {
       this.#throw(error);
@@ -167,14 +175,18 @@ export class Attempt implements Transaction {
       this.#checkCall('incr', [key, delta], options);
       checkDelta(delta);
       const read = this.#writes.has(key) ? null : await this.#read(key);
-      // Check the writes again: another increment of this key may have finished during the read.
-      const { value } = this.#writes.get(key) ?? read ?? { value: null };
+      // During the read, an earlier increment of this key may have finished, or a later call replaced it.
+      const isReplaced = read !== null && this.#replaced.has(key);
+      const { value } = (isReplaced ? this.#firstSums : this.#writes).get(key) ??
+        read ?? { value: null };
       const text = value === null ? null : textOf(value);
       const found = value !== null;
       const before = found && wholeNumber.test(text ?? '') ? Number(text) : found ? Number.NaN : 0;
       const sum = before + delta;
       if (!Number.isSafeInteger(before) || !Number.isSafeInteger(sum)) throw notANumber(key);
-      this.#write({ key, value: encoder.encode(String(sum)), ttlMs: this.#ttlOf(key) });
+      const write = { key, value: encoder.encode(String(sum)), ttlMs: this.#ttlOf(key) };
+      if (read !== null) this.#firstSums.set(key, write);
+      if (!isReplaced) this.#write(write);
       return sum;
     } catch (error) {
       if (this.failure === null) await this.#holdBack(error);

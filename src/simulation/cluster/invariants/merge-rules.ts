@@ -17,7 +17,7 @@ import {
   type Timestamp,
 } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
-import type { Result, TentativeWrite } from '../../../core/model/operation.ts';
+import type { Result, TentativeWrite, WriteOperation } from '../../../core/model/operation.ts';
 import { DefaultMap, type MachineView } from '../observers/observers.ts';
 import { Violation } from '../outcome.ts';
 import { conflictRules, textOf } from '../plans/generate-operations.ts';
@@ -196,6 +196,7 @@ export function checkMerges(
   references.onApplied((applied) => {
     const { group, index, command, result } = applied;
     if ('purged' in result && result.purged > 0) purgedAt.set(group, index);
+    if (command.kind === 'write' && command.keepsUnseen) checkUnseen(applied, command.operation);
     if (command.kind === 'expire') checkSurvivors(applied, command.key);
     if (command.kind !== 'merge' || result.kind === 'locked') return;
     if (command.keepsTtl) checkTtl(applied, command.write);
@@ -290,6 +291,18 @@ function checkTtl(
   if (survives ? isFirst && found === expiresAt : found === undefined) return;
   const facts = `group ${group}: the merge at index ${index} has changed which value of ${write.key} expires`;
   throw new Violation('expiry', facts, { group });
+}
+
+/** With the policy `siblings`, a write at quorum replaces only the values that its context covers. */
+function checkUnseen(applied: Applied, operation: WriteOperation): void {
+  const { group, index, before, changes } = applied;
+  if (operation.kind === 'increment' || operation.ifVersion !== null || changes.length === 0)
+    return;
+  const context = knownAt(operation.context ?? {}, group, applied);
+  const lost = versionsOf(before).find((dot) => !covers(context, dot));
+  if (lost === undefined) return;
+  const facts = `group ${group}: the write at index ${index} replaced ${dotName(lost)} without seeing it`;
+  throw new Violation('siblings', facts, { group });
 }
 
 /** An expiry leaves the siblings of the value, which were written without a TTL. */

@@ -23,6 +23,23 @@ it('refuses another concurrent value, but not one that replaces the others', () 
     { ticks: 200, partitions: 1 },
   ));
 
+it('refuses a write at quorum whose context lacks a value, and takes it after a read', () =>
+  inCluster(
+    async (db) => {
+      await db.put('s', 'seen');
+      const context = (await db.get('s')).version?.vector ?? {};
+      await db.put('s', 'unseen');
+      const refused = { code: 'condition-failed', outcome: 'failed' };
+      await expect(db.put('s', 'stale', { context })).rejects.toMatchObject(refused);
+      await expect(db.del('s', { context })).rejects.toMatchObject(refused);
+      const { text, version } = await db.get('s');
+      expect(text).toBe('unseen');
+      await db.put('s', 'merged', { context: version?.vector ?? {} });
+      expect((await db.get('s')).text).toBe('merged');
+    },
+    { ticks: 200, partitions: 1 },
+  ));
+
 it('reads and moves all values that replicas have accepted independently', () => {
   const faults: Fault[] = [
     { kind: 'isolate', breaks: true, node: nodeId('node2'), at: tick(90), for: 100 },

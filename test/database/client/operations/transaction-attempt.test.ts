@@ -34,6 +34,34 @@ describe.each([
       expect(await textOf(db, 'k')).toBe('aa');
     }));
 
+  it.each<[string, (tx: Transaction) => unknown[], unknown[], string | null]>([
+    ['incr, put', (tx) => [tx.incr('n'), tx.put('n', '100')], [6, undefined], '100'],
+    ['incr, del', (tx) => [tx.incr('n'), tx.del('n')], [6, undefined], null],
+    [
+      'incr, incr, put',
+      (tx) => [tx.incr('n'), tx.incr('n'), tx.put('n', '1')],
+      [6, 7, undefined],
+      '1',
+    ],
+    [
+      'incr, put, incr',
+      (tx) => [tx.incr('n'), tx.put('n', '1'), tx.incr('n')],
+      [6, undefined, 2],
+      '2',
+    ],
+    ['incr, get', (tx) => [tx.incr('n'), tx.get('n').then(({ text }) => text)], [6, '6'], '6'],
+    ['get, incr', (tx) => [tx.get('n').then(({ text }) => text), tx.incr('n')], ['5', 6], '6'],
+  ])('applies calls in their order, if they are awaited together: %s', (_, call, results, stored) =>
+    withDb(async (db) => {
+      await db.put('n', '5');
+      let seen: unknown[] = [];
+      await db.transaction(async (tx) => {
+        seen = await Promise.all(call(tx));
+      });
+      expect([seen, await textOf(db, 'n')]).toEqual([results, stored]);
+    }),
+  );
+
   it('copies the buffer of a plain put and of a batch too', () =>
     withDb(async (db) => {
       const value = Buffer.from('aa');
@@ -255,3 +283,12 @@ describe('an async function that the callback has not awaited', () => {
       expect([await textOf(db, 'a'), await textOf(db, 'b')]).toEqual(['x', 'x']);
     }));
 });
+
+it('records the put that follows an increment as the write of the key', () =>
+  inCluster(async (bare) => {
+    const records: unknown[] = [];
+    const db = recordedDb(bare, { client: 'c', write: (record) => records.push(record) });
+    await db.transaction((tx) => Promise.all([tx.incr('n', 41), tx.put('n', 'last')]));
+    expect(JSON.stringify(records)).toContain('last');
+    expect(JSON.stringify(records)).not.toContain('"41"');
+  }));
