@@ -23,9 +23,9 @@ export function expectUtf8Arguments(words: readonly string[], readBytes = readOw
   );
 }
 
-/** Null without /proc, and under npx, which has already replaced the bytes. */
+/** Null without /proc, and under npx or npm run, which have already replaced the bytes. */
 function readOwnBytes(): Buffer | null {
-  if (/^"?dsys"?$/.test(process.env.npm_lifecycle_script ?? '')) return null;
+  if (/^['"]?dsys\b/.test(process.env.npm_lifecycle_script ?? '')) return null;
   try {
     return readFileSync('/proc/self/cmdline');
   } catch {

@@ -1,6 +1,6 @@
 // Arguments whose bytes Node.js has replaced.
 
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { expectUtf8Arguments } from '../../../src/foundation/input/command-line.ts';
 
 const words = ['put', 'm\uFFFDller', ''];
@@ -17,4 +17,10 @@ test('refuses bytes that are not UTF-8, but not a real U+FFFD', () => {
 test('refuses U+FFFD if the bytes are unknown', () => {
   expect(() => expectUtf8Arguments(words, () => null)).toThrow('argument 2 contains U+FFFD');
   expect(() => expectUtf8Arguments(['müller'], () => null)).not.toThrow();
+});
+
+test.each(['dsys', "'dsys'", '"dsys"', 'dsys put'])('distrusts the npm script %s', (script) => {
+  vi.stubEnv('npm_lifecycle_script', script);
+  onTestFinished(() => void vi.unstubAllEnvs());
+  expect(() => expectUtf8Arguments(words)).toThrow('contains U+FFFD');
 });
