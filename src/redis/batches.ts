@@ -11,8 +11,8 @@ import type { Waiters } from './blocking.ts';
 import type { FastPath } from './command.ts';
 import { Commit, type Storage } from './commit.ts';
 import { Deadline } from './deadline.ts';
-import { BatchAborted, type Keyspace, LimitExceeded, storeKeyOf } from './keyspace.ts';
-import { Aborted, isOutage, RedisError, replyOf, type Words } from './resp.ts';
+import { BatchAborted, isStorable, type Keyspace, LimitExceeded, storeKeyOf } from './keyspace.ts';
+import { Aborted, isOutage, RedisError, replyOf, Unsupported, type Words } from './resp.ts';
 import type { WatchedKeys } from './watched-keys.ts';
 
 export interface Job<Result> {
@@ -222,25 +222,28 @@ export class Batches {
   }
 }
 
-function isStorable(key: string): boolean {
-  return typeof replyOf(() => storeKeyOf(key)) === 'string';
-}
-
 /** Runs the jobs, but stops after one that writes a key for which a client is blocked. */
 function runAll(entries: readonly Entry[], space: Keyspace, waiters: Waiters): Respond[] {
   const endsAt = performance.now() + computeMsMax;
   const responses: Respond[] = [];
   let isAwaited = false;
+  let changes = 0;
+  const countEffects = () => changes + space.afterCommit.length;
   space.onChange = (key) => {
+    changes += 1;
     isAwaited ||= waiters.hasBlocked([key]);
   };
   for (const entry of entries) {
     if (isAwaited) break;
     if (responses.length > 0 && performance.now() > endsAt) throw new LimitExceeded();
+    const effects = countEffects();
     try {
       responses.push(entry.run(space));
     } catch (cause) {
-      throw cause instanceof LimitExceeded ? cause : new BatchAborted(entry, space, cause);
+      // If a job is refused before it has had any effect, the others need not run again.
+      if (cause instanceof Unsupported && countEffects() === effects)
+        responses.push(() => entry.reject(cause));
+      else throw cause instanceof LimitExceeded ? cause : new BatchAborted(entry, space, cause);
     }
   }
   return responses;

@@ -17,6 +17,7 @@ import {
   storeKeyOf,
   timeOfDay,
 } from './keyspace.ts';
+import { Unsupported } from './resp.ts';
 import { isInternal, scanVisible } from './storage/effect-log.ts';
 import { decodeHead, typeOf } from './storage/encoding.ts';
 import type { LogCache } from './storage/log-cache.ts';
@@ -72,7 +73,8 @@ export async function evaluate<Outcome, Result>(
         return finish(space, outcome);
       }
     } catch (cause) {
-      if (cause instanceof BatchAborted) space.discard();
+      // A refusal never interrupts a change to a collection, so `undo` is enough for it.
+      if (cause instanceof BatchAborted && !(cause.cause instanceof Unsupported)) space.discard();
       // Ignore the error if keys were missed: with their real values, the work may succeed.
       if (space.isComplete || (cause instanceof BatchAborted && space.missedPages.size === 0))
         throw cause;

@@ -12,7 +12,7 @@ import type {
 } from '../database/client/api.ts';
 import type { Pattern } from '../foundation/wire/key-pattern.ts';
 import type { Collection, Effect } from './collections/collection.ts';
-import { Aborted, RedisError } from './resp.ts';
+import { Aborted, RedisError, Unsupported } from './resp.ts';
 import { type EncodedValue, type EncodingOptions, encodeChange } from './storage/changes.ts';
 import { internalPrefix, isInternal } from './storage/effect-log.ts';
 import { decodeHead, decodeValue, type LogHead } from './storage/encoding.ts';
@@ -57,17 +57,26 @@ const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
  * valid.
  */
 export function storeKeyOf(key: string): string {
-  if (key === '') throw new RedisError('ERR the key is empty');
+  if (key === '') throw new Unsupported('ERR the key is empty');
   if (key.length > limits.keyBytesMax)
-    throw new RedisError(
+    throw new Unsupported(
       `ERR the key has ${key.length} bytes; at most ${limits.keyBytesMax} are allowed`,
     );
   if (isInternal(key))
-    throw new RedisError(`ERR keys that begin with ${internalPrefix} belong to dsys`);
+    throw new Unsupported(`ERR keys that begin with ${internalPrefix} belong to dsys`);
   try {
     return /[\x80-\xff]/.test(key) ? utf8.decode(Buffer.from(key, 'latin1')) : key;
   } catch {
-    throw new RedisError('ERR a key must be valid UTF-8 text in dsys');
+    throw new Unsupported('ERR a key must be valid UTF-8 text in dsys');
+  }
+}
+
+export function isStorable(key: string): boolean {
+  try {
+    storeKeyOf(key);
+    return true;
+  } catch {
+    return false;
   }
 }
 

@@ -55,6 +55,12 @@ export class RedisError extends Error {}
 /** An error that also ends the enclosing script or MULTI, and undoes their writes. */
 export class Aborted extends RedisError {}
 
+/**
+ * Refuses what Redis itself would do. A program for Redis does not expect that, so its other commands must
+ * not take effect either: they might delete the original of what could not be stored.
+ */
+export class Unsupported extends Aborted {}
+
 /** Replaces the outermost type by one that the protocol has. */
 export function inProtocol(reply: Reply, protocol: Protocol): Resp3Reply {
   if (typeof reply === 'boolean' && protocol === 2) return Number(reply);

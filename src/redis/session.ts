@@ -6,7 +6,7 @@ import { assertAllowed, type Call, type Client, keysOf, type SharedState } from 
 import { callOf } from './commands/commands.ts';
 import { Cursors } from './cursors.ts';
 import { Database, Execution, useOf } from './execution.ts';
-import { type Keyspace, type Store, storeKeyOf } from './keyspace.ts';
+import type { Keyspace, Store } from './keyspace.ts';
 import { Scripts } from './lua/scripts.ts';
 import { Notifications } from './notifications.ts';
 import { errorReply, type Protocol, RedisError, type Reply, replyOf, type Words } from './resp.ts';
@@ -199,7 +199,6 @@ export class Session implements Client {
 
   #watch(keys: Words): Promise<Reply> {
     if (this.#queue !== null) throw new RedisError('ERR WATCH inside MULTI is not allowed');
-    keys.forEach(storeKeyOf);
     const watched = this.#watched ?? new WatchedKeys(this.shared.database);
     this.#watched = watched;
     return this.#execution.alone(() => watched.add(keys));
@@ -216,7 +215,7 @@ export class Session implements Client {
     const watched = this.#watched;
     this.#watched = null;
     this.#endTransaction();
-    // As in Redis, the other commands take effect even if one fails.
+    // As in Redis, the other commands take effect even if one fails, unless its error is `Aborted`.
     const run = (space: Keyspace): Reply =>
       watched?.refusalIn(space) ??
       calls.map(({ command, args }) =>

@@ -85,6 +85,67 @@ describe('a pipeline', () => {
   });
 });
 
+describe('a refusal that Redis would not give', () => {
+  const refused = [
+    ['a long string', ['set', 'archive', 'x'.repeat(1_100_000)], /maximum allowed size/],
+    ['a long key', ['set', 'k'.repeat(5000), 'x'], /5000 bytes/],
+    ['an empty key', ['set', '', 'x'], /empty/],
+    ['a binary key', ['rpush', '\xff', 'x'], /UTF-8/],
+    ['a key of dsys', ['set', '~dsys-redis/a', 'x'], /belong to dsys/],
+    ['a long TTL', ['set', 'archive', 'x', 'ex', '63072000'], /up to a year/],
+    ['another database', ['copy', 'draft', 'archive', 'db', '1'], /DB index/],
+    ['a missing command', ['pfadd', 'archive', 'x'], /EXECABORT|lacks PFADD/],
+  ] as const;
+  const script = `redis.call('del', 'old')
+    pcall(redis.pcall, unpack(ARGV))
+    return redis.call('del', 'draft')`;
+
+  describe.each(refused)('for %s', (_, words, error) => {
+    it.each([
+      ['MULTI', ['multi', 'del old', words, 'del draft', 'exec']],
+      ['script', [['eval', script, '0', ...words]]],
+    ])('undoes its %s, and nothing else in the batch', async (_, lines) => {
+      const { store, send, other } = open();
+      await send('mset draft precious old 1');
+      const before = other(['eval', "return redis.call('incr', 'n')", '2', 'old', 'draft']);
+      const replies = Promise.all(lines.map(send));
+      const after = other('incr n');
+      expect((await replies).at(-1)).toMatch(error);
+      expect([await before, await after]).toEqual([1, 2]);
+      expect([...store.values.keys()].sort()).toEqual(['draft', 'n', 'old']);
+    });
+  });
+
+  it('undoes a single command, and what a MULTI has published', async () => {
+    const { gateway, send } = open();
+    const messages: unknown[] = [];
+    await clientOf(gateway, messages)('subscribe news');
+    await send('set draft precious');
+    expect(await send(['del', 'draft', ''])).toMatch(/empty/);
+    await Promise.all(['multi', 'publish news saved', ['set', '', 'x'], 'exec'].map(send));
+    expect(await send('get draft')).toBe('precious');
+    expect(messages.flat()).not.toContain('saved');
+  });
+
+  it('fails the EXEC after a WATCH', async () => {
+    const { send } = open();
+    expect(await send(['watch', 'draft', ''])).toMatch(/empty/);
+    await send('multi');
+    await send('set draft 1');
+    expect(await send('exec')).toMatch(/empty/);
+    expect(await send('get draft')).toBeNull();
+  });
+
+  it('differs from an error of Redis, after which the other commands take effect', async () => {
+    const { send } = open();
+    const lines = ['multi', 'set a 1', 'lpop a', 'setrange a 536870912 x', 'incr a', 'exec'];
+    const errors = [/^WRONGTYPE/, /maximum allowed size/].map((each) =>
+      expect.stringMatching(each),
+    );
+    expect((await Promise.all(lines.map(send))).at(-1)).toEqual(['OK', ...errors, 2]);
+  });
+});
+
 it.each([['keys *'], ['eval', "return redis.call('keys', '*')", '0']])(
   'no write takes effect while %s lists keys',
   async (...words) => {

@@ -15,6 +15,7 @@ import {
   RedisError,
   type Reply,
   syntaxError,
+  Unsupported,
   type Words,
 } from '../resp.ts';
 import type { Contents, Type } from '../values.ts';
@@ -90,7 +91,7 @@ export function sample<Item>(space: Keyspace, items: Indexed<Item>, count: numbe
     return [...chosen].sort(compare).map(itemAt);
   }
   if (-count > drawsMax)
-    throw new RedisError(`ERR value is out of range: the limit is ${drawsMax} random members`);
+    throw new Unsupported(`ERR value is out of range: the limit is ${drawsMax} random members`);
   return Array.from({ length: -count }, () => itemAt(space.random(length)));
 }
 

@@ -21,6 +21,7 @@ import {
   type Reply,
   redisVersion,
   syntaxError,
+  Unsupported,
   type Words,
   wrongArity,
 } from '../resp.ts';
@@ -195,7 +196,7 @@ const setParameters = keyless(-4, (_, [, ...words], { shared }) => {
   for (const [name, value] of pairs)
     if (name === notificationsParameter) assertFlags(value);
     else if (!tuning.has(name) && parameters[name] !== value)
-      throw new RedisError(
+      throw new Unsupported(
         `ERR CONFIG SET failed (possibly related to argument '${name}') - dsys cannot change it`,
       );
   for (const [name, value] of pairs)

@@ -4,7 +4,7 @@
 
 import { Blocked } from '../blocking.ts';
 import { type Call, type Command, keysOf, Options } from '../command.ts';
-import { type Keyspace, storeKeyOf } from '../keyspace.ts';
+import { isStorable, type Keyspace } from '../keyspace.ts';
 import type { EventClass, KeyEvent, Notifications } from '../notifications.ts';
 import { type Reply, replyOf, type Words } from '../resp.ts';
 import type { Contents, Type } from '../values.ts';
@@ -84,7 +84,7 @@ class View {
   }
 
   has(key = this.key): boolean {
-    return typeof replyOf(() => storeKeyOf(key)) === 'string' && this.#space.has(key);
+    return isStorable(key) && this.#space.has(key);
   }
 
   find<Of extends Type>(type: Of, key = this.key): Contents[Of] | null {

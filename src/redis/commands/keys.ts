@@ -14,7 +14,7 @@ import {
 } from '../command.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { integerOf, isLong, longOf } from '../numbers.ts';
-import { noSuchKey, ok, RedisError, syntaxError, type Words } from '../resp.ts';
+import { noSuchKey, ok, RedisError, syntaxError, Unsupported, type Words } from '../resp.ts';
 import { copyOf } from '../values.ts';
 import { scanOptionsOf } from './collections.ts';
 
@@ -30,8 +30,14 @@ function rename(space: Keyspace, from: string, to: string, mayReplace: boolean):
   return space.delete(from);
 }
 
+/** How many databases Redis has by default. */
+const redisDatabases = 16;
+
 export function assertDatabase(word: string): void {
-  if (integerOf(word) !== 0) throw new RedisError('ERR DB index is out of range');
+  const index = integerOf(word);
+  const message = 'ERR DB index is out of range';
+  if (index < 0 || index >= redisDatabases) throw new RedisError(message);
+  if (index !== 0) throw new Unsupported(message);
 }
 
 function copy(space: Keyspace, from: string, to: string, options: Options): number {
@@ -86,7 +92,7 @@ const flush = keyless(
     if (!isFlushOption(words)) throw syntaxError();
     const keys = keysLike(space, '*');
     if (keys.length > limits.transactionKeysMax)
-      throw new RedisError(
+      throw new Unsupported(
         `ERR dsys can delete ${limits.transactionKeysMax} keys at once, not ${keys.length}: nothing was ` +
           'changed; to delete them in several steps, run dsys reset --yes',
       );
@@ -105,8 +111,8 @@ const units = {
 } as const;
 export type TimeUnit = keyof typeof units;
 
-export function invalidExpireTime(command: string, why = ''): RedisError {
-  return new RedisError(`ERR invalid expire time in '${command}' command${why}`);
+export function invalidExpireTime(command: string): RedisError {
+  return new RedisError(`ERR invalid expire time in '${command}' command`);
 }
 
 /** Milliseconds since 1970. */
@@ -120,7 +126,9 @@ export function timeOf(word: string, unit: TimeUnit, now: number, command: strin
 /** Rejects a TTL above the limit of dsys, although Redis itself would accept it. */
 export function assertTtl(ttlMs: number, command: string): void {
   if (ttlMs > limits.ttlMsMax)
-    throw invalidExpireTime(command, ': values with a TTL are kept for up to a year');
+    throw new Unsupported(
+      `${invalidExpireTime(command).message}: values with a TTL are kept for up to a year`,
+    );
 }
 
 function expire(name: string, unit: TimeUnit): Command {

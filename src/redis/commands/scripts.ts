@@ -16,22 +16,27 @@ import {
 } from '../command.ts';
 import type { Program, Scripts } from '../lua/scripts.ts';
 import { integerOf } from '../numbers.ts';
-import { mapOf, ok, RedisError, type Reply, type Words, WrongArity } from '../resp.ts';
+import { mapOf, ok, RedisError, type Reply, Unsupported, type Words, WrongArity } from '../resp.ts';
 import { isFlushOption } from './keys.ts';
 import { readingOf } from './stream-readers.ts';
 
 type CallOf = (words: Words) => Call;
+
+/** The commands that scripts can call in Redis 7.0, but not here. */
+const missingCommands =
+  /^(bit(field(_ro)?|op|pos)|dump|geo\w+|lastsave|lolwut|memory|migrate|move|object|pf\w+|restore|slowlog|swapdb)$/i;
 
 /** Looks up a command for a script. Redis gives scripts different error messages than clients. */
 function callFromScript(callOf: CallOf, words: Words): Call {
   try {
     return callOf(words);
   } catch (cause) {
-    throw new RedisError(
-      cause instanceof WrongArity
-        ? 'ERR Wrong number of args calling Redis command from script'
-        : 'ERR Unknown Redis command called from script',
-    );
+    if (cause instanceof WrongArity)
+      throw new RedisError('ERR Wrong number of args calling Redis command from script');
+    const message = 'ERR Unknown Redis command called from script';
+    const [name = ''] = words;
+    if (!missingCommands.test(name)) throw new RedisError(message);
+    throw new Unsupported(`${message}: dsys lacks ${name.toUpperCase()}, so nothing was changed`);
   }
 }
 

@@ -23,6 +23,7 @@ import {
   type Reply,
   replyOf,
   syntaxError,
+  Unsupported,
   type Words,
 } from '../resp.ts';
 import { blockEntries } from './stream-blocks.ts';
@@ -475,8 +476,9 @@ const subcommands: Commands = {
   }),
   'xinfo|stream': reads(-3, (space, [subcommand, key, option]) => {
     const stream = streamToShow(space, key);
-    if (option !== undefined) throw unknownOption('XINFO', subcommand);
-    return streamFacts(stream);
+    if (option === undefined) return streamFacts(stream);
+    const error = unknownOption('XINFO', subcommand);
+    throw option.toUpperCase() === 'FULL' ? new Unsupported(error.message) : error;
   }),
   'xinfo|groups': reads(3, (space, [, key]) => {
     const stream = streamToShow(space, key);

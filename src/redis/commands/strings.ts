@@ -22,18 +22,29 @@ import {
   sliceOf,
   sumOf,
 } from '../numbers.ts';
-import { ok, RedisError, type Reply, syntaxError, type Words, wrongArity } from '../resp.ts';
+import {
+  ok,
+  RedisError,
+  type Reply,
+  syntaxError,
+  Unsupported,
+  type Words,
+  wrongArity,
+} from '../resp.ts';
 import { encodeValue } from '../storage/encoding.ts';
 import { pairsOf, type Value } from '../values.ts';
 import { assertTtl, invalidExpireTime, type TimeUnit, timeOf } from './keys.ts';
 import { lcs } from './subsequence.ts';
 
+/** Redis itself refuses longer strings. */
+const redisBytesMax = 512 << 20;
+
 function assertLength(bytes: number): void {
-  if (bytes > limits.valueBytesMax)
-    throw new RedisError(
-      `ERR string exceeds maximum allowed size: it has ${bytes} bytes; ` +
-        `at most ${limits.valueBytesMax} are allowed`,
-    );
+  if (bytes <= limits.valueBytesMax) return;
+  const message =
+    `ERR string exceeds maximum allowed size: it has ${bytes} bytes; ` +
+    `at most ${limits.valueBytesMax} are allowed`;
+  throw bytes > redisBytesMax ? new RedisError(message) : new Unsupported(message);
 }
 
 function stringValue(content: string): Value {

@@ -3,7 +3,7 @@
 import { Options, oneOf, reads, twoKeys } from '../command.ts';
 import type { Keyspace } from '../keyspace.ts';
 import { integerOf } from '../numbers.ts';
-import { mapOf, RedisError } from '../resp.ts';
+import { mapOf, RedisError, Unsupported } from '../resp.ts';
 
 /** Limits the product of both lengths, to which time and memory are proportional. */
 const cellsMax = 1 << 24;
@@ -16,7 +16,7 @@ interface Match {
 
 /** Finds the matching ranges of the two strings, the last one first. */
 function matchesOf(a: string, b: string): Match[] {
-  if (a.length * b.length > cellsMax) throw new RedisError('ERR String too long for LCS');
+  if (a.length * b.length > cellsMax) throw new Unsupported('ERR String too long for LCS');
   const lengths = new Uint16Array(a.length * b.length);
   const upTo = (i: number, j: number): number =>
     i < 0 || j < 0 ? 0 : (lengths[i * b.length + j] ?? 0);
