@@ -42,8 +42,8 @@ export interface Command {
   readonly isNotForScripts?: true;
   /** Set if the command writes its keys without reading them. */
   readonly isBlind?: true;
-  /** Set for the counters, which have no fast path but are as small as the commands that have one. */
-  readonly isSmall?: true;
+  /** Set for the counters. Unlike other writes with a fast path, they read their key in a transaction. */
+  readonly isCounter?: true;
   /**
    * Runs the command as a single store operation instead of a transaction. Returns null if the arguments
    * rule that out.

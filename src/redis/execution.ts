@@ -119,8 +119,8 @@ export class Execution {
     if (keys.length !== 1 || hasEvents) return this.transact({ keys, use: useOf([call]), run });
     const { cache } = this.#database.logs;
     const fastPath = isRead ? singleRead(cache, key, run) : command.fastPath?.(args);
-    const use = fastPath && !isRead ? 'write' : useOf([call]);
-    const isSmall = Boolean(fastPath || command.isSmall);
+    const use = fastPath && !isRead && !command.isCounter ? 'write' : useOf([call]);
+    const isSmall = Boolean(fastPath || command.isCounter);
     return this.transact({ keys, use, run, fastPath, isRead, isSmall });
   }
 

@@ -14,7 +14,7 @@ import { followJumps } from '../foundation/home/clock-file.ts';
 import { admits } from '../foundation/home/other-users.ts';
 import { mapUncaughtErrors } from '../foundation/stack-traces.ts';
 import { GatewayFaults } from './faults.ts';
-import { jumps } from './keyspace.ts';
+import { jumps, type Store } from './keyspace.ts';
 import { RedisServer } from './server.ts';
 import { Gateway } from './session.ts';
 import { storageLimits } from './storage/changes.ts';
@@ -31,7 +31,16 @@ jumps.aheadMs = followJumps(home, Date.now);
 const cluster = { cluster: basename(home), home: dirname(home), name: gatewayClient };
 const { db, kind } = await openClientWithFacts(cluster);
 const etcdLimits = { ...storageLimits, sharedKeysMax: limits.smallTransactionKeysMax };
-const gateway = new Gateway(db, kind === 'etcd' ? etcdLimits : storageLimits);
+/** Has no `incr`, which on etcd would add to a value that has expired but is not deleted yet. */
+const etcdStore: Store = {
+  get: db.get.bind(db),
+  put: db.put.bind(db),
+  del: db.del.bind(db),
+  scan: db.scan.bind(db),
+  watch: db.watch.bind(db),
+  transaction: db.transaction.bind(db),
+};
+const gateway = kind === 'etcd' ? new Gateway(etcdStore, etcdLimits) : new Gateway(db);
 const server = new RedisServer(gateway, new GatewayFaults(node, lossesIn(home)), (socket) =>
   admits({ root: home }, socket),
 );

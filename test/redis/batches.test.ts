@@ -85,6 +85,17 @@ describe('a pipeline', () => {
   });
 });
 
+it('a lone counter uses the increment of the store, unless that refuses the value', async () => {
+  const { store } = open();
+  const incr = vi.fn().mockResolvedValueOnce({ value: 7 });
+  incr.mockRejectedValueOnce(new DsysError({ code: 'not-a-number', message: '' }));
+  const send = clientOf(new Gateway(Object.assign(store, { incr })));
+  expect(await send('decrby n 3')).toBe(7);
+  expect(incr).toHaveBeenCalledWith('n', -3, expect.anything());
+  expect(store.asked).toEqual([]);
+  expect(await send('incr n')).toBe(1);
+});
+
 describe('a refusal that Redis would not give', () => {
   const refused = [
     ['a long string', ['set', 'archive', 'x'.repeat(1_100_000)], /maximum allowed size/],

@@ -54,6 +54,8 @@ interface News {
   readonly proofs: undefined;
   /** No transaction uses the key or the lock. */
   readonly key: undefined;
+  /** The entry that deletes the expired value of the key is applied. */
+  readonly expiry: undefined;
   /** It is this client's turn to read and change a contended key (see `Turns` in reads.ts). */
   readonly turn: undefined;
   /** The transaction `id` is decided. */
@@ -146,6 +148,13 @@ const endings: { readonly [Each in Event]: Ending } = {
     left: 'none',
   },
   key: keyInUse,
+  expiry: {
+    notLeading: {
+      reason: 'not-leader',
+      message: 'this node lost the leadership while the value expired',
+    },
+    deadline: { reason: 'timeout', message: 'the expired value was not deleted in time: {reach}' },
+  },
   turn: keyInUse,
   decision: {
     notLeading: {
@@ -167,7 +176,7 @@ const endings: { readonly [Each in Event]: Ending } = {
 };
 
 /** The events that can happen when an entry or a snapshot is applied. */
-const stateEvents = ['state', 'key', 'turn', 'change', 'holder'] as const;
+const stateEvents = ['state', 'key', 'expiry', 'turn', 'change', 'holder'] as const;
 /**
  * A call keeps waiting for these events even after it was answered, for example with a timeout. If a write
  * with consistency `all` commits after that, the leader still tells the other replicas at once.

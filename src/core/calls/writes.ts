@@ -4,7 +4,7 @@
 
 import type { ClusterTime, HybridClock } from '../clocks/hlc.ts';
 import type { ApplyResult, Partition } from '../data/partition.ts';
-import type { SessionResult } from '../model/applied-state.ts';
+import type { ExpiryRow, SessionResult } from '../model/applied-state.ts';
 import { assert } from '../model/assert.ts';
 import { commandSize } from '../model/command.ts';
 import type { Supports } from '../model/control-row.ts';
@@ -79,7 +79,7 @@ export class Writes {
     if (this.refuseChange(call, replica, session)) return;
     // Do not propose a write of a locked key, because the state machine would refuse it anyway.
     if (isLocked(request)) this.#waitForLock(request);
-    else {
+    else if (!this.#expireFirst(request)) {
       const size = commandSize({ kind: 'write', operation, session, hlc: zeroTimestamp });
       this.#queue.add({ call, replica, size, begin: () => this.#propose(request, size) });
     }
@@ -103,6 +103,21 @@ export class Writes {
         },
       },
     );
+  }
+
+  /**
+   * If an increment would add to a value whose time has passed, has that value deleted and returns true. The
+   * increment then starts again, because an earlier one in the log may have changed the version to delete.
+   */
+  #expireFirst(request: WriteRequest): boolean {
+    const { call, replica, operation } = request;
+    if (operation.kind !== 'increment' || replica.machine.kind !== 'data') return false;
+    const expiry = replica.machine.partition.expiryOf(operation.key);
+    if (expiry === undefined || expiry.at > this.#time.reachedMs) return false;
+    if (!proposeExpiry(replica, expiry, this.#clock)) return false;
+    const isOver = () => !replica.isProposed(nameOf(expiry));
+    this.#calls.wait(call, { for: 'expiry', replica, isOver, next: () => this.start(request) });
+    return true;
   }
 
   #waitForLock(request: WriteRequest): void {
@@ -437,10 +452,24 @@ export class Expirations {
     if (!partition.hasExpiries) return 0;
     const due = partition.expired(this.#time.reachedMs, Math.min(room, proposalsMax));
     this.#proposed.set(replica, due.length);
-    for (const { key, version } of due) {
-      const command = { kind: 'expire', key, version, hlc: this.#clock.now() } as const;
-      if (replica.propose(command, 'expire').kind !== 'proposed') break;
-    }
+    for (const expiry of due) if (!proposeExpiry(replica, expiry, this.#clock, 'expire')) break;
     return due.length;
   }
+}
+
+/** Returns true if the expiry is in the log, now or from before. `names`: see `Replica.propose`. */
+function proposeExpiry(
+  replica: Replica,
+  expiry: ExpiryRow,
+  clock: HybridClock,
+  ...names: string[]
+): boolean {
+  if (replica.isProposed(nameOf(expiry))) return true;
+  const { key, version } = expiry;
+  const command = { kind: 'expire', key, version, hlc: clock.now() } as const;
+  return replica.propose(command, nameOf(expiry), ...names).kind === 'proposed';
+}
+
+function nameOf({ key, version }: ExpiryRow): string {
+  return `expire ${version} ${key}`;
 }

@@ -15,6 +15,7 @@
 
 import type {
   ConflictRow,
+  ExpiryRow,
   GroupChanges,
   KeyRow,
   MachineRow,
@@ -271,6 +272,10 @@ export class Partition {
   expired(wallMs: number, countMax: number): ReturnType<Expiries['due']> {
     const isLocked = (key: string) => this.transactions.locks.isLocked(key);
     return this.#keys.expiries.due(wallMs, { countMax, isLocked });
+  }
+
+  expiryOf(key: string): ExpiryRow | undefined {
+    return this.#keys.expiries.table.get(key);
   }
 
   get hasExpiries(): boolean {

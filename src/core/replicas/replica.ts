@@ -103,13 +103,14 @@ export class Replica {
   }
 
   /**
-   * Proposes a command. Pass a `name` for a command that may be requested repeatedly, so that callers can
+   * Proposes a command. Pass a name for a command that may be requested repeatedly, so that callers can
    * check with `isProposed` whether it is already in the log.
    */
-  propose(command: Command, name?: string): ProposeResult {
+  propose(command: Command, ...names: readonly string[]): ProposeResult {
     this.touch();
     const result = this.raft.propose(command, commandSize(command));
-    if (name !== undefined && result.kind === 'proposed') {
+    if (result.kind !== 'proposed') return result;
+    for (const name of names) {
       this.#proposed.delete(name);
       this.#proposed.set(name, result);
     }

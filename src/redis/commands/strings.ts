@@ -1,6 +1,7 @@
 // Commands of strings, counters and bits.
 
 import { limits } from '../../core/model/limits.ts';
+import { DsysError } from '../../foundation/errors.ts';
 import {
   allKeys,
   type Command,
@@ -148,10 +149,6 @@ const getex = writes(-2, (space, [key, ...words]) => {
   return text;
 });
 
-/**
- * Does not use the store's own increment. That ignores the clock, so it would add to a value that has expired
- * but is not deleted yet.
- */
 function increment(arity: 2 | 3, sign: bigint): Command {
   const deltaOf = ([, word]: Words): bigint => {
     const delta = word === undefined ? sign : sign * longOf(word);
@@ -165,8 +162,24 @@ function increment(arity: 2 | 3, sign: bigint): Command {
       space.replace(args[0], 'string', String(sum));
       return sum;
     },
-    { arity, isSmall: true },
+    { arity, isCounter: true, fastPath: (args) => incrementOf(Number(deltaOf(args))) },
   );
+}
+
+/**
+ * Uses the store's own increment. That handles only 53 bits and plain strings, so other cases fall back to
+ * a transaction.
+ */
+function incrementOf(delta: number): FastPath | null {
+  if (!Number.isSafeInteger(delta)) return null;
+  return async (db, key, limit) => {
+    try {
+      return (await db.incr?.(key, delta, limit))?.value;
+    } catch (cause) {
+      if (cause instanceof DsysError && cause.code === 'not-a-number') return undefined;
+      throw cause;
+    }
+  };
 }
 
 function valuesOf(args: Words, command: string): [string, Value][] {
