@@ -4,6 +4,7 @@
 // all other effects to `afterCommit`.
 
 import { limits } from '../core/model/limits.ts';
+import { type ExactExpiry, exactExpiry } from '../core/model/transaction.ts';
 import type {
   Db,
   Transaction,
@@ -103,7 +104,7 @@ export interface Change {
   readonly key: string;
   /** null: it is deleted. */
   readonly value: EncodedValue | null;
-  readonly ttl: { readonly ttlMs?: number | 'keep' };
+  readonly ttl: { readonly ttlMs?: number | 'keep' } & ExactExpiry;
   /** The log that the key no longer needs. */
   readonly replacedLog: string | null;
 }
@@ -155,6 +156,11 @@ export class Keyspace {
   readonly afterCommit: (() => void)[] = [];
   /** The keys that a command has given a value, even if a later one has deleted them. */
   readonly writtenKeys = new Set<string>();
+  /**
+   * The expiry times that were read from the store or given as a date. Others are stored as durations, which
+   * stay right if the clocks of the nodes differ from that of the gateway.
+   */
+  readonly exactTimes = new Set<number>();
   /** Called when a command changes or deletes a key. */
   onChange: ((key: string) => void) | null = null;
   readonly #inputs: ReadSet;
@@ -300,10 +306,11 @@ export class Keyspace {
     this.#undos.length = 0;
   }
 
-  #ttlOf(key: string, { expiresAt }: Slot): { ttlMs?: number | 'keep' } {
+  #ttlOf(key: string, { expiresAt }: Slot): Change['ttl'] {
     if (expiresAt === null) return {};
     if (expiresAt === this.#inputs.keys.get(key)?.expiresAt?.getTime()) return { ttlMs: 'keep' };
-    return { ttlMs: Math.min(expiresAt - this.now, limits.ttlMsMax) };
+    const ttlMs = Math.min(expiresAt - this.now, limits.ttlMsMax);
+    return this.exactTimes.has(expiresAt) ? { ttlMs, [exactExpiry]: expiresAt } : { ttlMs };
   }
 
   #slot(key: string): Slot {
@@ -320,6 +327,7 @@ export class Keyspace {
     const whole = head === null && stored?.value ? decodeValue(stored.value) : null;
     const value = head === null ? whole : (this.#inputs.cache?.valueAt(head) ?? null);
     const expiresAt = stored?.expiresAt?.getTime() ?? null;
+    if (expiresAt !== null) this.exactTimes.add(expiresAt);
     const slot = this.#add(key, { value, expiresAt, isChanged: false });
     if (stored === undefined || (head !== null && value === null)) this.missedKeys.add(key);
     if (value === null || typeof value.content === 'string') return slot;

@@ -87,10 +87,11 @@ class RowHash {
       this.#text(key);
       this.#number(version ?? -1);
     }
-    for (const { key, value, ttlMs } of writes) {
+    for (const { key, value, ttlMs, expiresAt } of writes) {
       this.#text(key);
       this.#bytes(value);
       this.#number(ttlMs ?? -1);
+      if (expiresAt !== undefined) this.#number(expiresAt);
     }
     for (const { name, token } of fences) {
       this.#text(name);

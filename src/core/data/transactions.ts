@@ -217,12 +217,12 @@ export class Transactions {
   }
 
   #write({ txn, part, wallMs }: Proposal, at: Position, hlc: Timestamp): void {
-    for (const { key, value, ttlMs } of part.writes) {
+    for (const { key, value, ttlMs, expiresAt: exact } of part.writes) {
       const operation =
         value === null
           ? ({ kind: 'delete', key, ...unconditional } as const)
           : ({ kind: 'put', key, value, ...unconditional } as const);
-      const expiresAt = ttlMs === null ? undefined : timeAfter(ttlMs, wallMs);
+      const expiresAt = exact ?? (ttlMs === null ? undefined : timeAfter(ttlMs, wallMs));
       this.#options.keys.write({ at, hlc, operation, expiresAt, txn: transactionName(txn) });
     }
   }

@@ -84,7 +84,10 @@ export const features = {
   sets: 5,
   /** Transactions with more than `smallTransactionKeysMax` keys. */
   largeTransactions: 6,
-  /** A merge keeps the TTL of a surviving value, and a write keeps the siblings that it has not seen. */
+  /**
+   * A merge keeps the TTL of a surviving value, a write keeps the siblings that it has not seen, and a
+   * transaction can write an exact expiry time.
+   */
   mergedExpiry: 7,
 } as const;
 

@@ -19,6 +19,15 @@ export interface TransactionWrite {
   readonly value: Uint8Array | null;
   /** How long the value exists; 0: without limit; null: the TTL of the key stays. */
   readonly ttlMs: number | null;
+  /** Milliseconds since the epoch. Replaces `ttlMs`, from the feature level `mergedExpiry` on. */
+  readonly expiresAt?: number;
+}
+
+/** The option of `tx.put` for `expiresAt`. It is a symbol because it is only for the Redis gateway. */
+export const exactExpiry = Symbol('expiresAt');
+
+export interface ExactExpiry {
+  readonly [exactExpiry]?: number;
 }
 
 /** What a transaction does in one partition. */

@@ -440,6 +440,7 @@ export const part = (value: Schema<Uint8Array>): Schema<Part> =>
         key,
         value: nullable(value),
         ttlMs: nullable(whole(0, limits.ttlMsMax)),
+        expiresAt: optional(count),
       }),
       keysMax,
     ),

@@ -115,11 +115,14 @@ export function invalidExpireTime(command: string): RedisError {
   return new RedisError(`ERR invalid expire time in '${command}' command`);
 }
 
+export type Times = Pick<Keyspace, 'now'> & Partial<Pick<Keyspace, 'exactTimes'>>;
+
 /** Milliseconds since 1970. */
-export function timeOf(word: string, unit: TimeUnit, now: number, command: string): number {
+export function timeOf(word: string, unit: TimeUnit, times: Times, command: string): number {
   const ms = longOf(word) * BigInt(units[unit].ms);
-  const at = units[unit].isFromNow ? ms + BigInt(now) : ms;
+  const at = units[unit].isFromNow ? ms + BigInt(times.now) : ms;
   if (!isLong(ms) || !isLong(at)) throw invalidExpireTime(command);
+  if (!units[unit].isFromNow) times.exactTimes?.add(Number(at));
   return Number(at);
 }
 
@@ -134,7 +137,7 @@ export function assertTtl(ttlMs: number, command: string): void {
 function expire(name: string, unit: TimeUnit): Command {
   return writes(-3, (space, [key, time, ...options]) => {
     const mayChange = conditionOf(options);
-    const at = timeOf(time, unit, space.now, name);
+    const at = timeOf(time, unit, space, name);
     if (!space.has(key) || !mayChange(space.expiryOf(key) ?? Infinity, at)) return 0;
     assertTtl(at - space.now, name);
     space.set(key, space.get(key), at);

@@ -24,7 +24,7 @@ type CallOf = (words: Words) => Call;
 
 /** The commands that scripts can call in Redis 7.0, but not here. */
 const missingCommands =
-  /^(bit(field(_ro)?|op|pos)|dump|geo\w+|lastsave|lolwut|memory|migrate|move|object|pf\w+|restore|slowlog|swapdb)$/i;
+  /^((bit|geo|pf)\w+|dump|lastsave|lolwut|memory|migrate|move|object|restore|slowlog|swapdb)$/i;
 
 /** Looks up a command for a script. Redis gives scripts different error messages than clients. */
 function callFromScript(callOf: CallOf, words: Words): Call {

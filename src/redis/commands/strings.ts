@@ -34,7 +34,7 @@ import {
 } from '../resp.ts';
 import { encodeValue } from '../storage/encoding.ts';
 import { pairsOf, type Value } from '../values.ts';
-import { assertTtl, invalidExpireTime, type TimeUnit, timeOf } from './keys.ts';
+import { assertTtl, invalidExpireTime, type Times, type TimeUnit, timeOf } from './keys.ts';
 import { lcs } from './subsequence.ts';
 
 /** Redis itself refuses longer strings. */
@@ -71,11 +71,11 @@ function takeExpiry(options: Options, before: Expiry, other: 'KEEPTTL' | 'PERSIS
   return expiry;
 }
 
-function expiresAtOf(expiry: Expiry, now: number, command: string): number | null {
+function expiresAtOf(expiry: Expiry, times: Times, command: string): number | null {
   if (expiry === null || !('time' in expiry)) return null;
   if (longOf(expiry.time) <= 0n) throw invalidExpireTime(command);
-  const at = timeOf(expiry.time, expiry.name, now, command);
-  assertTtl(at - now, command);
+  const at = timeOf(expiry.time, expiry.name, times, command);
+  assertTtl(at - times.now, command);
   return at;
 }
 
@@ -105,8 +105,7 @@ export function assignmentOf([, text = '', ...words]: Words): Assignment {
 
 function assign(space: Keyspace, key: string, wanted: Assignment, command: string): Reply {
   const { text, expiry, isGet, condition, expected } = wanted;
-  const at =
-    expiry?.name === 'KEEPTTL' ? space.expiryOf(key) : expiresAtOf(expiry, space.now, command);
+  const at = expiry?.name === 'KEEPTTL' ? space.expiryOf(key) : expiresAtOf(expiry, space, command);
   const before = isGet || condition === 'IFEQ' ? space.find(key, 'string') : null;
   const holds =
     condition === undefined ||
@@ -118,9 +117,11 @@ function assign(space: Keyspace, key: string, wanted: Assignment, command: strin
 
 function putOf({ text, expiry, isGet, condition }: Assignment, command: string): FastPath | null {
   if (isGet || condition !== undefined || expiry?.name === 'KEEPTTL') return null;
+  // Only a transaction can store an exact expiry time.
+  if (expiry?.name === 'EXAT' || expiry?.name === 'PXAT') return null;
   return async (db, key, limit) => {
     const now = timeOfDay();
-    const at = expiresAtOf(expiry, now, command);
+    const at = expiresAtOf(expiry, { now }, command);
     if (at !== null && at <= now) return undefined;
     await db.put(
       key,
@@ -144,7 +145,7 @@ const getex = writes(-2, (space, [key, ...words]) => {
     expiry = takeExpiry(options, expiry, 'PERSIST');
   const text = space.find(key, 'string');
   if (text === null || expiry === null) return text;
-  const at = expiresAtOf(expiry, space.now, 'getex');
+  const at = expiresAtOf(expiry, space, 'getex');
   if (at !== space.expiryOf(key)) space.set(key, stringValue(text), at);
   return text;
 });

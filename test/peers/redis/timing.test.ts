@@ -168,3 +168,20 @@ describe.each(['redis', 'dsys'] as const)('concurrent clients of %s', (server) =
     });
   });
 });
+
+test('a time that is given as a date is stored exactly, and moves with its key', async () => {
+  const at = Date.now() + 3_600_000;
+  using client = new RawClient(ports.dsys);
+  const steps = [
+    [`set dated1 x pxat ${at}`, 'dated1', at],
+    [`pexpireat dated1 ${at + 1}`, 'dated1', at + 1],
+    [`getex dated1 pxat ${at + 2}`, 'dated1', at + 2],
+    ['rename dated1 dated2', 'dated2', at + 2],
+    ['copy dated2 dated3', 'dated3', at + 2],
+    [`expireat dated3 ${Math.floor(at / 1000)}`, 'dated3', at - (at % 1000)],
+  ] as const;
+  for (const [line, key, expected] of steps) {
+    await pipeline(client, [line]);
+    expect(await pipeline(client, [`pexpiretime ${key}`]), line).toEqual([`:${expected}\r\n`]);
+  }
+});

@@ -80,7 +80,8 @@ export class Requests {
   }
 
   /** A named node that has another key may have been replaced, which a node that is cut off does not know. */
-  #submit(call: CallOptions): Promise<Success> {
+  #submit(given: CallOptions): Promise<Success> {
+    const call = hasFeature(this.#featureLevel, 'mergedExpiry') ? given : withoutExactExpiry(given);
     const result = this.engine.submit(call);
     if (call.via === null || isOf(call.operation, 'query')) return result;
     const deadline = this.platform.nowMs() + call.timeoutMs;
@@ -377,4 +378,15 @@ export function checkName(name: string | undefined): void {
 
 export function invalid(message: string): DsysError {
   return argumentError(message, 'nothing was sent');
+}
+
+/** An older replica would ignore `expiresAt`, and so differ from the others. All of them then use `ttlMs`. */
+function withoutExactExpiry(call: CallOptions): CallOptions {
+  const { operation } = call;
+  if (operation.kind !== 'transact') return call;
+  const parts = operation.parts.map(({ group, part }) => {
+    const writes = part.writes.map(({ expiresAt, ...write }) => write);
+    return { group, part: { ...part, writes } };
+  });
+  return { ...call, operation: { ...operation, parts } };
 }

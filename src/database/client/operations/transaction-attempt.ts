@@ -5,6 +5,8 @@
 import { type LogIndex, logIndex } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
 import {
+  type ExactExpiry,
+  exactExpiry,
   partBytes,
   type ReadValue,
   type TransactionRead,
@@ -144,16 +146,17 @@ export class Attempt implements Transaction {
     }
   }
 
-  put(key: string, value: Value, options: TransactionPutOptions = {}): void {
+  put(key: string, value: Value, options: TransactionPutOptions & ExactExpiry = {}): void {
     try {
       this.#checkCall('put', [key, value, options], options);
-      const { ttlMs } = options;
+      const { ttlMs, [exactExpiry]: expiresAt } = options;
       const bytes = checkValue(value, 'tx.put');
       const isKept = ttlMs === 'keep';
       const ttl = isKept ? this.#ttlOf(key) : checkTtl(ttlMs === undefined ? {} : { ttlMs });
       this.#addCondition(key, options);
       this.#replaced.add(key);
-      this.#write({ key, value: bytes, ttlMs: ttl === undefined ? 0 : ttl });
+      const exact = expiresAt !== undefined && { expiresAt };
+      this.#write({ key, value: bytes, ttlMs: ttl === undefined ? 0 : ttl, ...exact });
     } catch (error) {
       this.#throw(error);
     }
