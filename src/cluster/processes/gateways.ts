@@ -172,7 +172,7 @@ export async function upOnFreePorts(request: PortRequest, basePort?: number): Pr
     taken.includes(port) ||
     blocks.some((each) => port >= each.basePort && port < each.basePort + blockSize(each.nodes)) ||
     (await isBusy(port));
-  const changes = new Map<string, string | number>([['--name', paths.name]]);
+  const changes = new Map<string, string | number>();
   if (basePort !== undefined) changes.set('--base-port', basePort);
   for (const [protocol, port] of ports) {
     if (runningGateway(paths, protocol) !== null || !(await isBusy(port))) continue;
@@ -181,13 +181,14 @@ export async function upOnFreePorts(request: PortRequest, basePort?: number): Pr
     taken.push(free);
     changes.set(`--${protocol}`, free);
   }
+  const isReplaced = (flag = '') => flag === '--name' || changes.has(flag);
   const kept = words.filter(
     (word, at) =>
       !['--', '--json'].includes(word) &&
-      !changes.has(word.replace(/=.*/s, '')) &&
-      !changes.has(words[at - 1] ?? ''),
+      !isReplaced(word.replace(/=.*/s, '')) &&
+      !isReplaced(words[at - 1]),
   );
-  return dsys`up ${[...changes].flat()} ${kept}`;
+  return dsys`up --name ${[paths.name, ...[...changes].flat(), ...kept]}`;
 }
 
 async function isBusy(port: number): Promise<boolean> {

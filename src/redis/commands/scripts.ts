@@ -36,7 +36,7 @@ function callFromScript(callOf: CallOf, words: Words): Call {
     const message = 'ERR Unknown Redis command called from script';
     const [name = ''] = words;
     if (!missingCommands.test(name)) throw new RedisError(message);
-    throw new Unsupported(`${message}: dsys lacks ${name.toUpperCase()}, so nothing was changed`);
+    throw new Unsupported(`${message}: dsys has no ${name.toUpperCase()}, so nothing was changed`);
   }
 }
 
