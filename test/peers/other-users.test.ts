@@ -126,6 +126,29 @@ describe.runIf(isRoot())('another user', () => {
     expect(await ask(nobody, 'get secret')).toMatch(/^DENIED /);
   });
 
+  test('gets no keys of the nodes, no token of the HTTP gateway, and no exported file', async () => {
+    const lab = await openLab();
+    chmodSync(lab.home, 0o755);
+    const port = lab.basePort + 20;
+    await lab.up('--nodes', '1', '--http', String(port));
+    await lab.succeed(['put', 'secret', '1']);
+    const backup = join(lab.home, 'backup.jsonl');
+    const table = join(lab.home, 'keys.csv');
+    const page = join(lab.home, 'page.html');
+    await lab.succeed(['snapshot', 'save', backup]);
+    await lab.succeed(['snapshot', 'save', 'named']);
+    await lab.succeed(['copy', 'lab', table]);
+    await lab.succeed(['ui', '--html', page]);
+    const readable = async (user: object) =>
+      (await runAs(user, `find '${lab.home}' -type f -readable 2>/dev/null`, 0)).stdout;
+    for (const file of [backup, table, page, 'named', 'cluster.json', 'lab.token'])
+      expect(await readable({})).toContain(file);
+    expect(await readable(nobody)).toBe('');
+    const read = `${get('/v1/kv/secret')} -H "Authorization: Bearer $(cat '${lab.home}/lab.token')"`;
+    expect(await openPorts({}, read, [port])).toEqual([port]);
+    expect(await openPorts(nobody, read, [port])).toEqual([]);
+  });
+
   test('reaches no port of a local etcd until the owner allows it', async () => {
     const lab = await openLab();
     await lab.up('--engine', 'etcd');
