@@ -105,7 +105,7 @@ describe('a refusal that Redis would not give', () => {
     ['a key of dsys', ['set', '~dsys-redis/a', 'x'], /belong to dsys/],
     ['a long TTL', ['set', 'archive', 'x', 'ex', '63072000'], /up to a year/],
     ['another database', ['copy', 'draft', 'archive', 'db', '1'], /DB index/],
-    ['a missing command', ['pfadd', 'archive', 'x'], /EXECABORT|lacks PFADD/],
+    ['a missing command', ['pfadd', 'archive', 'x'], /EXECABORT|has no PFADD/],
   ] as const;
   const script = `redis.call('del', 'old')
     pcall(redis.pcall, unpack(ARGV))

@@ -115,9 +115,18 @@ export const operations: Readonly<Record<string, Verb>> = {
 /** These also run at the same time, after all writes. */
 export const queries: Readonly<Record<string, Verb>> = {
   'dsys get': ({ cluster, keyFor }) => cluster.dsys('get', keyFor('read'), ...patient),
-  'snapshot save': async ({ cluster }) => {
-    const saved = (await cluster.dsys('snapshot', 'save', 'saved')) as { consistent: boolean };
-    assert(saved.consistent, 'the snapshot is not one point in time');
+  'snapshot save': async ({ cluster, fault, node }) => {
+    const save = ['save', 'saved'];
+    const { exitCode, output } = await cluster.attempt('snapshot', ...save);
+    // The faulty node may have a write at `one` that it cannot merge, and that the snapshot would lack.
+    const isRightRefusal =
+      fault.harm !== 'none' &&
+      new RegExp(`not merged.*\\(\\d+ on ${node}\\)`).test(JSON.stringify(output));
+    assert(exitCode === 0 || isRightRefusal, JSON.stringify(output));
+    const saved =
+      exitCode === 0 ? output : await cluster.dsys('snapshot', ...save, '--allow', 'unmerged');
+    assert((saved as { consistent: boolean }).consistent, 'the snapshot is not one point in time');
+    return exitCode === 0 ? 'ok' : 'refused';
   },
   'wait leader, status': async (row) => {
     await row.cluster.dsys('wait', '--for', 'leader', ...patient);
