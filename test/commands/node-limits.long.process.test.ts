@@ -87,15 +87,13 @@ test('a node refuses clients before it runs out of descriptors, and serves the o
   });
   // These values make the node create log and table files.
   for (let count = 0; count < 20; count++) await first.put('b', randomBytes(1 << 20), patient);
-  // Clients that arrive together count against each other, so there may be room for some that come alone.
-  let last: Db;
-  do {
-    last = await connect({ home: lab.home });
-    others.push(last);
-  } while (await isAccepted(last));
-  await eventually(async () =>
-    (await lab.run(['status'])).stdout.includes('node1 is at the limit of open files'),
-  );
+  // Refused clients and compactions hold descriptors for a moment, so room can come back after a refusal.
+  await eventually(async () => {
+    const client = await connect({ home: lab.home });
+    others.push(client);
+    if (await isAccepted(client)) return false;
+    return (await lab.run(['status'])).stdout.includes('node1 is at the limit of open files');
+  });
   await using refused = others.pop() as Db;
   await Promise.all(others.map((db) => db.close()));
   await eventually(() => isAccepted(refused));
