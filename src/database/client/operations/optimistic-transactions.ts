@@ -48,7 +48,8 @@ type Callback<Result> = (tx: Attempt) => Promise<Result> | Result;
 type Ended<Result> = { readonly value: Result } | { readonly error: unknown };
 
 /** Set inside a transaction's callback, to reject nested transactions: a retry would repeat them. */
-const running = new AsyncLocalStorage<true>();
+const current = new AsyncLocalStorage<Attempt>();
+const running = new Set<Attempt | undefined>();
 
 export class OptimisticTransactions {
   readonly #requests: Requests;
@@ -67,9 +68,10 @@ export class OptimisticTransactions {
       for (;;) {
         const requests = this.#requests;
         const attempt = new Attempt({ requests, seen, options, leftMs: () => retries.leftMs });
+        running.add(attempt);
         ended = await retries
-          .race(running.run(true, () => settle(callback, attempt)))
-          .finally(() => attempt.end());
+          .race(current.run(attempt, () => settle(callback, attempt)))
+          .finally(() => end(attempt));
         if (attempt.failure !== null) throw attempt.failure;
         const writes = 'error' in ended ? [] : attempt.writes;
         const why = await this.#commit(attempt, writes, retries);
@@ -115,7 +117,7 @@ export class OptimisticTransactions {
 
   /** Throws if no transaction can start here. Called before the callback runs. */
   #assertPossible(): void {
-    if (running.getStore() !== undefined)
+    if (running.has(current.getStore()))
       throw invalid(
         'a transaction cannot start inside the callback of another one; use its tx instead',
       );
@@ -192,6 +194,13 @@ async function settle<Result>(
   } catch (error) {
     return { error };
   }
+}
+
+function end(attempt: Attempt): void {
+  attempt.end();
+  running.delete(attempt);
+  // An enabled storage slows down all promises of the process.
+  if (running.size === 0) current.disable();
 }
 
 function resultOf<Result>(ended: Ended<Result>): Result {

@@ -143,6 +143,22 @@ describe('a transaction', () => {
       expect([await textOf(db, a), await textOf(db, b)]).toEqual([null, null]);
     }));
 
+  it('can start in code that an ended one has left behind, while a third one runs', () =>
+    inCluster(async (db) => {
+      let release = () => {};
+      const released = new Promise<void>((resolve) => {
+        release = resolve;
+      });
+      const { later } = await db.transaction(() => ({
+        later: released.then(() => db.transaction((tx) => tx.put(a, 'later'))),
+      }));
+      await db.transaction(() => {
+        release();
+        return later;
+      });
+      expect(await textOf(db, a)).toBe('later');
+    }));
+
   it('cannot be used after its end', () =>
     inCluster(async (db) => {
       const tx = await db.transaction((own) => own);
