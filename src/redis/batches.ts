@@ -20,12 +20,10 @@ export interface Job<Result> {
   readonly keys: Words;
   /** `write`: the job writes its keys without reading them. `more`: it may also use other keys. */
   readonly use?: 'write' | 'more' | undefined;
-  /** Jobs with the same owner keep their order. */
-  readonly owner?: object;
   /** Set if the job only reads. */
-  readonly isRead?: boolean;
+  readonly isRead?: boolean | undefined;
   /** Set if the job is so small that pipelines of such jobs should share a transaction between clients. */
-  readonly isSmall?: boolean;
+  readonly isSmall?: boolean | undefined;
   readonly run: (space: Keyspace) => Result;
   /** Replaces the transaction if no other job shares it. */
   readonly fastPath?: FastPath<Result> | null | undefined;
@@ -41,6 +39,7 @@ interface Environment extends Storage {
 type Respond = () => void;
 
 interface Entry extends Job<Respond> {
+  readonly owner: object | undefined;
   readonly reject: (cause: unknown) => void;
 }
 
@@ -90,59 +89,66 @@ export class Batches {
     this.#servesBlockedFirst = servesBlockedFirst;
   }
 
-  /** Runs a job and settles after its commit. As in Redis, a job that fails does not affect the others. */
-  run<Result>(job: Job<Result>): Promise<Result> {
+  /**
+   * Runs a job and settles after its commit. As in Redis, a job that fails does not affect the others. Jobs
+   * with the same owner keep their order.
+   */
+  run<Result>(job: Job<Result>, owner?: object): Promise<Result> {
+    const { keys, use, isRead, isSmall, fastPath: direct } = job;
     return new Promise((resolve, reject) => {
       const run = (space: Keyspace): Respond => {
         const ended = replyOf(() => ({ result: job.run(space) }));
         return () =>
           'error' in ended ? reject(new RedisError(ended.error)) : resolve(ended.result);
       };
-      const direct = job.fastPath;
       const fastPath: Entry['fastPath'] =
         direct &&
         (async (...args) => {
           const result = await direct(...args);
           return result === undefined ? undefined : () => resolve(result);
         });
-      if (this.#arrived.push({ ...job, run, fastPath, reject }) === 1)
+      if (this.#arrived.push({ keys, use, isRead, isSmall, owner, run, fastPath, reject }) === 1)
         void Promise.resolve().then(() => this.#addArrived());
     });
   }
 
   #addArrived(): void {
     const entries = this.#arrived.splice(0);
-    const mayShare = performance.now() >= this.#separateUntil;
+    const now = performance.now();
+    const mayShare = now >= this.#separateUntil;
     for (const [at, entry] of entries.entries()) {
       const { keys, owner, isSmall } = entry;
       const names: (string | object)[] = owner === undefined ? [...keys] : [...keys, owner];
       const isPipelined =
         owner !== undefined && (this.#latest.has(owner) || entries[at + 1]?.owner === owner);
       if (isSmall && isPipelined && mayShare) names.push(pipelines);
-      this.#add(entry, names);
+      this.#add(entry, names).deadline.renew(now);
     }
   }
 
-  #add(entry: Entry, names: readonly (string | object)[]): void {
+  /** Returns the batch that the job has joined. */
+  #add(entry: Entry, names: readonly (string | object)[]): Batch {
     const { keys, use } = entry;
-    const before = names.flatMap((name) => this.#latest.get(name) ?? []);
+    const before = names
+      .map((name) => this.#latest.get(name))
+      .filter((batch) => batch !== undefined);
     const sizeIn = (batch: Batch): number =>
       keys.filter((key) => !batch.names.has(key)).length + (use === 'more' ? unnamedKeys : 0);
     // The job may join the newest batch that it depends on, if that has not begun. If it joined an older one,
     // the two batches could end up waiting for each other.
-    const [waiting] = before
-      .filter(({ hasBegun }) => !hasBegun)
-      .sort((a, b) => b.number - a.number);
-    const fits = waiting && sizeIn(waiting) <= waiting.room && waiting.entries.length < entriesMax;
-    const batch = fits ? waiting : this.#open();
+    let waiting: Batch | undefined;
+    for (const other of before)
+      if (!other.hasBegun && other.number > (waiting?.number ?? 0)) waiting = other;
+    const fits = (batch: Batch) => sizeIn(batch) <= batch.room && batch.entries.length < entriesMax;
+    const batch = waiting && fits(waiting) ? waiting : this.#open();
     batch.room -= sizeIn(batch);
     batch.entries.push(entry);
-    batch.deadline.renew(performance.now());
     for (const other of before) if (other !== batch) batch.after.add(other.end);
     for (const name of names) {
       batch.names.add(name);
       this.#latest.set(name, batch);
     }
+    return batch;
   }
 
   #open(): Batch {

@@ -65,7 +65,7 @@ export class Execution {
   }
 
   transact<Result>(job: Job<Result>): Promise<Result> {
-    const result = this.#database.batches.run({ ...job, owner: this });
+    const result = this.#database.batches.run(job, this);
     const forget = () => this.#jobs.delete(result);
     this.#jobs.add(result);
     result.then(forget, forget);
