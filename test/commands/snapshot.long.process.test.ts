@@ -98,12 +98,39 @@ test('a save fails if a node cannot merge its writes at one, unless that is allo
   expect((await lab.run(save.split(' '))).code).toBe(64);
   const { stderr } = await dsys(`${save} --allow unmerged`);
   expect(stderr).toContain(`not merged yet may be missing (1 on ${node})`);
-  await dsys(`pause ${node}`);
-  expect((await dsys('copy lab - -p late --allow empty')).stderr).toContain(
-    `are missing (${node})`,
-  );
-  await dsys(`resume ${node}`);
+  for (const [fault, remedy] of [
+    ['pause', 'resume'],
+    ['kill', 'start'],
+  ]) {
+    await dsys(`${fault} ${node}`);
+    for (const line of ['snapshot save partial', 'copy lab -'])
+      expect(await lab.run(line.split(' '))).toMatchObject({
+        code: 64,
+        stdout: '',
+        stderr: expect.stringMatching(`1 on ${node}[^]*dsys ${remedy}[^]*--allow unmerged`),
+      });
+    await dsys('copy lab - --allow unmerged');
+    await dsys(remedy === 'start' ? `start ${node} --timeout 2m` : `resume ${node}`);
+  }
   await dsys('heal');
+});
+
+test('a save needs no flag if the log of a node that is down has no unmerged write', async () => {
+  const dsys = (line: string) => lab.succeed(line.split(' '));
+  await dsys('wait --for converged --timeout 3m');
+  await dsys('stop node1');
+  await dsys('wait --for leader --timeout 2m');
+  expect(await dsys('copy lab - -p late')).toMatchObject({
+    stdout: expect.stringContaining('late'),
+    stderr: expect.not.stringContaining('missing'),
+  });
+  const wal = join(lab.home, 'lab', 'node1', 'wal');
+  const damaged = join(wal, readdirSync(wal).sort()[0] ?? '');
+  const intact = readFileSync(damaged);
+  writeFileSync(damaged, 'x');
+  expect((await lab.run(['copy', 'lab', '-'])).stderr).toContain('an unknown number on node1');
+  writeFileSync(damaged, intact);
+  await dsys('start node1 --timeout 2m');
 });
 
 test('large concurrent values never make a page or a key too large to be read', async () => {

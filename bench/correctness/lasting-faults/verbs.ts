@@ -119,9 +119,12 @@ export const queries: Readonly<Record<string, Verb>> = {
     const save = ['save', 'saved'];
     const { exitCode, output } = await cluster.attempt('snapshot', ...save);
     // The faulty node may have a write at `one` that it cannot merge, and that the snapshot would lack.
+    const { error } = output as { error?: Pick<DsysError, 'code' | 'details'> };
     const isRightRefusal =
       fault.harm !== 'none' &&
-      new RegExp(`not merged.*\\(\\d+ on ${node}\\)`).test(JSON.stringify(output));
+      error?.code === 'invalid-argument' &&
+      String(error.details.refused) === 'unmerged' &&
+      String(error.details.nodes) === node;
     assert(exitCode === 0 || isRightRefusal, JSON.stringify(output));
     const saved =
       exitCode === 0 ? output : await cluster.dsys('snapshot', ...save, '--allow', 'unmerged');

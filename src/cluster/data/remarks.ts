@@ -13,10 +13,6 @@ const kinds = {
   expired: ['expired keys are left out', 'a TTL keeps running while a key is in a file'],
   'value-spaces': ['spaces around values are kept', 'put the value in quotes, or delete them'],
   invisible: ['invisible characters in keys are kept', 'put the key in quotes, or delete them'],
-  'silent-node': [
-    'a node did not respond, so writes at one that only it has are missing',
-    'if you write at one, heal the cluster and try again',
-  ],
   siblings: [
     'only the first of several concurrent values is kept',
     'a cluster with --conflicts siblings keeps all of them',
@@ -34,7 +30,7 @@ const kinds = {
   ],
   unmerged: [
     'writes at one that are not merged yet may be missing',
-    'heal the cluster and wait for it to converge, then try again',
+    'try again when these nodes have rejoined the cluster',
     'unmerged',
   ],
   'no-header': [

@@ -1,13 +1,19 @@
 // Reads a running cluster for `dsys snapshot save` and `dsys copy`, at one point in time or not at all.
 
 import { dirname } from 'node:path';
+import { LogReplay } from '../../core/model/records.ts';
 import type { Db } from '../../database/client/api.ts';
 import { can } from '../../database/client/capabilities.ts';
+import { realFiles } from '../../database/storage/files.ts';
+import { scanLog } from '../../database/storage/recovery.ts';
+import { isSystemError } from '../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { nodePaths } from '../../foundation/home/home.ts';
 import { type ExportedEntry, exportEntries } from '../../redis/storage/export.ts';
 import { bulkTimeoutMs as timeoutMs } from '../../redis/storage/log-cache.ts';
 import type { Cluster } from '../cluster.ts';
 import { kindOf } from '../cluster.ts';
+import { repairAdvice } from '../faults/cluster-facts.ts';
 import { isRunning, liveProcess } from '../processes/node-process.ts';
 import { waitUntil } from '../wait-until.ts';
 import { onMachineTime } from './entry.ts';
@@ -19,6 +25,9 @@ export interface ClusterReading {
   readonly consistent: boolean;
   readonly warnings: readonly DataWarning[];
 }
+
+/** The number of unmerged writes of each node that has any. Null if it is unknown. */
+type Unmerged = Map<string, number | null>;
 
 /** A healthy cluster merges a write at `one` within milliseconds. */
 const mergeMsMax = 5000;
@@ -38,8 +47,8 @@ export async function readSourceCluster(
   const read = (view: Pick<Db, 'scan'>) =>
     save(onMachineTime(cluster, exportEntries(view, prefix)));
   try {
-    const remarks = new Remarks();
-    const statuses = cluster.file.etcd === undefined ? await askNodes(cluster, db, remarks) : [];
+    const unmerged: Unmerged = new Map();
+    const statuses = cluster.file.etcd === undefined ? await askNodes(cluster, db, unmerged) : [];
     const partitionKeys = Math.max(
       1,
       ...statuses.flatMap(({ groups }) => groups.map(({ keys }) => keys)),
@@ -48,10 +57,7 @@ export async function readSourceCluster(
     const obstacle = old
       ? `${old.node} runs an earlier version of dsys`
       : await db.snapshot({ prefix, timeoutMs, partitionKeys }, read);
-    if (obstacle === null) {
-      refuseLosses(remarks.warnings, allow);
-      return { consistent: true, warnings: remarks.warnings };
-    }
+    if (obstacle === null) return { consistent: true, warnings: admit(cluster, unmerged, allow) };
     const remedy = old ? advice`run ${dsys`restart all`}` : 'end the faults or stop the writers';
     throw new DsysError({
       code: 'unavailable',
@@ -63,8 +69,23 @@ export async function readSourceCluster(
   }
 }
 
+/** Returns the warnings about unmerged writes, or throws unless they are allowed. */
+function admit(cluster: Cluster, unmerged: Unmerged, allow: readonly Loss[]): DataWarning[] {
+  const remarks = new Remarks();
+  for (const [node, count] of unmerged)
+    remarks.add('unmerged', `${count ?? 'an unknown number'} on ${node}`);
+  try {
+    refuseLosses(remarks.warnings, allow);
+    return remarks.warnings;
+  } catch (cause) {
+    if (!(cause instanceof DsysError)) throw cause;
+    const details = { ...cause.details, nodes: [...unmerged.keys()] };
+    throw cause.with({ hint: advice`${repairAdvice(cluster)}; ${cause.advice}`, details });
+  }
+}
+
 /** Returns the status of each node that responds, and notes the writes at `one` that the logs may lack. */
-async function askNodes(cluster: Cluster, db: Db, remarks: Remarks) {
+async function askNodes(cluster: Cluster, db: Db, unmerged: Unmerged) {
   const { paths } = cluster;
   let answers = await db.status({ timeoutMs: 1000 });
   // Such a node may only be busy.
@@ -72,8 +93,6 @@ async function askNodes(cluster: Cluster, db: Db, remarks: Remarks) {
     answers = await db.status({ timeoutMs: 5000 });
   const statuses = answers.flatMap((each) => (each.ok ? [each.answer] : []));
   if (!can(kindOf(cluster), 'writes at one')) return statuses;
-  for (const { ok, node } of answers)
-    if (!ok && liveProcess(paths, node) !== null) remarks.add('silent-node', node);
   // Once a node has had no unmerged write, the log has all that it acknowledged before this command began.
   let pending = statuses.filter(({ pendingOneWrites }) => pendingOneWrites > 0);
   const ask = async () => {
@@ -83,7 +102,41 @@ async function askNodes(cluster: Cluster, db: Db, remarks: Remarks) {
     return pending.length === 0 || null;
   };
   if (pending.length > 0) await waitUntil({ ask, everyMs: 20, timeoutMs: mergeMsMax });
-  for (const { node, pendingOneWrites } of pending)
-    remarks.add('unmerged', `${pendingOneWrites} on ${node}`);
+  for (const { node, pendingOneWrites } of pending) unmerged.set(node, pendingOneWrites);
+  for (const { node } of answers.filter(({ ok }) => !ok)) {
+    const count = await countUnmergedOnDisk(cluster, node);
+    if (count !== 0) unmerged.set(node, count);
+  }
   return statuses;
+}
+
+/**
+ * A write at `one` is in the node's log before it is acknowledged, so the log can answer for a node that does
+ * not respond. Returns null if the log cannot be read. A node that has lost its disk has nothing to merge.
+ */
+async function countUnmergedOnDisk({ paths }: Cluster, node: string): Promise<number | null> {
+  const replay = new LogReplay();
+  const ignore = async () => undefined;
+  try {
+    const { lastSegment } = await scanLog({
+      // The scan would erase an incomplete last write, which the node may be about to finish.
+      files: { ...realFiles, open: async () => ({ write: ignore, close: ignore }) },
+      directory: nodePaths(paths, node).wal,
+      onWarning: ignore,
+      onSegment: ignore,
+      onRecord(record) {
+        if (['tentative', 'tentative-done', 'group-dropped'].includes(record.kind))
+          replay.apply(record);
+      },
+    });
+    // A process goes on with its open files after they were deleted.
+    if (lastSegment === 0 && liveProcess(paths, node) !== null) return null;
+    const logs = replay.groups.map((group) => replay.group(group).join(null, null));
+    return logs.every((log) => log.kind === 'joined')
+      ? logs.flatMap(({ tentative }) => tentative).length
+      : null;
+  } catch (cause) {
+    if (cause instanceof DsysError || isSystemError(cause)) return null;
+    throw cause;
+  }
 }

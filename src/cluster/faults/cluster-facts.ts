@@ -53,6 +53,11 @@ export function diagnosed({ paths }: Pick<Cluster, 'paths'>, cause: unknown): un
 /** The error's hint for a command without --consistency and --timeout, which the client may suggest. */
 export function adviceWithoutFlags(cluster: Cluster, error: DsysError): Advice {
   if (error.libraryWording.hint === undefined || symptomOf(error) === null) return error.advice;
+  return repairAdvice(cluster);
+}
+
+/** The commands that end the faults and bring back the nodes. */
+export function repairAdvice(cluster: Cluster): Advice {
   const facts = clusterFacts(cluster);
   const ids = facts.faults.map(({ id }) => id);
   const steps = [...(ids.length === 0 ? [] : [healAdvice(ids, facts)]), ...nodeSteps(facts)];
