@@ -21,6 +21,7 @@ import type {
 } from './api.ts';
 import { textOf } from './dispatch/requests.ts';
 import { encodeIfValid } from './json-values.ts';
+import type { OpenTransaction } from './operations/transaction-attempt.ts';
 
 /** What a call did to one key. Values are text; see `recordedValue`. */
 export interface KeyAccess {
@@ -334,7 +335,7 @@ function recordedTransaction<Result>(
   let isOver = false;
   const work = () =>
     db.transaction(async (tx) => {
-      const own = new RecordedAttempt(tx);
+      const own = new RecordedAttempt(tx as OpenTransaction);
       attempt = own;
       const result = await callback(own);
       // After a timeout, the callback keeps running, but nothing is committed, so nothing is recorded.
@@ -349,14 +350,14 @@ function recordedTransaction<Result>(
 }
 
 /** Notes what an attempt reads from the store, and what it finally writes. */
-class RecordedAttempt implements Transaction {
-  readonly #tx: Transaction;
+class RecordedAttempt implements OpenTransaction {
+  readonly #tx: OpenTransaction;
   readonly #reads = new Map<string, KeyAccess>();
   readonly #writes = new Map<string, KeyAccess>();
   /** How often each key was put or deleted. */
   readonly #replacements = new Map<string, number>();
 
-  constructor(tx: Transaction) {
+  constructor(tx: OpenTransaction) {
     this.#tx = tx;
   }
 
@@ -370,6 +371,10 @@ class RecordedAttempt implements Transaction {
 
   get writesAny(): boolean {
     return this.#writes.size > 0;
+  }
+
+  finish(): Promise<void> {
+    return this.#tx.finish();
   }
 
   readonly get: Transaction['get'] = async (key, ...rest) => {

@@ -71,8 +71,13 @@ export function expectedVersion(options: TransactionDeleteOptions): LogIndex | n
   return logIndex(ifVersion);
 }
 
+/** The `tx` that the client's wrappers get. The program's own callback does not see `finish`. */
+export interface OpenTransaction extends Transaction {
+  finish(): Promise<void>;
+}
+
 /** One run of the callback. Reads are repeatable, and see the transaction's own writes. */
-export class Attempt implements Transaction {
+export class Attempt implements OpenTransaction {
   id: string | null = null;
   /**
    * The first failed read, refused option or late write. It ends the transaction even if the callback
@@ -209,7 +214,7 @@ export class Attempt implements Transaction {
    */
   async finish(): Promise<void> {
     if (this.#phase === 'ended') return;
-    this.#phase = 'returned';
+    if (this.#phase === 'running') this.#phase = 'returned';
     await this.#afterMicrotasks();
     if (this.#phase === 'returned') this.#phase = 'sealed';
     if (this.#openReads > 0) await this.#untilIdle();

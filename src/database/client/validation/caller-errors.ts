@@ -8,6 +8,7 @@ import { shortened } from '../../../foundation/phrases.ts';
 import type { ClusterFacts } from '../../faults/blame.ts';
 import { diagnose } from '../../faults/diagnosis.ts';
 import type { Db, Transaction } from '../api.ts';
+import type { OpenTransaction } from '../operations/transaction-attempt.ts';
 import { type DbMethod, iteratorMethods, type Method, wrapMethods } from './checked-client.ts';
 import { runToItsEnd, unwatched } from './unawaited-functions.ts';
 
@@ -76,7 +77,11 @@ function transactionOf(db: Db, readFacts: ReadFacts): Db['transaction'] {
     let thrown: unknown;
     const own = async (tx: Transaction) => {
       try {
-        return await runToItsEnd(() => callback(attemptOf(tx, readFacts)));
+        const finish = () =>
+          (tx as OpenTransaction).finish().catch((error: unknown) => {
+            throw transactionError(error, readFacts);
+          });
+        return await runToItsEnd(() => callback(attemptOf(tx, readFacts)), finish);
       } catch (error) {
         thrown = error;
         throw error;
@@ -86,13 +91,13 @@ function transactionOf(db: Db, readFacts: ReadFacts): Db['transaction'] {
       return await db.transaction(typeof callback === 'function' ? own : callback, options);
     } catch (error) {
       if (error === thrown) throw error;
-      throw callerError(
-        error,
-        error instanceof DsysError ? error.details.key : undefined,
-        readFacts,
-      );
+      throw transactionError(error, readFacts);
     }
   };
+}
+
+function transactionError(error: unknown, readFacts: ReadFacts): unknown {
+  return callerError(error, error instanceof DsysError ? error.details.key : undefined, readFacts);
 }
 
 /** Passes on all arguments, so that the transaction can refuse options that it does not apply. */

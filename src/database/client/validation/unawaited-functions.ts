@@ -1,8 +1,9 @@
-// Finds the async functions that the callback of a transaction has started and not awaited. If `credit(tx)`
-// still waits for a timer when the callback returns, the debit must not commit without it.
+// Finds the async functions and promise chains that the callback of a transaction has started and not
+// awaited. If `credit(tx)` still waits for a timer when the callback returns, the debit must not commit
+// without it.
 //
-// V8 reports each new promise, with the one that it waits for. The promise of an unawaited function waits
-// for none, and none waits for it.
+// V8 reports each new promise, with the one that it waits for. No promise waits for that of an unawaited
+// function, or for the last one of an unawaited chain.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { promiseHooks } from 'node:v8';
@@ -12,6 +13,8 @@ interface Started {
   /** How many promises wait for this one. */
   waiters: number;
   isSettled: boolean;
+  /** Where the promise was made, if it waits for another one. Null for that of a function. */
+  readonly origin: Error | null;
 }
 
 type Work = Map<Promise<unknown>, Started>;
@@ -23,34 +26,58 @@ const started = new WeakMap<Promise<unknown>, Started>();
 let callbacks = 0;
 let stopHooks: () => void;
 
-/** Rejects if the callback leaves a function running, or if one that it did not await has thrown. */
+/**
+ * Rejects if the callback leaves work running, or if work that it did not await has thrown. A chain such as
+ * `tx.get(key).then(log)` may end while `finishCalls` waits for the open calls of `tx`.
+ */
 export async function runToItsEnd<Result>(
   callback: () => Promise<Result> | Result,
+  finishCalls: () => Promise<void>,
 ): Promise<Result> {
   const work: Work = new Map();
+  const findUnawaited = () =>
+    [...work].filter(([, state]) => state.waiters === 0 && (state.isSettled || isWork(state)));
   // The hooks slow down all promises of the process, so they are only on while a callback runs.
   if (callbacks++ === 0) stopHooks = promiseHooks.createHook({ init, settled }) as () => void;
   let result: Result;
-  let unawaited: (readonly [Promise<unknown>, Started])[];
+  let unawaited: ReturnType<typeof findUnawaited>;
   try {
     result = await current.run(work, callback);
+    const running = findUnawaited().filter(([, { isSettled }]) => !isSettled);
+    if (running.length > 0 && running.every(([, { origin }]) => origin !== null)) {
+      // The error of a chain is reported below. Until then, it must not end the process.
+      for (const [promise] of running) promise.catch(() => undefined);
+      for (const [, state] of running) state.waiters = 0;
+      await finishCalls();
+    }
   } finally {
     if (--callbacks === 0) {
       stopHooks();
       current.disable();
     }
-    unawaited = [...work].filter(([, { waiters }]) => waiters === 0);
+    unawaited = findUnawaited();
     work.clear();
   }
   if (unawaited.length === 0) return result;
-  // This also handles the error that a running function gets from `tx` later, which would end the process.
+  // This also handles the error that running work gets from `tx` later, which would end the process.
   const ended = Promise.all(unawaited.map(([promise]) => promise));
   if (unawaited.every(([, { isSettled }]) => isSettled)) return ended.then(() => result);
   ended.catch(() => undefined);
   throw argumentError(
-    'transaction: the callback returned while an async function that it had started was still running',
-    'nothing was changed: await that function, or start it after the transaction',
+    'transaction: the callback returned while an async function or promise chain was still running',
+    'nothing was changed: await it, or start it after the transaction',
   );
+}
+
+/**
+ * `await` and `Promise.race` also make promises that nothing waits for, and so do Node.js and packages in the
+ * background. Only the stack tells them from the end of a chain that the program has written.
+ */
+function isWork({ origin }: Started): boolean {
+  if (origin === null) return true;
+  const [, caller = ''] =
+    /(?:at Promise\.(?:then|catch|finally) .*\n *)+(.*)/.exec(origin.stack ?? '') ?? [];
+  return /:\d+\)?$/.test(caller) && !/^at async |[ (]node:|node_modules/.test(caller);
 }
 
 /** Runs code of the library, whose background work may go on after the callback. */
@@ -59,14 +86,13 @@ export function unwatched<Result>(call: () => Result): Result {
 }
 
 function init(promise: Promise<unknown>, parent: Promise<unknown> | undefined): void {
-  if (parent === undefined) {
-    const work = current.getStore();
-    if (work === undefined) return;
-    const state = { waiters: 0, isSettled: false };
-    work.set(promise, state);
-    started.set(promise, state);
-    return;
+  const work = current.getStore();
+  if (work !== undefined) {
+    const own = { waiters: 0, isSettled: false, origin: parent === undefined ? null : new Error() };
+    work.set(promise, own);
+    started.set(promise, own);
   }
+  if (parent === undefined) return;
   const state = started.get(parent);
   if (state === undefined) return;
   state.waiters += 1;
@@ -79,5 +105,5 @@ function settled(promise: Promise<unknown>): void {
   // For `await 1`, V8 makes a promise whose parent is that of the function itself. Unlike a real waiter, it
   // settles first.
   const parent = awaited.get(promise);
-  if (parent?.isSettled === false) parent.waiters -= 1;
+  if (parent?.isSettled === false && parent.origin === null) parent.waiters -= 1;
 }

@@ -242,7 +242,7 @@ it('an increment that is not awaited is too late even if its response needs no t
   expect([attempt.failure?.code, attempt.writes]).toEqual(['invalid-argument', []]);
 });
 
-describe('an async function that the callback has not awaited', () => {
+describe('work that the callback has not awaited', () => {
   type Credit = (tx: Transaction, timer: () => Promise<void>) => Promise<unknown>;
 
   it.each<[string, Credit]>([
@@ -256,16 +256,42 @@ describe('an async function that the callback has not awaited', () => {
       },
     ],
     ['has thrown', async () => expect.fail('no account')],
+    ['is a chain after a timer', (tx, timer) => timer().then(() => tx.put('credit', '30'))],
+    [
+      'is a chain of a read and a timer',
+      (tx, timer) =>
+        tx
+          .get('credit')
+          .then(timer)
+          .then(() => tx.put('credit', '30')),
+    ],
+    [
+      'is a chain after several reads',
+      (tx, timer) =>
+        Promise.all([tx.get('a'), tx.get('b')]).then(async () => {
+          await timer();
+          tx.put('credit', '30');
+        }),
+    ],
+    [
+      'is a chain that starts another one',
+      (tx, timer) => tx.get('a').then(() => void timer().then(() => tx.put('credit', '30'))),
+    ],
+    [
+      'has only a handler for its error',
+      (tx, timer) => (async () => tx.put('credit', String(await timer())))().catch(ignore),
+    ],
+    ['is a chain that throws', (tx) => tx.get('a').then(() => expect.fail('no account'))],
   ])('fails the transaction if it %s', (_, credit) =>
     inCluster(async (bare, { sleep }) => {
       const db = wrapped(bare);
       const halfDone = db.transaction(async (tx) => {
         tx.put('debit', '30');
-        void credit(tx, () => sleep(100));
+        void credit(tx, () => sleep(1000));
         await Promise.resolve();
       });
       await expect(halfDone).rejects.toThrow(/still running|no account/);
-      await sleep(200);
+      await sleep(2000);
       expect([await textOf(db, 'debit'), await textOf(db, 'credit')]).toEqual([null, null]);
     }),
   );
@@ -276,8 +302,11 @@ describe('an async function that the callback has not awaited', () => {
       const write = (key: string, ms: number) =>
         db.transaction(async (tx) => {
           await Promise.race([tx.get(key), sleep(5000)]);
+          await Promise.any([sleep(5000).then(ignore), (async () => await sleep(5000))(), 1]);
           await Promise.all([db.get('other'), (async () => await sleep(ms))()]);
           tx.put(key, 'x');
+          void tx.get('unused').then(ignore);
+          await Promise.race([tx.get(key), tx.get('slower').then(ignore)]);
         });
       await Promise.all([write('a', 10), write('b', 200)]);
       expect([await textOf(db, 'a'), await textOf(db, 'b')]).toEqual(['x', 'x']);
