@@ -17,10 +17,11 @@ import { readGivenFile } from '../src/foundation/atomic-files.ts';
 import { advice, DsysError, dsys, exitCodes, usageError } from '../src/foundation/errors.ts';
 import { decodeText } from '../src/foundation/input/text-file.ts';
 import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
-import { hasOwnInput, hasPipedInput, readStandardInput } from '../src/ui/cli/cluster/data.ts';
+import { hasPipedInput, readStandardInput } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, fenceFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
+import { hasOwnInput } from '../src/ui/cli/own-input.ts';
 import { asDsysError, failureText } from '../src/ui/terminal/error-text.ts';
 import { printable } from '../src/ui/terminal/text.ts';
 
@@ -89,7 +90,11 @@ async function readSteps(
   if (steps.length > 0) {
     if (file === undefined && !hasOwnInput()) return steps;
     const source = file === undefined ? 'stdin' : 'a file';
-    throw usageError(`${source} and flags cannot be combined`, 'give all steps in one of them');
+    const other = file === undefined ? '; if stdin has no steps, add < /dev/null' : '';
+    throw usageError(
+      `${source} and flags cannot be combined`,
+      `give all steps in one of them${other}`,
+    );
   }
   if (file !== undefined && file !== '-')
     return parseScript(readGivenFile(file, 'a transaction, or - for stdin'));

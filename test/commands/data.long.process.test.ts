@@ -1,7 +1,9 @@
 // Tests what put, incr and del say when the user has probably meant something else, and the commands that
 // clean up: del --prefix and down --all.
 
+import { execFile, spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
+import { promisify } from 'node:util';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { eventually, Lab } from './lab.ts';
 
@@ -90,10 +92,25 @@ test.runIf(process.platform === 'linux')('txn with flags refuses only its own in
   const txn = `'${process.execPath}' '${entry}' txn --timeout 1m --put`;
   const shell = (line: string) => lab.shell(`${line}; true`);
   expect((await shell(`echo 'check s 9' | ${txn} s=4`)).stderr).toContain('stdin and flags');
+  // Each of these pipes stays open and silent until dsys has exited.
+  const slow = await shell(`${txn} s=4 < <(exec tail -f /dev/null 2>&1)`);
+  expect(slow.stderr).toContain('stdin and flags');
+  await shell(`mkfifo '${lab.home}/held'; exec 3<>'${lab.home}/held'; ${txn} loop3=x <&3`);
+  // npx starts a shell, and both pass their stdin on.
+  const launch = `'${process.execPath}' -e '
+    process.title = "npm exec dsys";
+    child_process.spawnSync("sh", ["-c", process.argv[1] + "; true"], {
+      stdio: "inherit", env: { ...process.env, npm_lifecycle_script: "dsys" } })' "${txn}`;
+  expect((await shell(`echo 'check s 9' | ${launch} s=4"`)).stderr).toContain('stdin and flags');
+  // Node.js gives a child a socket instead of a pipe.
+  const env = { DSYS_HOME: lab.home };
+  const words = [entry, 'txn', '--timeout', '1m', '--put'];
+  const fed = spawnSync(process.execPath, [...words, 's=4'], { env, input: 'check s 9' });
+  expect(String(fed.stderr)).toContain('stdin and flags');
+  await promisify(execFile)(process.execPath, [...words, 'loop4=x'], { env });
   await shell(`printf '1\\n2\\n' | while read n; do ${txn} loop$n=x; done`);
-  // This pipe stays open and silent until dsys has exited.
-  await shell(`${txn} loop3=x < <(exec tail -f /dev/null 2>&1); kill $!`);
-  expect(await keys('loop')).toBe('loop1\nloop2\nloop3\n');
+  await shell(`printf '5\\n6\\n' | while read n; do ${launch} loop$n=x"; done`);
+  expect(await keys('loop')).toBe('loop1\nloop2\nloop3\nloop4\nloop5\nloop6\n');
 });
 
 test('a write at one has no version yet', async () => {

@@ -23,9 +23,13 @@ export function expectUtf8Arguments(words: readonly string[], readBytes = readOw
   );
 }
 
+export function isStartedByNpm(): boolean {
+  return /^['"]?dsys\b/.test(process.env.npm_lifecycle_script ?? '');
+}
+
 /** Null without /proc, and under npx or npm run, which have already replaced the bytes. */
 function readOwnBytes(): Buffer | null {
-  if (/^['"]?dsys\b/.test(process.env.npm_lifecycle_script ?? '')) return null;
+  if (isStartedByNpm()) return null;
   try {
     return readFileSync('/proc/self/cmdline');
   } catch {

@@ -1,7 +1,7 @@
 // Shared by the commands that read and write data: connects, runs one operation, and formats the
 // result.
 
-import { closeSync, constants, fstatSync, openSync, readSync, statSync } from 'node:fs';
+import { fstatSync } from 'node:fs';
 import { type Cluster, kindOf, openCluster } from '../../../cluster/cluster.ts';
 import { withConnection } from '../../../cluster/connection.ts';
 import { expectNode } from '../../../cluster/faults/target.ts';
@@ -196,28 +196,6 @@ export async function readValue(argument: string | undefined, key: string): Prom
 export function hasPipedInput(): boolean {
   const stdin = fstatSync(0);
   return stdin.isFIFO() || stdin.isFile() || stdin.isSocket();
-}
-
-/**
- * True if input for this command alone has arrived, of which it may take a byte. It never waits. A stdin that
- * is also the parent's may belong to a `while read` loop, and is left alone. Always false without /proc.
- */
-export function hasOwnInput(): boolean {
-  try {
-    const own = fstatSync(0);
-    const parents = statSync(`/proc/${process.ppid}/fd/0`);
-    if (own.dev === parents.dev && own.ino === parents.ino) return false;
-    if (!own.isFIFO()) return own.isFile() && own.size > 0;
-    const pipe = openSync('/proc/self/fd/0', constants.O_RDONLY | constants.O_NONBLOCK);
-    try {
-      return readSync(pipe, Buffer.alloc(1)) > 0;
-    } finally {
-      closeSync(pipe);
-    }
-  } catch {
-    // This includes EAGAIN from a pipe that is open and silent.
-    return false;
-  }
 }
 
 export async function readStandardInput(): Promise<Uint8Array> {
