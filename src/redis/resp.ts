@@ -101,8 +101,11 @@ function encodeAll(replies: readonly Reply[], protocol: Protocol): string {
   let bytes = '';
   for (const reply of replies) {
     bytes += encode(reply, protocol);
+    // The reply is encoded after the commit. Clients take ERR to mean that nothing was changed.
     if (bytes.length > replyBytesMax)
-      throw new RedisError(`ERR a reply can have ${replyBytesMax >> 20} MiB in dsys`);
+      throw new RedisError(
+        `NOREPLY the command took effect, but its reply exceeds ${replyBytesMax >> 20} MiB`,
+      );
   }
   return bytes;
 }

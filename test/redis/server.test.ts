@@ -70,6 +70,14 @@ it('a client that has ended its side gets all answers', async () => {
   );
 });
 
+it('a reply that is too large says that the writes took effect', async () => {
+  store.values.set('large', Buffer.alloc(1 << 20, 'x'));
+  const request = `MULTI\r\nINCR n\r\nMGET${' large'.repeat(256)}\r\nEXEC\r\nGET n\r\n`;
+  expect(await responsesTo(request, { ends: true })).toMatch(
+    /\n-NOREPLY the command took effect.*\r\n\$1\r\n1\r\n$/,
+  );
+});
+
 it('answers keep the order of the requests', async () => {
   let open: (value: unknown) => void = () => undefined;
   store.gate = new Promise((resolve) => {

@@ -14,6 +14,7 @@ import {
   tooManyInstructions,
 } from './budget.ts';
 import { counterName, withLoopCounter } from './loop-counter.ts';
+import { withGlibcConversion } from './string-conversion.ts';
 import { withInitialPages } from './wasm-format.ts';
 
 export type LuaValue = null | boolean | number | string | LuaTable | LuaFunction | Opaque;
@@ -61,6 +62,13 @@ export function tableOf(fields: Readonly<Record<string, LuaValue>>): LuaTable {
 
 export function listOf(items: readonly LuaValue[]): LuaTable {
   return new Map(items.map((item, at) => [at + 1, item]));
+}
+
+/** V8 drops the sign of NaN in an array that has only had numbers, so this one is first filled with null. */
+export function valuesOf(length: number, valueAt: (at: number) => LuaValue): LuaValue[] {
+  const values = new Array<LuaValue>(length).fill(null);
+  for (let at = 0; at < length; at++) values[at] = valueAt(at);
+  return values;
 }
 
 /** The items of a Lua array, from index 1 to the first nil. */
@@ -134,7 +142,8 @@ let compiled: object | undefined;
 export function loadInterpreter(): object {
   if (compiled !== undefined) return compiled;
   const original = readFileSync(createRequire(import.meta.url).resolve('#lua'));
-  compiled = new WebAssembly.Module(withLoopCounter(withInitialPages(original, initialPages)));
+  const patched = withInitialPages(withGlibcConversion(original), initialPages);
+  compiled = new WebAssembly.Module(withLoopCounter(patched));
   return compiled;
 }
 
@@ -376,7 +385,7 @@ export class Machine {
       if (type === 'lightuserdata') return jsonNull;
       return type === 'nil' ? null : { type };
     };
-    return Array.from({ length: c.lua_gettop(state) - first + 1 }, (_, at) => valueAt(first + at));
+    return valuesOf(c.lua_gettop(state) - first + 1, (at) => valueAt(first + at));
   }
 }
 
