@@ -151,7 +151,6 @@ test('a cluster that was started without a proxy gets one at its next start', as
   for (const node of cluster.nodes)
     await spawnNode(cluster.paths, node, etcdCommand(cluster, node));
   await patiently(() => dsys('put a old'));
-  expect((await lab.run(['split', 'node1'])).stderr).toContain('an earlier version');
   await dsys('kill all');
   await dsys('up --timeout 200s');
   await dsys('clients refuse node1');

@@ -9,7 +9,6 @@ import { expectCapability } from '../../database/client/capabilities.ts';
 import { leaseCheckMs } from '../../database/client/operations/leased-locks.ts';
 import { CallRecord, recordTo } from '../../database/client/recording-client.ts';
 import { syncAll } from '../../foundation/atomic-files.ts';
-import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { clockFile, noticeMs, readJump, writeJump } from '../../foundation/home/clock-file.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
@@ -64,18 +63,8 @@ function isSettled(cluster: Cluster, aheadMs: number, timeoutMs: number): Promis
   return withRunningNodes(cluster, async (db) => {
     const ask = async (): Promise<true | null> => {
       const answers = await db.status({ timeoutMs: 1000 });
-      const old = answers.find((each) => each.ok && each.answer.advance === undefined);
-      if (old !== undefined) throw tooOld(old.node);
       return unsettledGroups(answers, aheadMs, cluster.file.settings.partitions) === 0 || null;
     };
     return (await waitUntil({ ask, everyMs: 20, timeoutMs })) ?? false;
-  });
-}
-
-function tooOld(node: string): DsysError {
-  return new DsysError({
-    code: 'unsupported',
-    message: `the time has jumped, but not on ${node}, which runs an earlier version of dsys`,
-    hint: advice`do not jump again; restart the nodes: ${dsys`restart all`}`,
   });
 }

@@ -305,7 +305,7 @@ function unmatchedWarnings(
   const hasMatched =
     effect.kind === 'lose'
       ? lostBy(cluster, effect) > 0
-      : state.matched?.some((each) => isDeepStrictEqual(each, effect));
+      : state.matched.some((each) => isDeepStrictEqual(each, effect));
   if (hasMatched) return [];
   const [reason, hint] =
     effect.kind === 'lose'

@@ -36,7 +36,6 @@ import {
   hasProxy,
   proxyName,
   restartLostProxy,
-  runsWithoutProxy,
 } from '../processes/proxy-process.ts';
 import { redisGateway } from '../processes/sidecar.ts';
 import { waitUntil } from '../wait-until.ts';
@@ -155,13 +154,6 @@ export function expectFault(cluster: Cluster, fault: string): void {
   const capability = capabilityFor(fault);
   if (capability === 'inner faults') expectCapability(kindOf(cluster), 'network faults');
   expectCapability(kindOf(cluster), capability);
-  if (capability !== 'network faults' || !runsWithoutProxy(cluster)) return;
-  const { name } = cluster.paths;
-  throw new DsysError({
-    code: 'unsupported',
-    message: `cluster ${name} was started by an earlier version of dsys, without a proxy for faults`,
-    hint: advice`start it again: ${dsys`down --name ${name}`}; ${dsys`up --name ${name}`}`,
-  });
 }
 
 /** Ends one fault, or all of them. Works even if the file is damaged or the disk is full. */
@@ -266,7 +258,7 @@ export function faultsIfReadable(cluster: Pick<Cluster, 'paths'>): readonly Acti
 export async function confirmFaults(cluster: Cluster, members = cluster.nodes): Promise<void> {
   if (!can(kindOf(cluster), 'network faults')) return;
   await restartLostProxy(cluster);
-  const nodes = [...(hasProxy(cluster) ? [proxyName] : members), ...gatewayToTell(cluster)];
+  const nodes = [...(hasProxy(cluster) ? [proxyName] : members), redisGateway];
   for (const node of nodes) {
     const record = liveProcess(cluster.paths, node);
     if (record !== null && readSeenFaults(nodePaths(cluster.paths, node), record) !== null)
@@ -276,22 +268,6 @@ export async function confirmFaults(cluster: Cluster, members = cluster.nodes): 
   const ask = (): true | null => waiting().length === 0 || null;
   if ((await waitUntil({ ask, everyMs: pollMs, timeoutMs: confirmMsMax })) === null)
     throw unconfirmed(waiting());
-}
-
-/**
- * Returns the Redis gateway's name if we must wait for it to confirm a change of the faults, or else an empty
- * list. A gateway that an earlier dsys version started never confirms. So if this one has never confirmed
- * anything, we wait for it only if a fault affects it.
- */
-function gatewayToTell(cluster: Cluster): readonly string[] {
-  const record = liveProcess(cluster.paths, redisGateway);
-  if (record === null) return [];
-  const isMeant = faultsIfReadable(cluster).some(
-    ({ effect }) => effect.kind === 'lose' || targetsOf(effect).includes(redisGateway),
-  );
-  return isMeant || readSeenFaults(nodePaths(cluster.paths, redisGateway), record) !== null
-    ? [redisGateway]
-    : [];
 }
 
 /**

@@ -35,7 +35,7 @@ export interface PidRecord extends ProcessId {
   readonly startedAt: number;
   /** True for a user's server. The node then consists of this process and all that it has started. */
   readonly isGroup?: boolean;
-  /** Details of a user's server. Absent if an earlier version of dsys started it. */
+  /** Details of a user's server. */
   readonly server?: ServerRecord;
 }
 
@@ -180,8 +180,7 @@ export function readSeenFaults(paths: NodePaths, record: PidRecord): string | nu
 /** Current state of the recorded process; `gone` if the pid now belongs to another one. */
 export function recordedProcess(record: PidRecord): ProcessFacts {
   const facts = processFacts(record.pid);
-  const same = facts.startTime === record.startTime || isFormerStartTime(record, facts.startTime);
-  return same ? facts : { condition: 'gone', startTime: null };
+  return facts.startTime === record.startTime ? facts : { condition: 'gone', startTime: null };
 }
 
 /**
@@ -269,23 +268,6 @@ export function parsePs(line: string | null): ProcessFacts {
   const condition = state.startsWith('T') ? 'paused' : 'running';
   return { condition, startTime: new Date(at).toISOString() };
 }
-
-/**
- * Does a pid record from an earlier dsys version describe the process whose start time is `now`? Those
- * versions stored the start time in the user's locale and time zone, so the texts cannot be compared.
- * Instead, the process must have started at about the time when the record was written.
- */
-export function isFormerStartTime(
-  former: { readonly startTime: string; readonly startedAt: number },
-  now: string | null,
-): boolean {
-  if (now === null || !/\s/.test(former.startTime)) return false;
-  const startedAt = former.startedAt || Date.parse(former.startTime);
-  return Math.abs(Date.parse(now) - startedAt) < spawnMsMax;
-}
-
-/** The longest expected delay between the start of a process and the writing of its record. */
-const spawnMsMax = 10_000;
 
 interface ProcessEntry extends ProcessId {
   readonly parent: number;

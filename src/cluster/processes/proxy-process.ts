@@ -66,8 +66,8 @@ export interface ProxyState {
     readonly asClient: boolean;
     readonly reason: string;
   }[];
-  /** The effects of the active faults that have changed a connection. Absent in earlier versions. */
-  readonly matched?: readonly object[];
+  /** The effects of the active faults that have changed a connection. */
+  readonly matched: readonly object[];
   /** Where `{leader.address}` leads, and how often it has moved. Absent until a leader is known. */
   readonly leader?: { readonly node: NodeId; readonly moves: number } | undefined;
 }
@@ -86,11 +86,6 @@ const confirmMsMax = 10_000;
 
 export function hasProxy(cluster: Pick<Cluster, 'file'>): boolean {
   return ['etcd', 'servers'].includes(kindOf(cluster));
-}
-
-/** True if an earlier version of dsys started the servers directly at their addresses, without a proxy. */
-export function runsWithoutProxy(cluster: Cluster): boolean {
-  return hasProxy(cluster) && firstPort(cluster.paths) === null && !isIdle(cluster);
 }
 
 /** True if nodes are running but their proxy has died, so nobody can reach them. */
@@ -227,7 +222,7 @@ function firstPortOf(cluster: Cluster, node: string): number | null {
  * start lock.
  */
 export async function startProxy(cluster: Cluster): Promise<void> {
-  if (!hasProxy(cluster) || runsWithoutProxy(cluster)) return;
+  if (!hasProxy(cluster)) return;
   const { paths } = cluster;
   if (isIdle(cluster)) {
     // Kill a proxy that has outlived the nodes, because it may still listen at old addresses.
@@ -271,7 +266,7 @@ export async function confirmAddresses(
   await assertPortsFree((lost ?? []).map(({ port }) => port));
 }
 
-/** Reads the proxy's state. Null if there is no proxy, or it belongs to an earlier version. */
+/** Reads the proxy's state. Null if no proxy is running. */
 export function readProxyState(paths: ClusterPaths): ProxyState | null {
   const state = readJsonObjectIfAny(stateFile(paths));
   const isCurrent = state !== null && state.pid === liveProcess(paths, proxyName)?.pid;

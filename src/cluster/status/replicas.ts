@@ -56,7 +56,7 @@ async function askReplicas(
       return answer.answer === null ? [] : [{ node, state, responded: true, ...answer.answer }];
     // If no node says where the partition is, any of them may have a replica.
     if (owners.length > 0 && !owners.some((owner) => owner === node)) return [];
-    const error = answer !== undefined && isRunning(state) ? reasonOf(answer) : null;
+    const error = answer !== undefined && isRunning(state) ? answer.error.message : null;
     return [{ node, state, responded: false, value: null, error }];
   });
   return { key, partition, replicas };
@@ -64,14 +64,4 @@ async function askReplicas(
 
 function isRunning(state: NodeState): boolean {
   return state === 'up' || state === 'suspect';
-}
-
-/**
- * Explains a failed query. The key was valid, so `invalid-argument` means that the node does not know the
- * query.
- */
-function reasonOf({ error }: Extract<Answer, { readonly ok: false }>): string {
-  return error.code === 'invalid-argument'
-    ? 'it runs an older version of dsys, which does not show its replicas; restart it'
-    : error.message;
 }

@@ -443,11 +443,7 @@ function dataReport(options: {
     underReplicated: partitions.filter((view) => view.isUnderReplicated).length,
     unavailable: partitions.filter((view) => !view.isAvailable).length,
     pendingOneWrites: sum(answers.map((answer) => answer.pendingOneWrites)),
-    // Older nodes report only their own total, which is a lower bound.
-    conflicts: Math.max(
-      sum(newest.map(([report]) => report?.conflicts ?? 0)),
-      ...answers.map((answer) => answer.conflicts),
-    ),
+    conflicts: sum(newest.map(([report]) => report?.conflicts ?? 0)),
     replicas: moves?.replicas ?? null,
     moving: moves?.remaining ?? null,
     balance: balanceOf(shares),

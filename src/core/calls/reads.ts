@@ -46,7 +46,7 @@ export function scanResult(
 ): Result {
   const { pin } = operation;
   const page = pin ? partition.scanPinned(operation, pin) : partition.scan(operation);
-  if (page !== null) return { kind: 'scanned', ...page, ...(pin && { isPinned: true }) };
+  if (page !== null) return { kind: 'scanned', ...page };
   const message = 'the replica no longer has the state that was pinned';
   return refuse({ reason: 'compacted', effect: 'none', message, reach: nowhere });
 }

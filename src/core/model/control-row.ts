@@ -93,15 +93,8 @@ export const features = {
 
 export type Feature = keyof typeof features;
 
-/**
- * Set when a build for tests should behave like an older version: `esbuild
- * --define:DSYS_FEATURE_LEVEL=1`.
- */
-declare const DSYS_FEATURE_LEVEL: number | undefined;
-
 /** The highest level that this version supports. */
-export const featureLevelOfThisBuild: number =
-  typeof DSYS_FEATURE_LEVEL === 'number' ? DSYS_FEATURE_LEVEL : features.mergedExpiry;
+export const featureLevelOfThisBuild: number = features.mergedExpiry;
 
 /**
  * Feature levels, which allow rolling upgrades. Every member announces the highest level that its

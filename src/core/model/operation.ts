@@ -353,8 +353,6 @@ export type Result =
       readonly next: string | null;
       /** At `one`: the range may lack writes from just before a restart (replicas/undecided-entries.ts). */
       readonly isUndecided?: boolean;
-      /** Confirms that the page comes from the pin, which a node of an earlier version would ignore. */
-      readonly isPinned?: boolean;
     }
   /** `holder` is the only node that has the pin, or null if all nodes have it. */
   | { readonly kind: 'pinned'; readonly index: LogIndex; readonly holder: NodeId | null }

@@ -122,7 +122,6 @@ export class KeyOperations {
       kind: 'scanned',
       entries,
       next: more && last ? keyText(last.key) : null,
-      isPinned: pin !== undefined,
     };
   }
 

@@ -7,8 +7,8 @@ import type { Member } from '../../core/model/control-row.ts';
 import { type NodeId, nodeId } from '../../core/model/ids.ts';
 import { bindAuthenticationSocket, type Reply, receiveAll, socketEnd } from './zeromq.ts';
 
-/** `NAME/KEYHASH-INSTANCE`. The first version sent `NAME/INSTANCE`. */
-const routingIdPattern = /^([^/]+)\/(?:([0-9a-f]{12})-)?[^/-]+$/;
+/** `NAME/KEYHASH-INSTANCE`. */
+const routingIdPattern = /^([^/]+)\/([0-9a-f]{12})-[^/-]+$/;
 const keyHashLetters = 12;
 const replacedMax = 64;
 
@@ -28,8 +28,8 @@ export function routingIdOf(options: {
 /** Returns null for an invalid routing id. */
 export function senderOf(
   routingId: string,
-): { readonly node: NodeId; readonly keyHash: string | null } | null {
-  const [, name, keyHash = null] = routingIdPattern.exec(routingId) ?? [];
+): { readonly node: NodeId; readonly keyHash: string } | null {
+  const [, name, keyHash = ''] = routingIdPattern.exec(routingId) ?? [];
   return name === undefined ? null : { node: nodeId(name), keyHash };
 }
 
@@ -68,8 +68,7 @@ export class Admission {
   /** Returns true if the sender is a member, and has connected with its current key. */
   admits(routingId: string): boolean {
     const sender = senderOf(routingId);
-    const keyHash = sender === null ? undefined : this.#keyHashes.get(sender.node);
-    return keyHash !== undefined && (sender?.keyHash ?? keyHash) === keyHash;
+    return sender !== null && sender.keyHash === this.#keyHashes.get(sender.node);
   }
 }
 

@@ -363,7 +363,7 @@ export const result = union<Result>({
       entries: list(scanEntry, listMax),
       next: nullable(keyPrefix),
       isUndecided: optional(flag),
-      isPinned: optional(flag),
+      // Nodes of 528c38f9 send one more flag, so the next field needs a placeholder before it.
     },
   ],
   status: [4, { status: nodeStatus }],

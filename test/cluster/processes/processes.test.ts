@@ -15,7 +15,6 @@ import {
   waitForCondition,
 } from '../../../src/cluster/processes/node-process.ts';
 import {
-  isFormerStartTime,
   nodeArguments,
   type PidRecord,
   parseProcStat,
@@ -134,14 +133,6 @@ describe('outside of Linux', () => {
     expect(parsePs(`T+   ${start}`)).toEqual({ condition: 'paused', startTime });
     expect(parsePs(`Z    ${start}`).condition).toBe('gone');
     expect(parsePs(null).condition).toBe('gone');
-  });
-
-  it('records of earlier versions, in the words of the user, are recognized by their time', () => {
-    const now = '2026-12-03T07:28:48.000Z';
-    const former = { startTime: 'Do  3 Dez 08:28:48 2026', startedAt: Date.parse(now) + 300 };
-    expect(isFormerStartTime(former, now)).toBe(true);
-    expect(isFormerStartTime({ ...former, startedAt: Date.parse(now) + 60_000 }, now)).toBe(false);
-    expect(isFormerStartTime({ ...former, startTime: now }, now)).toBe(false);
   });
 });
 

@@ -27,10 +27,6 @@ describe('a routing id', () => {
     expect(keyHashOf('a/-key')).not.toBe(keyHashOf('a/-kez'));
   });
 
-  test('of the first version contains only the name of the node', () => {
-    expect(senderOf('node-1.a_b/1a2b3c4d')).toEqual({ node: node1, keyHash: null });
-  });
-
   test.each(['', 'node1', '/x', 'a/b/c', 'node1/', 'node1/zz-1', '\u0000\u0001'])(
     'is invalid: %j',
     (text) => expect(senderOf(text)).toBeNull(),
@@ -58,10 +54,10 @@ describe('admission', () => {
     expect(admission.admits(idWith('new'))).toBe(false);
   });
 
-  test('is granted to members with the first version', () => {
+  test('needs the hash of a key', () => {
     const admission = new Admission('client');
     admission.setMembers([member('key')]);
-    expect(admission.admits('node-1.a_b/1a2b3c4d')).toBe(true);
+    expect(admission.admits('node-1.a_b/1a2b3c4d')).toBe(false);
     expect(admission.admits('node2/1a2b3c4d')).toBe(false);
     expect(admission.admits('')).toBe(false);
   });

@@ -107,9 +107,7 @@ class Attempt {
       this.#formerLeaders.set(query.group, pinned.holder);
       return this.#ask(scan, timeoutMs);
     });
-    const page = expectKind(await response.catch(failAttempt), 'scanned');
-    if (!page.isPinned) throw new FailedAttempt('a node runs an earlier version of dsys');
-    return page;
+    return expectKind(await response.catch(failAttempt), 'scanned');
   }
 
   async unpin({ keepsKeys }: { readonly keepsKeys: boolean }): Promise<void> {
