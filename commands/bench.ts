@@ -33,7 +33,6 @@ export default class Bench extends DsysCommand<typeof Bench> {
     }),
     duration: timeFlag({
       description: 'how long it runs (default 10s)',
-      aliases: ['seconds'],
       parse: async (text) => durationOf(text),
     }),
     consistency: consistencyFlag(),

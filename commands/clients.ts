@@ -59,7 +59,7 @@ export default class Clients extends DsysCommand<typeof Clients> {
         '--key, --operation, --containing or --before)',
       min: 1,
       max: 1_000_000,
-    })({ aliases: ['first'] }),
+    })(),
     after: Flags.boolean({ description: 'reset redis: after the command has taken effect' }),
     ...ruleFlags,
     ...streamFlags,

@@ -58,8 +58,6 @@ import { parseFaultKinds } from '../src/verification/faults/random-faults.ts';
 import { workloadNames } from '../src/verification/workloads/workloads.ts';
 
 const defaultTimeoutMs = 30_000;
-/** The guides use the alias, so an error names both. */
-const durationFlag = '--duration (--time)';
 const workloadExample = dsys`run --recipe etcd --set reads=serializable --workload register`;
 const requestsExample = dsys`run --recipe postgres --requests ./happy-path.sh -- npm start`;
 const settleWithRequests = 'with --requests, how long background work may take (3s)';
@@ -146,7 +144,6 @@ export default class Run extends DsysCommand<typeof Run> {
     ...inHelpGroup('TIME AND REPORT', {
       duration: timeFlag({
         description: 'how long it runs (default 10s; with --requests, no limit)',
-        aliases: ['time'],
       }),
       settle: timeFlag({
         description: `${workloadFlags.settle.description}; ${settleWithRequests}`,
@@ -225,12 +222,10 @@ function assertNoWorkloadFlags(flags: RunFlags): void {
   const ofWorkload = firstOf('clients', 'lose', 'isolation');
   if (ofWorkload !== undefined) throw usage(`--${ofWorkload} needs --workload`);
   const ofFaults = firstOf('duration', 'settle', 'seed', 'rate');
-  if (ofFaults !== undefined && flags.faults === undefined) {
-    const flag = ofFaults === 'duration' ? durationFlag : `--${ofFaults}`;
-    throw usage(`${flag} needs --workload or --faults`);
-  }
+  if (ofFaults !== undefined && flags.faults === undefined)
+    throw usage(`--${ofFaults} needs --workload or --faults`);
   if (flags.settle !== undefined && flags.duration === undefined)
-    throw usage(`--settle needs --workload or ${durationFlag}`);
+    throw usage('--settle needs --workload or --duration');
 }
 
 function hasCheckedApplication({ servers }: ServerConfig): boolean {
@@ -324,7 +319,7 @@ async function testWithoutWorkload(
   output: ReportingOutput,
 ): Promise<CommandResult> {
   const { servers } = config;
-  if (!hasCheckedApplication(config)) throw needsApplication(durationFlag);
+  if (!hasCheckedApplication(config)) throw needsApplication('--duration');
   const plan = await planFor(config, flags);
   assertFaultsOn(servers, plan);
   const name = flags.name ?? temporaryName('run');

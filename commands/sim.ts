@@ -5,7 +5,7 @@ import { expectDirectory } from '../src/cluster/lifecycle/up-plan.ts';
 import { adviceText } from '../src/foundation/errors.ts';
 import { count } from '../src/foundation/phrases.ts';
 import { generateAnyPlan, memberModes } from '../src/simulation/cluster/plans/generate-plan.ts';
-import { nodesRange, ticksRange } from '../src/simulation/cluster/plans/plan-file.ts';
+import { nodesRange } from '../src/simulation/cluster/plans/plan-file.ts';
 import {
   summaryOf,
   type Totals,
@@ -62,10 +62,6 @@ export default class Sim extends DsysCommand<typeof Sim> {
     duration: timeFlag({
       description: 'how long the faults last, in simulated time (default 30s)',
       parse: async (text) => parseSimulatedTime(text),
-    }),
-    ticks: numberFlag({ description: 'earlier form of --duration, in ticks', ...ticksRange })({
-      hidden: true,
-      exclusive: ['duration'],
     }),
     members: Flags.option({ options: memberModes })({
       description: 'fixed: no node joins, leaves or is replaced',

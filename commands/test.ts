@@ -94,7 +94,6 @@ export default class Test extends DsysCommand<typeof Test> {
     nodes: numberFlag({ description: 'number of nodes', ...nodesRange })({ default: 5 }),
     duration: timeFlag({
       description: 'how long it runs (default 10s; with --simulate, longer for slow timers)',
-      aliases: ['time'],
     }),
     rate: Flags.custom<number>({
       description: 'operations per second (default 100)',
@@ -186,7 +185,7 @@ export default class Test extends DsysCommand<typeof Test> {
   ];
 
   override run(): Promise<void> {
-    this.argv = withPlainFlags(this.argv, [...Object.keys(Test.flags), 'time']);
+    this.argv = withPlainFlags(this.argv, Object.keys(Test.flags));
     return super.run();
   }
 

@@ -73,7 +73,7 @@ describe('the JSON output', () => {
       await shape('replace', 'node3'),
       await shape('rolling-restart', '--wait-healthy'),
       await shape('down'),
-      await shape('sim', '--seed', '1', '--ticks', '60'),
+      await shape('sim', '--seed', '1', '--duration', '600ms'),
       await shape('replay', join(lab.home, 'plan.json')),
     ];
     await expect(shapes.join('\n')).toMatchFileSnapshot('surface/json.txt');

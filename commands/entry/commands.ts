@@ -47,7 +47,6 @@ export const commands: Readonly<Record<string, CommandLoader>> = {
   locks: () => import('../locks.ts'),
   logs: () => import('../logs.ts'),
   ls: () => import('../ls.ts'),
-  partition: () => import('../partition.ts'),
   pause: () => import('../pause.ts'),
   play: () => import('../play.ts'),
   put: () => import('../put.ts'),

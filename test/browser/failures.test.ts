@@ -138,7 +138,7 @@ const failures: readonly Failure[] = [
     ],
   },
   {
-    // Recorded with `dsys run --recipe redis-sentinel --workload set --faults split --time 20s`.
+    // Recorded with `dsys run --recipe redis-sentinel --workload set --faults split --duration 20s`.
     name: "Sentinel's lost writes",
     make: () =>
       unpackRuns('test/browser/sentinel-run.tar.gz').then(() =>
@@ -208,7 +208,8 @@ describe.each(failures)('$name', ({ name, make, why, findings, bar, opensAt }) =
 
 it('the page of a stuck test has its first unanswered request and the message that repeats', async () => {
   const copy = `cp ${inProject('test/commands/checks-node.mjs')} ${inProject('templates/programs/node.mjs')} .`;
-  const flags = '--nodes 3 --time 1s --settle 3s --simulate --seed 1 --faults none --html $PAGE';
+  const flags =
+    '--nodes 3 --duration 1s --settle 3s --simulate --seed 1 --faults none --html $PAGE';
   const command = `${copy}; dsys test unique-ids ${flags} -- node checks-node.mjs n2-hangs`;
   const { page, errors } = await openPage(browser, await pageOf('stuck', command, 2));
   for (const finding of [/first unanswered request: .* to n2/, /n2 keeps sending to n1/])

@@ -48,7 +48,7 @@ it('kills the leader with its button, shows the next one, and goes back to the f
   await page.getByRole('button', { name: 'Live' }).click();
   await summary(page).getByText(`${next} leads`).waitFor();
   expect((await lab.run(['start', 'all'])).code).toBe(0);
-  expect((await lab.run(['partition', next])).code).toBe(0);
+  expect((await lab.run(['split', next])).code).toBe(0);
   await page.getByText(/^2 of 3 nodes: node\d leads/).waitFor();
   await page.getByText(/^1 of 3 nodes/).waitFor();
   expect(errors).toEqual([]);

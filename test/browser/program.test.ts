@@ -25,7 +25,7 @@ const test = ['test', 'echo', '--nodes', '2', '--start-timeout', '2m', '--timeou
 const program = ['--', process.execPath, join(packageRoot(), 'templates/programs/node.mjs')];
 
 it('shows a test while it runs', async () => {
-  const running = lab.start([...test, '--time', '1h', '--ui', '--json', ...program]);
+  const running = lab.start([...test, '--duration', '1h', '--ui', '--json', ...program]);
   const { value: line } = await running.iterable()[Symbol.asyncIterator]().next();
   const { page, errors } = await openPage(browser, JSON.parse(String(line)).url);
   await page.getByText('All 2 nodes are up.', { exact: true }).waitFor();
@@ -39,7 +39,7 @@ it('shows a test while it runs', async () => {
 
 it('steps through the messages of one node afterwards', async () => {
   const file = join(lab.home, 'page.html');
-  expect((await lab.run([...test, '--time', '1s', ...program])).code).toBe(0);
+  expect((await lab.run([...test, '--duration', '1s', ...program])).code).toBe(0);
   expect((await lab.run(['ui', '--html', file])).code).toBe(0);
   const { page, errors } = await openPage(browser, pathToFileURL(file).href);
   await page.getByRole('button', { name: 'Sequence' }).click();

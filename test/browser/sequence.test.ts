@@ -95,7 +95,17 @@ it('shows hostile values, log lines, states and source lines as text', async () 
       console.log(JSON.stringify({ src: dest, dest: src, body: answer })); // ${hostile}
     });`,
   );
-  const words = ['test', 'lin-kv', '--simulate', '--nodes', '1', '--seed', '1', '--time', '200ms'];
+  const words = [
+    'test',
+    'lin-kv',
+    '--simulate',
+    '--nodes',
+    '1',
+    '--seed',
+    '1',
+    '--duration',
+    '200ms',
+  ];
   const ran = await lab.run([
     ...words,
     '--html',
@@ -123,9 +133,8 @@ const patient = ['--start-timeout', '2m', '--timeout', '1m'];
 
 it('draws 25 nodes in their grid, with the verdict of a valid run', async () => {
   const flood = join(packageRoot(), 'test/browser/flood.cjs');
-  const words = 'test broadcast --simulate --nodes 25 --seed 1 --time 300ms --faults slow'.split(
-    ' ',
-  );
+  const words =
+    'test broadcast --simulate --nodes 25 --seed 1 --duration 300ms --faults slow'.split(' ');
   await lab.succeed([...words, '--html', file('grid.html'), '--', 'node', flood]);
   const { page, errors } = await open('grid.html');
   await page.getByRole('region', { name: 'Verdict' }).getByText('VALID', { exact: true }).waitFor();
@@ -151,7 +160,7 @@ it('shows the logs and the role of a real node in order, also if the run was cut
       reply(request, { type: 'echo_ok', echo: request.body.echo });
     });`,
   );
-  const words = ['test', 'echo', '--nodes', '1', '--clients', '1', '--time', '1s', ...patient];
+  const words = ['test', 'echo', '--nodes', '1', '--clients', '1', '--duration', '1s', ...patient];
   const { stdout } = await lab.succeed([...words, '--json', '--', 'node', file('leader.mjs')]);
   const { directory, run } = JSON.parse(stdout);
   for (const name of ['history.jsonl', 'summary.json']) rmSync(join(directory, name));

@@ -68,7 +68,7 @@ const leaky = `
 
 test('test: a violation keeps a history that is invalid elsewhere too', async () => {
   const program = ['--', 'node', written('leaky.cjs', leaky), '--password', 'planted-flag'];
-  const run = await dsys('test echo --nodes 2 --time 300ms', ...program);
+  const run = await dsys('test echo --nodes 2 --duration 300ms', ...program);
   expect(run).toMatchObject({
     code: 1,
     artifacts: join(run.root, 'test-echo'),
@@ -104,7 +104,7 @@ test('test --simulate: the replay file works in a checkout at another path', asy
   const own = join(lab.home, 'own.checkout');
   mkdirSync(ci);
   writeFileSync(join(ci, 'leaky.cjs'), leaky.replace("+ 'y'.repeat(1e6)", ''));
-  const words = 'test echo --simulate --seed 1 --nodes 1 --time 1s -- node leaky.cjs';
+  const words = 'test echo --simulate --seed 1 --nodes 1 --duration 1s -- node leaky.cjs';
   const { code, stdout } = await lab.shell(`cd ${ci}; DSYS_ARTIFACTS=out dsys ${words}`);
   expect(code).toBe(1);
   expect(stdout).toContain(`ARTIFACTS ${ci}/out/test-echo-simulated\n`);
@@ -171,7 +171,7 @@ test('run: a workload is kept if it is invalid, and not if it is valid', async (
     'servers.yaml',
     'adapter: adapter.mjs\nsettings: { reads: right }\nservices: { db: { count: 1, command: "node server.cjs {port}" } }',
   );
-  const words = `run --config ${config} --workload register --time 300ms`;
+  const words = `run --config ${config} --workload register --duration 300ms`;
   expect(await dsys(words)).toMatchObject(passed('run-register'));
   expect(await dsys(words, '--set', 'reads=wrong')).toMatchObject({
     code: 1,
@@ -200,7 +200,7 @@ test('play and workload on a running cluster', async () => {
   const unchecked = written('faults.yaml', 'name: Faults\nsteps:\n  - restart: node3\n');
   expect(await dsys('play', unchecked)).toMatchObject({ code: 0, cases: [{ tag: 'skipped' }] });
 
-  const words = 'workload register --time 1s';
+  const words = 'workload register --duration 1s';
   expect(await dsys(words)).toMatchObject({ ...passed('workload-register'), verdict: 'valid' });
   await lab.succeed(['slow', 'node2', '300ms']);
   // On a busy machine, a run of one second can have too few operations for a stale read.
@@ -249,7 +249,7 @@ test('a directory that cannot be written is refused before anything runs', async
 test('a directory that becomes unusable changes neither the verdict nor the exit code', async () => {
   const root = join(lab.home, 'in.the-way');
   const program = written('blocks.cjs', `require('node:fs').writeFileSync('${root}', '');${leaky}`);
-  const words = ['test', 'echo', '--nodes', '1', '--time', '300ms', '-q', '--artifacts', root];
+  const words = ['test', 'echo', '--nodes', '1', '--duration', '300ms', '-q', '--artifacts', root];
   expect(await lab.run([...words, '--', 'node', program])).toMatchObject({
     code: 1,
     stdout: 'invalid\n',

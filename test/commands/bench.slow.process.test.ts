@@ -20,7 +20,7 @@ async function keys(): Promise<string> {
 
 describe('bench', () => {
   it.each(['put', 'get'])('with %s deletes its keys', async (op) => {
-    const args = ['bench', '--op', op, '--seconds', '1', '--keys', '50', '--clients', '4'];
+    const args = ['bench', '--op', op, '--duration', '1s', '--keys', '50', '--clients', '4'];
     const { code, json } = await lab.json(args);
     expect(code).toBe(0);
     expect(json.at('count')).toBeGreaterThan(0);
@@ -29,7 +29,7 @@ describe('bench', () => {
   });
 
   it('prints its results when it is interrupted, and deletes its keys', async () => {
-    const args = ['bench', '--seconds', '600', '--keys', '50', '--clients', '4', '--json'];
+    const args = ['bench', '--duration', '600s', '--keys', '50', '--clients', '4', '--json'];
     const running = lab.start(args);
     const writes = async () => (await keys()) !== 'bench/mine\n' || null;
     expect(await waitUntil({ ask: writes, everyMs: 50, timeoutMs: 200_000 })).toBe(true);

@@ -18,7 +18,7 @@ const simulated = '--simulate --seed 1 --faults none';
 const oneLeader = "--invariant 'one leader per term'";
 
 async function test(flags: string, variant: string) {
-  const line = `dsys test ${flags} --nodes 3 --time 1s --json -- node "${program}" ${variant}`;
+  const line = `dsys test ${flags} --nodes 3 --duration 1s --json -- node "${program}" ${variant}`;
   const { code, stdout } = await lab.shell(line);
   return { code, ...JSON.parse(stdout) };
 }

@@ -39,7 +39,7 @@ describe('the candidates', () => {
     ['dsys faults ', '--json --name --quiet --help'],
     ['dsys get --consistency ', 'one quorum all'],
     ["dsys put 'a b' --consistency=q", '--consistency=quorum'],
-    ['dsys disk --for 10s ', 'slow full'],
+    ['dsys disk --duration 10s ', 'slow full'],
     ['dsys disk --json full no', 'node1 node2'],
     ['dsys kill node1,no', 'node1,node2'],
     ['dsys split node1 le', 'leader'],

@@ -43,7 +43,7 @@ it('names the dropped message of a lost broadcast, and the fault that dropped it
 
 it('finds no cause in a valid run, and follows one of its values instead', async () => {
   const { run, verdict, directory } = await simulated(
-    'broadcast --faults slow --time 1s',
+    'broadcast --faults slow --duration 1s',
     'test/browser/flood.cjs',
   );
   expect(verdict).toBe('valid');
@@ -68,7 +68,7 @@ it('has the faults of simulated disks in the timeline', async () => {
 
 it('knows at which node of the store each operation was answered', async () => {
   expect((await lab.up()).code).toBe(0);
-  const { json } = await lab.json(['workload', 'register', '--time', '1s']);
+  const { json } = await lab.json(['workload', 'register', '--duration', '1s']);
   const lines = readFileSync(String(json.at('history')), 'utf8')
     .trim()
     .split('\n');

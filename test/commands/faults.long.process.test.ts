@@ -61,7 +61,7 @@ describe('kill', () => {
     expect(quorum.json.at('error', 'hint')).toContain('dsys start');
     expect((await lab.run(['put', 'k', 'one', '--consistency', 'one'])).code).toBe(0);
     expect((await lab.run(['get', 'k', '--consistency', 'one'])).stdout).toBe('one');
-    const bench = await lab.json(['bench', '--seconds', '1', '--clients', '2']);
+    const bench = await lab.json(['bench', '--duration', '1s', '--clients', '2']);
     expect(bench.code).toBe(3);
     expect(bench.json.value).toMatchObject({ count: 0, error: { code: 'unavailable' } });
     await allUp();

@@ -97,8 +97,8 @@ describe('the list of all commands', () => {
       .find((section) => section.startsWith(`${heading}\n`))
       ?.match(/(?<=^ {2})\S+/gm);
 
-  it('has one line for each command, except for partition', () => {
-    const names = manifest.commands.map(({ id }) => id).filter((id) => id !== 'partition');
+  it('has one line for each command', () => {
+    const names = manifest.commands.map(({ id }) => id);
     const lines = text.split('\n').filter((line) => line.startsWith(' '));
     expect(lines.map((line) => wordsOf(line)[0]).sort()).toEqual(names);
     expect(tooWide(text)).toEqual([]);
@@ -151,10 +151,5 @@ describe('the help of a command', () => {
 
   it('lists the values of a flag as alternatives', () => {
     for (const name of ['put', 'bench']) expect(helpOf(name)).toContain('one, quorum or all');
-  });
-
-  it('shows no earlier names', () => {
-    expect(helpOf('split') + helpOf('sim')).not.toMatch(/--for\b|--ticks/);
-    expect(helpOf('workload')).not.toMatch(/--time\b|partition/);
   });
 });

@@ -17,7 +17,7 @@ afterAll(() => lab.close());
 async function recover(): Promise<void> {
   expect((await lab.run(['heal'])).code).toBe(0);
   await lab.run(['start', 'all']);
-  expect((await lab.run(['wait', '--for', 'converged', '--timeout', '3m'])).code).toBe(0);
+  expect((await lab.run(['wait', '--duration', 'converged', '--timeout', '3m'])).code).toBe(0);
 }
 
 const patiently = { timeout: 120_000, interval: 50 };
@@ -31,7 +31,7 @@ describe('a partition', () => {
   afterEach(recover);
 
   it('stops quorum writes on the smaller side only, keeps both truths at `one`, and heals', async () => {
-    const { code, json } = await lab.json(['partition', 'leader']);
+    const { code, json } = await lab.json(['split', 'leader']);
     expect(code).toBe(0);
     const [alone] = json.at('faults', 0, 'targets') as string[];
     const [other = ''] = ['node1', 'node2', 'node3'].filter((node) => node !== alone);
@@ -46,7 +46,7 @@ describe('a partition', () => {
     expect(status.stdout).toContain('isolated');
     const healed = await lab.json(['heal']);
     expect(healed.json.at('ended', 0, 'kind')).toBe('partition');
-    await lab.run(['wait', '--for', 'converged', '--timeout', '3m']);
+    await lab.run(['wait', '--duration', 'converged', '--timeout', '3m']);
     const reads = await Promise.all(
       ['node1', 'node2', 'node3'].map((node) =>
         lab.run(['get', 'truth', '--via', node, '--consistency', 'one']),
@@ -57,8 +57,8 @@ describe('a partition', () => {
   });
 
   it('replaces the earlier one, and survives the restart of a node', async () => {
-    await lab.run(['partition', 'node1']);
-    const second = await lab.json(['partition', 'node3']);
+    await lab.run(['split', 'node1']);
+    const second = await lab.json(['split', 'node3']);
     expect(second.json.at('replaced')).toEqual(['f1']);
     await lab.run(['restart', 'node3']);
     expect(logOf('node3').trimEnd().split('\n').join('\n')).toMatch(
@@ -73,8 +73,8 @@ describe('a partition', () => {
 describe('faults', () => {
   afterEach(recover);
 
-  it('end by themselves with --for', async () => {
-    const { json } = await lab.json(['slow', 'node2', '5ms', '--for', '300ms']);
+  it('end by themselves with --duration', async () => {
+    const { json } = await lab.json(['slow', 'node2', '5ms', '--duration', '300ms']);
     expect(json.at('faults', 0)).toMatchObject({ kind: 'slow', delayMs: 5, targets: ['node2'] });
     const isOver = /active faults: none\n(?!.*active faults)/s;
     await vi.waitFor(() => expect(logOf('node2')).toMatch(isOver), patiently);
@@ -165,16 +165,16 @@ describe('faults', () => {
 describe('invalid faults', () => {
   it.each([
     [['slow', 'node9'], 4, 'node-not-found'],
-    [['slow', 'node1', '--for', '0'], 64, 'usage'],
-    [['partition', 'node1,node2', 'node2,node3'], 64, 'invalid-argument'],
-    [['partition', 'all'], 64, 'invalid-argument'],
-    [['partition', 'ring'], 64, 'invalid-argument'],
+    [['slow', 'node1', '--duration', '0'], 64, 'usage'],
+    [['split', 'node1,node2', 'node2,node3'], 64, 'invalid-argument'],
+    [['split', 'all'], 64, 'invalid-argument'],
+    [['split', 'ring'], 64, 'invalid-argument'],
     [['slow', 'node1', 'node1'], 64, 'invalid-argument'],
     [['slow', 'node1', 'node2', 'node3'], 64, 'usage'],
     [['flaky', 'node1', '0%'], 64, 'usage'],
     [['drop', 'node1', 'node2'], 64, 'usage'],
     [['drop', '--kind', 'apend', 'node1'], 64, 'usage'],
-    [['clients', 'refuse', 'node1', '--first', '2'], 64, 'usage'],
+    [['clients', 'refuse', 'node1', '--times', '2'], 64, 'usage'],
     [['heal', 'f77'], 4, 'fault-not-found'],
   ])('%j fails with %i', async (args, code, reason) => {
     const { code: found, json } = await lab.json(args);

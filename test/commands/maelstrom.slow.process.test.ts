@@ -43,7 +43,7 @@ test('transactions take their level and their shape from the flags', async () =>
 });
 
 test('a hub n0 exists with --node-count, and gets a hint with --nodes', async () => {
-  const run = (flag: string) => simulated(`broadcast ${flag} 3 --time 5s -- node ${bin}`);
+  const run = (flag: string) => simulated(`broadcast ${flag} 3 --duration 5s -- node ${bin}`);
   expect(await run('--node-count')).toMatchObject({ code: 0 });
   expect((await run('--nodes')).error.hint).toContain(
     'if the program expects n0, use --node-count',

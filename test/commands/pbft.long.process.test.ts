@@ -113,7 +113,16 @@ it('serves a program that has only addresses and keys', async () => {
 });
 
 it('passes the check of a workload during faults', async () => {
-  const faults = ['--faults', 'kill,partition', '--time', '4s', '--clients', '4', '--rate', '50'];
+  const faults = [
+    '--faults',
+    'kill,partition',
+    '--duration',
+    '4s',
+    '--clients',
+    '4',
+    '--rate',
+    '50',
+  ];
   expect((await lab.run(['workload', 'register', ...faults])).code).toBe(0);
   expect((await lab.json(['check'])).json.at('verdict')).toBe('valid');
 });

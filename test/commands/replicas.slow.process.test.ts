@@ -183,7 +183,7 @@ describe('the timeline of a cluster', () => {
   });
 
   it('is recorded from the state at the start of a run, without earlier events or keys', async () => {
-    await lab.succeed(['workload', 'register', '--time', '5s']);
+    await lab.succeed(['workload', 'register', '--duration', '5s']);
     const file = join(cluster().paths.root, 'runs', '1-register', 'timeline.jsonl');
     const events = parseEvents(readFileSync(file, 'utf8'));
     const conditions = events.filter((event) => event.kind === 'condition');

@@ -119,27 +119,6 @@ test('the description allows numbers and single values, and names streams and he
   expect(components.responses[422].headers).toHaveProperty('dsys-exit-code');
 });
 
-test('earlier names of commands and fields keep their meaning', async () => {
-  onTestFinished(async () => void (await call('heal')));
-  for (const [verb, fields] of [
-    ['split', { group: 'node1', duration: '1h' }],
-    ['partition', { group: 'node1', for: '1h' }],
-  ] as const) {
-    const [{ since, expires }] = (await call(verb, fields)).faults;
-    expect(Date.parse(expires) - Date.parse(since)).toBe(3_600_000);
-  }
-  for (const count of [{ times: 3 }, { first: 3 }])
-    expect(await call('clients', { how: 'slow', node: 'node1', ...count })).toMatchObject({
-      faults: [{ first: 3 }],
-    });
-  expect(await call('split', { group: 'node1', for: 1, duration: 2 })).toMatchObject({
-    status: 400,
-  });
-  const { paths } = JSON.parse(await (await fetch(`${url}/openapi.json`)).text());
-  const { properties } = paths['/v1/bench'].post.requestBody.content['application/json'].schema;
-  expect(properties).toMatchObject({ duration: {}, seconds: { deprecated: true } });
-});
-
 test('the value of a flag may name a flag', async () => {
   await call('put', { key: '--json:1', value: 'x', timeout: '200s' });
   const answer = await server.request('scan?prefix=--json&timeout=200s', { method: 'GET' });

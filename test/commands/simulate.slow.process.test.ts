@@ -42,7 +42,10 @@ test.each(['node.mjs', 'node.mts'])(
   'the starter %s passes, with the same trace each time',
   async (file) => {
     const run = () =>
-      simulated('echo --time 1s --seeds 4 --faults all', inProject(`templates/programs/${file}`));
+      simulated(
+        'echo --duration 1s --seeds 4 --faults all',
+        inProject(`templates/programs/${file}`),
+      );
     const first = await run();
     expect(first).toMatchObject({ code: 0, verdict: 'valid', seeds: 4, failures: [] });
     expect(first.operations).toBeGreaterThan(0);
@@ -71,7 +74,7 @@ test('each node has its own modules, packages and global variables', async () =>
     'node_modules/modern/package.json': '{"type":"module","exports":{"import":"./it.js"}}',
     'node_modules/modern/it.js': 'let count = 0; export default () => ++count;',
   });
-  expect(await simulated('unique-ids --time 1s --seeds 3', main)).toMatchObject({ code: 0 });
+  expect(await simulated('unique-ids --duration 1s --seeds 3', main)).toMatchObject({ code: 0 });
 });
 
 test('a killed node loses its memory but keeps its directory, and a replay shows the repair', async () => {
@@ -83,7 +86,7 @@ test('a killed node loses its memory but keeps its directory, and a replay shows
       ${serving(`count++, ${start}`)}`,
     });
   const found = await simulated(
-    'unique-ids --time 3s --seeds 9 --faults kill',
+    'unique-ids --duration 3s --seeds 9 --faults kill',
     program('0'),
     '{dir}',
   );
@@ -130,7 +133,7 @@ test('a power cut inside an event finds a node that responds before it saves', a
         });`,
     });
   const tested = (steps: string) =>
-    simulated('unique-ids --time 3s --seeds 12 --faults power-cut', program(steps));
+    simulated('unique-ids --duration 3s --seeds 12 --faults power-cut', program(steps));
   const [{ story, replay }] = (await tested('respond(); save();')).failures;
   expect(story.filter((line: string) => line.includes('cut the power'))).toEqual([
     expect.stringMatching(
@@ -143,7 +146,7 @@ test('a power cut inside an event finds a node that responds before it saves', a
 
 test('only a power cut shows a missing fsync', async () => {
   const tested = (faults: string, flush: boolean) =>
-    simulated(`unique-ids --time 3s --seeds 9 --faults ${faults}`, counting(flush));
+    simulated(`unique-ids --duration 3s --seeds 9 --faults ${faults}`, counting(flush));
   expect(await tested('all', false)).toMatchObject({ verdict: 'valid' });
   const synced = await tested('all,power-cut', true);
   expect(synced).toMatchObject({ verdict: 'valid' });
@@ -157,7 +160,7 @@ test.each(['disk-error', 'disk-full'])(
   'a node may exit on a %s, which counts only if a file operation has failed',
   async (kind) => {
     const tested = (file: string) =>
-      simulated(`unique-ids --time 3s --seeds 4 --faults ${kind}`, file);
+      simulated(`unique-ids --duration 3s --seeds 4 --faults ${kind}`, file);
     const { verdict, evidence } = await tested(counting(false));
     expect([verdict, evidence.faults.effective[kind] > 0]).toEqual(['valid', true]);
     const diskless = await tested(written({ 'random.js': serving('Math.random()') }));
@@ -174,7 +177,7 @@ test('a slow Raft gets a longer run, unless its length is given', async () => {
       '100',
     );
   expect(await tested('')).toMatchObject({ verdict: 'valid' });
-  expect(await tested(' --time 10s')).toMatchObject({ verdict: 'unknown' });
+  expect(await tested(' --duration 10s')).toMatchObject({ verdict: 'unknown' });
 });
 
 const ping = `console.log(JSON.stringify({ src: 'n1', dest: 'n1', body: { x: 'x'.repeat(1e6) } }))`;
@@ -210,7 +213,7 @@ test.each([
     /more than 1000000 messages or 256 MiB/,
   ],
 ])('what is wrong with %s is said', async (name, text, message) => {
-  const { code, error } = await simulated('unique-ids --time 1s', written({ [name]: text }));
+  const { code, error } = await simulated('unique-ids --duration 1s', written({ [name]: text }));
   expect(error.message).toMatch(message);
   expect(code).toBe(1);
 });

@@ -17,7 +17,7 @@ beforeAll(async () => {
 
 afterAll(() => lab.close());
 
-const short = ['--ticks', '200'];
+const short = ['--duration', '2000ms'];
 const keep = (name: string, file: PlanFile): string => {
   const path = join(lab.home, name);
   writeFileSync(path, formatPlanFile(file));
@@ -80,14 +80,15 @@ describe('dsys sim', () => {
   });
 
   it('selects a random first seed and prints it', async () => {
-    const { stdout, stderr } = await lab.run(['sim', '--seeds', '2', '--ticks', '50']);
+    const { stdout, stderr } = await lab.run(['sim', '--seeds', '2', '--duration', '500ms']);
     const [, seed] = /^first seed (\d+)$/m.exec(stderr) ?? [];
     expect(seed).toBeDefined();
     expect(stdout).toContain(`2 seeds from ${seed}`);
   });
 
   it('selects a new seed each time', async () => {
-    const seedOf = async () => (await lab.json(['sim', '--ticks', '20'])).json.at('firstSeed');
+    const seedOf = async () =>
+      (await lab.json(['sim', '--duration', '200ms'])).json.at('firstSeed');
     expect(await seedOf()).not.toBe(await seedOf());
   });
 

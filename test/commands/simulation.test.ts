@@ -57,7 +57,7 @@ describe('dsys sim', () => {
   it('writes a trace for a single seed only, to a writable file', async () => {
     const many = await refused('sim', '--trace', 't', '--seeds', '3');
     expect(many).toContain('--trace works with one seed, not with --seeds 3');
-    const nowhere = ['--trace', join(folder, 'no', 'trace'), '--quiet', '--ticks', '20'];
+    const nowhere = ['--trace', join(folder, 'no', 'trace'), '--quiet', '--duration', '200ms'];
     expect(await refused('sim', ...nowhere)).toContain('--trace: cannot write the file');
   });
 

@@ -29,7 +29,7 @@ const answering = (fields: string) => [
 
 /** `words`: the workload, and flags that replace the usual ones. */
 async function test(words: string, command: readonly string[]) {
-  const usual = ['--time 1s', '--nodes 2', '--seed 1', '--timeout 1m', '--start-timeout 2m'];
+  const usual = ['--duration 1s', '--nodes 2', '--seed 1', '--timeout 1m', '--start-timeout 2m'];
   const flags = usual.filter((flag) => !words.includes(`${flag.split(' ')[0]} `));
   const { code, stdout } = await lab.run([
     'test',
@@ -45,7 +45,7 @@ async function test(words: string, command: readonly string[]) {
 /** Runs longer if the machine was too busy for enough operations. */
 async function testWell(words: string, command: readonly string[]) {
   for (let seconds = 1; ; seconds *= 2) {
-    const result = await test(`${words} --time ${seconds}s`, command);
+    const result = await test(`${words} --duration ${seconds}s`, command);
     if (result.operations >= 200 || result.error) return result;
   }
 }
@@ -95,7 +95,7 @@ it.each([
   ['{}', /answered echo in the wrong form/],
   [`{ to: 'n7' }`, /sent a message to "n7", which does not exist/],
 ])('a program that answers with %s is told so', async (fields, message) => {
-  const { code, verdict, error } = await test('echo --time 2m', answering(fields));
+  const { code, verdict, error } = await test('echo --duration 2m', answering(fields));
   expect([code, verdict, error.code]).toEqual([1, 'invalid', 'program-failed']);
   expect(error.message).toMatch(message);
 });
@@ -137,7 +137,7 @@ it.each(['SIGKILL', 'SIGINT'] as const)(
       'echo',
       '--nodes',
       '2',
-      '--time',
+      '--duration',
       '1h',
       '--start-timeout',
       '2m',
@@ -161,7 +161,7 @@ it.each([
   ['echo --node-count 3 --nodes 5 -- x', '--node-count'],
   ['echo --faults skew -- x', 'needs the clock'],
   ['echo --faults kill,power-cut -- x', 'needs a simulated disk'],
-  ['echo --rate 9999 --time 1h -- x', 'a million operations'],
+  ['echo --rate 9999 --duration 1h -- x', 'a million operations'],
 ])('test %s is refused before anything starts', async (words, text) => {
   const { code, stderr } = await lab.run(['test', ...words.split(' ')]);
   expect([code, stderr, readdirSync(lab.home)]).toEqual([64, expect.stringContaining(text), []]);

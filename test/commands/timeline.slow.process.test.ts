@@ -40,7 +40,7 @@ describe('dsys explain', () => {
   });
 
   it('explains a write on the smaller side of a partition, and one without running replicas', async () => {
-    await lab.run(['partition', 'node1']);
+    await lab.run(['split', 'node1']);
     const apart = await explainFailed(['put', 'k', 'x', '--via', 'node1', '--timeout', '1s']);
     expect(apart).toContain('Fault f1');
     expect(apart).toContain('kept node1 from reaching a majority');

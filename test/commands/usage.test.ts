@@ -79,29 +79,6 @@ describe('the suggestion for invalid input', () => {
   });
 });
 
-describe('an earlier name of a flag', () => {
-  it.each([
-    ['split', ['node1', '--for', '1s']],
-    ['workload', ['register', '--time=1s']],
-    ['bench', ['--seconds', '5']],
-    ['clients', ['reset', 'node1', '--first', '3']],
-  ])('is accepted by `dsys %s %j`', async (command, argv) => {
-    const { stdout } = await runCommand(command, [...argv, '--json']);
-    expect(JSON.parse(stdout).error.code).toBe('cluster-not-found');
-  });
-
-  it('--ticks counts 10 ms each', async () => {
-    const runOf = async (...flags: string[]) => {
-      const { stdout } = await runCommand('sim', ['--seed', '1', '--json', ...flags]);
-      const { plan, traceHash } = JSON.parse(stdout);
-      return { ticks: plan.ticks, traceHash };
-    };
-    const earlier = await runOf('--ticks', '29');
-    expect(earlier.ticks).toBe(29);
-    expect(await runOf('--duration', '0.29s')).toEqual(earlier);
-  });
-});
-
 describe('values of flags and arguments', () => {
   it.each([
     ['get', []],
@@ -118,13 +95,12 @@ describe('values of flags and arguments', () => {
     ['put', ['k', 'v', '--if-version', 'x']],
     ['sim', ['--nodes', '1']],
     ['sim', ['--seeds', '0']],
-    ['sim', ['--ticks', 'long']],
+    ['sim', ['--duration', 'long']],
     ['sim', ['--duration', '0s']],
-    ['sim', ['--duration', '1s', '--ticks', '100']],
+    ['sim', ['--duration', '1s', '--duration', '1000ms']],
     ['bench', ['--duration', '2h']],
     ['clients', ['refuse', 'node1', '--times', '2']],
-    ['split', ['node1', '--for', '1s', '--duration', '2s']],
-    ['test', ['--time', '1s', '--time-limit', '1', 'echo', 'true']],
+    ['test', ['--duration', '1s', '--time-limit', '1', 'echo', 'true']],
     ['sim', ['--workers', '0']],
     ['sim', ['extra']],
     ['replay', []],

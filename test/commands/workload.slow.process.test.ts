@@ -18,7 +18,7 @@ const patiently = { timeout: 120_000, interval: 50 };
 
 describe('dsys workload', () => {
   it('records a history with faults on the same time line, and heals', async () => {
-    const faults = ['--faults', 'kill,partition', '--time', '3s'];
+    const faults = ['--faults', 'kill,partition', '--duration', '3s'];
     const { code, json } = await lab.json(['workload', 'register', ...faults]);
     expect(code).toBe(0);
     expect(json.at('replicas', 'verdict')).toBe('equal');
@@ -32,7 +32,7 @@ describe('dsys workload', () => {
   });
 
   it('stops early with Ctrl-C, and still heals and records', async () => {
-    const run = lab.start(['workload', 'set', '--faults', 'partition', '--time', '10m']);
+    const run = lab.start(['workload', 'set', '--faults', 'partition', '--duration', '10m']);
     const faults = async () => (await lab.json(['faults'])).json.at('faults');
     await vi.waitFor(async () => expect(await faults()).not.toEqual([]), patiently);
     run.kill('SIGINT');
@@ -42,7 +42,7 @@ describe('dsys workload', () => {
   });
 
   it('ends with an error if the cluster is stopped, and keeps the history', async () => {
-    const run = lab.start(['workload', 'counter', '--time', '10m']);
+    const run = lab.start(['workload', 'counter', '--duration', '10m']);
     // An empty history is not valid. The few additions that are still open cannot reach this sum.
     const sum = async () => Number((await lab.run(['get', '3-counter/counter'])).stdout);
     await vi.waitFor(async () => expect(await sum()).toBeGreaterThan(200), patiently);
@@ -54,7 +54,7 @@ describe('dsys workload', () => {
   });
 
   it('notices a bank that has lost its transfers', async () => {
-    const run = lab.start(['workload', 'bank', '--time', '10m', '--json']);
+    const run = lab.start(['workload', 'bank', '--duration', '10m', '--json']);
     const scan = async () => (await lab.run(['scan', '--prefix', '4-bank/'])).stdout;
     await vi.waitFor(async () => expect(await scan()).toMatch(/\b99\d\d\b/), patiently);
     run.kill('SIGINT');
@@ -107,7 +107,7 @@ it('a scenario passes on the running cluster, and reports what was not met', asy
 
 it('siblings survive a split and are replaced with --context', async () => {
   const put = (value: string, ...rest: string[]) => lab.run(['put', 'cart', value, ...rest]);
-  await lab.run(['partition', 'node1']);
+  await lab.run(['split', 'node1']);
   expect((await put('pears', '--consistency', 'one', '--via', 'node1')).code).toBe(0);
   expect((await put('plums', '--consistency', 'one', '--via', 'node3')).code).toBe(0);
   await lab.run(['heal']);

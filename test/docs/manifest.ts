@@ -33,19 +33,16 @@ export interface ManifestCommand {
   readonly description?: string;
   readonly group?: string;
   readonly examples?: readonly string[];
-  readonly hidden?: boolean;
   readonly strict?: boolean;
   readonly flags: Readonly<Record<string, ManifestFlag>>;
   readonly args: Readonly<Record<string, ManifestArgument>>;
 }
 
-/** Returns all visible commands by name. Requires a build. */
+/** Returns all commands by name. Requires a build. */
 export function readCommands(): ManifestCommand[] {
   const text = readFileSync(join(root, '.oclif.manifest.json'), 'utf8');
   const { commands } = JSON.parse(text) as { commands: Record<string, ManifestCommand> };
-  return Object.values(commands)
-    .filter((command) => command.hidden !== true)
-    .sort((a, b) => (a.id < b.id ? -1 : 1));
+  return Object.values(commands).sort((a, b) => (a.id < b.id ? -1 : 1));
 }
 
 /** Longer lists, such as signals, differ between systems. They are named instead of listed. */

@@ -129,7 +129,7 @@ test('no message crosses a cut in either direction, by the counters of etcd itse
 
 test('a workload with splits is checked valid', async () => {
   expect(await lab.up('--engine', 'etcd')).toMatchObject({ code: 0 });
-  const run = ['workload', 'register', '--faults', 'partition', '--time', '5s'];
+  const run = ['workload', 'register', '--faults', 'partition', '--duration', '5s'];
   const { code, json } = await lab.json(run);
   expect([code, json.at('faults')]).toEqual([0, { partition: expect.any(Number) }]);
   expect((await lab.run(['check'])).stdout).toMatch(/^VALID/);

@@ -41,7 +41,7 @@ function startEtcd(flags: readonly string[]): void {
 }
 
 test('a workload with faults is checked valid', async () => {
-  const run = ['workload', 'register', '--faults', 'kill,pause', '--time', '10s'];
+  const run = ['workload', 'register', '--faults', 'kill,pause', '--duration', '10s'];
   expect(await lab.run(run)).toMatchObject({ code: 0 });
   expect((await lab.run(['check'])).stdout).toMatch(/^VALID/);
   const { json } = await lab.json(['status']);

@@ -40,7 +40,7 @@ it.each(languages)(
     const { inHome, build, command, workload } = await start(language);
     expect(await inHome(build)).toMatchObject({ code: 0 });
     // Raft needs time for its election.
-    const limits = `--time ${workload === 'echo' ? 1 : 8}s --nodes 2 --timeout 1m --start-timeout 2m`;
+    const limits = `--duration ${workload === 'echo' ? 1 : 8}s --nodes 2 --timeout 1m --start-timeout 2m`;
     const { stdout } = await inHome(
       `dsys test ${workload} ${limits} --json -- ${command.join(' ')}`,
     );
@@ -138,7 +138,7 @@ it('an exception in an async function ends the program in python, with its trace
         raise KeyError("a bug")
     spawn(fail)`);
   const { stdout } = await inHome(
-    'dsys test echo --nodes 1 --time 4m --start-timeout 2m --json -- python3 node.py',
+    'dsys test echo --nodes 1 --duration 4m --start-timeout 2m --json -- python3 node.py',
   );
   expect(JSON.parse(stdout).error.message).toMatch(/exit code 1.*in fail.*KeyError: 'a bug'/s);
 });

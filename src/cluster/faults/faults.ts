@@ -32,11 +32,7 @@ import { recordEvent } from '../events.ts';
 import { withFaultsLock } from '../lock-files.ts';
 import { liveProcess, signalProcess } from '../processes/node-process.ts';
 import { readSeenFaults, recordedProcess } from '../processes/processes.ts';
-import {
-  hasProxy,
-  proxyName,
-  restartLostProxy,
-} from '../processes/proxy-process.ts';
+import { hasProxy, proxyName, restartLostProxy } from '../processes/proxy-process.ts';
 import { redisGateway } from '../processes/sidecar.ts';
 import { waitUntil } from '../wait-until.ts';
 

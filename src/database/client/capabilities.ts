@@ -167,7 +167,7 @@ export function unsupported(kind: ClusterKind, what: string, instead: Advice): D
   });
 }
 
-/** The capability that a fault needs. `fault` is its name in commands, workloads or scenarios. */
+/** The capability that a fault needs. `fault` is its kind or its name. */
 export function capabilityFor(fault: string): Capability {
   const kind = kindsIn('proxy').find((each) => each === findKind(fault));
   if (kind === undefined) return 'inner faults';

@@ -57,8 +57,6 @@ export interface FaultRow {
    * output and traces contain it.
    */
   readonly name?: string;
-  /** Words that earlier releases accepted from users. */
-  readonly oldNames?: readonly string[];
   /** For the manual. */
   readonly description: string;
   readonly target: 'process' | 'network' | 'clock' | 'disk' | 'members';
@@ -86,7 +84,6 @@ export const faultTable = {
     fields: { ...lasting, ...atNode },
   },
   'power-cut': {
-    oldNames: ['cut-power'],
     description: 'the same, and its unsynced data is lost',
     target: 'process',
     places: ['command', 'workload', 'simulated-test', 'sim', 'simulate'],
@@ -106,7 +103,6 @@ export const faultTable = {
   },
   partition: {
     name: 'split',
-    oldNames: ['partition'],
     description: 'groups of nodes cannot reach each other',
     target: 'network',
     places: ['command', 'workload', 'proxy', 'test', 'sim', 'simulate'],
@@ -270,7 +266,6 @@ export const faultTable = {
     fields: { ...instant, ...atNode },
   },
   lose: {
-    oldNames: ['lose-answers'],
     description: 'a request or its response is lost',
     target: 'network',
     places: ['command', 'proxy', 'simulate'],
@@ -393,12 +388,11 @@ export function faultName(kind: string): string {
   return rows.get(kind)?.name ?? kind;
 }
 
-/** The kind that a user means by this word, which may be an old name. */
+/** The kind that a user means by this word. Jepsen and Maelstrom call a split by its key, `partition`. */
 export function findKind(word: string): Kind | undefined {
-  const found = [...rows].find(
-    ([kind, { name = kind, oldNames = [] }]) => name === word || oldNames.includes(word),
-  );
-  return found?.[0] as Kind | undefined;
+  return [...rows].find(([kind, { name }]) => word === kind || word === name)?.[0] as
+    | Kind
+    | undefined;
 }
 
 /** The kinds that a plan of `dsys sim` can have. */

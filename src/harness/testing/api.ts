@@ -90,8 +90,6 @@ export interface TestCluster extends AsyncDisposable {
    */
   split(...groups: readonly Group[]): Promise<void>;
   split(...groupsAndOptions: readonly [...groups: Group[], options: SplitOptions]): Promise<void>;
-  /** @deprecated Use `split`. In dsys, a partition is a share of the keys. */
-  partition(...groups: readonly Group[]): Promise<void>;
   /** Cuts each of the nodes off from all other nodes. Returns their names. */
   isolate(target: string, options?: Pick<SplitOptions, 'reset'>): Promise<readonly string[]>;
   /** Delays all messages by milliseconds, or by a time such as `'100ms'`. */
@@ -126,8 +124,6 @@ export interface TestCluster extends AsyncDisposable {
    * `cleanup` or `stop` rejects with `not-as-expected`.
    */
   loseResponse(options?: LoseResponseOptions): Promise<LostResponses>;
-  /** @deprecated Use `loseResponse`. */
-  loseAnswer(options?: LoseResponseOptions): Promise<LostResponses>;
   /** Ends all faults. It neither starts nor resumes nodes. */
   heal(): Promise<void>;
   /**
@@ -306,8 +302,6 @@ export interface ClientFaultOptions extends StreamFaultOptions {
   readonly delayMs?: number;
   /** For `reset`, `ignore`, `slow` and `lose`: how many requests to affect. */
   readonly times?: number;
-  /** @deprecated Use `times`. */
-  readonly first?: number;
   /** For `reset` at `redis`: resets the connection after the command has taken effect. */
   readonly after?: boolean;
   /**
@@ -338,12 +332,6 @@ export interface LostResponses {
   /** How many operations the rule has hit so far. */
   readonly count: number;
 }
-
-/** @deprecated Use `LoseResponseOptions`. */
-export interface LoseAnswerOptions extends LoseResponseOptions {}
-
-/** @deprecated Use `LostResponses`. */
-export interface LostAnswers extends LostResponses {}
 
 export interface CheckOptions {
   /**

@@ -91,7 +91,6 @@ export const checks = {
   clientOptions: optionsOf<ClientFaultOptions>({
     delayMs: milliseconds,
     times: aNumber,
-    first: aNumber,
     after: aBoolean,
     bandwidth: amount,
     slice: amount,

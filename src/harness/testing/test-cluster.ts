@@ -196,10 +196,6 @@ export class LiveTestCluster implements TestCluster {
     await this.#inject([partitionOf(sets, { nodes: cluster.nodes, ...how })]);
   }
 
-  partition(...groups: readonly (string | readonly string[])[]): Promise<void> {
-    return this.split(...groups);
-  }
-
   async isolate(target: string, options: { reset?: boolean } = {}): Promise<readonly string[]> {
     checks.isolateOptions(options, 'options', 'isolate');
     const breaks = options.reset ?? false;
@@ -264,9 +260,9 @@ export class LiveTestCluster implements TestCluster {
   async clients(how: ClientFault, target: string, options: ClientFaultOptions = {}): Promise<void> {
     checks.target(target, 'target', 'clients');
     checks.clientOptions(options, 'options', 'clients');
-    const times = options.times ?? options.first ?? undefined;
+    const { times } = options;
     const nodes = await this.#serversOf([target]);
-    const wanted = { ...options, how, times };
+    const wanted = { ...options, how };
     if (how === 'lose' && times !== undefined)
       await this.#lose(lossRule(this.#cluster, nodes, wanted));
     else await this.#inject(clientFaults(nodes, wanted));
@@ -294,10 +290,6 @@ export class LiveTestCluster implements TestCluster {
     };
     this.#rules.push(lost);
     return lost;
-  }
-
-  loseAnswer(options?: LoseResponseOptions): Promise<LostResponses> {
-    return this.loseResponse(options);
   }
 
   /** Resolves targets to nodes or the Redis gateway. */

@@ -52,8 +52,7 @@ async function completionAfter(words: readonly string[], current: string): Promi
   if (name === undefined && current.startsWith('-'))
     return only([help, { word: '--version', description: 'show the version' }]);
   if (name === undefined || (name === 'help' && rest.length === 0)) {
-    const visible = commands.filter(({ hidden }) => !hidden);
-    return only(visible.map(({ id, summary }) => ({ word: id, description: summary })));
+    return only(commands.map(({ id, summary }) => ({ word: id, description: summary })));
   }
   const command = commands.find(({ id }) => id === name);
   if (command === undefined) return only([]);

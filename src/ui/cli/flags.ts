@@ -63,7 +63,7 @@ export const quietFlag = (description: string) => ({
 
 /**
  * A flag whose value is a time, such as `250ms`. How long something lasts is `--duration` in every command,
- * and how long a command waits is `--timeout`. Earlier names are `aliases`, which the help does not show.
+ * and how long a command waits is `--timeout`.
  */
 export const timeFlag = Flags.custom<number>({
   parse: async (text) => parseDuration(text),

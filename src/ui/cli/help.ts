@@ -107,8 +107,7 @@ export function mainCommandsHelp({ commands }: Manifest): string {
     const rows = listed.map((each) => (typeof each === 'string' ? summaryRow(each) : each));
     return section(heading, [...table(rows), ...(note === undefined ? [] : [wrapped(note, '  ')])]);
   });
-  const count = commands.filter(({ hidden }) => !hidden).length;
-  const more = `dsys --help --all lists all ${count} commands, and dsys COMMAND --help describes one.`;
+  const more = `dsys --help --all lists all ${commands.length} commands, and dsys COMMAND --help describes one.`;
   return page([introduction, firstCommands, ...sections, `${wrapped(more)}\n${locateManual()}`]);
 }
 
@@ -126,10 +125,9 @@ const headings: Readonly<Record<string, string>> = {
 
 /** Output of `dsys --help --all`. */
 export function allCommandsHelp({ commands }: Manifest): string {
-  const visible = commands.filter(({ hidden }) => !hidden);
-  const nameWidth = Math.max(...visible.map(({ id }) => id.length));
+  const nameWidth = Math.max(...commands.map(({ id }) => id.length));
   const sections = Object.entries(headings).map(([group, heading]) => {
-    const rows = visible
+    const rows = commands
       .filter((command) => command.group === group)
       .map(({ id, summary }): Row => [id.padEnd(nameWidth), summary]);
     return section(heading, table(rows));
@@ -235,9 +233,7 @@ type Json = Readonly<Record<string, unknown>>;
 
 /** Output of `--help --json`. It has all commands, even without `--all`, because scripts read it. */
 export function rootHelpJson({ version, commands }: Manifest): Json {
-  const verbs = commands
-    .filter(({ hidden }) => !hidden)
-    .map(({ id, group, summary }) => ({ name: id, group, summary }));
+  const verbs = commands.map(({ id, group, summary }) => ({ name: id, group, summary }));
   return { schema: 1, version, verbs };
 }
 

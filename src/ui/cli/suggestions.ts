@@ -69,6 +69,7 @@ const meanings: readonly (readonly [RegExp, Advice | ((word: string) => Advice)]
   [/^-[vV] $/, askIfMeant('--version')],
   [/^(?:set|write) /, askIfMeant('put')],
   [/^read /, askIfMeant('get')],
+  [/^partition /, askIfMeant('split')],
   [/^list /, askIfMeant('ls')],
   [/^(?:ps|leader) /, askIfMeant('status')],
   [/^create /, askIfMeant('up')],

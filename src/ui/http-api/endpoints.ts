@@ -35,7 +35,7 @@ const reads = 'status wait faults get scan conflicts locks watch events logs exp
 const changes = [
   'up down reset redis record advance workload bench put del incr txn lock elect',
   'kill stop start restart pause resume join leave replace rolling-restart configure',
-  'split partition isolate slow flaky dup reorder drop skew disk corrupt clients heal',
+  'split isolate slow flaky dup reorder drop skew disk corrupt clients heal',
 ].flatMap((line) => line.split(' '));
 export const streams = ['watch', 'logs', 'lock', 'elect'];
 

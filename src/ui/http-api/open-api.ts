@@ -120,7 +120,7 @@ function pathOf({ verb, summary, fields, isRead }: Endpoint): object {
     type: 'object',
     additionalProperties: false,
     required: fields.filter(({ required }) => required).map(({ name }) => name),
-    properties: Object.fromEntries(fields.flatMap(propertiesOf)),
+    properties: Object.fromEntries(fields.map((field) => [field.name, bodySchemaOf(field)])),
   };
   const requestBody = {
     required: schema.required.length > 0,
@@ -180,17 +180,6 @@ function keyPathOf(endpoints: ReadonlyMap<string, Endpoint>): object {
     },
     delete: operation('DELETE', 'delete a key, if it exists', {}),
   };
-}
-
-/**
- * Returns the schema properties of a field. Its old names are listed too, because the schema allows no
- * unknown ones.
- */
-function propertiesOf(field: Field): readonly (readonly [name: string, schema: object])[] {
-  const { name, aliases = [] } = field;
-  const schema = bodySchemaOf(field);
-  const earlier = { ...schema, deprecated: true, description: `earlier name of ${name}` };
-  return [[name, schema], ...aliases.map((alias) => [alias, earlier] as const)];
 }
 
 /** Returns the schema of a query parameter. All values are text there, and a list repeats the name. */

@@ -53,7 +53,6 @@ export interface CommandDescription {
   readonly description?: string;
   readonly usage?: string;
   readonly group: string;
-  readonly hidden?: boolean;
   readonly examples?: readonly string[];
   readonly completions?: Completions;
   readonly args: Readonly<Record<string, Field>>;
@@ -62,7 +61,7 @@ export interface CommandDescription {
 
 export interface Manifest {
   readonly version: string;
-  /** Sorted by name, including the hidden ones. */
+  /** Sorted by name. */
   readonly commands: readonly CommandDescription[];
 }
 

@@ -72,7 +72,7 @@ export function capabilitiesFor(step: Step): readonly Capability[] {
   if (verb === 'wait' && subject === 'converged') return ['convergence'];
   const needed = steps.flatMap(capabilitiesFor);
   if (verb === 'power-cut') needed.push('unsynced writes');
-  if (isOf(step, 'fault')) needed.push(capabilityFor(verb));
+  if (isOf(step, 'fault')) needed.push(capabilityFor(verb === 'lose-answers' ? 'lose' : verb));
   if (isOf(step, 'fault') && effectsOf(step, [nodeId(subject)]).some(isStreamEffect))
     needed.push('stream faults');
   if (subject.split(' ').some((word) => roles.includes(word))) needed.push('roles');

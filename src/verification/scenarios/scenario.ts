@@ -5,7 +5,6 @@
 import { type ConsensusName, consensusNames, isPbftSize } from '../../core/model/configuration.ts';
 import { nodeId } from '../../core/model/ids.ts';
 import { corruptions } from '../../foundation/faults/fault.ts';
-import { faultTable } from '../../foundation/faults/kinds.ts';
 import { parseDelta, parseDuration, parseWhole, ranges } from '../../foundation/home/settings.ts';
 import { readYaml, type YamlValue } from '../../foundation/home/yaml.ts';
 import { readTemplate } from '../../foundation/package.ts';
@@ -137,8 +136,6 @@ const optionsOf: Readonly<Record<Verb, readonly OptionName[]>> = Object.assign(
   ...Object.values(families),
 );
 const verbs = Object.keys(optionsOf) as readonly Verb[];
-const [oldPowerCut] = faultTable['power-cut'].oldNames;
-const stepWords = [...verbs, oldPowerCut];
 
 /** Reads a scenario, given its name or a path. */
 export function readScenario(word: string): Promise<Scenario> {
@@ -213,11 +210,9 @@ export class StepReader {
   #step(found: YamlValue): Step {
     const keys = found.keys('a step such as `- kill: leader`');
     const [first = ''] = keys;
-    const word =
-      stepWords.find((each) => keys.includes(each)) ?? found.at(first).oneOf(verbs, first);
-    const verb = word === oldPowerCut ? 'power-cut' : word;
+    const verb = verbs.find((each) => keys.includes(each)) ?? found.at(first).oneOf(verbs, first);
     if (verb !== 'repeat') found.maybe('steps')?.fail(`${verb} has no steps`);
-    const subject = this.#subject(verb, found.at(word));
+    const subject = this.#subject(verb, found.at(verb));
     if (subject === 'replica' && takesNodes(verb) && !keys.includes('of'))
       found.fail('a replica belongs to a key', 'add `of: KEY`');
     if (verb === 'clients' && !keys.includes('how'))
@@ -225,7 +220,7 @@ export class StepReader {
     if (verb === 'incr') found.maybe('value')?.parsed(parseDelta);
     this.#name(verb, subject, found);
     const options = keys
-      .filter((key) => key !== word && key !== 'steps')
+      .filter((key) => key !== verb && key !== 'steps')
       .map((key) => found.at(key).oneOf([...optionsOf[verb], 'why'], key))
       .map((name) => [name, this.#option(verb, name, found.at(name))]);
     const steps = verb === 'repeat' ? this.steps(found.at('steps')) : [];

@@ -30,7 +30,7 @@ describe('dsys test', () => {
   test.each(['--settle 3s', '--simulate --seeds 3 --faults none'])(
     'one node that goes silent is named, with %s',
     async (flags) => {
-      const result = await tested(`--time 2s ${flags}`, 'goes-silent');
+      const result = await tested(`--duration 2s ${flags}`, 'goes-silent');
       expect(result).toMatchObject({ code: 2, verdict: 'unknown' });
       expect(result.evidence.answered).toBeLessThan(result.evidence.operations);
       // On a busy machine, no request may have succeeded before.
@@ -39,14 +39,14 @@ describe('dsys test', () => {
   );
 
   test('a cas that denies an existing key is a violation', async () => {
-    const flags = '--simulate --seeds 3 --time 3s --faults none';
+    const flags = '--simulate --seeds 3 --duration 3s --faults none';
     expect(await tested(flags)).toMatchObject({ verdict: 'valid' });
     const result = await tested(flags, 'denies-key');
     expect(result).toMatchObject({ verdict: 'invalid', why: expect.stringContaining('null') });
   });
 
   test('a split that meets no message says so, also later in check', async () => {
-    const result = await tested('--time 2s --faults split --timeout 60s --settle 60s');
+    const result = await tested('--duration 2s --faults split --timeout 60s --settle 60s');
     const evidence = {
       run: result.run,
       faults: { requested: ['partition'], effective: {} },
@@ -61,7 +61,7 @@ describe('dsys test', () => {
     'the fault %s counts when it changes a message',
     async (kind) => {
       const raft = new URL('../../../templates/samples/raft.mjs', import.meta.url).pathname;
-      const flags = `--simulate --seed 1 --seeds 2 --nodes 3 --time 3s --faults ${kind}`;
+      const flags = `--simulate --seed 1 --seeds 2 --nodes 3 --duration 3s --faults ${kind}`;
       const { evidence } = await dsys(`test lin-kv ${flags}`, '--', 'node', raft);
       expect(Object.keys(evidence.faults.effective)).toEqual([kind]);
     },
@@ -69,12 +69,12 @@ describe('dsys test', () => {
 });
 
 test('check takes a test of a program only if it is newer than the cluster, and none is named', async () => {
-  const first = await tested('--simulate --time 1s --faults none');
+  const first = await tested('--simulate --duration 1s --faults none');
   expect(await dsys('check')).toMatchObject({ code: 0, run: first.run });
   await lab.up('--nodes', '1');
   const { error } = await dsys('check');
   expect(error).toMatchObject({ code: 'run-not-found', hint: expect.stringContaining(first.run) });
-  const second = await tested('--simulate --time 1s --faults none');
+  const second = await tested('--simulate --duration 1s --faults none');
   expect(await dsys('check')).toMatchObject({ run: second.run });
   expect((await lab.shell('DSYS_CLUSTER=lab dsys check')).code).toBe(4);
   await lab.shell('dsys record on && dsys put a 1 --timeout 60s');
@@ -84,7 +84,7 @@ test('check takes a test of a program only if it is newer than the cluster, and 
 test('a workload whose node stays silent is not valid', async () => {
   await lab.up();
   await lab.run(['pause', 'node3']);
-  const result = await dsys('workload register --time 3s');
+  const result = await dsys('workload register --duration 3s');
   expect(result).toMatchObject({ code: 2, replicas: { verdict: 'unsettled' } });
   expect(await dsys('check')).toMatchObject({
     code: 2,

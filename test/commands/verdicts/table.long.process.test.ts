@@ -56,7 +56,7 @@ function settled(result: Promise<{ readonly evidence: Evidence }>): Promise<Verd
 const programTest = (flags: string) => (system: System) => {
   const bug = { correct: 'none', broken: 'invents', idle: 'idle' }[system];
   const limits = system === 'idle' ? '--settle 1s' : `--settle ${timeout} --timeout ${timeout}`;
-  const words = `test lin-kv --nodes 2 --time 2s --start-timeout ${timeout} ${limits} ${flags}`;
+  const words = `test lin-kv --nodes 2 --duration 2s --start-timeout ${timeout} ${limits} ${flags}`;
   return verdictOf(words, '--', 'node', program, bug);
 };
 
@@ -87,7 +87,7 @@ const ways: Readonly<Record<string, (system: System) => Promise<Verdict>>> = {
     await lab.up('--nodes', '1');
     if (system === 'broken') await run('corrupt node1 --how wrong-value');
     if (system === 'idle') await run('clients refuse node1');
-    const { code } = await lab.run('workload counter --time 2s --seed 1'.split(' '));
+    const { code } = await lab.run('workload counter --duration 2s --seed 1'.split(' '));
     expect(code).toBe(system === 'idle' ? 2 : 0);
     return verdictOf('check');
   },

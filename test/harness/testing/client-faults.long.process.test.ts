@@ -122,7 +122,7 @@ describe('the Redis gateway', () => {
     [false, 1],
     [true, 2],
   ])('resets a connection (after the command: %s)', async (after, count) => {
-    await cluster.clients('reset', 'redis', { first: 1, after });
+    await cluster.clients('reset', 'redis', { times: 1, after });
     using first = new RawClient(port);
     expect(await first.call('ping')).toBe('+PONG\r\n');
     await expect(first.call(`incr ${after}`)).rejects.toThrow(broken);
@@ -131,7 +131,7 @@ describe('the Redis gateway', () => {
   });
 
   test('ignores a command, and closes its connection when the fault ends', async () => {
-    await cluster.clients('ignore', 'redis', { first: 1 });
+    await cluster.clients('ignore', 'redis', { times: 1 });
     using client = new RawClient(port);
     client.socket.write('PING\r\nINCR ignored\r\nPING\r\n');
     await client.read();

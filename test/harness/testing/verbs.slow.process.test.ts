@@ -238,20 +238,3 @@ describe('cleanup', () => {
     });
   });
 });
-
-test('the earlier names still work', async () => {
-  await cluster.partition('node1');
-  const lost = await cluster.loseAnswer({ key: 'a' });
-  await cluster.clients('slow', 'node2', { first: 2 });
-  await cluster.clients('slow', 'node3', { times: 3 });
-  expect((await shownStatus()).faults).toMatchObject([
-    { kind: 'partition' },
-    { kind: 'lose' },
-    { first: 2 },
-    { first: 3 },
-  ]);
-  await cluster.heal();
-  await cluster.loseAnswer({ key: 'a' });
-  expect(lost.count).toBe(0);
-  await expect(cluster.cleanup(long)).rejects.toThrow('no operation has matched');
-});

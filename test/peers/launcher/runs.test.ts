@@ -17,7 +17,7 @@ import { eventually, Lab } from '../../commands/lab.ts';
 
 const config = new URL('dsys.yaml', import.meta.url).pathname;
 
-async function run(flaw: string, faults: string, flags = '--time 5s') {
+async function run(flaw: string, faults: string, flags = '--duration 5s') {
   const lab = await Lab.open();
   onTestFinished(() => lab.close());
   const settle = flaw === 'none' ? '200s' : '2s';
@@ -82,7 +82,7 @@ test('a server that happens to sync just before the cut is not valid', async () 
 });
 
 test('a server that syncs right after its response is invalid', async () => {
-  const result = await run('late', 'power-cut', '--time 10s --set nodes=1');
+  const result = await run('late', 'power-cut', '--duration 10s --set nodes=1');
   expect(result.verdict, result.why).toBe('invalid');
 });
 
@@ -114,7 +114,7 @@ test('other commands cut the power of a running cluster, but not as a part of al
     /node1 .* power cut, and lost 0 unsynced bytes/,
   );
   const requested = async (faults: string) => {
-    const { json } = await lab.json(['workload', 'set', '--time', '500ms', '--faults', faults]);
+    const { json } = await lab.json(['workload', 'set', '--duration', '500ms', '--faults', faults]);
     return json.at('evidence', 'faults', 'requested');
   };
   expect(await requested('power-cut')).toEqual(['power-cut']);

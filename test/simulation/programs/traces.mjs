@@ -22,7 +22,7 @@ const programs = {
   'programs/node.mts': 'echo',
 };
 for (const [file, workload] of Object.entries(programs)) {
-  const flags = '--simulate --seed 1 --seeds 6 --time 3s --faults all --json';
+  const flags = '--simulate --seed 1 --seeds 6 --duration 3s --faults all --json';
   const words = `bin/dsys.js test ${workload} ${flags} -- node templates/${file}`;
   console.log(file, JSON.parse(execFileSync(process.execPath, words.split(' '))).traceHash);
 }

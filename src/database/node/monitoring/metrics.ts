@@ -92,9 +92,6 @@ function dataMetrics({ keys, conflicts, pendingOneWrites, transactions }: NodeSt
       'Concurrent writes with consistency "one", in the replicas on this node.',
       conflicts,
     ),
-    // Not a true counter, because it can decrease when a replica moves. Kept because existing dashboards
-    // use it.
-    counter('dsys_conflicts_total', 'The former name of dsys_conflicts.', conflicts),
     gauge(
       'dsys_pending_one_writes',
       'Writes with consistency "one" that this node has accepted and no quorum has yet.',

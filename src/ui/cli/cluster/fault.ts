@@ -13,7 +13,6 @@ export const faultFlags = {
   ...clusterFlag,
   duration: timeFlag({
     description: 'how long the fault lasts (default: until dsys heal)',
-    aliases: ['for'],
   }),
   seed: Flags.string({ description: 'seed for random targets' }),
 };

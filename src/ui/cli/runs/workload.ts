@@ -48,7 +48,7 @@ export const workloadFlags = {
     min: 1,
     max: 1000,
   })(),
-  duration: timeFlag({ description: 'how long it runs (default 10s)', aliases: ['time'] }),
+  duration: timeFlag({ description: 'how long it runs (default 10s)' }),
   faults: faultsFlag(randomFaultKinds),
   target: Flags.string({
     description:

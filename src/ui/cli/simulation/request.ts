@@ -19,7 +19,6 @@ export interface SimFlags {
   readonly nodes?: number | undefined;
   /** In milliseconds. */
   readonly duration?: number | undefined;
-  readonly ticks?: number | undefined;
   readonly members?: MemberMode | undefined;
   readonly consensus?: 'raft' | 'pbft' | undefined;
   readonly trace?: string | undefined;
@@ -66,15 +65,14 @@ export function parseSimulatedTime(text: string): number {
 export function generatorOf({
   nodes,
   duration,
-  ticks = duration === undefined ? undefined : Math.ceil(duration / limits.tickMs),
   members,
   consensus,
-}: Pick<SimFlags, 'nodes' | 'duration' | 'ticks' | 'members' | 'consensus'>): GeneratorOptions {
+}: Pick<SimFlags, 'nodes' | 'duration' | 'members' | 'consensus'>): GeneratorOptions {
   if (consensus === 'pbft' && nodes !== undefined && !isPbftSize(nodes)) throw wrongSize(nodes);
   return {
     ...(consensus === 'pbft' ? { consensus } : {}),
     ...(nodes === undefined ? {} : { nodes }),
-    ...(ticks === undefined ? {} : { ticks }),
+    ...(duration === undefined ? {} : { ticks: Math.ceil(duration / limits.tickMs) }),
     ...(members === undefined || members === 'drawn' ? {} : { members }),
   };
 }

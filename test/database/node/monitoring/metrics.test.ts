@@ -49,8 +49,6 @@ test('frames, their sizes and writes of the log are counted', async () => {
 test('conflicts can become fewer, so they are a gauge', async () => {
   const lines = await linesOf(monitoredNode());
   expect(lines).toContain('# TYPE dsys_conflicts gauge');
-  // Dashboards that were exported earlier use it.
-  expect(lines).toContain('# TYPE dsys_conflicts_total counter');
 });
 
 test('each group has its own indexes, and a metric without values has no samples', async () => {

@@ -26,7 +26,7 @@ async function verdictOf(line: string) {
 describe('dsys run --workload', () => {
   test('finds the writes that a split loses, and keeps history, logs and page', async () => {
     const { lab, code, result } = await verdictOf(
-      '--set elections=on --workload set --faults split --time 12s',
+      '--set elections=on --workload set --faults split --duration 12s',
     );
     expect(result).toMatchObject({
       verdict: 'invalid',
@@ -58,7 +58,7 @@ describe('dsys run --workload', () => {
     );
     const runWith = async (command: string) => {
       writeFileSync(file, JSON.stringify({ services: { app: { command } }, adapter }));
-      const words = ['--config', file, '--workload', 'register', '--time', '3s'];
+      const words = ['--config', file, '--workload', 'register', '--duration', '3s'];
       return (await lab.json(['run', '--timeout', '200s', ...words])).json;
     };
     const ticking = 'setInterval(() => console.log(`tick`), 100)';
@@ -71,7 +71,7 @@ describe('dsys run --workload', () => {
   });
 
   test('is valid without faults, and has clients at every node', async () => {
-    const { code, result } = await verdictOf('--workload set --time 2s');
+    const { code, result } = await verdictOf('--workload set --duration 2s');
     expect(result).toMatchObject({
       verdict: 'valid',
       errors: [{ message: 'not the leader', outcome: 'failed' }],
@@ -80,7 +80,7 @@ describe('dsys run --workload', () => {
   });
 
   test('counts the responses that --lose has lost, whose outcome is unknown', async () => {
-    const { result } = await verdictOf('--nodes 1 --workload set --lose element --time 4s');
+    const { result } = await verdictOf('--nodes 1 --workload set --lose element --duration 4s');
     const { faults, outcomes } = result as unknown as Record<string, Record<string, number>>;
     expect(result.verdict).toBe('valid');
     expect(faults?.lose).toBeGreaterThan(0);
@@ -88,12 +88,14 @@ describe('dsys run --workload', () => {
   });
 
   test('is unknown if its faults hit nothing', async () => {
-    const { code, result } = await verdictOf('--nodes 1 --workload set --faults slow --time 3s');
+    const { code, result } = await verdictOf(
+      '--nodes 1 --workload set --faults slow --duration 3s',
+    );
     expect([code, result.why]).toEqual([2, 'none of the requested faults took effect']);
   });
 
   test('is valid with one node, which is what the broken adapters below start from', async () => {
-    expect((await verdictOf('--nodes 1 --workload register --time 2s')).result.verdict).toBe(
+    expect((await verdictOf('--nodes 1 --workload register --duration 2s')).result.verdict).toBe(
       'valid',
     );
   });
@@ -116,7 +118,7 @@ describe('dsys run --workload', () => {
     ['loops', /^the cluster has not recovered|^no \w+ succeeded/],
   ])('is never valid with an adapter that %s', async (bug, why) => {
     const { code, result } = await verdictOf(
-      `--nodes 1 --set bug=${bug} --workload register --time 4s`,
+      `--nodes 1 --set bug=${bug} --workload register --duration 4s`,
     );
     expect(result.why).toMatch(why);
     expect([code, result.verdict]).toEqual([2, 'unknown']);
@@ -143,7 +145,7 @@ describe('dsys run --workload', () => {
       const lab = await openLab();
       const running = lab.start([
         ...run,
-        ...'--name x --workload set --faults pause --time 1h'.split(' '),
+        ...'--name x --workload set --faults pause --duration 1h'.split(' '),
       ]);
       const events = join(lab.home, 'x/events.jsonl');
       await eventually(
@@ -192,7 +194,7 @@ describe('a running cluster with an adapter', () => {
   });
 
   test('records a workload that dsys check finds', async () => {
-    await lab.succeed(['workload', 'set', '--time', '1s']);
+    await lab.succeed(['workload', 'set', '--duration', '1s']);
     expect((await lab.json(['check'])).json.value).toMatchObject({
       verdict: 'valid',
       model: 'set',

@@ -32,7 +32,7 @@ const cases = Object.entries(verdicts).flatMap(([flaw, row], down) =>
 async function run(line: string, finished = onTestFinished) {
   const lab = await Lab.open();
   finished(() => lab.close());
-  const time = line.includes('--time') ? '' : '--time 12s ';
+  const time = line.includes('--duration') ? '' : '--duration 12s ';
   const words = `${time}--rate 60 --timeout 200s ${line}`.split(' ');
   const { json } = await lab.json(['run', '--config', config, ...words]);
   return { lab, result: Object(json.value) };
@@ -65,19 +65,21 @@ test.each([
     ['late', 'valid', '200s'],
     ['lost-on-followers', 'invalid', '1s'],
   ]) {
-    const { lab } = await run(`--workload ${name} --set flaw=${flaw} --settle ${settle} --time 3s`);
+    const { lab } = await run(
+      `--workload ${name} --set flaw=${flaw} --settle ${settle} --duration 3s`,
+    );
     expect((await lab.json(['check', ...flags.split(' ')])).json.at('verdict')).toBe(verdict);
   }
 });
 
 test('a run that is too short for its last fault still finds the flaw', async () => {
-  const faults = '--faults clients,clients,split --time 4s --settle 6s';
+  const faults = '--faults clients,clients,split --duration 4s --settle 6s';
   const { result } = await run(`--workload set --set flaw=lost-in-split ${faults}`);
   expect(result.verdict, result.why).toBe('invalid');
 });
 
 test('a fault that hits nothing is named as not tested', async () => {
-  const { result } = await run('--workload set --set nodes=1 --faults pause,slow --time 4s');
+  const { result } = await run('--workload set --set nodes=1 --faults pause,slow --duration 4s');
   expect(result.evidence.warnings).toContain(
     'these faults never took effect, so they were not tested: slow',
   );
@@ -94,7 +96,7 @@ test('an adapter that swallows errors is named, and not the server', async () =>
 });
 
 test('a register whose cas always fails gets no verdict', async () => {
-  const { result } = await run('--workload register --set mistake=broken-cas --time 3s');
+  const { result } = await run('--workload register --set mistake=broken-cas --duration 3s');
   expect(result).toMatchObject({
     verdict: 'unknown',
     why: expect.stringMatching(/^every call of the adapter's register.cas failed; .*syntax error/),
@@ -115,14 +117,14 @@ test.each([
   ['lost-in-split', 'invalid'],
 ])('a queue, whose read removes its elements, with the flaw %s is %s', async (flaw, verdict) => {
   const { result } = await run(
-    `--workload set --set read=consumes --set flaw=${flaw} --faults split --time 6s`,
+    `--workload set --set read=consumes --set flaw=${flaw} --faults split --duration 6s`,
   );
   expect(result.verdict, result.why).toBe(verdict);
   expect(result.evidence.warnings).toContainEqual(expect.stringContaining('as from a queue'));
 });
 
 test('elements that a failed read has taken from a queue are not called lost', async () => {
-  const { result } = await run('--workload set --set read=breaks-off --time 2s');
+  const { result } = await run('--workload set --set read=breaks-off --duration 2s');
   expect(result).toMatchObject({
     verdict: 'unknown',
     why: expect.stringContaining('may have taken'),
