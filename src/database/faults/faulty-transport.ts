@@ -25,12 +25,15 @@ interface FaultyTransportOptions {
   readonly timer: Timer;
   readonly random: Random;
   /** The members when the node starts. */
-  readonly members: readonly Pick<Member, 'node'>[];
+  readonly members: readonly Pick<Member, 'node' | 'publicKey'>[];
   /** How this node forges messages when it is corrupt. The default is for Raft. */
   readonly forge?: Forge;
   /** Applies the rules that lose individual operations. */
   readonly lossy?: LossyFrames;
 }
+
+/** A frame, and the key that its receiver had when it was sent. */
+type KeyedFrame = SentFrame & { readonly publicKey: string | undefined };
 
 export class FaultyTransport implements Transport, TransportEvents {
   readonly #options: FaultyTransportOptions;
@@ -40,11 +43,13 @@ export class FaultyTransport implements Transport, TransportEvents {
   readonly #connected = new Set<NodeId>();
   readonly #lines = new Map<string, DelayLine>();
   readonly #outbound = new Map<NodeId, LinkState>();
+  #members: FaultyTransportOptions['members'];
   #effects: readonly NetworkEffect[] = [];
   #events: TransportEvents | null = null;
 
   constructor(options: FaultyTransportOptions) {
     this.#options = options;
+    this.#members = options.members;
     this.#clients = new ClientFaults(options);
     const random = options.random.stream('traitor');
     this.#byzantine = new ByzantineSender({ forge: raftForge, ...options, random });
@@ -77,6 +82,7 @@ export class FaultyTransport implements Transport, TransportEvents {
   }
 
   setMembers(members: readonly Member[]): void {
+    this.#members = members;
     this.#byzantine.setMembers(members);
     this.#options.inner.setMembers(members);
   }
@@ -144,7 +150,7 @@ export class FaultyTransport implements Transport, TransportEvents {
     const { dropped: kinds } = link;
     const frame = kinds.size === 0 ? sent.frame : withoutKinds(sent.frame, { clusterId, kinds });
     if (frame === null) return;
-    const kept = { ...sent, frame };
+    const kept = { ...sent, frame, publicKey: this.#keyOf(sent.peer) };
     const copies = link.dup > 0 && random.chance(link.dup) ? 2 : 1;
     const isLate = link.reorder > 0 && random.chance(link.reorder);
     for (let copy = 0; copy < copies; copy++) {
@@ -153,7 +159,7 @@ export class FaultyTransport implements Transport, TransportEvents {
     }
   }
 
-  #delay(sent: SentFrame, { delayMs, jitterMs }: LinkState): void {
+  #delay(sent: KeyedFrame, { delayMs, jitterMs }: LinkState): void {
     const line = this.#lineOf(sent);
     const { length: bytes } = sent.frame;
     if (delayMs + jitterMs === 0 && line.isEmpty) this.#send(sent);
@@ -164,9 +170,17 @@ export class FaultyTransport implements Transport, TransportEvents {
     }
   }
 
-  /** Checks the link again, because it may have been cut while the frame was delayed. */
-  #send(sent: SentFrame): void {
-    if (!this.#linkTo(sent.peer).isCut) this.#options.inner.sendToPeer(sent);
+  /**
+   * While the frame was delayed, the link may have been cut, or the peer replaced. A new disk that got the
+   * votes for the old one would lead the same term again. No real network does that, because their keys differ.
+   */
+  #send({ publicKey, ...sent }: KeyedFrame): void {
+    if (this.#linkTo(sent.peer).isCut || publicKey !== this.#keyOf(sent.peer)) return;
+    this.#options.inner.sendToPeer(sent);
+  }
+
+  #keyOf(peer: NodeId): string | undefined {
+    return this.#members.find(({ node }) => node === peer)?.publicKey;
   }
 
   #lineOf({ peer, lane }: SentFrame): DelayLine {

@@ -97,6 +97,20 @@ test('a slow link holds a limited amount of data', () => {
   expect(world.seen.node1).toContain('over-credit');
 });
 
+test.each([
+  { kind: 'slow', ...oneToTwo, delayMs: 100, jitterMs: 0 },
+  { kind: 'reorder', ...oneToTwo, share: 1, windowMs: 100 },
+])('a frame that $kind delays does not reach the replacement of its receiver', (effect) => {
+  const world = new NetworkWorld();
+  world.change(effect);
+  world.send(node1, 1);
+  world.one.setMembers([{ node: node2, publicKey: 'new' }]);
+  world.send(node1, 2);
+  world.one.setMembers([{ node: node2, publicKey: 'new' }]);
+  world.timer.advance(100);
+  expect(world.seen.node2).toEqual([2]);
+});
+
 test('frames are lost, duplicated and reordered as often as wanted', () => {
   const world = new NetworkWorld();
   world.change({ kind: 'flaky', ...between, share: 1 });

@@ -153,6 +153,8 @@ export class Endpoint implements Transport, FabricEndpoint {
       const known = this.#peers.get(other.self);
       if (known.connected === other) return;
       known.connected = other;
+      // A replaced node has another key, so it cannot read the frames for its predecessor.
+      if (known.dialed?.publicKey !== member?.publicKey) known.held.length = 0;
       known.dialed = member ?? null;
       for (const frame of known.held.splice(0))
         this.#fabric.schedule(() => other.onPeerFrame(frame, this), heldFrameTicks);
