@@ -7,7 +7,7 @@ import { can } from '../../database/client/capabilities.ts';
 import { realFiles } from '../../database/storage/files.ts';
 import { scanLog } from '../../database/storage/recovery.ts';
 import { isSystemError } from '../../foundation/atomic-files.ts';
-import { advice, DsysError, dsys } from '../../foundation/errors.ts';
+import { advice, DsysError } from '../../foundation/errors.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import { type ExportedEntry, exportEntries } from '../../redis/storage/export.ts';
 import { bulkTimeoutMs as timeoutMs } from '../../redis/storage/log-cache.ts';
@@ -53,16 +53,12 @@ export async function readSourceCluster(
       1,
       ...statuses.flatMap(({ groups }) => groups.map(({ keys }) => keys)),
     );
-    const old = statuses.find(({ pins }) => pins === undefined);
-    const obstacle = old
-      ? `${old.node} runs an earlier version of dsys`
-      : await db.snapshot({ prefix, timeoutMs, partitionKeys }, read);
+    const obstacle = await db.snapshot({ prefix, timeoutMs, partitionKeys }, read);
     if (obstacle === null) return { consistent: true, warnings: admit(cluster, unmerged, allow) };
-    const remedy = old ? advice`run ${dsys`restart all`}` : 'end the faults or stop the writers';
     throw new DsysError({
       code: 'unavailable',
       message: `the keys cannot be read at one point in time: ${obstacle}`,
-      hint: advice`${remedy}, then try again`,
+      hint: 'end the faults or stop the writers, then try again',
     });
   } finally {
     await db.close();
