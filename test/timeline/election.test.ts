@@ -55,6 +55,15 @@ it('tells the first election of a cluster', () => {
   expect(explainElection('b', events)).toBeNull();
 });
 
+it('tells why a leader that could not commit has stepped down', () => {
+  cluster.filter = ({ from, message }) => from !== 'a' || message.kind !== 'append';
+  cluster.propose('a', 'x');
+  cluster.tickUntil(() => cluster.leaders().some((leader) => leader !== 'a'));
+  expect(told()?.[1]).toBe(
+    'a had stepped down, because its entries were not committed, although a majority responded to it.',
+  );
+});
+
 it('tells why a node with an old log lost, and another one won', () => {
   cluster.isolate('c');
   cluster.propose('a', 'x');

@@ -86,7 +86,7 @@ export interface RaftOutput {
 }
 
 /** What a node has decided in an election, and why. For observers: it is neither sent nor stored. */
-export type ElectionDecision = Campaign | Verdict | ElectionWon;
+export type ElectionDecision = Campaign | Verdict | ElectionWon | Resignation;
 
 /** The node asks for votes. */
 export interface Campaign extends Pick<RequestVote, 'term' | 'pre'> {
@@ -139,6 +139,21 @@ export interface ElectionWon {
   readonly term: Term;
   readonly votes: readonly NodeId[];
 }
+
+/** The leader steps down because it cannot do its work. */
+export interface Resignation {
+  readonly kind: 'resignation';
+  readonly term: Term;
+  readonly reason: 'no-quorum' | Stall;
+}
+
+export type Stall =
+  /** Entries are committed, but not on the leader's own disk. */
+  | 'disk-behind-commit'
+  /** Another voter has stored entries that the leader has not, and nothing commits without it. */
+  | 'disk-behind-voter'
+  | 'no-commit'
+  | 'no-read';
 
 export type ProposeRefusal =
   | { readonly kind: 'not-leader'; readonly leader: NodeId | null }

@@ -21,7 +21,7 @@ import {
   sendDueHeartbeats,
   wake,
 } from './replication.ts';
-import { isStalled } from './stalls.ts';
+import { findStall } from './stalls.ts';
 
 /**
  * What a leader does periodically: check that a quorum still answers (CheckQuorum; thesis, section
@@ -32,12 +32,15 @@ export function tickLeader(state: RaftState, leadership: Leadership, ticks: numb
   if (leadership.heartbeatElapsed < limits.heartbeatTicks) return;
   leadership.heartbeatElapsed = 0;
   if (!hearsQuorum(state, leadership)) {
+    state.outbox.report({ kind: 'resignation', term: state.term, reason: 'no-quorum' });
     if (state.lostQuorumIn === state.term - 1) abstain(state);
     state.lostQuorumIn = state.term;
     becomeFollower(state, state.term, null);
     return;
   }
-  if (isStalled(state, leadership)) {
+  const stall = findStall(state, leadership);
+  if (stall !== null) {
+    state.outbox.report({ kind: 'resignation', term: state.term, reason: stall });
     abstain(state);
     stepDown(state, leadership);
     return;

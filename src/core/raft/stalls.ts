@@ -10,10 +10,11 @@
 import { jointVote } from '../model/configuration.ts';
 import { logIndex } from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
+import type { Stall } from './contract.ts';
 import type { Leadership, RaftState } from './group-state.ts';
 
-/** Called with every heartbeat. Returns true if this node should give up its leadership. */
-export function isStalled(state: RaftState, leadership: Leadership): boolean {
+/** Called with every heartbeat. Returns why this node should give up its leadership, or null. */
+export function findStall(state: RaftState, leadership: Leadership): Stall | null {
   const { commitIndex, now } = state;
   const { persistedIndex } = state.persistence;
   const { writeLag, voterLag, diskLag, commitLag, reads, electionTicks } = leadership;
@@ -27,16 +28,18 @@ export function isStalled(state: RaftState, leadership: Leadership): boolean {
   const followerTicks = writeTicks - diskTicks;
   if (diskTicks > limits.electionTicksMax + Math.max(0, followerTicks)) {
     state.stalledIndex = commitIndex;
-    return true;
+    return 'disk-behind-commit';
   }
   // If a link is cut, nothing commits without this disk, but another leader may reach more voters.
   const furthest = furthestMatch(state, leadership);
   const voterTicks = voterLag.measure(persistedIndex, furthest, now);
   if (voterTicks > ticksMax + Math.max(0, writeTicks - voterTicks)) {
     state.stalledIndex = logIndex(furthest);
-    return true;
+    return 'disk-behind-voter';
   }
-  return Math.max(commitTicks, readTicks) > ticksMax && canOthersContinue(state, leadership);
+  const isLate = Math.max(commitTicks, readTicks) > ticksMax;
+  if (!isLate || !canOthersContinue(state, leadership)) return null;
+  return commitTicks > ticksMax ? 'no-commit' : 'no-read';
 }
 
 /** The highest index on the disk of another voter, or 0 if every majority needs this node. */

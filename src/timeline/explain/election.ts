@@ -2,6 +2,7 @@
 // rounds of the election (rounds.ts). A PBFT cluster has no elections, so its view change is explained.
 
 import { quorumOf } from '../../core/model/configuration.ts';
+import type { Resignation } from '../../core/raft/contract.ts';
 import type { RoleEvent } from '../../database/events/node-events.ts';
 import { ClusterState } from '../cluster-state.ts';
 import type { TimelineEvent } from '../event.ts';
@@ -79,7 +80,12 @@ function explainVictory({ won, previous, before, events }: Change): Explanation 
       : `${node} won with the ${votes.length === 1 ? 'vote' : 'votes'} of ${listOf(votes)}: ` +
         `${votes.length} of ${voters.length} is a majority.`;
   return explanationOf(
-    [`${sentenceOf(won, before)}.`, ...told.sentences, count],
+    [
+      `${sentenceOf(won, before)}.`,
+      ...resignationOf(previous, won.t, events),
+      ...told.sentences,
+      count,
+    ],
     [
       ...stepsOfLoss(previous, t, events),
       ...told.steps,
@@ -161,6 +167,7 @@ function explainVacancy(
     [
       `The cluster has no ${now.words.leader} at the moment.`,
       ...(last === undefined ? [] : [lastLeaderSentence(last, now)]),
+      ...resignationOf(last, now.t, events),
       ...told.sentences,
       ...(changing.length === 0 ? [] : [`${listOf(changing)} asked for a new view.`]),
       now.isPbft ? quorumSentence(now) : majoritySentence(voters),
@@ -174,6 +181,29 @@ function lastLeaderSentence({ leader, term }: RoleEvent, { nodes, words }: Clust
   const state =
     condition === 'up' ? 'It runs, but has given up that role' : `Its state is now "${condition}"`;
   return `The last one was ${leader}, in ${words.term} ${term}. ${state}.`;
+}
+
+const resignations: Readonly<Record<Resignation['reason'], string>> = {
+  'no-quorum': 'no majority had responded to it for an election timeout',
+  'disk-behind-commit': 'its disk had not stored entries that were committed long before',
+  'disk-behind-voter': 'its disk had not stored entries that another node had stored long before',
+  'no-commit': 'its entries were not committed, although a majority responded to it',
+  'no-read': 'its reads were not confirmed, although a majority responded to it',
+};
+
+/** Says why the leader had stepped down by the time `until`. Empty if it had not. */
+function resignationOf(
+  led: RoleEvent | undefined,
+  until: number,
+  events: readonly TimelineEvent[],
+): readonly string[] {
+  for (const event of events) {
+    if (event.kind !== 'election' || event.t > until) continue;
+    const { node, decision } = event;
+    if (decision.kind === 'resignation' && decision.term === led?.term)
+      return [`${node} had stepped down, because ${resignations[decision.reason]}.`];
+  }
+  return [];
 }
 
 function majoritySentence(voters: readonly string[] | undefined): string {

@@ -23,6 +23,62 @@ function ticksOutOfOffice(cluster: Cluster): number {
   return ticks;
 }
 
+/** The disk of `a` confirms nothing, and those of the others everything. */
+function stallDisk(cluster: Cluster): void {
+  cluster.instantDisk = false;
+  cluster.propose('a', 'x');
+  cluster.settle();
+  for (const follower of ['b', 'c']) cluster.confirmWrites(follower);
+}
+
+function lose(cluster: Cluster, ...kinds: readonly string[]): void {
+  cluster.filter = ({ message }) => !kinds.includes(message.kind);
+}
+
+const troubles: Record<string, (cluster: Cluster) => void> = {
+  'no-quorum': (cluster) => {
+    cluster.isolate('a');
+    cluster.propose('a', 'x');
+  },
+  'disk-behind-commit': stallDisk,
+  'disk-behind-voter': (cluster) => {
+    cluster.cut('a', 'c');
+    stallDisk(cluster);
+  },
+  'no-commit': (cluster) => {
+    lose(cluster, 'append');
+    cluster.propose('a', 'x');
+  },
+  'no-read': (cluster) => {
+    lose(cluster, 'heartbeat');
+    cluster.on('a', (raft) => raft.readIndex());
+    // Appends keep the leader in contact with its followers.
+    for (let tick = 0; tick < 1000 && cluster.raft('a').isLeader; tick++) {
+      cluster.propose('a', 'x');
+      cluster.tick();
+    }
+  },
+};
+
+test.each(Object.entries(troubles))('a leader steps down for the reason %s', (reason, cause) => {
+  const cluster = new Cluster();
+  cluster.elect('a');
+  cause(cluster);
+  cluster.tickUntil(() => !cluster.raft('a').isLeader);
+  expect(cluster.member('a').decisions.filter(({ kind }) => kind === 'resignation')).toEqual([
+    { kind: 'resignation', term: 1, reason },
+  ]);
+});
+
+test('a leader stays if all disks have stalled', () => {
+  const cluster = new Cluster();
+  cluster.elect('a');
+  cluster.instantDisk = false;
+  cluster.propose('a', 'x');
+  cluster.tick(1000);
+  expect(cluster.view('a')).toMatchObject({ role: 'leader', term: 1 });
+});
+
 const electionsTicks = 4 * limits.electionTicksMax;
 
 test('a leader that could not commit stays out of the next elections', () => {

@@ -2,7 +2,7 @@
 
 import { expect, it } from 'vitest';
 import { clusterReport } from '../../../src/cluster/status/report.ts';
-import { nodeId } from '../../../src/core/model/ids.ts';
+import { logIndex, nodeId } from '../../../src/core/model/ids.ts';
 import { assessHealth, type HealthFacts } from '../../../src/database/status/health.ts';
 import type { NodeState } from '../../../src/database/status/reachability.ts';
 import type { MessageKind } from '../../../src/foundation/faults/fault.ts';
@@ -42,6 +42,14 @@ const slowLinks = (delayMs: number): LiveEffect => ({
   delayMs,
   jitterMs: 0,
 });
+/** node3 has 2,000 entries of partition 1, and the others this many more. */
+const aheadBy = (entries: number) =>
+  names.map((name, at) => {
+    const index = logIndex(at === 2 ? 2000 : 2000 + entries);
+    const role = at === 0 ? 'leader' : 'follower';
+    const ahead = group(1, { role, lastIndex: index, commitIndex: index });
+    return status(name, [], { groups: [group(0, { role }), ahead, group(2, { role })] });
+  });
 const isolated: LiveEffect[] = [{ kind: 'isolate', node: nodeId('node1'), breaks: false }];
 
 it.each<[string, Partial<HealthFacts>]>([
@@ -58,6 +66,8 @@ it.each<[string, Partial<HealthFacts>]>([
   ],
   ['degraded: all nodes are running without a disk, all data is available', { lostDisks: names }],
   ['degraded: too few replicas of 2 of 2 partitions, all data is available', { replicas: 4 }],
+  ['healthy: all data is available', { answers: aheadBy(1000) }],
+  ['degraded: node3 is behind, all data is available', { answers: aheadBy(1001) }],
   [
     'degraded: locks and changes of members fail, all data is available',
     { answers: leading([1, 2]) },
