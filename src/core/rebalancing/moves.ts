@@ -47,7 +47,10 @@ export class Moves {
     this.#options = options;
   }
 
-  /** `isBusy`: a change is in progress, so this node may have just become the leader of a moving group. */
+  /**
+   * Advances the moves of the groups that this node leads. While nothing moves, it checks only now and then.
+   * During a change (`isBusy`) it always checks, because it may have just been elected in a moving group.
+   */
   tick(ticks: number, isBusy: boolean): void {
     this.#sinceCheck += ticks;
     const row = this.#options.replicas.controlRow;

@@ -107,7 +107,10 @@ export class Link {
     return this.#server.localPort ?? 0;
   }
 
-  /** True while the server works on a request. Redis does not, if a worker waits there for a job. */
+  /**
+   * True while the server works on a request. A request to Redis never counts, because an idle worker waits
+   * there for its next job with a blocking command.
+   */
   get isRunning(): boolean {
     return this.callee.kind !== 'redis' && this.conversation.unanswered.length > 0;
   }

@@ -88,8 +88,9 @@ export class Startup {
   }
 
   /**
-   * A loop over a queue in memory shows no sign of its start. It is only known to have been running when the
-   * survey sent its request at `sentMs`, so this returns the same moment after the latest start.
+   * Returns when a restarted application is ready, or 0 if its signs show that. A worker with a queue in
+   * memory gives no sign. It was running when the survey sent its request at `sentMs`, so it gets as much
+   * time after this start as it had then.
    */
   findReadyMs(sentMs: number): number {
     return this.#signs.length > 0 ? 0 : this.#traffic.startedMs + sentMs - this.#surveyMs;

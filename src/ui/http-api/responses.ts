@@ -60,7 +60,7 @@ export function refusal(failure: DsysError, status?: number, headers?: OutgoingH
   return reply;
 }
 
-/** Resolves when the body no longer takes much memory. */
+/** Sends the reply. For a large body, it resolves once the client has read most of it. */
 export async function send(
   response: ServerResponse,
   { status, headers, body }: Reply,

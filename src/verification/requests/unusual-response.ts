@@ -37,7 +37,8 @@ export async function findUnusualValue(
           [before, after].flatMap((row) => Object.values(row ?? {})),
         ),
       });
-    // This leaf is the beginning of the page, which may show stored data.
+    // In an HTML page, the leaf '' is the start of the markup. It may show stored data, so a change there is
+    // no sign of an error.
     if (path === '' && hasMarkup) return false;
     return (
       !nested.has(nameOf(path)) &&

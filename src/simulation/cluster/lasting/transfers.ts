@@ -34,7 +34,10 @@ export class Transfers implements Observer {
     return [...this.#stalled.values()].some(({ size }) => size > 0) ? returnMs : 0;
   }
 
-  /** Called when a demand begins while there is no other one. */
+  /**
+   * Forgets which chunks were sent. Called when the check begins to wait for a request or a change and waits
+   * for no other, so that a chunk which is sent again for a later snapshot extends the wait again.
+   */
   forgetChunks(): void {
     this.#chunks.clear();
   }

@@ -14,8 +14,8 @@ export interface Move {
 const statesMax = 200_000;
 
 /**
- * Returns transfers among some accounts such that no subset of them gives the differences of these accounts.
- * Each connected group is searched separately, so that one that reaches the limit does not excuse the others.
+ * Each transfer may or may not have taken effect. Returns a connected group of them in which no choice gives
+ * the differences of its accounts. A search that reaches the limit finds nothing, so each group has its own.
  */
 export function findUnexplainedGroup(
   moves: readonly Move[],
