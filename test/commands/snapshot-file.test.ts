@@ -47,7 +47,7 @@ const plain = { key: 'b', text: '' };
 test.each([
   ['it is empty', '\n'],
   ['line 1 is not the header', '{"key":"a"}'],
-  ['line 2 is not UTF-8', Buffer.from(fileWith(), 'latin1')],
+  ['is not UTF-8', Buffer.from(fileWith(), 'latin1')],
   ['line 1: "../x" is not a valid cluster name', fileWith(plain, { cluster: '../x' })],
   ['line 1: settings: nodes: "500"', fileWith(plain, { settings: { nodes: 500 } })],
   ['line 1: unknown field "redis"', fileWith(plain, { settings: { redis: 6379 } })],

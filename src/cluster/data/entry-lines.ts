@@ -8,7 +8,7 @@ import { didYouMean } from '../../foundation/did-you-mean.ts';
 import { argumentError, DsysError } from '../../foundation/errors.ts';
 import { isObject } from '../../foundation/input/arguments.ts';
 import { findStrayInSyntax } from '../../foundation/input/characters.ts';
-import { plainPieces } from '../../foundation/input/text-file.ts';
+import { plainPieces, wholeLines } from '../../foundation/input/text-file.ts';
 import { yieldToEventLoop } from '../wait-until.ts';
 import type { MovedEntry } from './entry.ts';
 
@@ -38,7 +38,7 @@ function encoded({ text, value }: Pick<Entry, 'text'> & { value: Uint8Array | nu
 /** The lines that are not blank. */
 export async function* readLines(path: string): AsyncGenerator<Line> {
   let line = 0;
-  for (const piece of plainPieces(path)) {
+  for (const piece of wholeLines(plainPieces(path), path)) {
     for (const whole of piece.replace(/\n$/, '').split('\n')) {
       line += 1;
       const text = whole.trim();

@@ -41,7 +41,7 @@ export async function* readJson(
   options: FileOptions,
   remarks: Remarks,
 ): AsyncGenerator<MovedEntry> {
-  const open = () => new JsonCursor(plainPieces(path, options.encoding, { atCommas: true }));
+  const open = () => new JsonCursor(plainPieces(path, options.encoding));
   const preview = open();
   const cursor = open();
   try {

@@ -2,7 +2,7 @@
 // first, so that a bad line is found before anything is written.
 
 import { advice, argumentError, DsysError } from '../../foundation/errors.ts';
-import { plainPieces, textPieces } from '../../foundation/input/text-file.ts';
+import { plainPieces, textPieces, wholeLines } from '../../foundation/input/text-file.ts';
 import { isInternal } from '../../redis/storage/effect-log.ts';
 import { decodeHead } from '../../redis/storage/encoding.ts';
 import { exportSaved } from '../../redis/storage/export.ts';
@@ -57,7 +57,7 @@ export function isSnapshotFile(path: string, { encoding, format }: FileOptions):
 function readStart(path: string, encoding: string | undefined): string {
   if (/\.(xls[xm]?|ods|numbers)$/i.test(path))
     throw argumentError('this is a spreadsheet', 'save it as CSV');
-  for (const piece of plainPieces(path, encoding, { atCommas: true })) {
+  for (const piece of plainPieces(path, encoding)) {
     const [start] = /\S[^\n]*/.exec(piece) ?? [];
     if (start !== undefined) return start.trimEnd();
   }
@@ -109,7 +109,7 @@ async function findReader(path: string, options: FileOptions, remarks: Remarks):
 async function* readEtcdText(path: string, { encoding }: FileOptions, remarks: Remarks) {
   let line = 0;
   let key = '';
-  for (const piece of textPieces(path, encoding)) {
+  for (const piece of wholeLines(textPieces(path, encoding), path)) {
     for (const text of piece.replace(/\r?\n$/, '').split(/\r?\n/))
       if (++line % 2 === 1) key = text;
       else yield { line: line - 1, key, value: Buffer.from(text) };
@@ -135,11 +135,11 @@ function checkOwnKey({ key, line = 0 }: MovedEntry): void {
 function inFile(file: string, cause: unknown): unknown {
   if (!(cause instanceof DsysError)) return cause;
   // The errors of the decoder already name the file.
-  const isEncoding = 'file' in cause.details;
-  const legacy = isEncoding && 'line' in cause.details;
-  const or = legacy ? ', or name its encoding, such as --encoding windows-1252' : '';
+  const namesFile = 'file' in cause.details;
+  const or =
+    'encoding' in cause.details ? ', or name its encoding, such as --encoding windows-1252' : '';
   return cause.with({
-    message: isEncoding ? cause.message : `${file}: ${cause.message}`,
+    message: namesFile ? cause.message : `${file}: ${cause.message}`,
     hint: advice`${cause.advice}${or}; nothing was written`,
     details: { ...cause.details, file },
   });

@@ -7,7 +7,7 @@ import { CsvError, type Options, parse } from 'csv-parse';
 import { assert } from '../../core/model/assert.ts';
 import { limits } from '../../core/model/limits.ts';
 import { findInvisible } from '../../foundation/input/characters.ts';
-import { lineAt } from '../../foundation/input/plain-text.ts';
+import { lineAt } from '../../foundation/input/lines.ts';
 import { textPieces } from '../../foundation/input/text-file.ts';
 import { listSome } from '../../foundation/phrases.ts';
 import { yieldToEventLoop } from '../wait-until.ts';

@@ -70,7 +70,7 @@ describe('a table', () => {
   test('can have any header, and a legacy encoding, if the user says so', async () => {
     const content = Buffer.from('id;price\nJ\xf6rg;5 \x80', 'latin1');
     await expect(load(content)).rejects.toMatchObject({
-      message: expect.stringContaining('line 2 is not UTF-8'),
+      message: expect.stringContaining('is not UTF-8'),
       hint: expect.stringContaining('--encoding windows-1252'),
     });
     expect(await load(content, 'a.csv', { header: true, encoding: 'windows-1252' })).toEqual({
@@ -259,7 +259,7 @@ describe('the files of other tools', () => {
     'a long line of %s is read across its pieces',
     async (encoding) => {
       const value = ',\uFEFF"😀\\'.repeat(20_000);
-      const content = Buffer.from(JSON.stringify([{ key: 'k', value }]), encoding);
+      const content = Buffer.from(`\uFEFF${JSON.stringify([{ key: 'k', value }])}`, encoding);
       expect((await load(content, 'a.json')).rows).toEqual([['k', value]]);
     },
   );

@@ -1,4 +1,4 @@
-// Files as people save them: every kind of file is read correctly, or the cause is named with its line.
+// Files as people save them: every kind of file is read correctly, or the cause is named.
 
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -9,7 +9,12 @@ import { readEntries, validateSnapshot } from '../../../src/cluster/data/snapsho
 import { parseScript } from '../../../src/cluster/data/txn.ts';
 import { readGivenFile } from '../../../src/foundation/atomic-files.ts';
 import { readConfigFile } from '../../../src/foundation/home/settings.ts';
-import { decodeText, refuseStrayInJson } from '../../../src/foundation/input/text-file.ts';
+import {
+  decodeText,
+  plainPieces,
+  refuseStrayInJson,
+  wholeLines,
+} from '../../../src/foundation/input/text-file.ts';
 import { parseLesson } from '../../../src/harness/lessons/lesson.ts';
 import { findHistory } from '../../../src/harness/runs/stored/history-file.ts';
 import { readHistory } from '../../../src/verification/checkers/history/read-history.ts';
@@ -42,75 +47,72 @@ async function firstValue(path: string): Promise<unknown> {
   return Buffer.from(value.value).toString();
 }
 
-/** The text of a file with Müller on the given line, and how that word is read from it. */
-const kinds: Record<string, readonly [string, number, (path: string) => Promise<unknown>]> = {
+/** The text of a file with Müller, and how that word is read from it. */
+const kinds: Record<string, readonly [string, (path: string) => Promise<unknown>]> = {
   scenario: [
     'steps:\n  - { put: k, value: Müller }\n',
-    2,
     async (path) => (await readScenario(path)).steps[0]?.options.value,
   ],
   'dsys.yaml': [
     'nodes: 3\nzones: Müller\n',
-    2,
     async (path) => (await readConfigFile(path))?.zones?.[0],
   ],
   transaction: [
     'get k\nput k Müller\n',
-    2,
     async (path) => parseScript(readGivenFile(path, 'a transaction'))[1]?.value,
   ],
-  snapshot: [`${header}\n{"key":"k","text":"Müller"}\n`, 2, firstValue],
-  'long snapshot': [
-    `${header}${'\n'.repeat(70_000)}{"key":"k","text":"Müller"}\n`,
-    70_001,
-    firstValue,
-  ],
-  history: [writes(1) + write('Müller', 1), 2, lastWrite],
-  'long history': [writes(2000) + write('Müller', 2000), 2001, lastWrite],
+  snapshot: [`${header}\n{"key":"k","text":"Müller"}\n`, firstValue],
+  'long snapshot': [`${header}${'\n'.repeat(70_000)}{"key":"k","text":"Müller"}\n`, firstValue],
+  history: [writes(1) + write('Müller', 1), lastWrite],
+  'long history': [writes(2000) + write('Müller', 2000), lastWrite],
 };
 
 const utf16 = (text: string): Buffer => Buffer.from(text, 'utf16le');
 const variants: Record<string, (text: string) => Uint8Array | string> = {
   'UTF-8 with a BOM': (text) => `\uFEFF${text}`,
-  'UTF-16LE': utf16,
   'UTF-16LE with a BOM': (text) => utf16(`\uFEFF${text}`),
-  'UTF-16BE': (text) => utf16(text).swap16(),
   'UTF-16BE with a BOM': (text) => utf16(`\uFEFF${text}`).swap16(),
   CRLF: (text) => text.replaceAll('\n', '\r\n'),
   CR: (text) => text.replaceAll('\n', '\r'),
-  'a Markdown fence': (text) => `\`\`\`text\n${text}\`\`\`\n`,
 };
 
-describe.each(Object.entries(kinds))('a %s', (_, [text, line, read]) => {
+describe.each(Object.entries(kinds))('a %s', (_, [text, read]) => {
   it.each(Object.entries(variants))('is read with %s', async (_, variant) => {
     expect(await read(saved(variant(text)))).toBe('Müller');
   });
 
-  it('is refused in Windows-1252, with the line', async () => {
-    await expect(read(saved(Buffer.from(text, 'latin1')))).rejects.toThrow(
-      `line ${line} is not UTF-8 text`,
-    );
+  it.each([
+    ['Windows-1252', (text: string) => Buffer.from(text, 'latin1')],
+    ['UTF-16LE without a BOM', (text: string) => utf16(text.replace('ü', 'u'))],
+    ['UTF-16BE without a BOM', (text: string) => utf16(text.replace('ü', 'u')).swap16()],
+  ])('is refused in %s', async (_, encode) => {
+    await expect(read(saved(encode(text)))).rejects.toThrow('is not UTF-8 text');
   });
 });
 
 describe('decoding', () => {
   it('also applies to a compressed history', async () => {
-    expect(await lastWrite(saved(gzipSync(utf16(write('Müller', 1)))))).toBe('Müller');
+    expect(await lastWrite(saved(gzipSync(utf16(`\uFEFF${write('Müller', 1)}`))))).toBe('Müller');
     const legacy = saved(gzipSync(Buffer.from(write('Müller', 1), 'latin1')));
-    await expect(lastWrite(legacy)).rejects.toThrow('line 1 is not UTF-8');
+    await expect(lastWrite(legacy)).rejects.toThrow('is not UTF-8');
   });
 
   it.each([
-    [utf16('a\nb\uD83D'), 'line 2 is not UTF-16LE'],
-    [utf16('a\nb').subarray(0, 5), 'line 2 is not UTF-16LE'],
-    [Buffer.from('fffe000061000000', 'hex'), 'UTF-32'],
+    [utf16('\uFEFFa\nb\uD83D'), 'f is not UTF-16LE text'],
+    [utf16('\uFEFFa\nb').subarray(0, 7), 'f is not UTF-16LE text'],
+    [Buffer.from('fffe000061000000', 'hex'), 'f is not UTF-16LE text'],
+    [Buffer.from('aü').subarray(0, 2), 'f is not UTF-8 text'],
   ])('refuses what it would have to replace (%#)', (bytes, message) => {
     expect(() => decodeText(bytes, 'f')).toThrow(message);
   });
 
-  it('keeps a fence inside a block scalar', () => {
-    const text = 'say: |\n  ```\n  dsys up\n  ```\n';
-    expect(decodeText(Buffer.from(`\`\`\`yaml\n${text}\`\`\``), 'f')).toBe(`\n${text}`);
+  it.each(['\r\n', '😀\r', '\r\r\n'])('keeps %j whole at the end of a piece', (end) => {
+    for (let length = 65_532; length <= 65_536; length++) {
+      const text = `${'a'.repeat(length)}${end}b${end}`;
+      const pieces = [...wholeLines(plainPieces(saved(text)), 'f')];
+      expect(pieces.join('')).toBe(text.replace(/\r\n?/g, '\n'));
+      expect(pieces.filter((piece) => !piece.endsWith('\n'))).toEqual([]);
+    }
   });
 });
 

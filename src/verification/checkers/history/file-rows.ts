@@ -8,7 +8,7 @@ import {
   type StrayCharacter,
 } from '../../../foundation/input/characters.ts';
 import { numberOrDigits, parseExactJson } from '../../../foundation/input/exact-json.ts';
-import { lineAt, withLineFeeds } from '../../../foundation/input/plain-text.ts';
+import { lineAt, withLineFeeds } from '../../../foundation/input/lines.ts';
 import { type Malformed, malformed } from './history.ts';
 import { canonical, isList, isMap, type Json, type JsonMap, show } from './json.ts';
 

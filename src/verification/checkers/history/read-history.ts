@@ -1,7 +1,7 @@
 // Detects the format of a history file and reads it. A file that mixes formats is rejected with the
 // line, what was expected there, and what was found.
 
-import { plainText } from '../../../foundation/input/plain-text.ts';
+import { withLineFeeds } from '../../../foundation/input/lines.ts';
 import {
   eachJsonLine,
   ednRows,
@@ -62,7 +62,7 @@ export function readHistory(given: HistoryText, options: ReadingOptions = {}): H
       asHistory('dsys', operationsOfIntervals(eachJsonLine(pieces))),
       eachJsonLine(pieces),
     );
-  const text = plainText(wholeText(given));
+  const text = withLineFeeds(wholeText(given).replace(/^\uFEFF/, ''));
   const history = isLog(text) ? historyOfLog(text) : historyOfData(text);
   if (history.kind !== 'operations') return history;
   const keys = splitKeys(history.operations, options.isKeyed);
