@@ -172,7 +172,7 @@ export class FaultyTransport implements Transport, TransportEvents {
 
   /**
    * While the frame was delayed, the link may have been cut, or the peer replaced. A new disk that got the
-   * votes for the old one would lead the same term again. No real network does that, because their keys differ.
+   * votes for the old one would lead the same term again. On a real network, its new key prevents that.
    */
   #send({ publicKey, ...sent }: KeyedFrame): void {
     if (this.#linkTo(sent.peer).isCut || publicKey !== this.#keyOf(sent.peer)) return;

@@ -107,7 +107,8 @@ export function mainCommandsHelp({ commands }: Manifest): string {
     const rows = listed.map((each) => (typeof each === 'string' ? summaryRow(each) : each));
     return section(heading, [...table(rows), ...(note === undefined ? [] : [wrapped(note, '  ')])]);
   });
-  const more = `dsys --help --all lists all ${commands.length} commands, and dsys COMMAND --help describes one.`;
+  const count = commands.length;
+  const more = `dsys --help --all lists all ${count} commands, and dsys COMMAND --help describes one.`;
   return page([introduction, firstCommands, ...sections, `${wrapped(more)}\n${locateManual()}`]);
 }
 
