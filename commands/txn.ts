@@ -21,7 +21,7 @@ import { hasPipedInput, readStandardInput } from '../src/ui/cli/cluster/data.ts'
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, fenceFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
-import { hasOwnInput } from '../src/ui/cli/own-input.ts';
+import { hasOwnInput, isStandardInput } from '../src/ui/cli/own-input.ts';
 import { asDsysError, failureText } from '../src/ui/terminal/error-text.ts';
 import { printable } from '../src/ui/terminal/text.ts';
 
@@ -88,16 +88,16 @@ async function readSteps(
 ): Promise<readonly TxnStep[] | null> {
   const steps = stepsOfFlags(flags);
   if (steps.length > 0) {
-    if (file === undefined && !hasOwnInput()) return steps;
-    const source = file === undefined ? 'stdin' : 'a file';
-    const other = file === undefined ? '; if stdin has no steps, add < /dev/null' : '';
-    throw usageError(
-      `${source} and flags cannot be combined`,
-      `give all steps in one of them${other}`,
-    );
+    if (file !== undefined)
+      throw usageError('a file and flags cannot be combined', 'give all steps in one of them');
+    refuseOwnInput('flags');
+    return steps;
   }
-  if (file !== undefined && file !== '-')
-    return parseScript(readGivenFile(file, 'a transaction, or - for stdin'));
+  if (file !== undefined && file !== '-') {
+    const text = readGivenFile(file, 'a transaction, or - for stdin');
+    if (!isStandardInput(file)) refuseOwnInput('a file');
+    return parseScript(text);
+  }
   if (file === '-' || hasPipedInput()) {
     return parseScript(decodeText(await readStandardInput(), 'stdin'));
   }
@@ -105,13 +105,38 @@ async function readSteps(
   return canAsk() ? null : [];
 }
 
+function refuseOwnInput(source: string): void {
+  if (!hasOwnInput()) return;
+  throw usageError(
+    `stdin and ${source} cannot be combined`,
+    'give all steps in one of them; if stdin has no steps, add < /dev/null',
+  );
+}
+
+/** The fields of an HTTP request have no order, so flags have none either. A check always comes first. */
+function refuseUnordered(steps: readonly TxnStep[]): void {
+  const kinds = new Map<string, TxnStep['kind']>();
+  for (const { kind, key } of steps) {
+    if (kind === 'check') continue;
+    const other = kinds.get(key) ?? kind;
+    if (other !== kind)
+      throw usageError(
+        `${other} and ${kind} both name ${JSON.stringify(key)}, so it is not clear which comes first`,
+        advice`keep one of them, or write the steps in their order in a file: ${dsys`txn FILE`}`,
+      );
+    kinds.set(key, kind);
+  }
+}
+
 function stepsOfFlags(flags: TransactionFlags): readonly TxnStep[] {
-  return [
+  const steps = [
     ...(flags.check ?? []).map((pair) => parsePair('check', pair)),
     ...(flags.get ?? []).map((key): TxnStep => ({ kind: 'get', key, value: '' })),
     ...(flags.put ?? []).map((pair) => parsePair('put', pair)),
     ...(flags.del ?? []).map((key): TxnStep => ({ kind: 'del', key, value: '' })),
   ];
+  refuseUnordered(steps);
+  return steps;
 }
 
 async function presentTransaction(

@@ -113,6 +113,29 @@ test.runIf(process.platform === 'linux')('txn with flags refuses only its own in
   expect(await keys('loop')).toBe('loop1\nloop2\nloop3\nloop4\nloop5\nloop6\n');
 });
 
+test.runIf(process.platform === 'linux')('txn FILE and put refuse unused input', async () => {
+  const dsys = `'${process.execPath}' '${fileURLToPath(new URL('../../bin/dsys.js', import.meta.url))}'`;
+  const file = `'${lab.home}/steps'`;
+  const shell = (line: string) => lab.shell(`${line}; true`);
+  await shell(`echo 'incr unused:n' > ${file}`);
+  const txn = `${dsys} txn --timeout 1m`;
+  const put = `${dsys} put --timeout 1m`;
+  expect((await shell(`echo 'check s 9' | ${txn} ${file}`)).stderr).toContain('stdin and a file');
+  expect((await shell(`echo piped | ${put} unused:a b`)).stderr).toContain('two values');
+  expect(await keys('unused:')).toBe('');
+  await shell(`printf '1\\n2\\n' | while read n; do ${txn} ${file}; ${put} unused:$n x; done`);
+  await shell(`${txn} /dev/stdin < ${file}; cat ${file} | ${txn} /dev/stdin`);
+  expect(await keys('unused:')).toBe('unused:1\nunused:2\nunused:n\n');
+  expect((await run('get unused:n')).stdout).toBe('4');
+});
+
+test('txn refuses flags whose order would matter', async () => {
+  for (const flags of ['--del o --put o=2', '--put o=1 --get o', '--del o --get o'])
+    expect((await run(`txn ${flags}`)).stderr).toContain('which comes first');
+  expect((await run('txn --put o=1 --put o=2 --check o=')).code).toBe(0);
+  expect((await run('get o')).stdout).toBe('2');
+});
+
 test('a write at one has no version yet', async () => {
   expect((await run('put fast x -c one')).stdout).toContain('version unmerged one');
   expect(JSON.parse((await run('put fast x -c one --json')).stdout).version.index).toBe(-1);

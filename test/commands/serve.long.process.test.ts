@@ -61,6 +61,7 @@ test.each([
   ['put', { key: 'a', value: '\ud800' }, 400, /half a Unicode/],
   ['del', { key: 'user:*', timeout }, 400, /not a wildcard/],
   ['txn', { del: 'user:*', timeout }, 400, /not a wildcard/],
+  ['txn', { del: 'x', put: 'x=2', timeout }, 400, /which comes first/],
   ['get', { key: '\0' }, 400, /null character/],
   ['kill', { node: 'node1' }, 400, /the fields of kill are: target, /],
   ['isolate', {}, 400, /node is missing.*the fields of isolate are: node, /],

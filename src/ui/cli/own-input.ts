@@ -45,6 +45,11 @@ export function hasOwnInput(): boolean {
   }
 }
 
+/** True for /dev/stdin, and for a file that is also redirected to this command. */
+export function isStandardInput(path: string): boolean {
+  return isSameFile(fstatSync(0), path);
+}
+
 /** The parent process. npx and npm run start dsys through a shell, so then it is the parent of npm. */
 function findCaller(): number {
   const parentOf = (pid: number) =>

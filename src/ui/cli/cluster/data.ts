@@ -22,6 +22,7 @@ import { asDsysError } from '../../terminal/error-text.ts';
 import { printable } from '../../terminal/text.ts';
 import type { ServedRequest } from '../command.ts';
 import type { CommandResult, Output } from '../output.ts';
+import { hasOwnInput } from '../own-input.ts';
 import { openForWriting } from './attached.ts';
 
 export interface DataFlags {
@@ -178,7 +179,11 @@ export function keyNotFound(key: string): DsysError {
  * these the command fails instead of writing an empty value.
  */
 export async function readValue(argument: string | undefined, key: string): Promise<Uint8Array> {
-  if (argument !== undefined && argument !== '-') return new TextEncoder().encode(argument);
+  if (argument !== undefined && argument !== '-') {
+    // In `cat file | dsys put my key`, the quotes around the key are missing.
+    if (hasOwnInput()) throw twoValues(key);
+    return new TextEncoder().encode(argument);
+  }
   if (argument === '-' || hasPipedInput()) {
     const value = await readStandardInput();
     // A command that fails before the pipe prints nothing, and must not empty the value.
@@ -217,6 +222,13 @@ function tooMuchInput(): DsysError {
     'the value on stdin is larger than 1 MiB',
     'store large objects elsewhere, and a reference to them here',
   );
+}
+
+function twoValues(key: string): DsysError {
+  return usageError(`${key} has two values: an argument and stdin`, [
+    advice`to store stdin, use ${dsys`put ${key}`}; `,
+    advice`to store the argument, add < /dev/null`,
+  ]);
 }
 
 function missingValue(key: string): DsysError {
