@@ -92,10 +92,14 @@ export function parseEntry(fields: Fields, line: number): MovedEntry {
   const key = parseText(fields.key, 'key');
   const { expiresAt } = fields;
   const siblings = fields.siblings === undefined ? [] : parseSiblings(fields.siblings);
+  const value = parseValue(fields);
+  const first = siblings[0]?.value ?? value;
+  if (Buffer.compare(first, value) !== 0)
+    throw badField('"siblings" lists all concurrent values, so it must begin with the value');
   return {
     line,
     key,
-    value: parseValue(fields),
+    value,
     ...(expiresAt !== undefined && { expiresAt: parseTime(expiresAt, 'expiresAt') }),
     ...(siblings.length > 1 && { siblings }),
   };

@@ -197,7 +197,7 @@ function fromOwn(source: Line, given: Fields, remarks: Remarks): Fields {
         'if the file is one object that maps keys to values, add --format json',
     );
   if (value !== undefined && hasSavedValue) throw badField('the value is given twice');
-  const encodings = Array.isArray(siblingEncodings) ? siblingEncodings : [];
+  const encodings = Array.isArray(siblingEncodings) ? siblingEncodings : [encoding];
   const toSibling = (each: unknown, at: number) =>
     typeof each === 'string' ? toSavedValue(each, encodings[at] ?? undefined) : (each ?? []);
   return {

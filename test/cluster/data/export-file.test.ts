@@ -41,22 +41,24 @@ const units = [...'\'=+-@"\\,;|\t\r\n\0 \uFEFF\u2028\u00A0nN1é😀{['];
 const words = ['key', 'Value', '\nkey;value\n', '(3 bytes)', '\n```', 'sep=;', '\r\n'];
 const text = fc.string({ unit: fc.constantFrom(...units, ...words), maxLength: 4 });
 const bytes = fc.oneof(text, text, fc.uint8Array()).map((each) => Buffer.from(each));
-const generated = fc.record(
-  {
-    key: text.filter((key) => key !== ''),
-    value: bytes,
-    expiresAt: fc.date({
-      min: new Date('2200-01-01'),
-      max: new Date('2300-01-01'),
-      noInvalidDate: true,
-    }),
-    siblings: fc.array(
-      bytes.map((value) => ({ value, text: null })),
-      { minLength: 2, maxLength: 3 },
-    ),
-  },
-  { requiredKeys: ['key', 'value'] },
-);
+const generated = fc
+  .record(
+    {
+      key: text.filter((key) => key !== ''),
+      value: bytes,
+      expiresAt: fc.date({
+        min: new Date('2200-01-01'),
+        max: new Date('2300-01-01'),
+        noInvalidDate: true,
+      }),
+      siblings: fc.array(
+        bytes.map((value) => ({ value, text: null })),
+        { minLength: 2, maxLength: 3 },
+      ),
+    },
+    { requiredKeys: ['key', 'value'] },
+  )
+  .map((each) => ({ ...each, value: each.siblings?.[0]?.value ?? each.value }));
 
 test.each(exportFormats)(
   'generated entries load back from %s, whatever the name of the file',
@@ -136,4 +138,17 @@ test.each([
   ['is not a regular file', '.', 'csv'],
 ] as const)('a destination is refused with "%s"', (message, name, format) => {
   expect(() => expectExportFile(join(folder, name), format)).toThrow(message);
+});
+
+test('concurrent values must begin with the value, or one of them would be dropped', async () => {
+  const load = async (fields: object) => {
+    const path = join(folder, 'siblings.jsonl');
+    writeFileSync(path, JSON.stringify({ key: 'a', ...fields }));
+    return Readable.from((await openSourceFile(path)).read('')).toArray();
+  };
+  for (const siblings of [['Bob'], ['Bob', 'Cy'], [{ text: 'Bob' }, { text: 'Ann' }]])
+    await expect(load({ value: 'Ann', siblings })).rejects.toThrow('must begin with the value');
+  // Earlier versions of `dsys get --json` printed no `siblingEncodings`.
+  const [old] = await load({ value: '/w==', encoding: 'base64', siblings: ['/w==', 'b'] });
+  expect(old.siblings).toMatchObject([{ value: Buffer.of(255) }, { value: Buffer.from('b') }]);
 });
