@@ -120,8 +120,8 @@ async function readPage(source: Source, { pattern, ...range }: KeyRange): Promis
   const options = { ...range, prefix: pattern.prefix, timeoutMs: deadlineMs };
   for await (const entry of scanVisible(source, options)) {
     const key = bytesOf(entry.key);
-    if (pattern.matches(key) && !isExpired(entry, now) && !isInternal(key))
-      types.set(key, typeOf(entry.value));
+    const exists = entry.siblings !== undefined || !isExpired(entry, now);
+    if (pattern.matches(key) && exists && !isInternal(key)) types.set(key, typeOf(entry.value));
     if (++count === range.limit) return { types, last: entry.key };
     if (performance.now() < sliceEndsAt) continue;
     await setImmediate();

@@ -11,11 +11,12 @@ import type {
   TransactionOptions,
   TransactionValue,
 } from '../database/client/api.ts';
+import { internalPrefix } from '../database/client/validation/reserved-keys.ts';
 import type { Pattern } from '../foundation/wire/key-pattern.ts';
 import type { Collection, Effect } from './collections/collection.ts';
 import { Aborted, RedisError, Unsupported } from './resp.ts';
 import { type EncodedValue, type EncodingOptions, encodeChange } from './storage/changes.ts';
-import { internalPrefix, isInternal } from './storage/effect-log.ts';
+import { isInternal } from './storage/effect-log.ts';
 import { decodeHead, decodeValue, type LogHead } from './storage/encoding.ts';
 import type { LogCache } from './storage/log-cache.ts';
 import {
@@ -29,8 +30,11 @@ import {
 
 /** What the gateway needs of the client library. */
 export interface Store extends Pick<Db, 'get' | 'put' | 'del' | 'scan' | 'watch'> {
-  /** Present only if it treats a value that has expired as missing. */
-  readonly incr?: Db['incr'];
+  /**
+   * Present only if it treats a value that has expired as missing. Returns undefined for a key that needs a
+   * transaction.
+   */
+  readonly incr?: (...args: Parameters<Db['incr']>) => ReturnType<Db['incr']> | undefined;
   transaction<Result>(
     callback: (tx: StoreTransaction) => Promise<Result> | Result,
     options?: TransactionOptions,
@@ -83,13 +87,15 @@ export function isStorable(key: string): boolean {
   }
 }
 
-export type Stored = Pick<TransactionValue, 'value' | 'version' | 'expiresAt'>;
+export type Stored = Pick<TransactionValue, 'value' | 'version' | 'expiresAt' | 'siblings'>;
 
 interface Slot {
   value: Value | null;
   expiresAt: number | null;
   /** True if the key was written, even with the same value as before. */
   isChanged: boolean;
+  /** True if the key has concurrent values, of which `value` is the first. */
+  readonly hasSiblings?: boolean;
 }
 
 /** A large collection as it was read, and the effects that were applied to it since. */
@@ -190,6 +196,16 @@ export class Keyspace {
     return this.#slot(key).value;
   }
 
+  /** Like `get`, for a command that writes the value again, which would drop the key's other values. */
+  getToRewrite(key: string): Value | null {
+    const { value, hasSiblings } = this.#slot(key);
+    if (!hasSiblings) return value;
+    throw new Unsupported(
+      `ERR ${key} has concurrent values, which this command would drop: ` +
+        'read them with dsys get KEY, and replace them with SET or DEL',
+    );
+  }
+
   has(key: string): boolean {
     return this.get(key) !== null;
   }
@@ -213,6 +229,7 @@ export class Keyspace {
    */
   edit<Of extends CollectionType>(key: string, type: Of): Contents[Of] {
     const content = this.read(key, type);
+    this.getToRewrite(key);
     const slot = this.#slot(key);
     if (slot.value === null) this.#watch(key, slot, content);
     slot.value = { type, content };
@@ -229,6 +246,7 @@ export class Keyspace {
 
   /** Replaces the value of a key and keeps its TTL. */
   replace(key: string, type: 'string', content: string): void {
+    this.getToRewrite(key);
     this.set(key, { type, content }, this.expiryOf(key));
   }
 
@@ -319,7 +337,8 @@ export class Keyspace {
   }
 
   #load(key: string): Slot {
-    const stored = this.#inputs.find(key);
+    const found = this.#inputs.find(key);
+    const stored = found && withoutExpiredSibling(found, this.now);
     // Delete an expired key in this transaction. The cluster deletes it only a moment later, and until then
     // `dsys get` would still see the old value.
     if (stored && isExpired(stored, this.now)) return this.#add(key, deleted());
@@ -328,7 +347,12 @@ export class Keyspace {
     const value = head === null ? whole : (this.#inputs.cache?.valueAt(head) ?? null);
     const expiresAt = stored?.expiresAt?.getTime() ?? null;
     if (expiresAt !== null) this.exactTimes.add(expiresAt);
-    const slot = this.#add(key, { value, expiresAt, isChanged: false });
+    const slot = this.#add(key, {
+      value,
+      expiresAt,
+      isChanged: false,
+      hasSiblings: Boolean(stored?.siblings),
+    });
     if (stored === undefined || (head !== null && value === null)) this.missedKeys.add(key);
     if (value === null || typeof value.content === 'string') return slot;
     const origin = head && { head, content: value.content, effects: [] };
@@ -375,6 +399,14 @@ export class BatchAborted extends Error {
 
 function deleted(): Slot {
   return { value: null, expiresAt: null, isChanged: true };
+}
+
+/** A TTL is that of the first value. When it has passed, the concurrent values stay. */
+function withoutExpiredSibling(stored: Stored, now: number): Stored {
+  if (stored.siblings === undefined || !isExpired(stored, now)) return stored;
+  const siblings = stored.siblings.slice(1);
+  const value = siblings[0]?.value ?? null;
+  return { value, version: stored.version, ...(siblings.length > 1 && { siblings }) };
 }
 
 export function isExpired({ expiresAt }: Pick<Stored, 'expiresAt'>, now: number): boolean {

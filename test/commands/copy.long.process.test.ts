@@ -2,7 +2,8 @@
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { Redis } from 'ioredis';
+import { afterAll, beforeAll, expect, onTestFinished, test } from 'vitest';
 import { randomBlock } from '../../src/cluster/ports/port-blocks.ts';
 import { connectOnce, numbers } from '../redis/large-collections.ts';
 import { Lab } from './lab.ts';
@@ -31,6 +32,17 @@ function saveFile(...entries: object[]): string {
   writeFileSync(path, [header, ...entries].map((line) => JSON.stringify(line)).join('\n'));
   return path;
 }
+
+test('the Redis gateway does not drop a concurrent value', async () => {
+  const siblings = [{ text: '1' }, { text: '2' }];
+  await dsys(`copy ${saveFile({ key: 'both', text: '1', siblings })} lab --yes`);
+  const redis = new Redis(lab.basePort + 29);
+  onTestFinished(() => redis.disconnect());
+  await expect(redis.incr('both')).rejects.toThrow('concurrent values');
+  await expect(redis.expire('both', 600)).rejects.toThrow('concurrent values');
+  expect(await dsys('get both --name lab --timeout 2m')).toBe('1\n2\n');
+  await redis.del('both');
+});
 
 test('a dry run gives the counts of the copy, and writes nothing', async () => {
   const entries = ['user1', 'user2', 'other'].map((key) => ({ key, text: 'saved' }));

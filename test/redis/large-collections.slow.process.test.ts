@@ -1,8 +1,8 @@
 // Large collections and large transactions on a real cluster, and the commands of dsys that meet them.
 
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { internalPrefix } from '../../src/database/client/validation/reserved-keys.ts';
 import { startCluster } from '../../src/harness/testing/testing.ts';
-import { internalPrefix } from '../../src/redis/storage/effect-log.ts';
 import { Lab } from '../commands/lab.ts';
 import {
   collectionKeys,

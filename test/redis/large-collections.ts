@@ -2,7 +2,7 @@
 
 import { Redis } from 'ioredis';
 import type { Db } from '../../src/database/client/api.ts';
-import { internalPrefix } from '../../src/redis/storage/effect-log.ts';
+import { internalPrefix } from '../../src/database/client/validation/reserved-keys.ts';
 
 export const patiently = { timeout: 200_000, interval: 100 };
 

@@ -279,14 +279,15 @@ export async function runStep(
       return { key, ...(await tx.get(key)) };
     case 'check': {
       const read = { key, ...(await tx.get(key)) };
-      if ((read.found ? read.text : '') !== value) throw checkFailed(read, value);
+      if (read.siblings || (read.found ? read.text : '') !== value) throw checkFailed(read, value);
       return read;
     }
   }
 }
 
-function checkFailed({ key, text, found }: ScriptRead, expected: string): DsysError {
-  const stored = text === null ? 'a binary value' : JSON.stringify(text);
+function checkFailed({ key, text, found, siblings }: ScriptRead, expected: string): DsysError {
+  const single = text === null ? 'a binary value' : JSON.stringify(text);
+  const stored = siblings ? `${siblings.length} concurrent values` : single;
   const value = found ? stored : 'no value';
   return new DsysError({
     code: 'condition-failed',

@@ -190,6 +190,8 @@ export interface TransactionValue extends JsonReadable {
   readonly version: Version | null;
   /** When the value expires. Absent if it has no TTL. */
   readonly expiresAt?: Date;
+  /** All concurrent values, as from `db.get`. A put replaces all of them. A batch does not list them. */
+  readonly siblings?: NonNullable<ReadResult['siblings']>;
 }
 
 export type BatchOperation =

@@ -100,6 +100,7 @@ import { type FetchPage, readSnapshot, type SnapshotOptions } from './operations
 import { Watch } from './operations/watch.ts';
 import type { ClientPlatform } from './platform/platform.ts';
 import { replicaStateOf } from './replica-text.ts';
+import { checkWritable } from './validation/reserved-keys.ts';
 
 export const writeMs = 2000;
 export const queryMs = 250;
@@ -155,6 +156,7 @@ export class Database implements Db {
   async put(key: string, value: Value, options: PutOptions = {}): Promise<WriteResult> {
     const bytes = checkValue(value);
     const { ifVersion, context } = conditionOf(key, options);
+    checkWritable(key);
     const ttlMs = checkTtl(options);
     const put = { kind: 'put', key, value: bytes, ifVersion, context } as const;
     return this.#write(ttlMs === undefined ? put : { ...put, ttlMs }, options);
@@ -180,6 +182,7 @@ export class Database implements Db {
 
   async incr(key: string, delta = 1, options: IncrementOptions = {}): Promise<IncrementResult> {
     checkKey(key);
+    checkWritable(key);
     checkDelta(delta);
     const result = await this.#requests.run({ kind: 'increment', key, delta }, options, writeMs);
     const { version, acks, via, number } = expectKind(result, 'written');

@@ -19,12 +19,14 @@ import {
 import { aborted, closed } from '../client/dispatch/failures.ts';
 import { RoutingTable } from '../client/dispatch/routing.ts';
 import type { ClientPlatform } from '../client/platform/platform.ts';
+import { reservedKey } from '../client/validation/reserved-keys.ts';
 import { type EtcdAddress, parseEtcdUrl } from './address.ts';
 import { KeyOperations } from './key-operations.ts';
 import { Locks } from './lock-keys.ts';
 import { type EtcdCluster, findMembers } from './members.ts';
 import { type EtcdCall, Servers } from './servers.ts';
 import { Statuses } from './statuses.ts';
+import { isReserved, lockPrefix } from './values.ts';
 import { EtcdWatches } from './watches.ts';
 
 class EtcdEngine implements Engine {
@@ -93,6 +95,7 @@ class EtcdEngine implements Engine {
   async #execute(call: EtcdCall): Promise<Success> {
     expectOperation('etcd', call);
     const { operation } = call;
+    if (keysPutBy(operation).some(isReserved)) throw reservedKey(lockPrefix, 'locks in etcd');
     switch (operation.kind) {
       case 'get':
         return this.#keys.get(call, operation);
@@ -168,4 +171,11 @@ export function openEtcd(
 export async function connectToEtcd(url: string, options: EtcdOptions): Promise<Database> {
   const address = parseEtcdUrl(url);
   return openEtcd(address, await findMembers(address), options);
+}
+
+function keysPutBy(operation: EtcdCall['operation']): readonly string[] {
+  if (operation.kind === 'put' || operation.kind === 'increment') return [operation.key];
+  if (operation.kind !== 'transact') return [];
+  const writes = operation.parts.flatMap(({ part }) => part.writes);
+  return writes.filter(({ value }) => value !== null).map(({ key }) => key);
 }

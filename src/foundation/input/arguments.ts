@@ -1,7 +1,7 @@
 // Checks arguments that may come from untyped JavaScript. A wrong type causes an error that names the
 // argument. So does an option that is unknown, null or empty, or else the call would run without it.
 
-import { inspect } from 'node:util';
+import { inspect, types } from 'node:util';
 import { didYouMean } from '../did-you-mean.ts';
 import { argumentError, DsysError } from '../errors.ts';
 
@@ -24,9 +24,13 @@ export const aString = typeCheck('a string', (value) => typeof value === 'string
 export const aStringOrEmpty: Check = (...given) => aString(...given);
 export const aNumber = typeCheck('a number', (value) => typeof value === 'number');
 export const aBoolean = typeCheck('true or false', (value) => typeof value === 'boolean');
-export const aFunction = typeCheck('a function', (value) => typeof value === 'function');
+/** Calling a generator function does not run its body. */
+export const aFunction = typeCheck(
+  'a function',
+  (value) => typeof value === 'function' && !types.isGeneratorFunction(value),
+);
 export const anArray = typeCheck('an array', Array.isArray);
-export const anObject = typeCheck('an object', isObject);
+export const anObject = typeCheck('an object', hasFields);
 export const milliseconds = typeCheck(
   'a number of milliseconds',
   (value) => typeof value === 'number',
@@ -34,6 +38,19 @@ export const milliseconds = typeCheck(
 
 export function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === 'object' && value !== null && !Array.isArray(value);
+}
+
+/**
+ * A promise, a Map or a Date keeps its content out of its fields, so it would look like an empty object.
+ * Avoids prototypes, because instances of classes and objects of other realms have their own.
+ */
+function hasFields(value: unknown): value is Readonly<Record<string, unknown>> {
+  if (!isObject(value) || typeof value.then === 'function') return false;
+  return tagOf(value) === 'Object' || Object.keys(value).length > 0;
+}
+
+function tagOf(value: unknown): string {
+  return Object.prototype.toString.call(value).slice('[object '.length, -1);
 }
 
 export function optional(check: Check): Check {
@@ -62,7 +79,7 @@ export function optionsOf<Options>(checks: OptionChecks<Options>): OptionsCheck 
   const known = new Map<string, Check>(Object.entries(checks));
   const names = [...known.keys()];
   const checkAll = optional((options, name, owner) => {
-    if (!isObject(options)) throw wrongArgument(`${owner}: ${name}`, 'an object', options);
+    if (!hasFields(options)) throw wrongArgument(`${owner}: ${name}`, 'an object', options);
     for (const option of Object.keys(options)) {
       const check = known.get(option);
       if (check === undefined)
@@ -112,6 +129,9 @@ export function wrongArgument(name: string, expected: string, found: unknown): D
 /** An object is shown without its content, which may be a password or a secret key. */
 function shown(value: unknown): string {
   if (Array.isArray(value)) return 'an array';
-  if (value instanceof Date) return 'a Date';
-  return isObject(value) ? 'an object' : inspect(value, { maxStringLength: 32 });
+  if (types.isGeneratorFunction(value)) return 'a generator function';
+  if (!isObject(value)) return inspect(value, { maxStringLength: 32 });
+  if (typeof value.then === 'function') return 'a promise; await it first';
+  const tag = tagOf(value);
+  return tag === 'Object' ? 'an object' : `${/^[AEIO]/.test(tag) ? 'an' : 'a'} ${tag}`;
 }

@@ -26,7 +26,7 @@ function rename(space: Keyspace, from: string, to: string, mayReplace: boolean):
   const value = space.get(from);
   if (value === null) throw noSuchKey();
   if (from === to || (!mayReplace && space.has(to))) return false;
-  space.set(to, value, space.expiryOf(from));
+  space.set(to, space.getToRewrite(from), space.expiryOf(from));
   return space.delete(from);
 }
 
@@ -50,6 +50,7 @@ function copy(space: Keyspace, from: string, to: string, options: Options): numb
   if (from === to) throw new RedisError('ERR source and destination objects are the same');
   const value = space.get(from);
   if (value === null || (!mayReplace && space.has(to))) return 0;
+  space.getToRewrite(from);
   space.set(to, copyOf(value), space.expiryOf(from));
   return 1;
 }
@@ -140,7 +141,7 @@ function expire(name: string, unit: TimeUnit): Command {
     const at = timeOf(time, unit, space, name);
     if (!space.has(key) || !mayChange(space.expiryOf(key) ?? Infinity, at)) return 0;
     assertTtl(at - space.now, name);
-    space.set(key, space.get(key), at);
+    space.set(key, space.getToRewrite(key), at);
     return 1;
   });
 }
@@ -229,7 +230,7 @@ export const keyCommands: Commands = {
   pexpiretime: expiryIn('PXAT'),
   persist: writes(2, (space, [key]) => {
     if (space.expiryOf(key) === null) return 0;
-    space.set(key, space.get(key));
+    space.set(key, space.getToRewrite(key));
     return 1;
   }),
 };

@@ -110,6 +110,7 @@ function assign(space: Keyspace, key: string, wanted: Assignment, command: strin
   const holds =
     condition === undefined ||
     (condition === 'IFEQ' ? before === expected : space.has(key) === (condition === 'XX'));
+  if (holds && condition === 'IFEQ') space.getToRewrite(key);
   if (holds) space.set(key, stringValue(text), at);
   if (isGet) return before;
   return holds ? ok : null;
@@ -146,7 +147,7 @@ const getex = writes(-2, (space, [key, ...words]) => {
   const text = space.find(key, 'string');
   if (text === null || expiry === null) return text;
   const at = expiresAtOf(expiry, space, 'getex');
-  if (at !== space.expiryOf(key)) space.set(key, stringValue(text), at);
+  if (at !== space.expiryOf(key)) space.set(key, space.getToRewrite(key), at);
   return text;
 });
 

@@ -9,12 +9,11 @@
 
 import { randomBytes } from 'node:crypto';
 import type { Db, Entry, ScanOptions } from '../../database/client/api.ts';
+import { internalPrefix } from '../../database/client/validation/reserved-keys.ts';
 import type { Effect } from '../collections/collection.ts';
 import type { LogHead } from './encoding.ts';
 import { latin1, pack, unpack } from './packing.ts';
 
-/** Redis clients neither see nor reach these keys. */
-export const internalPrefix = '~dsys-redis/';
 export const registrationPrefix = `${internalPrefix}logs/`;
 /** Sorts after all internal keys, which are ASCII. */
 const afterInternalKeys = `${internalPrefix}\x7f`;

@@ -5,15 +5,10 @@
 // registration key, which the deletion empties first, so only one of the two can commit.
 
 import type { Db } from '../../database/client/api.ts';
+import { internalPrefix } from '../../database/client/validation/reserved-keys.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { Store as GatewayStore } from '../keyspace.ts';
-import {
-  internalPrefix,
-  logOfKey,
-  registrationKey,
-  registrationPrefix,
-  segmentKey,
-} from './effect-log.ts';
+import { logOfKey, registrationKey, registrationPrefix, segmentKey } from './effect-log.ts';
 import { decodeHead } from './encoding.ts';
 import { bulkTimeoutMs as timeoutMs } from './log-cache.ts';
 

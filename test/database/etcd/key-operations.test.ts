@@ -80,3 +80,12 @@ test.each(['one', 'quorum'] as const)(
     ]);
   },
 );
+
+test('a key among the locks cannot be written, because scans would leave it out', async () => {
+  const { db } = await startFakes(1);
+  const key = '_dsys/locks/a';
+  const refusal = { outcome: 'failed', message: expect.stringContaining('reserved') };
+  await expect(db.put(key, '1')).rejects.toMatchObject(refusal);
+  await expect(db.incr(key)).rejects.toMatchObject(refusal);
+  await expect(db.batch([{ put: key, value: '1' }])).rejects.toMatchObject(refusal);
+});

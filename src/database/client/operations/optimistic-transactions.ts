@@ -4,6 +4,7 @@
 // callback runs again, with new values of all keys that it read before.
 
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { types } from 'node:util';
 import { type GroupId, logIndex } from '../../../core/model/ids.ts';
 import type {
   AbortCause,
@@ -35,6 +36,7 @@ import {
   type ResultOf,
 } from '../dispatch/requests.ts';
 import { withJson } from '../json-values.ts';
+import { checkWritable } from '../validation/reserved-keys.ts';
 import { Attempt, expectedVersion, type Snapshot, versionOf } from './transaction-attempt.ts';
 import { budgetMs, fenced, Retries } from './transaction-retries.ts';
 
@@ -172,6 +174,7 @@ export class OptimisticTransactions {
 
   async #send(content: Content, { leftMs, options }: Retries): Promise<ResultOf<'transacted'>> {
     checkSize(content);
+    for (const { key, value } of content.writes) if (value !== null) checkWritable(key);
     const partitions = await this.#requests.partitions(leftMs);
     const parts = partsOf(content, options, (key) => groupOfKey(key, partitions));
     const [anchor] = parts;
@@ -189,6 +192,8 @@ async function settle<Result>(
 ): Promise<Ended<Result>> {
   try {
     const value = await callback(attempt);
+    if (types.isGeneratorObject(value))
+      throw invalid('transaction: the callback returned a generator; use an async function');
     if (attempt.needsFinish) await attempt.finish();
     return { value };
   } catch (error) {

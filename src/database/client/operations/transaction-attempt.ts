@@ -2,7 +2,7 @@
 // reads. It also follows the calls that the callback has not awaited, so that the transaction never commits
 // without a write that one of them leads to.
 
-import { type LogIndex, logIndex } from '../../../core/model/ids.ts';
+import { type LogIndex, logIndex, logOrigin } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
 import {
   type ExactExpiry,
@@ -49,7 +49,7 @@ interface AttemptOptions {
   readonly leftMs: () => number;
 }
 
-type Read = Omit<ReadValue, 'key'>;
+type Read = Omit<ReadValue, 'key'> & { readonly siblings?: readonly Uint8Array[] };
 
 const encoder = new TextEncoder();
 const wholeNumber = /^-?\d+$/;
@@ -61,6 +61,11 @@ function bytesOf(write: TransactionWrite | undefined): number {
 /** 0 when the key does not exist, even if it was deleted. */
 export function versionOf({ value, version }: Read): LogIndex {
   return logIndex(value === null ? 0 : (version?.index ?? 0));
+}
+
+/** True unless the last write went through the log, which leaves no siblings. */
+function isMerged({ value, version }: Read): boolean {
+  return value !== null && version !== null && version.vector[logOrigin] !== version.index;
 }
 
 /** The version that a write requires its key to have, or null if the write is unconditional. */
@@ -85,7 +90,7 @@ export class Attempt implements OpenTransaction {
    */
   failure: DsysError | null = null;
   readonly #options: AttemptOptions;
-  readonly #seen: ReadonlyMap<string, Read>;
+  readonly #seen: Map<string, Read>;
   /** By key. Concurrent reads of a key share one request. */
   readonly #reads = new Map<string, Promise<Read>>();
   readonly #versions = new Map<string, TransactionRead>();
@@ -137,13 +142,16 @@ export class Attempt implements OpenTransaction {
       let read = await (own === undefined ? this.#read(key) : this.#pending(own));
       const sum = own === undefined ? this.#firstSums.get(key) : undefined;
       if (sum !== undefined) read = await this.#pending(sum);
-      const { value, version } = read;
+      const { value, version, siblings = [] } = read;
       const found = value !== null;
       return withJson(key, {
         found,
         ...ownValue(value),
         version: found ? version : null,
         ...expiryOf(read),
+        ...(siblings.length > 0 && {
+          siblings: [value, ...siblings].map((each) => withJson(key, ownValue(each))),
+        }),
       });
     } catch (error) {
       if (this.failure === null) await this.#holdBack(error);
@@ -183,6 +191,7 @@ export class Attempt implements OpenTransaction {
       this.#checkCall('incr', [key, delta], options);
       checkDelta(delta);
       const read = this.#writes.has(key) ? null : await this.#read(key);
+      if (read?.siblings?.length) throw severalValues(key);
       // During the read, an earlier increment of this key may have finished, or a later call replaced it.
       const isReplaced = read !== null && this.#replaced.has(key);
       const { value } = (isReplaced ? this.#firstSums : this.#writes).get(key) ??
@@ -321,10 +330,14 @@ export class Attempt implements OpenTransaction {
   }
 
   async #fetch(key: string): Promise<Read> {
-    const read = this.#seen.get(key) ?? (await this.#ask(key));
-    this.#versions.set(key, { key, version: versionOf(read) });
+    const seen = this.#seen.get(key);
+    const read = seen === undefined || isMerged(seen) ? await this.#ask(key) : seen;
+    // The snapshot lacks siblings. Without any, its value is preferred, because it fits the other keys.
+    const used = seen === undefined || read.siblings?.length ? read : seen;
+    if (seen !== undefined && versionOf(used) !== versionOf(seen)) this.#seen.delete(key);
+    this.#versions.set(key, { key, version: versionOf(used) });
     this.#count(key);
-    return read;
+    return used;
   }
 
   /** Enforces the size limits early. The full check runs only once the cheap counters exceed a limit. */
@@ -374,6 +387,15 @@ function wrongVersion(key: string, expected: LogIndex, found: LogIndex): DsysErr
     code: 'condition-failed',
     message: `transaction: ifVersion ${expected} does not match: ${key} ${state}`,
     hint: 'nothing was changed: read the key again and decide with its new version',
+    details: { key },
+  });
+}
+
+function severalValues(key: string): DsysError {
+  return new DsysError({
+    code: 'not-a-number',
+    message: `incr: ${key} has concurrent values, and the sum would replace all of them`,
+    hint: 'nothing was changed: read them, and put one whole number',
     details: { key },
   });
 }

@@ -185,7 +185,7 @@ export function checkTxCall(method: TxMethod, args: readonly unknown[], options:
   const owner = `tx.${method}`;
   for (const [at, [name, check]] of Object.entries(txSignatures[method]).entries())
     check(args[at], name, owner);
-  if (options === null) anObject(options, 'options', owner);
+  if (options === null || isObject(options)) anObject(options, 'options', owner);
   if (isObject(options)) checkStepOptions(options, txOptions[method], owner);
 }
 

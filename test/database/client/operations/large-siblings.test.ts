@@ -1,6 +1,7 @@
 // Tests keys whose concurrent values reach their size limit. Keys that begin with `s` keep siblings.
 
 import { expect, it } from 'vitest';
+import { runScript } from '../../../../src/cluster/data/txn.ts';
 import { nodeId, tick } from '../../../../src/core/model/ids.ts';
 import type { Db } from '../../../../src/database/client/api.ts';
 import type { Fault } from '../../../../src/foundation/faults/fault.ts';
@@ -38,6 +39,27 @@ it('refuses a write at quorum whose context lacks a value, and takes it after a 
       expect((await db.get('s')).text).toBe('merged');
     },
     { ticks: 200, partitions: 1 },
+  ));
+
+it('shows a transaction all values, also when it runs again, and does not add to one of them', () =>
+  inCluster(
+    async (db, { open, sleep }) => {
+      const other = open();
+      await db.put('s', '1');
+      const seen: (number | undefined)[] = [];
+      await db.transaction(async (tx) => {
+        seen.push((await tx.get('s')).siblings?.length);
+        if (seen.length === 1) await other.put('s', '2', { consistency: 'one', context: {} });
+        while ((await other.get('s')).siblings === undefined) await sleep(50);
+        tx.put('copy', 'v');
+      });
+      expect(seen).toEqual([undefined, 2]);
+      await expect(db.transaction((tx) => tx.incr('s'))).rejects.toThrow('concurrent values');
+      const check = { kind: 'check', key: 's', value: '2' } as const;
+      await expect(runScript(db, [check], {})).rejects.toThrow('has 2 concurrent values');
+      expect((await db.get('s')).siblings?.length).toBe(2);
+    },
+    { ticks: 400, partitions: 1 },
   ));
 
 it('reads and moves all values that replicas have accepted independently', () => {

@@ -1,9 +1,10 @@
 // What a program in plain JavaScript is told when it gets an argument wrong, or an operation fails.
 
 import { Readable } from 'node:stream';
+import { runInNewContext } from 'node:vm';
 import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
 import { expectNode } from '../../../../src/cluster/faults/target.ts';
-import type { Db } from '../../../../src/database/client/api.ts';
+import type { Db, Transaction } from '../../../../src/database/client/api.ts';
 import { connect } from '../../../../src/database/client/connect.ts';
 import { withDefaultLevel } from '../../../../src/database/client/default-consistency.ts';
 import { recordedDb } from '../../../../src/database/client/recording-client.ts';
@@ -12,6 +13,7 @@ import { checkedDb } from '../../../../src/database/client/validation/checked-cl
 import { DsysError } from '../../../../src/foundation/errors.ts';
 import { parseDelay } from '../../../../src/harness/testing/parameters.ts';
 import { startCluster } from '../../../../src/harness/testing/testing.ts';
+import { newName, registrationKey, segmentKey } from '../../../../src/redis/storage/effect-log.ts';
 import { type FakeCluster, startCluster as startFakeCluster } from '../fake-cluster.ts';
 import { refused } from '../responses.ts';
 import { inCluster } from '../simulated.ts';
@@ -44,6 +46,10 @@ describe('an argument of the wrong type', () => {
     ["get, check, put or del, not 'delete'", (db) => db.batch([any({ delete: 'k' })])],
     ['batch: version must be a number, not undefined', (db) => db.batch([any({ check: 'k' })])],
     ['transaction: callback must be a function', (db) => db.transaction(any([]))],
+    ['not a promise', (db) => db.put('k', 'v', any(Promise.resolve({ ifVersion: 0 })))],
+    ['not a Map', (db) => db.del('k', any(new Map([['ifVersion', 0]])))],
+    ['context must be an object', (db) => db.put('k', 'v', { context: any(new Map()) })],
+    ['a generator', (db) => db.transaction(async function* () {})],
     ['lock: waitMs must be', (db) => db.lock('l', any({ waitMs: '1s' }))],
     ['scan: prefix must be a string', async (db) => db.scan(any({ prefix: 1 }))],
   ])('is named, and not recorded: %s', async (message, call) => {
@@ -61,7 +67,7 @@ describe('an argument of the wrong type', () => {
       "connect: options must be an object, not 'lab'",
     );
     const url = new URL('etcd://user:secret@127.0.0.1:1');
-    await expect(connect(any({ url }))).rejects.toThrow(/url must be a string, not an object$/);
+    await expect(connect(any({ url }))).rejects.toThrow(/url must be a string, not a URL$/);
     await expect(startCluster(any({ nodes: '5' }))).rejects.toThrow('nodes must be a number');
     expect(() => parseDelay('soon', 'slow')).toThrow('slow: delay must be');
     expect([parseDelay('100ms', 'slow'), parseDelay(0, 'slow')]).toEqual([100, 0]);
@@ -70,6 +76,47 @@ describe('an argument of the wrong type', () => {
     );
   });
 });
+
+it('a transaction takes options only from fields, and does not run a generator', () =>
+  inCluster(async (raw) => {
+    const db = checkedDb(raw);
+    const refusal = { code: 'invalid-argument', outcome: 'failed' };
+    function* steps(tx: Transaction) {
+      yield tx.put('k', 'v');
+    }
+    await expect(db.transaction((tx) => steps(tx))).rejects.toMatchObject(refusal);
+    for (const options of [any(Promise.resolve({ ifVersion: 1 })), any(new Map())]) {
+      await expect(db.transaction((tx) => tx.put('k', 'v', options))).rejects.toMatchObject(
+        refusal,
+      );
+      await expect(db.transaction((tx) => tx.del('k', options))).rejects.toMatchObject(refusal);
+    }
+    class Guard {
+      ifVersion = 1;
+    }
+    const failed = { code: 'condition-failed' };
+    for (const options of [new Guard(), runInNewContext('({ ifVersion: 1 })')]) {
+      await expect(db.put('k', 'v', options)).rejects.toMatchObject(failed);
+      await expect(db.transaction((tx) => tx.del('k', options))).rejects.toMatchObject(failed);
+    }
+  }));
+
+it('a key that a snapshot would leave out cannot be written', () =>
+  inCluster(async (db) => {
+    for (const key of ['~dsys-redis/mine', '~dsys-redis/logs/mine']) {
+      await expect(db.put(key, '1')).rejects.toThrow('reserved');
+      await expect(db.incr(key)).rejects.toThrow('reserved');
+      await expect(db.batch([{ put: key, value: '1' }])).rejects.toThrow('reserved');
+      await expect(db.transaction((tx) => tx.incr(key))).rejects.toThrow('reserved');
+      await db.del(key);
+    }
+    for (const key of [
+      registrationKey(newName()),
+      segmentKey(newName(), newName()),
+      '_dsys/locks/a',
+    ])
+      await db.put(key, '1');
+  }));
 
 describe('an unknown option', () => {
   it('is refused with a suggestion', async () => {
