@@ -9,7 +9,7 @@ export default class Lock extends DsysCommand<typeof Lock> {
   static override summary = 'hold a lock, for a command or until Ctrl-C';
   static override description =
     'The command gets DSYS_LOCK_NAME and DSYS_LOCK_TOKEN. If the lock is lost or dsys is killed, it ' +
-    'is stopped with everything that it has started. ' +
+    'is stopped with its descendants, but not with a daemon or other process whose parent has exited. ' +
     'Without a terminal, as under nohup, both ignore SIGHUP. ' +
     'Pass --fence "$DSYS_LOCK_NAME:$DSYS_LOCK_TOKEN" to all reads and writes: they are refused ' +
     'once a later holder has used the key.';

@@ -1,5 +1,5 @@
-// Runs a program while this process holds a lock. The program and everything that it has started end when
-// the lock is lost, and when this process ends, even by SIGKILL.
+// Runs a program while this process holds a lock. The program and its descendants end when the lock is lost,
+// and when this process ends, even by SIGKILL. A process whose parent has exited is no longer a descendant.
 
 import { isatty } from 'node:tty';
 import type { Lock } from '../../database/client/api.ts';
