@@ -32,7 +32,7 @@ interface FaultyTransportOptions {
   readonly lossy?: LossyFrames;
 }
 
-/** A frame, and the key that its receiver had when it was sent. */
+/** A frame, and the key that its receiver had when it was sent, unless that was not known yet. */
 type KeyedFrame = SentFrame & { readonly publicKey: string | undefined };
 
 export class FaultyTransport implements Transport, TransportEvents {
@@ -175,8 +175,8 @@ export class FaultyTransport implements Transport, TransportEvents {
    * votes for the old one would lead the same term again. On a real network, its new key prevents that.
    */
   #send({ publicKey, ...sent }: KeyedFrame): void {
-    if (this.#linkTo(sent.peer).isCut || publicKey !== this.#keyOf(sent.peer)) return;
-    this.#options.inner.sendToPeer(sent);
+    const isReplaced = publicKey !== undefined && publicKey !== this.#keyOf(sent.peer);
+    if (!isReplaced && !this.#linkTo(sent.peer).isCut) this.#options.inner.sendToPeer(sent);
   }
 
   #keyOf(peer: NodeId): string | undefined {
