@@ -75,7 +75,7 @@ export function doubleOf(word: string, complaint = notAFloat): number {
 
 /** Like `%.17g` in C. */
 export function formatDouble(number: number, digits = 17): string {
-  if (Number.isNaN(number)) return hasSignBit(number) ? '-nan' : 'nan';
+  if (Number.isNaN(number)) return 'nan';
   if (number < 0 || Object.is(number, -0)) return `-${formatDouble(-number, digits)}`;
   if (number === Infinity) return 'inf';
   if (Number.isSafeInteger(number) && number < 10 ** digits) return String(number);
@@ -88,12 +88,6 @@ export function formatDouble(number: number, digits = 17): string {
   if (exponent >= -4 && exponent < digits) return withPoint(figures, digits - 1 - exponent);
   const size = String(Math.abs(exponent)).padStart(2, '0');
   return `${withPoint(figures, digits - 1)}e${exponent < 0 ? '-' : '+'}${size}`;
-}
-
-function hasSignBit(number: number): boolean {
-  const bytes = new DataView(new ArrayBuffer(8));
-  bytes.setFloat64(0, number);
-  return bytes.getInt8(0) < 0;
 }
 
 export function doubleReply(number: number | undefined): Reply {

@@ -64,13 +64,6 @@ export function listOf(items: readonly LuaValue[]): LuaTable {
   return new Map(items.map((item, at) => [at + 1, item]));
 }
 
-/** V8 drops the sign of NaN in an array that has only had numbers, so this one is first filled with null. */
-export function valuesOf(length: number, valueAt: (at: number) => LuaValue): LuaValue[] {
-  const values = new Array<LuaValue>(length).fill(null);
-  for (let at = 0; at < length; at++) values[at] = valueAt(at);
-  return values;
-}
-
 /** The items of a Lua array, from index 1 to the first nil. */
 export function itemsOf(table: LuaValue | undefined): LuaValue[] {
   const items: LuaValue[] = [];
@@ -385,7 +378,7 @@ export class Machine {
       if (type === 'lightuserdata') return jsonNull;
       return type === 'nil' ? null : { type };
     };
-    return valuesOf(c.lua_gettop(state) - first + 1, (at) => valueAt(first + at));
+    return Array.from({ length: c.lua_gettop(state) - first + 1 }, (_, at) => valueAt(first + at));
   }
 }
 

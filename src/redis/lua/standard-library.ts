@@ -3,7 +3,7 @@
 
 import { castToInt, formatLong, intMax, readUnsignedLong } from './c-numbers.ts';
 import { libraryOf } from './conversions.ts';
-import { type Correction, LuaError, type LuaTable, type Stack, valuesOf } from './machine.ts';
+import { type Correction, LuaError, type LuaTable, type Stack } from './machine.ts';
 
 /** Converts the arguments at these indexes to a C `int`, or all arguments if no index is given. */
 function withInts(...indexes: number[]): Correction {
@@ -77,23 +77,7 @@ const tonumber: Correction = (stack) => {
 /** The C library of WebAssembly leaves the exponent of infinity and NaN undefined. */
 const frexp: Correction = (stack) => {
   const number = stack.number(0);
-  return number === null || Number.isFinite(number)
-    ? null
-    : valuesOf(2, (at) => (at === 0 ? number : 0));
-};
-
-/** Outside its domain, such a function returns a positive NaN in glibc, and a negative one here. */
-function withDomain(least: number, most: number): Correction {
-  return (stack) => {
-    const number = stack.number(0) ?? least;
-    return number < least || number > most ? [Number.NaN] : null;
-  };
-}
-
-/** Here, such a function drops the sign of NaN. */
-const keepsNaN: Correction = (stack) => {
-  const number = stack.number(0);
-  return Number.isNaN(number) ? valuesOf(1, () => number) : null;
+  return number === null || Number.isFinite(number) ? null : [number, 0];
 };
 
 export const corrections: Readonly<Record<string, Correction>> = {
@@ -101,13 +85,8 @@ export const corrections: Readonly<Record<string, Correction>> = {
   '_G.select': withInts(0),
   '_G.tonumber': tonumber,
   '_G.unpack': withInts(1, 2),
-  'math.acos': withDomain(-1, 1),
-  'math.asin': withDomain(-1, 1),
-  'math.cosh': keepsNaN,
   'math.frexp': frexp,
   'math.ldexp': withInts(1),
-  'math.log10': withDomain(0, Infinity),
-  'math.sinh': keepsNaN,
   'string.byte': withPositions(1, 2),
   'string.char': withInts(),
   'string.find': withPositions(2),

@@ -53,7 +53,7 @@ const numeral = joined(
     digits('0123456789', 22),
     joined(digits('0123456789', 4), words('. .5 e3 E-2 .25e+10 e e400')),
     joined(words('0x 0X'), digits('0123456789abcDEF', 18), fc.constantFrom('', '', '.8', 'p3')),
-    words('inf Infinity INF .5 1e-400 1x 0x 0X 0xg 0x. 0x.p1 0x1p 0x0x 00x nan NAN nan('),
+    words('inf Infinity INF .5 1e-400 1x 0x 0X 0xg 0x. 0x.p1 0x1p 0x0x 00x'),
   ),
   fc.constantFrom('', '', '', ' '),
 ).map((text) => `'${text}'`);
@@ -74,10 +74,8 @@ const generators: Readonly<Record<string, fc.Arbitrary<string>>> = {
     { weight: 3, arbitrary: numeral },
     { weight: 1, arbitrary: words('(0/0) nil true') },
   ),
-  real: fc.oneof(
-    { weight: 30, arbitrary: realNumber.map(toLiteral) },
-    { weight: 1, arbitrary: words('(0/0) (-(0/0))') },
-  ),
+  // The bytes and the sign of NaN depend on the processor.
+  real: realNumber.map(toLiteral),
   // As a key or a score, -0 is the same as 0, and may lose its sign.
   key: realNumber.map((number) => toLiteral(number + 0)),
   // Its lower 32 bits are small, because some functions repeat their work that often.
@@ -125,7 +123,6 @@ const calls = [
   ...['+', '-', '*', '/', '%', '..', '<'].map((operator) => `$real ${operator} $real`),
   ...`
     $numeral + 0
-    math.abs($numeral), string.rep('a', 0 * $numeral)
     tonumber($any), tonumber($numeral), tostring($any)
     tonumber('$digits', $base), tonumber('0x')
     tonumber($real, $base)
@@ -225,7 +222,7 @@ async function findDifferences(template: string, isSame: (a: string, b: string) 
   const readLines = async (port: number) => {
     const reply = await evaluate(port, source);
     expect(reply).toMatch(/^\$/);
-    return reply.split('\n').slice(1);
+    return reply.replaceAll('-nan', 'nan').split('\n').slice(1);
   };
   const expected = await readLines(ports.redis);
   const actual = await readLines(ports.dsys);

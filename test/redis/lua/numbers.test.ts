@@ -15,8 +15,6 @@ test.each([
   ["tonumber('1977420dc00', 16)", '1750000000000'],
   ["tonumber('0x')", 'nil'],
   ["pcall(function() return '0x' + 1 end)", 'false'],
-  ["tonumber(' -nan')", '-nan'],
-  ['math.acos(2)', 'nan'],
   ["string.sub('abc', 2, 2^40)", 'bc'],
   ["string.rep('a', 2^32 + 2)", 'aa'],
   ["select(2^32 + 2, 'a', 'b')", 'b'],
