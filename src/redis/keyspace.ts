@@ -30,11 +30,8 @@ import {
 
 /** What the gateway needs of the client library. */
 export interface Store extends Pick<Db, 'get' | 'put' | 'del' | 'scan' | 'watch'> {
-  /**
-   * Present only if it treats a value that has expired as missing. Returns undefined for a key that needs a
-   * transaction.
-   */
-  readonly incr?: (...args: Parameters<Db['incr']>) => ReturnType<Db['incr']> | undefined;
+  /** Present only if it treats a value that has expired as missing. */
+  readonly incr?: Db['incr'];
   transaction<Result>(
     callback: (tx: StoreTransaction) => Promise<Result> | Result,
     options?: TransactionOptions,

@@ -3,7 +3,6 @@
 
 import { basename, dirname } from 'node:path';
 import { parseArgs } from 'node:util';
-import { policyOf } from '../core/model/control-row.ts';
 import { nodeId } from '../core/model/ids.ts';
 import { limits } from '../core/model/limits.ts';
 import { openClientWithFacts } from '../database/client/open-client.ts';
@@ -12,7 +11,6 @@ import { FaultPlayer } from '../database/node/fault-player.ts';
 import { lossesIn } from '../database/node/loss-counter.ts';
 import { gatewayClient } from '../foundation/faults/losses.ts';
 import { followJumps } from '../foundation/home/clock-file.ts';
-import { clusterPaths, readClusterFile } from '../foundation/home/home.ts';
 import { admits } from '../foundation/home/other-users.ts';
 import { mapUncaughtErrors } from '../foundation/stack-traces.ts';
 import { GatewayFaults } from './faults.ts';
@@ -34,7 +32,7 @@ const cluster = { cluster: basename(home), home: dirname(home), name: gatewayCli
 const { db, kind } = await openClientWithFacts(cluster);
 const etcdLimits = { ...storageLimits, sharedKeysMax: limits.smallTransactionKeysMax };
 /** Has no `incr`, which on etcd would add to a value that has expired but is not deleted yet. */
-const store: Store = {
+const etcdStore: Store = {
   get: db.get.bind(db),
   put: db.put.bind(db),
   del: db.del.bind(db),
@@ -42,11 +40,7 @@ const store: Store = {
   watch: db.watch.bind(db),
   transaction: db.transaction.bind(db),
 };
-const { conflicts = {} } = readClusterFile(clusterPaths(cluster.cluster, cluster.home)).birth;
-/** Only a transaction sees concurrent values, which an increment would replace. */
-const incr: Store['incr'] = (key, delta, options) =>
-  policyOf(conflicts, key) === 'siblings' ? undefined : db.incr(key, delta, options);
-const gateway = kind === 'etcd' ? new Gateway(store, etcdLimits) : new Gateway({ ...store, incr });
+const gateway = kind === 'etcd' ? new Gateway(etcdStore, etcdLimits) : new Gateway(db);
 const server = new RedisServer(gateway, new GatewayFaults(node, lossesIn(home)), (socket) =>
   admits({ root: home }, socket),
 );

@@ -35,7 +35,7 @@ const failed = (seed: string, failure: Failure): RunReport => {
 
 /** The plans of these seeds do not really fail, because the failures are invented. */
 function explain(...reports: readonly RunReport[]): Promise<readonly ExplainedFailure[]> {
-  const request = requestOf({ seed: '1', nodes: 3, ticks: 20, shrink: 2, out });
+  const request = requestOf({ seed: '1', nodes: 3, duration: 200, shrink: 2, out });
   return explainFailures(reports, request, standardOutput({ json: true, quiet: true }));
 }
 

@@ -168,7 +168,7 @@ export class Writes {
   }
 
   #siblingRule({ replica: { machine }, operation }: WriteRequest): { keepsUnseen?: true } | null {
-    if (operation.kind === 'increment' || operation.context === null) return null;
+    if (operation.kind !== 'increment' && operation.context === null) return null;
     const policy = machine.kind === 'data' && machine.partition.resolver.policyOf(operation.key);
     return policy === 'siblings' && this.#supports('mergedExpiry') ? { keepsUnseen: true } : null;
   }
@@ -221,7 +221,7 @@ function isLocked({ call, replica, operation }: WriteRequest): boolean {
 const refusals = {
   'condition-failed': (version: Version | null) =>
     `the condition does not match: the key has version ${version?.index ?? 0}`,
-  'not-a-number': () => 'the value is not a whole number',
+  'not-a-number': () => 'the value is not a whole number, or the key has several values',
   fenced: () => fencedMessage,
 } as const;
 

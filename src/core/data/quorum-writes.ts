@@ -86,7 +86,9 @@ function decideIncrement(question: WriteQuestion, delta: number): WriteDecision 
   const { current } = question;
   const before = current === null || current.value === null ? 0 : parseDecimal(current.value);
   const number = before === null ? Number.NaN : before + delta;
-  if (!Number.isSafeInteger(delta) || !Number.isSafeInteger(number)) {
+  const dropsValues =
+    question.keepsUnseen && current?.siblings?.some(({ value }) => value !== null);
+  if (dropsValues || !Number.isSafeInteger(delta) || !Number.isSafeInteger(number)) {
     return refused('not-a-number', liveVersion(current));
   }
   return written({ question, value: formatDecimal(number), context: emptyVector, number });

@@ -23,8 +23,8 @@ export interface WriteCommand {
   /** Only for writes that have a fence or expire. */
   readonly options?: WriteOptions;
   /**
-   * Set for a write with a context to a key with the policy `siblings`, from the feature level `mergedExpiry`
-   * on. The write is refused if the key has a value that its writer has not seen.
+   * Set for an increment or a write with a context to a key with the policy `siblings`, from the feature
+   * level `mergedExpiry` on. The write is refused if it would replace a value that it has not seen.
    */
   readonly keepsUnseen?: boolean;
 }

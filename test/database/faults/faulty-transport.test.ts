@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest';
 import type { NetworkEffect } from '../../../src/foundation/faults/kinds.ts';
+import { memberOf } from '../../core/node/world.ts';
 import { NetworkWorld, node1, node2, node3 } from './test-network.ts';
 
 const oneToTwo = { from: [node1], to: [node2], oneWay: true };
@@ -97,16 +98,16 @@ test('a slow link holds a limited amount of data', () => {
   expect(world.seen.node1).toContain('over-credit');
 });
 
-test.each([
+test.each<NetworkEffect>([
   { kind: 'slow', ...oneToTwo, delayMs: 100, jitterMs: 0 },
   { kind: 'reorder', ...oneToTwo, share: 1, windowMs: 100 },
 ])('a frame that $kind delays does not reach the replacement of its receiver', (effect) => {
   const world = new NetworkWorld();
   world.change(effect);
   world.send(node1, 1);
-  world.one.setMembers([{ node: node2, publicKey: 'new' }]);
+  world.one.setMembers([{ ...memberOf(node2, 'new'), publicKey: 'new' }]);
   world.send(node1, 2);
-  world.one.setMembers([{ node: node2, publicKey: 'new' }]);
+  world.one.setMembers([{ ...memberOf(node2, 'new'), publicKey: 'new' }]);
   world.timer.advance(100);
   expect(world.seen.node2).toEqual([2]);
 });

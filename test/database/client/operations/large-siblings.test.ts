@@ -55,9 +55,12 @@ it('shows a transaction all values, also when it runs again, and does not add to
       });
       expect(seen).toEqual([undefined, 2]);
       await expect(db.transaction((tx) => tx.incr('s'))).rejects.toThrow('concurrent values');
+      await expect(db.incr('s')).rejects.toMatchObject({ code: 'not-a-number', outcome: 'failed' });
       const check = { kind: 'check', key: 's', value: '2' } as const;
       await expect(runScript(db, [check], {})).rejects.toThrow('has 2 concurrent values');
       expect((await db.get('s')).siblings?.length).toBe(2);
+      await db.put('s', '3');
+      expect((await db.incr('s')).value).toBe(4);
     },
     { ticks: 400, partitions: 1 },
   ));
