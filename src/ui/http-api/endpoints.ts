@@ -40,28 +40,29 @@ const changes = [
 export const streams = ['watch', 'logs', 'lock', 'elect'];
 
 /**
- * Arguments that the HTTP API does not accept. A caller with the token may control one cluster, but must not
- * reach files, programs, other clusters or the terminal.
+ * A caller with the token may control one cluster, but must not reach files, programs, other clusters or the
+ * terminal. So a new flag is not offered until it is listed here.
  */
+const allowedFlags = [
+  'after after-bytes allow-negative allow-other-users allow-unwritten bandwidth base-port before',
+  'behind bug canary candidate check clients conflicts connections consensus consistency',
+  'containing context dead-node-timeout del direction dry-run duration engine exit-code faults',
+  'fence follow for force from get half-open how if-version initial isolation jitter key keyed',
+  'keys kind label leaders levels limit lose lose-unsynced memory mermaid model nodes one-way op',
+  'operation partitions port prefix put rate redis replicas replication reset seed settle signal',
+  'slice stop tail target timeout times ttl value-bytes verbose via view wait wait-healthy',
+  'window yes zones',
+].flatMap((line) => line.split(' '));
 const withheldArguments = ['file', 'command'];
-const withheldFlags = [
-  'name',
-  'all',
-  'json',
-  'quiet',
-  'config',
-  'html',
-  'svg',
-  'foreground',
-  'watch',
-  'http',
-];
 
 export function readEndpoints(): ReadonlyMap<string, Endpoint> {
   const endpoints = readManifest()
     .commands.filter(({ id }) => reads.includes(id) || changes.includes(id))
     .map(({ id: verb, summary, args, flags }) => {
-      const fields = [...kept(args, withheldArguments), ...kept(flags, withheldFlags)];
+      const fields = [
+        ...named(args).filter(({ name }) => !withheldArguments.includes(name)),
+        ...named(flags).filter(({ name }) => allowedFlags.includes(name)),
+      ];
       return {
         verb,
         summary,
@@ -72,9 +73,8 @@ export function readEndpoints(): ReadonlyMap<string, Endpoint> {
   return new Map(endpoints.map((endpoint) => [endpoint.verb, endpoint]));
 }
 
-function kept(fields: Record<string, Field>, withheld: readonly string[]): readonly Field[] {
-  const named = Object.entries(fields).map(([name, field]) => ({ ...field, name }));
-  return named.filter(({ name, hidden }) => !hidden && !withheld.includes(name));
+function named(fields: Record<string, Field>): readonly Field[] {
+  return Object.entries(fields).map(([name, field]) => ({ ...field, name }));
 }
 
 /** The value of `put` is required here, because it cannot come from a prompt. */

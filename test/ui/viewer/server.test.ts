@@ -156,6 +156,7 @@ describe('commands', () => {
       ['txn', 'package.json'],
       ['check', 'package.json'],
       ['check', '--html', 'a.html'],
+      ['check', '--artifacts', 'directory'],
       ['check', '--artifacts', 'a'],
       ['workload', 'set', '--artifacts=a'],
       ['up', '--config', 'a.yaml'],
