@@ -1,11 +1,11 @@
-// A new flag of a command is offered over HTTP by default, so this test keeps out those that name files.
+// Tests which fields the HTTP API offers.
 
 import { expect, test } from 'vitest';
 import { readEndpoints } from '../../../src/ui/http-api/endpoints.ts';
 
 const endpoints = [...readEndpoints().values()];
 
-test('no field names a file or a program, except the one that the page refuses', () => {
+test('no field names a file or a program', () => {
   const suspects = endpoints.flatMap(({ verb, fields }) =>
     fields
       .filter(({ name, helpValue }) =>
@@ -13,7 +13,7 @@ test('no field names a file or a program, except the one that the page refuses',
       )
       .map(({ name }) => `${verb} ${name}`),
   );
-  expect(suspects).toEqual(['check artifacts', 'workload artifacts']);
+  expect(suspects).toEqual([]);
 });
 
 test('no argument has the name of a flag', () => {

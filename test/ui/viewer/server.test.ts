@@ -156,7 +156,6 @@ describe('commands', () => {
       ['txn', 'package.json'],
       ['check', 'package.json'],
       ['check', '--html', 'a.html'],
-      ['check', '--artifacts', 'directory'],
       ['check', '--artifacts', 'a'],
       ['workload', 'set', '--artifacts=a'],
       ['up', '--config', 'a.yaml'],
