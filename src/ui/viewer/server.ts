@@ -237,10 +237,8 @@ function parseCommand(words: unknown, { socket }: IncomingMessage): CommandLine 
   const [verb = '', ...rest] = words;
   const endpoint = readEndpoints().get(verb);
   if (endpoint === undefined) throw refused(`the page cannot run ${JSON.stringify(verb)}`);
-  const fields = fieldsOfWords(endpoint, rest);
-  const line = commandLineOf(endpoint, fields);
-  if (line.isStream || 'artifacts' in fields)
-    throw refused(`the page cannot run ${verb} in this way`);
+  const line = commandLineOf(endpoint, fieldsOfWords(endpoint, rest));
+  if (line.isStream) throw refused(`the page cannot run ${verb} in this way`);
   return endpoint.isRead ? { ...line, callerGone: callerGone(socket) } : line;
 }
 

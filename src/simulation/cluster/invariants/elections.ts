@@ -212,6 +212,8 @@ export class UndisruptedLeader implements Invariant {
       case 'append':
       case 'heartbeat':
       case 'install-snapshot':
+        // A late copy from an earlier term of the same leader is rejected (Raft paper, section 5.1).
+        if (message.term < (machine.node?.replica(group)?.raft.term ?? 0)) return;
         listener.heard.set(group, { leader: from, at: listener.ticks });
         return;
       case 'request-vote':

@@ -131,7 +131,7 @@ describe('a leader without responses of a majority steps down (thesis, §6.2)', 
 });
 
 describe('a live leader is not disrupted (thesis, §4.2.3)', () => {
-  const raft: { leader: NodeId | null } = { leader: node2 };
+  const raft: { leader: NodeId | null } = { leader: node2, term: 3 };
   const node = { replica: () => ({ raft }) } as unknown as Node;
   const voter = machine(node1, { node });
   const from = (peer: NodeId, message: RaftMessage): Input => {
@@ -167,6 +167,12 @@ describe('a live leader is not disrupted (thesis, §4.2.3)', () => {
     // A message that was on its way when the leader died.
     grants({ kind: 'peer-down', peer: node2 }, from(node2, heartbeat(3)));
     expect(() => grants({ kind: 'peer-down', peer: node3 })).toThrow('node1 would vote');
+  });
+
+  test('only a message of the current term shows that the leader is alive', () => {
+    const timeout = { kind: 'tick', ticks: limits.electionTicksMin, wallMs: 0 } as const;
+    grants(timeout, from(node2, heartbeat(2)));
+    expect(() => grants(timeout, from(node2, heartbeat(3)))).toThrow('node1 would vote');
   });
 
   test('the response to a request that came before there was a leader is allowed', () => {
