@@ -56,9 +56,9 @@ export default class Txn extends DsysCommand<typeof Txn> {
   ];
 
   async execute({ args, flags, output, served }: Input<typeof Txn>): Promise<CommandResult> {
-    const steps: readonly TxnStep[] | null = served
-      ? stepsOfFlags(flags)
-      : await readSteps(args.file, flags);
+    const given = stepsOfFlags(flags);
+    refuseUnordered(given, this.argv);
+    const steps = served ? given : await readSteps(args.file, given);
     if (steps === null) return askSteps(flags, output);
     if (steps.length > 0) return presentTransaction(flags, steps, output, served?.cluster);
     throw usageError(
@@ -84,9 +84,8 @@ const conversationMs = 60 * 60 * 1000;
 /** Reads the steps from the flags, a file or stdin. Returns null if they must be asked for interactively. */
 async function readSteps(
   file: string | undefined,
-  flags: TransactionFlags,
+  steps: readonly TxnStep[],
 ): Promise<readonly TxnStep[] | null> {
-  const steps = stepsOfFlags(flags);
   if (steps.length > 0) {
     if (file !== undefined)
       throw usageError('a file and flags cannot be combined', 'give all steps in one of them');
@@ -113,11 +112,13 @@ function refuseOwnInput(source: string): void {
   );
 }
 
-/** The fields of an HTTP request have no order, so flags have none either. A check always comes first. */
-function refuseUnordered(steps: readonly TxnStep[]): void {
+/** Flags run by their kinds: check, get, put, del. So `--put a=1 --get a` would return the old value. */
+function refuseUnordered(steps: readonly TxnStep[], words: readonly string[]): void {
+  const firstWrite = words.findIndex((word) => /^--(put|del)\b/.test(word));
+  const readsFirst = words.findLastIndex((word) => /^--get\b/.test(word)) < firstWrite;
   const kinds = new Map<string, TxnStep['kind']>();
   for (const { kind, key } of steps) {
-    if (kind === 'check') continue;
+    if (kind === 'check' || (kind === 'get' && readsFirst)) continue;
     const other = kinds.get(key) ?? kind;
     if (other !== kind)
       throw usageError(
@@ -129,14 +130,12 @@ function refuseUnordered(steps: readonly TxnStep[]): void {
 }
 
 function stepsOfFlags(flags: TransactionFlags): readonly TxnStep[] {
-  const steps = [
+  return [
     ...(flags.check ?? []).map((pair) => parsePair('check', pair)),
     ...(flags.get ?? []).map((key): TxnStep => ({ kind: 'get', key, value: '' })),
     ...(flags.put ?? []).map((pair) => parsePair('put', pair)),
     ...(flags.del ?? []).map((key): TxnStep => ({ kind: 'del', key, value: '' })),
   ];
-  refuseUnordered(steps);
-  return steps;
 }
 
 async function presentTransaction(

@@ -133,7 +133,10 @@ test('txn refuses flags whose order would matter', async () => {
   for (const flags of ['--del o --put o=2', '--put o=1 --get o', '--del o --get o'])
     expect((await run(`txn ${flags}`)).stderr).toContain('which comes first');
   expect((await run('txn --put o=1 --put o=2 --check o=')).code).toBe(0);
-  expect((await run('get o')).stdout).toBe('2');
+  expect(JSON.parse((await run('txn --get o --put o=3 --json')).stdout).reads).toMatchObject([
+    { value: '2' },
+  ]);
+  expect((await run('get o')).stdout).toBe('3');
 });
 
 test('a write at one has no version yet', async () => {

@@ -131,7 +131,7 @@ describe('a leader without responses of a majority steps down (thesis, §6.2)', 
 });
 
 describe('a live leader is not disrupted (thesis, §4.2.3)', () => {
-  const raft: { leader: NodeId | null } = { leader: node2, term: 3 };
+  const raft: { leader: NodeId | null; term: number } = { leader: node2, term: 3 };
   const node = { replica: () => ({ raft }) } as unknown as Node;
   const voter = machine(node1, { node });
   const from = (peer: NodeId, message: RaftMessage): Input => {
