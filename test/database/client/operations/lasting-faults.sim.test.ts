@@ -48,7 +48,7 @@ describe('a watch of a partition whose only copy moves', () => {
   it('outlasts the move while other keys change', () =>
     inCluster(async (db, { sleep }) => {
       await sleep(6000);
-      const watch = db.watch({ key: 'k' });
+      const watch = db.watch({ prefix: 'k' });
       await watch.ready;
       await db.put('other', 'x');
       await sleep(3000);
