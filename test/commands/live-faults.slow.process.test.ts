@@ -17,7 +17,7 @@ afterAll(() => lab.close());
 async function recover(): Promise<void> {
   expect((await lab.run(['heal'])).code).toBe(0);
   await lab.run(['start', 'all']);
-  expect((await lab.run(['wait', '--duration', 'converged', '--timeout', '3m'])).code).toBe(0);
+  expect((await lab.run(['wait', '--for', 'converged', '--timeout', '3m'])).code).toBe(0);
 }
 
 const patiently = { timeout: 120_000, interval: 50 };
@@ -46,7 +46,7 @@ describe('a partition', () => {
     expect(status.stdout).toContain('isolated');
     const healed = await lab.json(['heal']);
     expect(healed.json.at('ended', 0, 'kind')).toBe('partition');
-    await lab.run(['wait', '--duration', 'converged', '--timeout', '3m']);
+    await lab.run(['wait', '--for', 'converged', '--timeout', '3m']);
     const reads = await Promise.all(
       ['node1', 'node2', 'node3'].map((node) =>
         lab.run(['get', 'truth', '--via', node, '--consistency', 'one']),

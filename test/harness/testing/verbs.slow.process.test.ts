@@ -238,3 +238,20 @@ describe('cleanup', () => {
     });
   });
 });
+
+test('faults are listed, and cleanup rejects if a response was never lost', async () => {
+  await cluster.split('node1');
+  const lost = await cluster.loseResponse({ key: 'a' });
+  await cluster.clients('slow', 'node2', { times: 2 });
+  await cluster.clients('slow', 'node3', { times: 3 });
+  expect((await shownStatus()).faults).toMatchObject([
+    { kind: 'partition' },
+    { kind: 'lose' },
+    { first: 2 },
+    { first: 3 },
+  ]);
+  await cluster.heal();
+  await cluster.loseResponse({ key: 'a' });
+  expect(lost.count).toBe(0);
+  await expect(cluster.cleanup(long)).rejects.toThrow('no operation has matched');
+});
