@@ -4,11 +4,11 @@
 import { type Cluster, openCluster } from '../src/cluster/cluster.ts';
 import { nameOf, withMachineTime } from '../src/cluster/data/entry.ts';
 import { jsonFields } from '../src/cluster/data/json-fields.ts';
+import { scanUserEntries } from '../src/cluster/data/user-entries.ts';
 import type { Db, Entry, ReadResult, ScanOptions } from '../src/database/client/api.ts';
 import { advice, dsys } from '../src/foundation/errors.ts';
 import { readJump } from '../src/foundation/home/clock-file.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import { scanVisible } from '../src/redis/storage/effect-log.ts';
 import { type DataFlags, runOperation } from '../src/ui/cli/cluster/data.ts';
 import { DsysCommand, Flags, type Input, type ServedRequest } from '../src/ui/cli/command.ts';
 import { dataFlags, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
@@ -90,7 +90,7 @@ async function scanAll(cluster: Cluster, flags: ScanFlags, onEntry: (entry: Entr
   };
   const { aheadMs } = readJump(cluster.paths.root);
   const scan = async (db: Db, options: ScanOptions) => {
-    for await (const entry of scanVisible(db, { ...options, ...range }))
+    for await (const entry of scanUserEntries(db, { ...options, ...range }))
       onEntry(withMachineTime(entry, aheadMs));
   };
   const { durationMs } = await runOperation(flags, scan, cluster);

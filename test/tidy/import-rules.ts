@@ -89,6 +89,22 @@ function checkHarness(file: SourceFile, { specifier }: Import): string | null {
     : null;
 }
 
+/** The simulated Redis service runs the gateway on a store of its own, and reports lost keys. */
+const redisFormatUsers = [
+  'src/cluster/data/user-entries.ts',
+  'src/simulation/programs/execution/services/redis-data.ts',
+];
+
+export const redisFormat: Rule = (tree) => eachImport(tree, checkRedisFormat, 'redis-format');
+
+function checkRedisFormat(file: SourceFile, { specifier }: Import): string | null {
+  const layer = layerOf(file.path);
+  if (layer === null || layer === 'src/redis' || redisFormatUsers.includes(file.path)) return null;
+  return targetOf(file, specifier)?.startsWith('src/redis/storage/')
+    ? 'only the Redis gateway knows its stored format: use src/cluster/data/user-entries.ts'
+    : null;
+}
+
 /** Relative imports must name an existing file with its extension. */
 export const importsResolve: Rule = (tree) =>
   eachImport(

@@ -60,6 +60,18 @@ const proofs: Readonly<Record<RuleName, Proof>> = {
       { 'src/ui/a.ts': "import { a } from '../simulation/a.ts';" },
     ],
   },
+  'only one file outside the Redis gateway imports its stored format': {
+    breaks: [
+      { 'src/cluster/data/a.ts': "import { a } from '../../redis/storage/a.ts';" },
+      { 'commands/a.ts': "import type { A } from '../src/redis/storage/a.ts';" },
+    ],
+    passes: [
+      { 'src/cluster/data/user-entries.ts': "import { a } from '../../redis/storage/a.ts';" },
+      { 'src/redis/a.ts': "import { a } from './storage/a.ts';" },
+      { 'src/cluster/a.ts': "import { a } from '../redis/a.ts';" },
+      { 'test/a.ts': "import { a } from '../src/redis/storage/a.ts';" },
+    ],
+  },
   'a relative import names an existing file with its extension': {
     breaks: [
       { 'src/errors.ts': "import { a } from './gone.ts';" },

@@ -8,6 +8,7 @@ import {
   noBarrels,
   nodePrefix,
   realHarness,
+  redisFormat,
 } from './import-rules.ts';
 import { corePurity } from './purity-rules.ts';
 import { fileSize, functionSize, lineLength, parameterCount, shortRun } from './size-rules.ts';
@@ -38,6 +39,7 @@ export const rules = {
   'a layer imports only the layers before it, and core imports nothing else': layerOrder,
   'a folder of an ordered layer imports only the folders before it': folderOrder,
   'the harness imports the simulator only for simulations': realHarness,
+  'only one file outside the Redis gateway imports its stored format': redisFormat,
   'a relative import names an existing file with its extension': importsResolve,
   'imports of Node modules have the prefix node:': nodePrefix,
   'there are no re-exports': noBarrels,

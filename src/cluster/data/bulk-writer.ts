@@ -9,8 +9,6 @@ import { can } from '../../database/client/capabilities.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { groupOfKey } from '../../foundation/wire/key-hash.ts';
-import { isInternal, registrationPrefix } from '../../redis/storage/effect-log.ts';
-import { decodeHead } from '../../redis/storage/encoding.ts';
 import { assertNotInterrupted, type WaitProgress, waitUntil } from '../wait-until.ts';
 import {
   checkEntry,
@@ -22,6 +20,7 @@ import {
   type StoreRules,
 } from './entry.ts';
 import type { Remarks } from './remarks.ts';
+import { isUserKey, writeInOrder } from './user-entries.ts';
 
 /** A transaction of etcd can have 128 operations. */
 export const batchKeysMax = 100;
@@ -54,21 +53,8 @@ export async function writeEntries(
   writing: Writing,
 ): Promise<number> {
   const writer = new Writer(destination, writing);
-  const registrations: MovedEntry[] = [];
   try {
-    for await (const entry of entries) {
-      assertNotInterrupted(writing);
-      // The source may have changed since it was checked.
-      checkEntry(entry, destination);
-      // Before writing the head of a large Redis collection, finish all queued writes. The parts of a
-      // collection must be written in the order in which they were exported (redis/storage/export.ts).
-      if (decodeHead(entry.value) !== null) await writer.flush();
-      if (entry.key.startsWith(registrationPrefix)) registrations.push(entry);
-      else await writer.add(entry);
-    }
-    await writer.flush();
-    for (const entry of registrations) await writer.add(entry);
-    await writer.flush();
+    await writeInOrder(entries, writer);
     return writer.written;
   } catch (cause) {
     await writer.stop(cause);
@@ -128,6 +114,9 @@ class Writer {
 
   /** Queues an entry. Rejects if an earlier write has failed. */
   async add(entry: MovedEntry): Promise<void> {
+    assertNotInterrupted(this.#writing);
+    // The source may have changed since it was checked.
+    checkEntry(entry, this.#to);
     const bytes = Buffer.byteLength(entry.key) + entry.value.length;
     if (entry.siblings || bytes > batchBytesMax || !can(this.#to.kind, 'transactions'))
       return this.#start([entry]);
@@ -167,7 +156,7 @@ class Writer {
     if (this.#failure !== null) return;
     const { remarks, progress, keys: total } = this.#writing;
     const live = entries.filter((entry) => remarks.admit(entry, this.#to));
-    const keys = live.filter(({ key }) => !isInternal(key)).length;
+    const keys = live.filter(({ key }) => isUserKey(key)).length;
     const [first] = live;
     try {
       if (live.length > 1) await this.#to.db.batch(live.map(putOf), { timeoutMs });

@@ -4,7 +4,6 @@
 import type { Db } from '../../database/client/api.ts';
 import type { WriteCheck } from '../../database/etcd/write-check.ts';
 import { DsysError } from '../../foundation/errors.ts';
-import { isInternal } from '../../redis/storage/effect-log.ts';
 import {
   batchKeysMax,
   type Destination,
@@ -13,6 +12,7 @@ import {
   type Writing,
 } from './bulk-writer.ts';
 import { checkEntry, type MovedEntry, type NamedKey } from './entry.ts';
+import { isUserKey } from './user-entries.ts';
 
 export interface Counts {
   readonly keys: number;
@@ -47,7 +47,7 @@ export async function checkEntries(
     const batch = waiting.splice(0);
     if (check && batch.length > 0)
       await sendOrSplit(batch, (part) => check.checkPermission(part.map(({ key }) => key)));
-    const visible = batch.filter(({ key }) => !isInternal(key));
+    const visible = batch.filter(({ key }) => isUserKey(key));
     keys += visible.length;
     progress.begin(`checking the keys: ${keys}`);
     if (overwritten === null) return;

@@ -2,8 +2,7 @@
 
 import type { Db, ScanOptions } from '../../database/client/api.ts';
 import { DsysError } from '../../foundation/errors.ts';
-import { scanVisible } from '../../redis/storage/effect-log.ts';
-import { collectAllLogs } from '../../redis/storage/garbage.ts';
+import { deleteUnusedParts, scanUserEntries } from './user-entries.ts';
 
 /** Concurrent deletes: far fewer than a node accepts, but enough to share disk writes. */
 const deletesMax = 500;
@@ -28,7 +27,7 @@ export async function deleteKeys(
     await Promise.all(deletes);
   };
   try {
-    for await (const { key } of scanVisible(db, { ...options, prefix }))
+    for await (const { key } of scanUserEntries(db, { ...options, prefix }))
       if (found.push(key) === deletesMax) await deleteFound();
     await deleteFound();
     return deleted;
@@ -42,6 +41,6 @@ export async function deleteKeys(
 /** Also deletes what the Redis gateway has stored for itself. */
 export async function deleteAllKeys(db: Pick<Db, 'scan' | 'del' | 'transaction'>): Promise<number> {
   const count = await deleteKeys(db);
-  await collectAllLogs(db);
+  await deleteUnusedParts(db);
   return count;
 }

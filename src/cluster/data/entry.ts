@@ -18,8 +18,8 @@ import { readJump } from '../../foundation/home/clock-file.ts';
 import type { ClusterConfig } from '../../foundation/home/settings.ts';
 import { shortened } from '../../foundation/phrases.ts';
 import { wallMs } from '../../foundation/real-time.ts';
-import type { ExportedEntry } from '../../redis/storage/export.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
+import type { ExportedEntry } from './user-entries.ts';
 
 export interface MovedEntry extends Pick<Entry, 'key' | 'value' | 'expiresAt'> {
   readonly siblings?: readonly Pick<ReadResult, 'value' | 'text'>[];

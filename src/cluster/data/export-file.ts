@@ -6,8 +6,6 @@ import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { argumentError, usageError } from '../../foundation/errors.ts';
-import { isInternal } from '../../redis/storage/effect-log.ts';
-import { decodeHead } from '../../redis/storage/encoding.ts';
 import { LineFile } from '../processes/line-file.ts';
 import type { WaitProgress } from '../wait-until.ts';
 import { hasExpired, type MovedEntry, nameOf } from './entry.ts';
@@ -17,6 +15,7 @@ import { type ExportFormat, exportFormats, type Format, formatOfName } from './f
 import { jsonFields } from './json-fields.ts';
 import { type DataWarning, Remarks } from './remarks.ts';
 import { extraColumns, formatRow, toCells } from './table-cells.ts';
+import { isLargeCollection, isUserKey } from './user-entries.ts';
 
 interface ExportFile {
   /** `-` is stdout. */
@@ -102,9 +101,9 @@ class Records {
     const file = new LineFile(this.#path);
     try {
       for await (const entry of entries) {
-        if (isInternal(entry.key)) continue;
+        if (!isUserKey(entry.key)) continue;
         if (hasExpired(entry)) this.remarks.add('expired', nameOf(entry));
-        else if (decodeHead(entry.value) !== null) this.remarks.add('collections', nameOf(entry));
+        else if (isLargeCollection(entry)) this.remarks.add('collections', nameOf(entry));
         else {
           file.write(JSON.stringify(this.#toRecord(entry)));
           if (++this.keys % 1000 === 0) progress.begin(`reading the keys: ${this.keys}`);

@@ -16,14 +16,12 @@ import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { readJump } from '../../foundation/home/clock-file.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import { groupOfKey, hashText } from '../../foundation/wire/key-hash.ts';
-import { decodeSegment, isInternal, segmentKey } from '../../redis/storage/effect-log.ts';
-import { decodeHead } from '../../redis/storage/encoding.ts';
-import { type ExportedEntry, exportCollection } from '../../redis/storage/export.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
 import { readEvents } from '../events.ts';
 import { expectNode } from '../faults/target.ts';
 import { isOutdated } from '../membership/pending-moves.ts';
 import { liveProcess } from '../processes/node-process.ts';
+import { type ExportedEntry, exportRescued } from './user-entries.ts';
 
 /** Where the keys of a rescue come from, and what is known to be missing. */
 export interface RescueReport extends RescueGaps {
@@ -190,17 +188,8 @@ async function* exportAll(
   for await (const batch of batches)
     for (const stored of batch) {
       const { key, value } = stored;
-      if (isInternal(key)) continue;
       const entry = { key, value, text: textOf(value), ...optionalReadFields(key, stored) };
-      const head = decodeHead(value);
-      if (head === null) {
-        yield entry;
-        continue;
-      }
-      const entries = await exportCollection(entry, head, (name) => {
-        const segment = read(segmentKey(head.log, name));
-        return segment ? decodeSegment(name, segment) : undefined;
-      });
+      const entries = await exportRescued(entry, read);
       if (entries === null) onLostCollection(key);
       else yield* entries;
     }

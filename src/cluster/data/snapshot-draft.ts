@@ -3,13 +3,12 @@
 
 import { createReadStream } from 'node:fs';
 import { join } from 'node:path';
-import { isInternal } from '../../redis/storage/effect-log.ts';
-import type { ExportedEntry } from '../../redis/storage/export.ts';
 import { LineFile } from '../processes/line-file.ts';
 import { checkEntry, type StoreRules } from './entry.ts';
 import { formatEntry } from './entry-lines.ts';
 import { FileDraft } from './file-draft.ts';
 import { Remarks } from './remarks.ts';
+import { type ExportedEntry, isUserKey } from './user-entries.ts';
 
 export class SnapshotDraft extends FileDraft {
   remarks = new Remarks();
@@ -26,7 +25,7 @@ export class SnapshotDraft extends FileDraft {
         checkEntry(entry, rules);
         if (!this.remarks.admit(entry, rules)) continue;
         file.write(formatEntry(entry));
-        if (!isInternal(entry.key)) this.keys += 1;
+        if (isUserKey(entry.key)) this.keys += 1;
       }
     } finally {
       file.close();

@@ -13,7 +13,6 @@ import {
   settingNames,
 } from '../../foundation/home/settings.ts';
 import { isObject } from '../../foundation/input/arguments.ts';
-import { isInternal } from '../../redis/storage/effect-log.ts';
 import { checkEntry, findSiblingLoss, type MovedEntry, rulesOfSettings } from './entry.ts';
 import {
   badLine,
@@ -27,6 +26,7 @@ import {
 } from './entry-lines.ts';
 import type { DataWarning } from './remarks.ts';
 import { visitUnique } from './repeated-keys.ts';
+import { isUserKey } from './user-entries.ts';
 
 /** The version of the file format. Increase it when the meaning of the lines changes. */
 const format = 1;
@@ -65,7 +65,7 @@ export async function validateSnapshot(path: string, { isCopy = false } = {}): P
   const rules = rulesOfSettings(header.settings);
   let count = 0;
   const visit = (entry: MovedEntry): void => {
-    if (!isInternal(entry.key)) count += 1;
+    if (isUserKey(entry.key)) count += 1;
     if (isCopy) return;
     checkEntry(entry, rules);
     if (findSiblingLoss(entry, rules) === 'siblings')

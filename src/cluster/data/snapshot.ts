@@ -8,7 +8,6 @@ import { advice, argumentError, DsysError, dsys } from '../../foundation/errors.
 import { snapshotDirectory, snapshotExtension, snapshotNames } from '../../foundation/home/home.ts';
 import type { ClusterConfig } from '../../foundation/home/settings.ts';
 import { wallMs } from '../../foundation/real-time.ts';
-import type { ExportedEntry } from '../../redis/storage/export.ts';
 import type { Cluster } from '../cluster.ts';
 import { adviceWithoutFlags, withDiagnosis } from '../faults/cluster-facts.ts';
 import { onMachineTime, rulesOfSettings } from './entry.ts';
@@ -18,6 +17,7 @@ import { type RescueReport, rescueEntries, selectSurvivors } from './rescue.ts';
 import { SnapshotDraft } from './snapshot-draft.ts';
 import { formatHeader, type Header, readHeader } from './snapshot-file.ts';
 import { type ClusterReading, readSourceCluster } from './source-cluster.ts';
+import type { ExportedEntry } from './user-entries.ts';
 
 export interface Snapshot {
   readonly name: string;

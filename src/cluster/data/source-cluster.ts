@@ -9,16 +9,16 @@ import { scanLog } from '../../database/storage/recovery.ts';
 import { isSystemError } from '../../foundation/atomic-files.ts';
 import { advice, DsysError } from '../../foundation/errors.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
-import { type ExportedEntry, exportEntries } from '../../redis/storage/export.ts';
-import { bulkTimeoutMs as timeoutMs } from '../../redis/storage/log-cache.ts';
 import type { Cluster } from '../cluster.ts';
 import { kindOf } from '../cluster.ts';
 import { repairAdvice } from '../faults/cluster-facts.ts';
 import { isRunning, liveProcess } from '../processes/node-process.ts';
 import { waitUntil } from '../wait-until.ts';
+import { timeoutMs } from './bulk-writer.ts';
 import { onMachineTime } from './entry.ts';
 import type { Loss } from './formats.ts';
 import { type DataWarning, Remarks, refuseLosses } from './remarks.ts';
+import { type ExportedEntry, exportEntries } from './user-entries.ts';
 
 export interface ClusterReading {
   /** True if the entries are a state that the cluster had at one instant. */

@@ -3,9 +3,6 @@
 
 import { advice, argumentError, DsysError } from '../../foundation/errors.ts';
 import { plainPieces, textPieces, wholeLines } from '../../foundation/input/text-file.ts';
-import { isInternal } from '../../redis/storage/effect-log.ts';
-import { decodeHead } from '../../redis/storage/encoding.ts';
-import { exportSaved } from '../../redis/storage/export.ts';
 import { yieldToEventLoop } from '../wait-until.ts';
 import { type MovedEntry, nameOf } from './entry.ts';
 import { badLine } from './entry-lines.ts';
@@ -14,6 +11,7 @@ import { readJson } from './json-file.ts';
 import { type DataWarning, Remarks } from './remarks.ts';
 import { visitUnique } from './repeated-keys.ts';
 import { isHeaderLine, readEntries, savedWarnings, validateSnapshot } from './snapshot-file.ts';
+import { exportSaved, isLargeCollection, isUserKey } from './user-entries.ts';
 
 export interface SourceFile {
   readonly kind: 'snapshot' | 'file';
@@ -70,15 +68,14 @@ async function openOwnFile(path: string, options: FileOptions): Promise<SourceFi
   let readings = 0;
   // Only the first reading counts the remarks.
   const entries = () => readAll(path, options, readings++ === 0 ? remarks : new Remarks());
-  // `dsys scan` prints the head of a large Redis collection, which is useless without its other parts.
-  const isHead = ({ value }: MovedEntry) => decodeHead(value) !== null;
   await visitUnique(entries, (entry) => {
     checkOwnKey(entry);
-    if (isHead(entry)) remarks.add('collections', nameOf(entry));
+    // `dsys scan` prints the value of a large Redis collection, but not its other parts.
+    if (isLargeCollection(entry)) remarks.add('collections', nameOf(entry));
   });
   async function* read(prefix: string): AsyncGenerator<MovedEntry> {
     for await (const entry of entries())
-      if (entry.key.startsWith(prefix) && !isHead(entry)) yield entry;
+      if (entry.key.startsWith(prefix) && !isLargeCollection(entry)) yield entry;
   }
   return { kind: 'file', warnings: remarks.warnings, read };
 }
@@ -126,7 +123,7 @@ async function* readEtcdText(path: string, { encoding }: FileOptions, remarks: R
 
 function checkOwnKey({ key, line = 0 }: MovedEntry): void {
   if (key === '') throw badLine(line, 'has no key', 'add the key, or delete the line');
-  if (!isInternal(key)) return;
+  if (isUserKey(key)) return;
   // Such a key would be stored, but no command would ever show it.
   const why = `has the key ${nameOf({ key })}, which is reserved for the Redis gateway`;
   throw badLine(line, why, 'change or remove this key');

@@ -9,9 +9,8 @@ import { openUnrecorded } from '../../database/client/open-client.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { readJump } from '../../foundation/home/clock-file.ts';
 import { count, shortened } from '../../foundation/phrases.ts';
-import { scanVisible } from '../../redis/storage/effect-log.ts';
-import { typeOf } from '../../redis/storage/encoding.ts';
 import type { Cluster } from '../cluster.ts';
+import { findRedisType, scanUserEntries } from '../data/user-entries.ts';
 
 const excerptLengthMax = 100;
 /** Even with JSON escapes and the longest key, such a value fits into a request of the page. */
@@ -29,7 +28,7 @@ export async function readKeys({ paths }: Cluster, query: KeyQuery): Promise<Key
     if ('key' in query) return { rows: await readOne(db, query.key, aheadMs) };
     const rows: ListedKey[] = [];
     const range = { ...query, limit: query.limit + 1, timeoutMs };
-    for await (const entry of scanVisible(db, range)) {
+    for await (const entry of scanUserEntries(db, range)) {
       if (rows.length === query.limit) return { rows, hasMore: true };
       rows.push(summarize(entry, aheadMs));
     }
@@ -62,8 +61,8 @@ function summarize(entry: Omit<Entry, 'json'>, aheadMs: number): ListedKey {
 
 function describe({ value, text, siblings }: Omit<Entry, 'json'>): string {
   if (siblings) return `${siblings.length} concurrent values`;
-  const type = typeOf(value);
-  if (type !== 'string') return `a Redis ${type}`;
+  const type = findRedisType({ value });
+  if (type !== null) return `a Redis ${type}`;
   const size = count(value.length, 'byte');
   if (text === null) return `binary data (${size})`;
   return controlCharacter.test(text) ? 'text with CR or control characters' : `${size} of text`;

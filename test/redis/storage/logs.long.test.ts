@@ -1,12 +1,12 @@
 // Large collections as logs: they behave as small ones do, and survive whatever happens to a transaction.
 
 import { describe, expect, it, vi } from 'vitest';
+import { exportEntries } from '../../../src/cluster/data/user-entries.ts';
 import { seededRandom } from '../../../src/core/model/random.ts';
 import { DsysError } from '../../../src/foundation/errors.ts';
 import { Gateway } from '../../../src/redis/session.ts';
 import { storageLimits } from '../../../src/redis/storage/changes.ts';
 import { isInternal } from '../../../src/redis/storage/effect-log.ts';
-import { exportEntries } from '../../../src/redis/storage/export.ts';
 import { collectAllLogs } from '../../../src/redis/storage/garbage.ts';
 import { grammars, randomCommands } from '../../peers/redis/random-commands.ts';
 import { clientOf, MemoryStore } from '../memory-store.ts';

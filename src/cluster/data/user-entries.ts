@@ -1,29 +1,57 @@
-// Exports large collections for `dsys copy` and `dsys snapshot`. The segments of each head are read
-// separately, because they do not have its prefix, and must be written before it.
+// The entries that a user sees, for scan, copy, snapshot and delete. The Redis gateway stores a large
+// collection as a head at the user's key, plus segments and a registration at internal keys
+// (redis/storage/effect-log.ts). Only this file knows that: it hides the internal keys, and moves them
+// together with their head.
 
-import type { Db, Entry } from '../../database/client/api.ts';
+import type { Db, Entry, ScanOptions } from '../../database/client/api.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import {
   chainOf,
+  decodeSegment,
   encodeSegment,
   isInternal,
   logOfKey,
   newName,
   registrationKey,
+  registrationPrefix,
   type Segment,
   scanSegments,
   scanVisible,
   segmentKey,
-} from './effect-log.ts';
-import { decodeHead, encodeHead, type LogHead } from './encoding.ts';
-import { bulkTimeoutMs as timeoutMs } from './log-cache.ts';
+} from '../../redis/storage/effect-log.ts';
+import { decodeHead, encodeHead, type LogHead, typeOf } from '../../redis/storage/encoding.ts';
+import { collectAllLogs } from '../../redis/storage/garbage.ts';
+import { bulkTimeoutMs as timeoutMs } from '../../redis/storage/log-cache.ts';
 
 export type ExportedEntry = Pick<Entry, 'key' | 'value' | 'text' | 'expiresAt' | 'siblings'>;
 
-/**
- * Yields all entries. For each log, it yields the segments, the head and the registration, which must be
- * written in this order.
- */
+/** Only these keys are counted, and only they may be in a file that the user writes or reads. */
+export function isUserKey(key: string): boolean {
+  return !isInternal(key);
+}
+
+/** Such a value is useless without the other parts of its collection. */
+export function isLargeCollection({ value }: Pick<Entry, 'value'>): boolean {
+  return decodeHead(value) !== null;
+}
+
+/** Such as `hash`; null for a plain value. */
+export function findRedisType({ value }: Pick<Entry, 'value'>): string | null {
+  const type = typeOf(value);
+  return type === 'string' ? null : type;
+}
+
+/** Leaves out the internal keys, unless the prefix asks for them. */
+export function scanUserEntries(db: Pick<Db, 'scan'>, options: ScanOptions): AsyncIterable<Entry> {
+  return scanVisible(db, options);
+}
+
+/** Deletes the parts of the collections whose keys were deleted. */
+export function deleteUnusedParts(db: Pick<Db, 'scan' | 'del' | 'transaction'>): Promise<void> {
+  return collectAllLogs(db);
+}
+
+/** Yields all entries, with the parts of each large collection. Write them with `writeInOrder`. */
 export async function* exportEntries(
   db: Pick<Db, 'scan'>,
   prefix = '',
@@ -36,6 +64,7 @@ async function withLog(db: Pick<Db, 'scan'>, entry: Entry): Promise<ExportedEntr
   const { key } = entry;
   const head = decodeHead(entry.value);
   if (head === null) return [entry];
+  // The segments do not have the prefix of their head, so they need a scan of their own.
   const stored = await scanSegments(db, head.log, timeoutMs);
   const entries = await exportCollection(entry, head, (name) => stored.get(name));
   if (entries !== null) return entries;
@@ -48,8 +77,22 @@ async function withLog(db: Pick<Db, 'scan'>, entry: Entry): Promise<ExportedEntr
   return [];
 }
 
+/** The same for an entry from a disk, whose other keys `read` returns. Null if one of its parts is lost. */
+export async function exportRescued(
+  entry: ExportedEntry,
+  read: (key: string) => Uint8Array | null | undefined,
+): Promise<ExportedEntry[] | null> {
+  if (isInternal(entry.key)) return [];
+  const head = decodeHead(entry.value);
+  if (head === null) return [entry];
+  return exportCollection(entry, head, (name) => {
+    const segment = read(segmentKey(head.log, name));
+    return segment ? decodeSegment(name, segment) : undefined;
+  });
+}
+
 /** The entries of the collection whose head is in `entry`, or null if `find` lacks one of its segments. */
-export async function exportCollection(
+async function exportCollection(
   entry: ExportedEntry,
   head: LogHead,
   find: (name: string) => Segment | undefined,
@@ -96,6 +139,25 @@ export async function* exportSaved<Saved extends Pick<Entry, 'key' | 'value'>>(
       yield head && log ? { ...entry, value: encodeHead({ ...head, log }) } : entry;
     }
   }
+}
+
+/**
+ * Passes exported entries to a writer that may reorder them between two flushes. The segments of a collection
+ * must be written before its head, and the head before its registration.
+ */
+export async function writeInOrder<Moved extends Pick<Entry, 'key' | 'value'>>(
+  entries: AsyncIterable<Moved>,
+  writer: { add(entry: Moved): Promise<void>; flush(): Promise<void> },
+): Promise<void> {
+  const registrations: Moved[] = [];
+  for await (const entry of entries) {
+    if (isLargeCollection(entry)) await writer.flush();
+    if (entry.key.startsWith(registrationPrefix)) registrations.push(entry);
+    else await writer.add(entry);
+  }
+  await writer.flush();
+  for (const entry of registrations) await writer.add(entry);
+  await writer.flush();
 }
 
 function damaged(key: string): DsysError {
