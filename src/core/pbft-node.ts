@@ -6,7 +6,7 @@
 //   request ─► pbft: a place in the order ─► execute on the partition ─► answer from every node
 //                └─► rows that must be stored before its messages leave
 
-import { reasonFor } from './calls/heaps.ts';
+import { isRefusedUnder, storesValue } from './calls/heaps.ts';
 import {
   executeOrdered,
   onlyPartition,
@@ -288,16 +288,16 @@ export class PbftNode {
     }
     const name = this.#options.seals.nameOf(request);
     const known = this.#answers.get(name);
-    const shortage = reasonFor(operation, this.#pressure);
+    const isShort = isRefusedUnder(this.#pressure, operation);
     if (known !== undefined) {
       const reply = { connection, reply: { id, result: known } };
       this.#unsaved.hold({ messages: [], replies: [reply] });
-    } else if (shortage === 'memory-full') {
+    } else if (isShort && storesValue(operation)) {
       // Other nodes may have room, and order the request. This one then executes it too.
       const facts = { message: 'the heap of the nodes is full', reach: nowhere };
       const result = refuse({ reason: 'memory-full', effect: 'unknown', ...facts });
       this.#outbox.reply(connection, { id, result });
-    } else if (!this.#isDraining && shortage === null) {
+    } else if (!this.#isDraining && !isShort) {
       // If too many callers are waiting, forget the oldest without a response; its client will retry. A
       // refusal could be wrong, because the other nodes may still execute the request.
       const [oldest] = this.#callers.keys();

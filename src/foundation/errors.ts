@@ -94,7 +94,11 @@ export const errorCodes = {
   'storage-wiped': facts(1, false, 'the data directory is empty, but the node had data before'),
   'storage-locked': facts(5, false, 'another process uses the data directory'),
   'disk-full': facts(1, false, 'the disk is full; no acknowledged write is lost'),
-  'memory-full': facts(1, false, 'the heap of a node is full; reads and deletes still work'),
+  'memory-full': facts(
+    1,
+    false,
+    'the heap of a node is full; reads still work, and usually deletes',
+  ),
   'disk-failed': facts(1, false, 'the disk reported an error, and the node stopped'),
   declined: facts(1, false, 'the user answered no'),
   'not-as-expected': facts(1, false, 'a scenario or lesson did not end as it should'),

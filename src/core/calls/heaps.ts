@@ -27,24 +27,25 @@ export class Heaps {
   /** A node that cannot be reached gets no data, so it does not count. */
   refusalOf(operation: Operation) {
     if (this.#pressures.size === 0) return null;
-    for (const [node, pressure] of this.#pressures) {
-      const reason = this.#liveness.reachable(node) ? reasonFor(operation, pressure) : null;
-      if (reason !== null) return { reason, message: `the heap of ${node} is full` };
-    }
+    for (const [node, pressure] of this.#pressures)
+      if (this.#liveness.reachable(node) && isRefusedUnder(pressure, operation))
+        return { reason: 'memory-full', message: `the heap of ${node} is full` } as const;
     return null;
   }
 }
 
-/** Why a node under this pressure refuses the operation, or null. Clients retry `overloaded`. */
-export function reasonFor(
-  operation: Operation,
-  pressure: MemoryPressure,
-): 'memory-full' | 'overloaded' | null {
-  if (pressure === 'none') return null;
-  const writes =
-    operation.kind === 'transact' ? operation.parts.flatMap(({ part }) => part.writes) : [];
-  const isWrite = isOf(operation, 'write');
-  if ((isWrite && operation.kind !== 'delete') || writes.some(({ value }) => value !== null))
-    return 'memory-full';
-  return pressure === 'critical' && (isWrite || writes.length > 0) ? 'overloaded' : null;
+/** A delete needs memory for its tombstone before it frees any, so a `critical` node refuses it too. */
+export function isRefusedUnder(pressure: MemoryPressure, operation: Operation): boolean {
+  if (pressure !== 'critical') return pressure === 'full' && storesValue(operation);
+  return isOf(operation, 'write') || transactionWrites(operation).length > 0;
+}
+
+/** True for a write that is not only a delete. */
+export function storesValue(operation: Operation): boolean {
+  if (isOf(operation, 'write')) return operation.kind !== 'delete';
+  return transactionWrites(operation).some(({ value }) => value !== null);
+}
+
+function transactionWrites(operation: Operation) {
+  return operation.kind === 'transact' ? operation.parts.flatMap(({ part }) => part.writes) : [];
 }

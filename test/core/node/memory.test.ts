@@ -67,7 +67,7 @@ describe('while the heap of a node is full', () => {
     world.node(follower).step({ kind: 'memory', pressure: 'critical' });
     world.run(20);
     for (const operation of [remove('old'), transact(null)])
-      expect(world.call(leader, operation)).toMatchObject({ refusal: { reason: 'overloaded' } });
+      expect(world.call(leader, operation)).toMatchObject({ refusal: { reason: 'memory-full' } });
     expect(world.get(leader, 'old')).toBe('value');
   });
 

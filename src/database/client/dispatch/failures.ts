@@ -1,6 +1,7 @@
 // Every error that an operation may end with. Each says what failed, why, and what to do about it,
 // and `outcome` says whether the operation may still take effect.
 
+import { storesValue } from '../../../core/calls/heaps.ts';
 import { majority } from '../../../core/model/configuration.ts';
 import { type Consistency, isOf, type Refusal } from '../../../core/model/operation.ts';
 import {
@@ -142,7 +143,7 @@ export function expired(call: Call, faults: NodeFaults): DsysError {
   if (call.attempt?.sent !== true && refusal !== null) {
     if (lacksReplicas(call, refusal)) return unavailable(call, refusal);
     if (refusal.reason === 'not-leader') return leaderless(call, refusal);
-    if (refusal.reason === 'overloaded') return refused(call, refusal);
+    if (['overloaded', 'memory-full'].includes(refusal.reason)) return refused(call, refusal);
   }
   if (call.attempt === null && refusal === null) return noNodeResponds(call, faults);
   return failureIn(call, (notation) => ({
@@ -295,12 +296,14 @@ const codes: Readonly<Partial<Record<Refusal['reason'], ErrorCode>>> = {
   compacted: 'compacted',
 };
 
+const largerHeap = [
+  'give the nodes a larger heap: ',
+  advice`NODE_OPTIONS=--max-old-space-size=MEGABYTES ${dsys`restart all`}`,
+];
+
 const hints: Readonly<Partial<Record<Refusal['reason'], Advice>>> = {
-  overloaded: 'nothing was changed: send fewer requests at once, or try again later',
-  'memory-full': [
-    'delete keys, or give the nodes a larger heap: ',
-    advice`NODE_OPTIONS=--max-old-space-size=MEGABYTES ${dsys`restart all`}`,
-  ],
+  overloaded: 'send fewer requests at once, or try again later',
+  'memory-full': advice`delete keys, or ${largerHeap}`,
   'condition-failed': 'read the key again and decide with its new version',
   'not-a-number': advice`the value and the sum must be integers within ±(2^53 - 1); see ${dsys`get`}`,
   invalid: 'correct the request',
@@ -316,9 +319,13 @@ const hints: Readonly<Partial<Record<Refusal['reason'], Advice>>> = {
   compacted: 'read the present values with scan, then watch without a cursor',
 };
 
-const invalidHints: Readonly<Partial<Record<Call['operation']['kind'], string>>> = {
-  watch: 'use the cursor of an earlier change, or none to begin with the next one',
-};
+function hintFor({ operation }: Call, reason: Refusal['reason']): Advice {
+  if (reason === 'invalid' && operation.kind === 'watch')
+    return 'use the cursor of an earlier change, or none to begin with the next one';
+  if (reason === 'memory-full' && !storesValue(operation))
+    return advice`start the nodes that are down, or ${largerHeap}`;
+  return hints[reason] ?? '';
+}
 
 /** The error for a refusal that is not retried. */
 export function refused(call: Call, refusal: Refusal): DsysError {
@@ -330,7 +337,7 @@ export function refused(call: Call, refusal: Refusal): DsysError {
   return failureIn(call, (notation) => ({
     code: codes[reason] ?? 'unavailable',
     message: `${verbOf(call)}: ${why(notation)}`,
-    hint: (reason === 'invalid' ? invalidHints[call.operation.kind] : null) ?? hints[reason] ?? '',
+    hint: hintFor(call, reason),
     outcome: effect === 'none' ? 'failed' : 'unknown',
     details: { version, missing, committed: isCommitted, ...acks },
   }));

@@ -2,6 +2,7 @@
 // another attempt. Guarantee: another attempt follows only if the earlier one certainly had no effect, or if
 // the session prevents a second execution.
 
+import { storesValue } from '../../../core/calls/heaps.ts';
 import type { NodeId, Timestamp } from '../../../core/model/ids.ts';
 import { isOf, needsCoordination, type Refusal } from '../../../core/model/operation.ts';
 import type { DsysError } from '../../../foundation/errors.ts';
@@ -68,8 +69,10 @@ export function decideRetry(attempt: RefusedAttempt): RetryDecision {
       if (refusal.issueAfter !== null && !mayHaveEffect(call))
         return { kind: 'rename', issueAfter: refusal.issueAfter };
       return fail(refused(call, { ...refusal, effect: 'unknown' }));
-    case 'invalid':
     case 'memory-full':
+      // A delete can wait, because earlier deletes free memory once their tombstones are purged.
+      return storesValue(call.operation) ? giveUp(attempt) : pause(attempt, backoffMsMax);
+    case 'invalid':
     case 'clock-ahead':
     case 'member-exists':
     case 'member-unknown':

@@ -95,6 +95,16 @@ test('an overloaded node is asked again after a pause, with the same session', a
   expect(new Set(node1.of('put').map(({ session }) => session?.seq)).size).toBe(1);
 });
 
+test('a delete waits for a full heap, and a put does not', async () => {
+  const [node1] = cluster.nodes;
+  const full = refused({ reason: 'memory-full' });
+  const answers = [full, full, full];
+  node1.script = () => answers.shift() ?? written('node1');
+  await expect(cluster.db.put('k', 'v')).rejects.toMatchObject({ code: 'memory-full' });
+  await cluster.db.del('k');
+  expect([node1.of('put').length, node1.of('delete').length]).toEqual([1, 3]);
+});
+
 test('other nodes are asked at once when a node is stopping', async () => {
   const [node1, node2, node3] = cluster.nodes;
   node1.script = () => refused({ reason: 'stopping' });
@@ -118,4 +128,19 @@ test('a restarted node is used again', async () => {
   const put = cluster.db.put('k', 'v', { timeoutMs: 5000 });
   await node1.start();
   expect((await put).via).toBe('node1');
+});
+
+test('the error of a delete that does not fit the heap does not advise to delete', async () => {
+  const [node1] = cluster.nodes;
+  node1.script = () => refused({ reason: 'memory-full' });
+  // If the timeout ends while an attempt is under way, the outcome is unknown instead.
+  const hint = await vi.waitUntil(
+    () =>
+      cluster.db.del('k', { timeoutMs: 100 }).then(
+        () => null,
+        (error) => error.code === 'memory-full' && error.hint,
+      ),
+    { timeout: 60_000 },
+  );
+  expect(hint).toMatch(/^start the nodes that are down, or give the nodes a larger heap/);
 });
