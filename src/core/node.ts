@@ -122,7 +122,6 @@ export class Node {
       incarnation,
       members: members.map(({ node }) => node),
       random: random.stream('membership'),
-      maySpeak: () => this.#rebalancer.maySpeak,
     });
     const executeHere = (call: Call) => this.#router.route(call);
     const forwarding = new Forwarding({ ...parts, incarnation, executeHere });

@@ -260,8 +260,7 @@ function partsAfter(cause: unknown, entries: readonly Entry[]): (readonly Entry[
   if (cause instanceof BatchAborted)
     return [entries.flatMap((entry) => (entry === cause.job ? secondChance(entry, cause) : entry))];
   const isTooLarge =
-    cause instanceof Aborted ||
-    (cause instanceof DsysError && ['invalid-argument', 'feature-missing'].includes(cause.code));
+    cause instanceof Aborted || (cause instanceof DsysError && cause.code === 'invalid-argument');
   const half = entries.length >> 1;
   if (isTooLarge && half > 0) return [entries.slice(0, half), entries.slice(half)];
   for (const { reject } of entries) reject(cause);

@@ -292,7 +292,6 @@ function textOf({ code, outcome, retryable, message, details }: DsysError): stri
     return 'UNKNOWN no response arrived in time: the command may have taken effect, or may still do so';
   if (code === 'transaction-aborted')
     return 'TRYAGAIN other clients changed the same keys again and again: nothing was changed';
-  if (code === 'feature-missing') return `ERR ${message}: nothing was changed`;
   if (code === 'memory-full') return `OOM ${message}: nothing was changed`;
   if (code === 'overloaded') return clusterDown('the nodes have too much to do');
   const { needed, reachable, replicas } = details;

@@ -12,11 +12,9 @@ import type { Supports } from '../model/control-row.ts';
 import { controlGroup, type GroupId, groupId } from '../model/ids.ts';
 import { type Bounds, limits, utf8Length } from '../model/limits.ts';
 import {
-  isLargeTransaction,
   isOf,
   type LockOperation,
   type NodeQuery,
-  needsCoordination,
   type Operation,
   type ReadOperation,
   type Request,
@@ -176,7 +174,16 @@ export class Router {
       const isOver = () => !holds.delays(call, replica);
       calls.wait(call, { for: 'hold', replica, isOver, next: () => this.route(call) });
     } else if (isOf(operation, 'write')) writes.start({ call, replica, operation, session });
-    else transactions.start({ call, replica, parts: operation.parts, session });
+    else transactions.start({ call, replica, parts: this.#partsOf(operation), session });
+  }
+
+  /** An older replica would ignore `expiresAt` and differ from the others, so all of them use `ttlMs`. */
+  #partsOf({ parts }: TransactOperation): readonly GroupPart[] {
+    if (this.#options.supports('mergedExpiry')) return parts;
+    return parts.map(({ group, part }) => {
+      const writes = part.writes.map(({ expiresAt, ...write }) => write);
+      return { group, part: { ...part, writes } };
+    });
   }
 
   #executeAtOne(call: Call, replica: Replica, operation: KeyOperation | WatchOperation): void {
@@ -247,18 +254,12 @@ export class Router {
     return groupId(1 + (this.#options.hash(key) % this.#options.partitions));
   }
 
-  /** Returns the refusal for an invalid or unsupported request, or null. */
+  /** Returns the refusal for an invalid request, or null. */
   #validate(request: Request, operation: GroupOperation) {
-    const { partitions, supports } = this.#options;
+    const { partitions } = this.#options;
     const groupOf = (key: string) => this.#groupOfKey(key);
     const fault = validateRequest(request, operation, { partitions, groupOf });
-    if (fault !== null) return { reason: 'invalid', message: fault } as const;
-    if (!needsCoordination(request)) return null;
-    const isLarge = isLargeTransaction(operation);
-    if (supports(isLarge ? 'largeTransactions' : 'coordination')) return null;
-    const missing = isLarge ? 'large transactions' : 'transactions and locks';
-    const message = `this needs all nodes to run a version with ${missing}`;
-    return { reason: 'feature-missing', message } as const;
+    return fault === null ? null : ({ reason: 'invalid', message: fault } as const);
   }
 }
 

@@ -12,7 +12,7 @@ import type {
   Version,
   VersionVector,
 } from './ids.ts';
-import { limits, utf8Length } from './limits.ts';
+import { utf8Length } from './limits.ts';
 import type { Excerpt, ReplicaView } from './replica-view.ts';
 import type { NodeStatus, ReplicaHash } from './status.ts';
 import {
@@ -555,20 +555,4 @@ export interface TentativeWrite {
    * must be merged first, or a version vector that contains this one would wrongly cover it.
    */
   readonly follows?: number;
-}
-
-/** True if the operation, or one of its options, needs the feature level `coordination`. */
-export function needsCoordination({
-  operation,
-  fence,
-}: Pick<Request, 'operation' | 'fence'>): boolean {
-  if (isOf(operation, 'transaction', 'lock') || fence !== undefined) return true;
-  return operation.kind === 'put' && operation.ttlMs !== undefined;
-}
-
-/** True when it needs the feature level `largeTransactions`. */
-export function isLargeTransaction(operation: Operation): boolean {
-  if (operation.kind !== 'transact') return false;
-  const keys = operation.parts.flatMap(({ part }) => [...part.reads, ...part.writes]);
-  return new Set(keys.map(({ key }) => key)).size > limits.smallTransactionKeysMax;
 }

@@ -11,7 +11,7 @@ import type { MemberLists as HostAddressBook, ListedMembers, NodeOptions } from 
 import type { NotAMember, PeerMessage } from '../messages.ts';
 import { assertNever } from '../model/assert.ts';
 import type { HardState } from '../model/configuration.ts';
-import { type ControlRow, hasFeature } from '../model/control-row.ts';
+import type { ControlRow } from '../model/control-row.ts';
 import type { GroupId, LogIndex, NodeId } from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
 import type { RaftMessage, RaftOutput } from '../raft/contract.ts';
@@ -105,13 +105,6 @@ export class Rebalancer {
     this.#controlLeaderTasks = new ControlLeaderTasks({ ...options, self });
   }
 
-  /** True when every member understands the messages of this file, as far as this node knows. */
-  get maySpeak(): boolean {
-    const { replicas, node } = this.#options;
-    const level = replicas.controlRow?.featureLevel ?? node.bootstrap.featureLevel;
-    return hasFeature(level, 'elasticity');
-  }
-
   /** True when this node is no longer a member of the cluster. Its process then ends. */
   get isRemoved(): boolean {
     return this.#isRemoved;
@@ -159,7 +152,6 @@ export class Rebalancer {
     // Most of a long sleep passed before the step.
     this.#sinceStep += Math.min(ticks, limits.heartbeatTicks);
     this.#controlLeaderTasks.tick(ticks);
-    if (!this.maySpeak) return;
     this.#removalCheck.tick(ticks, isBusy);
     this.#releases.tick(ticks);
     this.#moves.tick(ticks, isBusy);
@@ -194,7 +186,7 @@ export class Rebalancer {
 
   onPeerUp(peer: NodeId): void {
     this.onStep();
-    if (this.maySpeak) this.#options.outbox.send(peer, this.#addressBook.news);
+    this.#options.outbox.send(peer, this.#addressBook.news);
   }
 
   /** The control group's row changed. Its leader tells all nodes at once. */
@@ -203,7 +195,7 @@ export class Rebalancer {
     const { replicas, outbox, liveness } = this.#options;
     this.onStep();
     replicas.control?.raft.broadcastCommit();
-    if (!this.hasNews || !this.maySpeak || !replicas.control?.raft.isLeader) return;
+    if (!this.hasNews || !replicas.control?.raft.isLeader) return;
     for (const peer of liveness.peers) outbox.send(peer, this.#addressBook.news);
   }
 

@@ -214,8 +214,6 @@ interface DetectorOptions {
   readonly members: readonly NodeId[];
   readonly random: Random;
   readonly outbox: Outbox;
-  /** False while some member runs an older version that does not know these messages. */
-  readonly maySpeak: () => boolean;
 }
 
 /**
@@ -225,13 +223,11 @@ interface DetectorOptions {
 export class Detector {
   readonly #membership: Membership;
   readonly #outbox: Outbox;
-  readonly #maySpeak: () => boolean;
 
   constructor(options: DetectorOptions) {
     const { self, incarnation: start, members, random } = options;
     this.#membership = new Membership({ self, start, members, random });
     this.#outbox = options.outbox;
-    this.#maySpeak = options.maySpeak;
   }
 
   get localHealth(): number {
@@ -280,7 +276,7 @@ export class Detector {
     this.#membership.step(input);
     const output = this.#membership.takeOutput();
     if (output === null) return;
-    for (const { to, message } of this.#maySpeak() ? output.messages : []) {
+    for (const { to, message } of output.messages) {
       this.#outbox.send(to, { kind: 'membership', message });
     }
     for (const { node, before, state, by } of output.changes) {

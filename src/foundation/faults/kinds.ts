@@ -360,24 +360,13 @@ function kindsWhere(accepts: (row: FaultRow) => boolean): readonly string[] {
   return [...rows].filter(([, row]) => accepts(row)).map(([kind]) => kind);
 }
 
-/**
- * Lists the kinds of faults that can be injected in `place`: first those in `order`, then the rest in the
- * order of the table. Seeds pick faults by position, so callers pass the order of earlier releases to keep
- * old seeds reproducible.
- */
-export function kindsIn<Place extends FaultPlace>(
-  place: Place,
-  order: readonly KindIn<Place>[] = [],
-): readonly KindIn<Place>[] {
-  const kinds = kindsWhere(({ places }) => places.includes(place)) as readonly KindIn<Place>[];
-  return [...new Set([...order, ...kinds])];
+/** The kinds of faults that can be injected in `place`, in the order of the table. */
+export function kindsIn<Place extends FaultPlace>(place: Place): readonly KindIn<Place>[] {
+  return kindsWhere(({ places }) => places.includes(place)) as readonly KindIn<Place>[];
 }
 
-export function namesIn<Place extends FaultPlace>(
-  place: Place,
-  order: readonly KindIn<Place>[] = [],
-): readonly NameIn<Place>[] {
-  return kindsIn(place, order).map((kind) => faultName(kind) as NameIn<Place>);
+export function namesIn<Place extends FaultPlace>(place: Place): readonly NameIn<Place>[] {
+  return kindsIn(place).map((kind) => faultName(kind) as NameIn<Place>);
 }
 
 /**

@@ -14,20 +14,7 @@ import { type ServiceName, serviceNames, services } from './execution/services/s
 import { type FileProgram, type ProgramSettings, parsePrograms } from './program-options.ts';
 import type { FaultName, Program, SimulateOptions } from './types.ts';
 
-const faultNames: readonly FaultName[] = namesIn('simulate', [
-  'lose',
-  'delay',
-  'pause',
-  'crash',
-  'skew',
-  'kill',
-  'partition',
-  'slow',
-  'reset',
-  'refuse',
-  'half-open',
-  'slice',
-]);
+const faultNames: readonly FaultName[] = namesIn('simulate');
 
 export interface Settings
   extends ProgramSettings,

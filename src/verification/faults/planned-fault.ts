@@ -55,7 +55,7 @@ export type ProcessEffect = Extract<Effect, { kind: 'kill' | 'pause' | 'restart'
 /** What the nemesis injects. */
 export type NodeEffect = ClusterEffect | DiskEffect;
 
-export const diskFaultKinds = namesIn('simulated-test', ['power-cut', 'disk-failing']);
+export const diskFaultKinds = namesIn('simulated-test');
 
 /** Hits the simulated disk of a user's node. */
 export interface DiskEffect {

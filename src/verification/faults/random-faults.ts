@@ -23,21 +23,7 @@ import type { ClusterEffect } from './planned-fault.ts';
 export type RandomFaultKind = KindIn<'workload'>;
 
 /** The faults that a workload can have, on some system under test. */
-export const randomFaultKinds = kindsIn('workload', [
-  'kill',
-  'power-cut',
-  'pause',
-  'restart',
-  'partition',
-  'isolate',
-  'slow',
-  'flaky',
-  'dup',
-  'reorder',
-  'skew',
-  'disk-slow',
-  'disk-full',
-]);
+export const randomFaultKinds = kindsIn('workload');
 
 /** Parses the value of --faults. */
 export function parseFaultKinds(text: string | undefined): readonly RandomFaultKind[] {

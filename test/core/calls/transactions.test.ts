@@ -1,11 +1,11 @@
 // Tests that a partition puts every step of a transaction into its log once, however often it is asked,
-// and that large transactions need their feature level.
+// and that an exact expiry time needs its feature level.
 
 import { expect, it } from 'vitest';
 import { features } from '../../../src/core/model/control-row.ts';
 import { clientId, groupId, type NodeId, nodeId } from '../../../src/core/model/ids.ts';
 import type { TransactionMessage } from '../../../src/core/transactions/coordinator.ts';
-import { memberOf, World } from '../node/world.ts';
+import { World } from '../node/world.ts';
 
 const anchor = groupId(1);
 const group = groupId(2);
@@ -35,29 +35,19 @@ it.each(messages)('a repeated $kind is written once', (message) => {
 });
 
 it.each([
-  [features.sets, 128, { kind: 'transacted', why: null }],
-  [features.sets, 129, { kind: 'refused', refusal: { reason: 'feature-missing' } }],
-  [features.largeTransactions, 129, { kind: 'transacted', why: null }],
-])('at feature level %i, a transaction of %i keys gets %j', (featureLevel, count, expected) => {
+  ['largeTransactions', false],
+  ['mergedExpiry', true],
+] as const)('at the feature level %s, an exact expiry time is kept: %s', (level, isKept) => {
   // A member that never announces its version keeps the level from rising.
-  const world = new World({ featureLevel, partitions: 1, absent: [nodeId('node3')] });
+  const absent = [nodeId('node3')];
+  const world = new World({ featureLevel: features[level], partitions: 1, absent });
   world.runUntilLed();
   world.run(100);
-  const writes = Array.from({ length: count }, (_, at) => ({
-    key: `k${at}`,
-    value: null,
-    ttlMs: 0,
-  }));
-  const parts = [{ group: anchor, part: { ...part, writes } }];
+  const expiresAt = 2 ** 45;
+  const writes = [{ key: 'k', value: Uint8Array.of(1), ttlMs: 60_000, expiresAt }];
   const led = world.leaderOf(anchor) as NodeId;
-  expect(world.call(led, { kind: 'transact', parts })).toMatchObject(expected);
-});
-
-it('a joining node does not take its missing state for an old feature level', () => {
-  const world = new World({ partitions: 1 });
-  for (const name of world.names) world.kill(name);
-  const node4 = nodeId('node4');
-  world.start(memberOf(node4, 'storage-node4'));
-  const answer = world.call(node4, { kind: 'transact', parts: [{ group: anchor, part }] });
-  expect(answer).toMatchObject({ kind: 'refused', refusal: { reason: 'not-leader' } });
+  world.call(led, { kind: 'transact', parts: [{ group: anchor, part: { ...part, writes } }] });
+  expect(world.call(led, { kind: 'get', key: 'k' })).toMatchObject({
+    expiresAt: expect.toSatisfy((stored) => stored > 0 && (stored === expiresAt) === isKept),
+  });
 });

@@ -197,8 +197,6 @@ describe('a new feature', () => {
     world.cut(node2, node3);
     world.run(300);
     expect(row(world, node1).featureLevel).toBe(1);
-    expect(world.sentCount('membership')).toBe(0);
-    expect(world.sentCount('address-book')).toBe(0);
     const early = administer(world, { kind: 'join', member: memberOf(node4, 'storage-node4') });
     expect(early).toMatchObject({ kind: 'refused', refusal: { reason: 'feature-missing' } });
     world.heal();

@@ -160,14 +160,14 @@ it('segments that are added to a log after it was collected do not stay', async 
   expect(internalKeys(store)).toEqual([]);
 });
 
-it('commands that need a higher feature level only together are committed separately', async () => {
+it('commands that are too large only together are committed separately', async () => {
   const { store, send } = open();
   const transaction = store.transaction.bind(store);
   store.transaction = (callback) =>
     transaction(async (tx) => {
       let count = 0;
       const put: typeof tx.put = (...args) => {
-        if (++count > 128) throw new DsysError({ code: 'feature-missing', message: 'too old' });
+        if (++count > 128) throw new DsysError({ code: 'invalid-argument', message: 'too large' });
         tx.put(...args);
       };
       return callback({ ...tx, put });
@@ -177,7 +177,7 @@ it('commands that need a higher feature level only together are committed separa
   expect(await Promise.all([run('a', '100'), run('b', '100'), run('c', '129')])).toEqual([
     'done',
     'done',
-    expect.stringContaining('too old'),
+    expect.stringContaining('too large'),
   ]);
   expect(store.values.size).toBe(200);
 });

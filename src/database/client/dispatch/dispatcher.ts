@@ -332,7 +332,7 @@ export class Dispatcher implements Engine {
    */
   #learnFrom({ group }: Call, from: NodeId, refusal: Refusal): void {
     // A node that has missed an upgrade of the cluster is cut off, and so cannot be a leader any more.
-    if (['stopping', 'feature-missing'].includes(refusal.reason)) this.#routing.forgetLeader(from);
+    if (refusal.reason === 'stopping') this.#routing.forgetLeader(from);
     if (refusal.issueAfter !== null) this.#session.issueAfter(refusal.issueAfter);
     if (group === null || refusal.reason !== 'not-leader') return;
     const { replicas } = refusal;

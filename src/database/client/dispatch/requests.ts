@@ -1,6 +1,5 @@
 // Sends single requests on behalf of all features of the library, and converts values.
 
-import { hasFeature } from '../../../core/model/control-row.ts';
 import {
   type GroupId,
   groupId,
@@ -13,9 +12,7 @@ import { limits, utf8Length } from '../../../core/model/limits.ts';
 import {
   type Consistency,
   consistencies,
-  isLargeTransaction,
   isOf,
-  needsCoordination,
   type Operation,
   type Topology,
 } from '../../../core/model/operation.ts';
@@ -38,20 +35,13 @@ interface RequestOptions extends ReadOptions {
 
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
-/** A node that does not respond delays the error for an unknown node or feature by at most this time. */
+/** A node that does not respond delays the error for an unknown node by at most this time. */
 const learnMsMax = 1000;
-
-const featureNames = {
-  coordination: 'transactions, locks and expiring values',
-  largeTransactions: `transactions of more than ${limits.smallTransactionKeysMax} keys`,
-};
 
 export class Requests {
   readonly platform: ClientPlatform;
   readonly engine: Engine;
   readonly #routing: RoutingTable;
-  /** The highest feature level that the cluster has reported. A cluster never lowers it. */
-  #featureLevel = 0;
 
   constructor(platform: ClientPlatform, engine: Engine, routing: RoutingTable) {
     this.platform = platform;
@@ -64,7 +54,7 @@ export class Requests {
     if (via !== undefined && !this.engine.nodes.includes(nodeId(via)))
       return this.#runAtNewcomer(operation, { ...options, via }, msDefault);
     const fence = options.fence === undefined ? undefined : checkFence(options);
-    const call: CallOptions = {
+    return this.#submit({
       operation,
       consistency: checkConsistency(options),
       group: group ?? ('group' in operation ? operation.group : null),
@@ -72,16 +62,11 @@ export class Requests {
       timeoutMs: checkTimeout(options, msDefault),
       fence,
       signal,
-    };
-    const isCoordinated = needsCoordination(fence ? { operation, fence } : { operation });
-    const feature = isLargeTransaction(operation) ? 'largeTransactions' : 'coordination';
-    const isReady = !isCoordinated || hasFeature(this.#featureLevel, feature);
-    return isReady ? this.#submit(call) : this.#runWithFeature(call, feature);
+    });
   }
 
   /** A named node that has another key may have been replaced, which a node that is cut off does not know. */
-  #submit(given: CallOptions): Promise<Success> {
-    const call = hasFeature(this.#featureLevel, 'mergedExpiry') ? given : withoutExactExpiry(given);
+  #submit(call: CallOptions): Promise<Success> {
     const result = this.engine.submit(call);
     if (call.via === null || isOf(call.operation, 'query')) return result;
     const deadline = this.platform.nowMs() + call.timeoutMs;
@@ -113,43 +98,18 @@ export class Requests {
   }
 
   /**
-   * Checks the cluster's feature level first, because older nodes would ignore options that they do not
-   * know.
-   */
-  async #runWithFeature(call: CallOptions, feature: keyof typeof featureNames): Promise<Success> {
-    this.engine.assertSupported?.(call);
-    const { timeoutMs } = call;
-    await this.#askControl(null, timeoutMs);
-    if (await this.#learnUntil(() => hasFeature(this.#featureLevel, feature), timeoutMs))
-      return this.#submit(call);
-    throw new DsysError({
-      code: 'feature-missing',
-      message: `some nodes run a version without ${featureNames[feature]}`,
-      hint: 'wait until all nodes run the same version of dsys',
-    });
-  }
-
-  /**
    * Asks all nodes for the state of the control group, unless `isLearned` is already true. The node that was
    * asked first may be cut off, and so be out of date.
    */
   async #learnUntil(isLearned: () => boolean, timeoutMs: number): Promise<boolean> {
     if (isLearned()) return true;
     const ask = async (node: NodeId) => {
-      await this.#askControl(node, Math.min(timeoutMs, learnMsMax));
+      const query = { consistency: 'one', group: null, operation: { kind: 'control' } } as const;
+      // The engine learns the members from the response.
+      await this.engine.submit({ ...query, via: node, timeoutMs: Math.min(timeoutMs, learnMsMax) });
       return isLearned() || Promise.reject();
     };
     return Promise.any(this.engine.nodes.map(ask)).catch(() => false);
-  }
-
-  /** The engine learns the members from the response. */
-  async #askControl(via: NodeId | null, timeoutMs: number): Promise<void> {
-    const query = { consistency: 'one', group: null, via, timeoutMs } as const;
-    const answer = await this.engine.submit({ ...query, operation: { kind: 'control' } });
-    this.#featureLevel = Math.max(
-      this.#featureLevel,
-      expectKind(answer, 'control').row.featureLevel,
-    );
   }
 
   async topology(options: QueryOptions, msDefault: number): Promise<Topology> {
@@ -378,15 +338,4 @@ export function checkName(name: string | undefined): void {
 
 export function invalid(message: string): DsysError {
   return argumentError(message, 'nothing was sent');
-}
-
-/** An older replica would ignore `expiresAt`, and so differ from the others. All of them then use `ttlMs`. */
-function withoutExactExpiry(call: CallOptions): CallOptions {
-  const { operation } = call;
-  if (operation.kind !== 'transact') return call;
-  const parts = operation.parts.map(({ group, part }) => {
-    const writes = part.writes.map(({ expiresAt, ...write }) => write);
-    return { group, part: { ...part, writes } };
-  });
-  return { ...call, operation: { ...operation, parts } };
 }

@@ -4,7 +4,7 @@
 
 import { storesValue } from '../../../core/calls/heaps.ts';
 import type { NodeId, Timestamp } from '../../../core/model/ids.ts';
-import { isOf, needsCoordination, type Refusal } from '../../../core/model/operation.ts';
+import { isOf, type Refusal } from '../../../core/model/operation.ts';
 import type { DsysError } from '../../../foundation/errors.ts';
 import { type Attempt, type Call, isAdministration, isRepeatable, mayHaveEffect } from './call.ts';
 import { lacksReplicas, outcomeUnknown, refused, unavailable } from './failures.ts';
@@ -80,9 +80,8 @@ export function decideRetry(attempt: RefusedAttempt): RetryDecision {
     case 'lease-gone':
     case 'lock-held':
     case 'compacted':
-      return giveUp(attempt);
     case 'feature-missing':
-      return isKnownToBeSupported(call) ? redirect(attempt) : giveUp(attempt);
+      return giveUp(attempt);
     case 'timeout':
       if (!isRepeatable(call)) return fail(outcomeUnknown(call, refusal.message));
       return pause(attempt, backoffMsMax);
@@ -103,14 +102,6 @@ function giveUp({ call, refusal }: RefusedAttempt): RetryDecision {
   const error = refused(call, refusal);
   if (!mayHaveEffect(call)) return fail(error);
   return fail(outcomeUnknown(call, refusal.message, { lastAttempt: error.code }));
-}
-
-/**
- * True for operations that the client sends only after checking that the cluster supports them. A node that
- * refuses one as unsupported has not learned the cluster's feature level yet, so a retry can succeed.
- */
-function isKnownToBeSupported({ operation, fence }: Call): boolean {
-  return needsCoordination(fence ? { operation, fence } : { operation });
 }
 
 /** The leader that the refusal names, if it is another node and reachable from the refusing one. */

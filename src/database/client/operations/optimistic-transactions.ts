@@ -29,15 +29,21 @@ import {
   checkTtl,
   checkValue,
   expectKind,
-  expiryOf,
   invalid,
-  ownValue,
   type Requests,
   type ResultOf,
 } from '../dispatch/requests.ts';
 import { withJson } from '../json-values.ts';
 import { checkWritable } from '../validation/reserved-keys.ts';
-import { Attempt, expectedVersion, type Snapshot, versionOf } from './transaction-attempt.ts';
+import {
+  Attempt,
+  expectedVersion,
+  fieldsOf,
+  isMerged,
+  type Read,
+  type Snapshot,
+  versionOf,
+} from './transaction-attempt.ts';
 import { budgetMs, fenced, Retries } from './transaction-retries.ts';
 
 /** What is sent to the nodes. */
@@ -106,7 +112,8 @@ export class OptimisticTransactions {
         const { txn, why, values } = await this.#send(content, retries);
         if (why?.reason === 'changed') throw conditionFailed(why);
         const isComplete = values.length === content.reads.filter(isOpenRead).length;
-        if (why === null && isComplete) return { id: txn, values: valuesOf(operations, values) };
+        const reads = why === null && isComplete ? await this.#withSiblings(values, retries) : null;
+        if (reads !== null) return { id: txn, values: valuesOf(operations, reads) };
         // The batch committed but its values are missing: a node that gets a request again remembers only the
         // outcome. A batch with writes must not run twice, so it fails; one that only reads is retried.
         if (why === null && content.writes.length > 0) throw valuesLost(txn);
@@ -115,6 +122,26 @@ export class OptimisticTransactions {
     } catch (error) {
       throw retries.explain(error);
     }
+  }
+
+  /**
+   * The response to a batch lacks siblings, so the keys that may have some are read again. Returns null if
+   * that fails. If a key has changed since, its version is outdated, and no condition on it can match.
+   */
+  async #withSiblings(
+    values: readonly ReadValue[],
+    { leftMs }: Retries,
+  ): Promise<ReadonlyMap<string, Read> | null> {
+    const complete = async ({ key, ...read }: ReadValue): Promise<[string, Read]> => {
+      if (!isMerged(read)) return [key, read];
+      const result = await this.#requests.run({ kind: 'get', key }, {}, leftMs);
+      const present = expectKind(result, 'read');
+      return [key, versionOf(present) === versionOf(read) ? present : read];
+    };
+    return Promise.all(values.map(complete)).then(
+      (reads) => new Map(reads),
+      () => null,
+    );
   }
 
   /** Throws if no transaction can start here. Called before the callback runs. */
@@ -265,17 +292,13 @@ const isOpenRead = ({ version }: TransactionRead): boolean => version === null;
 
 function valuesOf(
   operations: readonly BatchOperation[],
-  values: readonly ReadValue[],
+  reads: ReadonlyMap<string, Read>,
 ): BatchResult['values'] {
-  const byKey = new Map(values.map((value) => [value.key, value]));
   return operations.flatMap((each) => {
     if (!('get' in each)) return [];
-    const read: Omit<ReadValue, 'key'> = byKey.get(each.get) ?? { value: null, version: null };
-    const { value, version } = read;
     const key = each.get;
-    return [
-      withJson(key, { key, found: value !== null, ...ownValue(value), version, ...expiryOf(read) }),
-    ];
+    const read = reads.get(key) ?? { value: null, version: null };
+    return [withJson(key, { key, ...fieldsOf(key, read), version: read.version })];
   });
 }
 

@@ -49,7 +49,7 @@ interface AttemptOptions {
   readonly leftMs: () => number;
 }
 
-type Read = Omit<ReadValue, 'key'> & { readonly siblings?: readonly Uint8Array[] };
+export type Read = Omit<ReadValue, 'key'> & { readonly siblings?: readonly Uint8Array[] };
 
 const encoder = new TextEncoder();
 const wholeNumber = /^-?\d+$/;
@@ -64,8 +64,23 @@ export function versionOf({ value, version }: Read): LogIndex {
 }
 
 /** True unless the last write went through the log, which leaves no siblings. */
-function isMerged({ value, version }: Read): boolean {
+export function isMerged({ value, version }: Read): boolean {
   return value !== null && version !== null && version.vector[logOrigin] !== version.index;
+}
+
+/** What a program sees of a read. */
+export function fieldsOf(key: string, read: Read) {
+  const { value, version, siblings = [] } = read;
+  const found = value !== null;
+  return {
+    found,
+    ...ownValue(value),
+    version: found ? version : null,
+    ...expiryOf(read),
+    ...(siblings.length > 0 && {
+      siblings: [value, ...siblings].map((each) => withJson(key, ownValue(each))),
+    }),
+  };
 }
 
 /** The version that a write requires its key to have, or null if the write is unconditional. */
@@ -142,17 +157,7 @@ export class Attempt implements OpenTransaction {
       let read = await (own === undefined ? this.#read(key) : this.#pending(own));
       const sum = own === undefined ? this.#firstSums.get(key) : undefined;
       if (sum !== undefined) read = await this.#pending(sum);
-      const { value, version, siblings = [] } = read;
-      const found = value !== null;
-      return withJson(key, {
-        found,
-        ...ownValue(value),
-        version: found ? version : null,
-        ...expiryOf(read),
-        ...(siblings.length > 0 && {
-          siblings: [value, ...siblings].map((each) => withJson(key, ownValue(each))),
-        }),
-      });
+      return withJson(key, fieldsOf(key, read));
     } catch (error) {
       if (this.failure === null) await this.#holdBack(error);
       throw error;

@@ -234,8 +234,6 @@ export class LastingPhase {
     } catch (error) {
       if (!(error instanceof DsysError)) throw error;
       if (this.#isOver || !this.#health.isPlacementHealthy) return false;
-      // A faulty node can keep a cluster from being upgraded. The refusal says so at once.
-      if (error.code === 'feature-missing') return true;
       if (
         repeatable.includes(error.code) ||
         (error.retryable && this.#environment.now - startedAt >= lockTicks)

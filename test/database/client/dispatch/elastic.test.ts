@@ -1,10 +1,9 @@
 // Changes of the members while a client is connected.
 
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { features, type Member } from '../../../../src/core/model/control-row.ts';
+import type { Member } from '../../../../src/core/model/control-row.ts';
 import { logIndex, nodeId, storageId } from '../../../../src/core/model/ids.ts';
 import type { Result } from '../../../../src/core/model/operation.ts';
-import { exactExpiry } from '../../../../src/core/model/transaction.ts';
 import type { FakeCluster } from '../fake-cluster.ts';
 import { keyIn, startCluster } from '../fake-cluster.ts';
 import { FakeNode } from '../fake-node.ts';
@@ -174,55 +173,6 @@ test.each([
     outcome: 'failed',
   });
   expect(member.node).toBe(nodeId('node4'));
-});
-
-test('a large transaction is not sent to a cluster whose feature level is too low', async () => {
-  const control = controlOf(cluster.nodes, 20);
-  if (control.kind !== 'control') throw new Error(control.kind);
-  tell(() => ({ ...control, row: { ...control.row, featureLevel: features.sets } }));
-  const puts = Array.from({ length: 129 }, (_, at) => ({ put: `key${at}`, value: 'x' }));
-  await expect(cluster.db.batch(puts)).rejects.toMatchObject({ code: 'feature-missing' });
-  expect(cluster.nodes.flatMap((node) => node.of('transact'))).toEqual([]);
-});
-
-test.each([
-  ['largeTransactions', undefined],
-  ['mergedExpiry', 5000],
-] as const)('at the feature level %s, an exact expiry time is sent as %s', async (level, sent) => {
-  const control = controlOf(cluster.nodes, 20);
-  if (control.kind !== 'control') throw new Error(control.kind);
-  tell(() => ({ ...control, row: { ...control.row, featureLevel: features[level] } }));
-  const seen: unknown[] = [];
-  for (const node of cluster.nodes) {
-    const before = node.script;
-    node.script = (request, self) => {
-      if (request.operation.kind !== 'transact') return before(request, self);
-      const write = request.operation.parts[0]?.part.writes[0];
-      seen.push([write?.ttlMs, write?.expiresAt]);
-      return refused({ reason: 'invalid' });
-    };
-  }
-  const options = { ttlMs: 1000, [exactExpiry]: 5000 };
-  await expect(cluster.db.transaction((tx) => tx.put('key', 'x', options))).rejects.toThrow();
-  expect(seen).toEqual([[1000, sent]]);
-});
-
-test('a node that has not learned of the feature level yet is asked again', async () => {
-  const control = controlOf(cluster.nodes, 20);
-  if (control.kind !== 'control') throw new Error(control.kind);
-  tell(() => ({ ...control, row: { ...control.row, featureLevel: features.coordination } }));
-  let refusals = 5;
-  for (const node of cluster.nodes) {
-    const before = node.script;
-    node.script = (request, self) =>
-      request.operation.kind === 'put' && refusals-- > 0
-        ? refused({ reason: 'feature-missing' })
-        : before(request, self);
-  }
-  await cluster.db.put('key', 'x', { ttlMs: 1000 });
-  expect(refusals).toBeLessThan(0);
-  // The node that refused may be cut off, so the others must get their turn.
-  expect(cluster.nodes.filter((node) => node.of('put').length > 0)).toHaveLength(3);
 });
 
 test('a node that misses a majority of former members does not fail the call', async () => {

@@ -54,6 +54,8 @@ it('shows a transaction all values, also when it runs again, and does not add to
         tx.put('copy', 'v');
       });
       expect(seen).toEqual([undefined, 2]);
+      const { values } = await db.batch([{ get: 's' }, { put: 'copy', value: 'w' }]);
+      expect(values[0]?.siblings?.map(({ text }) => text).sort()).toEqual(['1', '2']);
       await expect(db.transaction((tx) => tx.incr('s'))).rejects.toThrow('concurrent values');
       await expect(db.incr('s')).rejects.toMatchObject({ code: 'not-a-number', outcome: 'failed' });
       const check = { kind: 'check', key: 's', value: '2' } as const;

@@ -1,7 +1,7 @@
 // Puts the client library inside a simulated process: its timers and its responses wait while the process
 // is paused, and end when it crashes. The frames between it and the cluster can be lost or delayed.
 //
-// Before the request of a call, the client may ask for the feature level, begin a lease, or be redirected.
+// Before the request of a call, the client may begin a lease or be redirected.
 // Faults never hit these frames. Otherwise a call would fail before it could take effect, and the lost
 // response would never happen.
 
