@@ -6,7 +6,7 @@ import { looksLikePattern, notAPattern } from '../src/cluster/data/wildcards.ts'
 import { advice, dsys, usageError } from '../src/foundation/errors.ts';
 import { count } from '../src/foundation/phrases.ts';
 import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
-import { presentWrite, runOperation, tryToRead } from '../src/ui/cli/cluster/data.ts';
+import { deleteKey, runOperation } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { dataFlags, fenceFlag, ifVersionFlag, yesFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
@@ -37,30 +37,17 @@ export default class Del extends DsysCommand<typeof Del> {
   ];
 
   async execute(input: Input<typeof Del>): Promise<CommandResult> {
-    const { key } = input.args;
-    const { prefix } = input.flags;
-    if (key !== undefined && prefix === undefined) return deleteOne(key, input);
+    const { args, flags, output, served } = input;
+    const { key } = args;
+    const { prefix } = flags;
+    if (key !== undefined && prefix === undefined)
+      return deleteKey({ key, flags, output, cluster: served?.cluster });
     if (key === undefined && prefix !== undefined) return deleteMany(prefix, input);
     throw usageError(
       'del needs either KEY or --prefix',
       advice`use ${dsys`del KEY`} or ${dsys`del --prefix PREFIX`}`,
     );
   }
-}
-
-async function deleteOne(
-  key: string,
-  { flags, output, served }: Input<typeof Del>,
-): Promise<CommandResult> {
-  const condition = flags['if-version'] === undefined ? {} : { ifVersion: flags['if-version'] };
-  // The response to a delete does not say whether the key existed. Only a key that looks like a pattern is
-  // read first, because a read also appears in recordings, and uses up a fault that counts requests.
-  const isSuspect = looksLikePattern(key) && flags['if-version'] === undefined;
-  if (isSuspect && (await tryToRead(key, flags, served?.cluster))?.found === false)
-    throw notAPattern(key, 'name');
-  return presentWrite({ key, flags, output, served }, (db, options) =>
-    db.del(key, { ...options, ...condition }),
-  );
 }
 
 async function deleteMany(

@@ -3,17 +3,15 @@
 // With `--replicas` it prints what each replica holds instead, and exits with 0.
 
 import { consensusOf, openCluster } from '../src/cluster/cluster.ts';
-import { withMachineTime } from '../src/cluster/data/entry.ts';
-import { jsonFields, jsonValue } from '../src/cluster/data/json-fields.ts';
+import { jsonValue } from '../src/cluster/data/json-fields.ts';
 import type { ReadResult } from '../src/database/client/api.ts';
 import { dsys } from '../src/foundation/errors.ts';
-import { readJump } from '../src/foundation/home/clock-file.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import {
   type DataFlags,
   evidence,
-  keyNotFound,
-  runOperation,
+  presentRead,
+  readKey,
   versionText,
 } from '../src/ui/cli/cluster/data.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
@@ -47,21 +45,17 @@ export default class Get extends DsysCommand<typeof Get> {
   }: Input<typeof Get>): Promise<CommandResult> {
     if (flags.replicas) return presentReplicas(key, flags);
     const cluster = served?.cluster ?? (await openCluster(flags.name));
-    const read = await runOperation(flags, (db, options) => db.get(key, options), cluster);
-    const { durationMs } = read;
-    const aheadMs = read.result.expiresAt ? readJump(cluster.paths.root).aheadMs : 0;
-    const result = withMachineTime(read.result, aheadMs);
-    const json = jsonOf(result, { key, consistency: flags.consistency, durationMs });
+    const read = await readKey(key, flags, cluster);
+    const shown = presentRead(key, flags, read);
+    const { result, durationMs } = read;
     const { value, text, version, via, siblings } = result;
-    if (value === null) return { json, text: () => [], names: [], failure: keyNotFound(key) };
-    if (output.json) return { json, text: () => [], names: [] };
+    if (value === null || output.json) return shown;
     const evident = `${flags.consistency} ${evidence(durationMs, via)}`;
     output.note(`OK ${printable(key)} ${versionText(version ?? { index: 0 })} ${evident}`);
     if (result.expiresAt) output.note(expiryText(result.expiresAt));
-    if (siblings !== undefined) return presentSiblings(key, { json, result, output });
-    const isLine = text !== null && process.stdout.isTTY;
-    const data = isLine ? [text.replace(/\n$/, '')] : value;
-    return { json, text: () => data, names: data };
+    const single = text !== null && process.stdout.isTTY ? [text.replace(/\n$/, '')] : value;
+    const data = siblings === undefined ? single : listSiblings(key, result, output);
+    return { ...shown, text: () => data, names: data };
   }
 }
 
@@ -77,34 +71,8 @@ async function presentReplicas(key: string, { name, timeout }: DataFlags): Promi
   };
 }
 
-function jsonOf(
-  result: ReadResult,
-  facts: { readonly key: string; readonly consistency: string; readonly durationMs: number },
-): CommandResult['json'] {
-  const { key, consistency, durationMs } = facts;
-  const { found, version, via } = result;
-  return {
-    found,
-    key,
-    ...jsonFields(result),
-    context: version?.vector ?? {},
-    version,
-    consistency,
-    via,
-    durationMs,
-  };
-}
-
-/** Formats the siblings of a key, one value per line. */
-function presentSiblings(
-  key: string,
-  options: {
-    readonly json: CommandResult['json'];
-    readonly result: ReadResult;
-    readonly output: Output;
-  },
-): CommandResult {
-  const { json, result, output } = options;
+/** Explains the siblings of a key on stderr, and returns one line for each value. */
+function listSiblings(key: string, result: ReadResult, output: Output): string[] {
   const { siblings = [], version } = result;
   const order = result.expiresAt ? 'the one that expires' : 'the latest';
   const context = JSON.stringify(version?.vector ?? {});
@@ -112,6 +80,5 @@ function presentSiblings(
     `${siblings.length} values were written concurrently, ${order} first; to replace them:`,
   );
   output.note(`  ${formatAdvice(dsys`put`)} ${printable(key)} VALUE --context '${context}'`);
-  const lines = siblings.map(({ value, text }) => text ?? jsonValue(value, null).value ?? '');
-  return { json, text: () => lines, names: lines };
+  return siblings.map(({ value, text }) => text ?? jsonValue(value, null).value ?? '');
 }

@@ -27,9 +27,8 @@ export default class Incr extends DsysCommand<typeof Incr> {
 
   async execute({ args, flags, output, served }: Input<typeof Incr>): Promise<CommandResult> {
     const delta = parseWhole(args.delta, bounds);
-    const shown = await presentWrite({ key: args.key, flags, output, served }, (db, options) =>
-      db.incr(args.key, delta, options),
-    );
+    const write = { key: args.key, flags, output, cluster: served?.cluster };
+    const shown = await presentWrite(write, (db, options) => db.incr(args.key, delta, options));
     if (shown.failure?.code === 'not-a-number') {
       const read = await tryToRead(args.key, flags, served?.cluster);
       return { ...shown, failure: withValue(shown.failure, args.key, read?.text ?? null) };

@@ -1,13 +1,17 @@
 // `dsys put KEY [VALUE]`: writes a value and shows which replicas acknowledged it.
 
 import type { VersionVector } from '../src/core/model/ids.ts';
-import { limits } from '../src/core/model/limits.ts';
-import { advice, dsys, usageError } from '../src/foundation/errors.ts';
-import { parseDurationUpTo } from '../src/foundation/home/settings.ts';
-import { isObject } from '../src/foundation/input/arguments.ts';
-import { presentWrite, readValue } from '../src/ui/cli/cluster/data.ts';
+import { putKey, readValue } from '../src/ui/cli/cluster/data.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
-import { dataFlags, fenceFlag, ifVersionFlag, keyArgument, timeFlag } from '../src/ui/cli/flags.ts';
+import {
+  dataFlags,
+  fenceFlag,
+  ifVersionFlag,
+  keyArgument,
+  parseContext,
+  parseTtl,
+  timeFlag,
+} from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 
 export default class Put extends DsysCommand<typeof Put> {
@@ -28,7 +32,7 @@ export default class Put extends DsysCommand<typeof Put> {
     ...fenceFlag,
     ttl: timeFlag({
       description: 'delete the value after this time, at most 365d',
-      parse: async (text) => parseDurationUpTo(text, limits.ttlMsMax),
+      parse: async (text) => parseTtl(text),
     }),
     context: Flags.custom<VersionVector>({
       parse: async (text) => parseContext(text),
@@ -42,29 +46,8 @@ export default class Put extends DsysCommand<typeof Put> {
   ];
 
   async execute({ args, flags, output, served }: Input<typeof Put>): Promise<CommandResult> {
-    const value = served?.value ?? (await readValue(args.value, args.key));
-    const condition = flags['if-version'] === undefined ? {} : { ifVersion: flags['if-version'] };
-    const expiry = flags.ttl === undefined ? {} : { ttlMs: flags.ttl };
-    const context = flags.context === undefined ? {} : { context: flags.context };
-    return presentWrite({ key: args.key, flags, output, served }, (db, options) =>
-      db.put(args.key, value, { ...options, ...condition, ...expiry, ...context }),
-    );
+    const { key } = args;
+    const value = served ? Buffer.from(args.value ?? '') : await readValue(args.value, key);
+    return putKey({ key, flags, output, cluster: served?.cluster }, value);
   }
-}
-
-/** Parses --context as JSON. The client library validates its entries. */
-function parseContext(text: string): VersionVector {
-  const refusal = () =>
-    usageError(
-      `--context must be a JSON object, not ${text}`,
-      advice`copy it from the output of ${dsys`get KEY --json`}`,
-    );
-  let context: unknown;
-  try {
-    context = JSON.parse(text);
-  } catch {
-    throw refusal();
-  }
-  if (!isObject(context)) throw refusal();
-  return context as VersionVector;
 }

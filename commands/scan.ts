@@ -9,10 +9,10 @@ import type { Db, Entry, ReadResult, ScanOptions } from '../src/database/client/
 import { advice, dsys } from '../src/foundation/errors.ts';
 import { readJump } from '../src/foundation/home/clock-file.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
-import { type DataFlags, runOperation } from '../src/ui/cli/cluster/data.ts';
-import { DsysCommand, Flags, type Input, type ServedRequest } from '../src/ui/cli/command.ts';
+import { runOperation } from '../src/ui/cli/cluster/data.ts';
+import { DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import { dataFlags, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
-import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
+import { type CommandResult, noOutput } from '../src/ui/cli/output.ts';
 import { expiryText, oneLine, printable } from '../src/ui/terminal/text.ts';
 
 export default class Scan extends DsysCommand<typeof Scan> {
@@ -30,16 +30,12 @@ export default class Scan extends DsysCommand<typeof Scan> {
   };
   static override examples = ['<%= config.bin %> scan --prefix user: --limit 10'];
 
-  async execute({ flags, output, served }: Input<typeof Scan>): Promise<CommandResult> {
-    return runScan(flags, output, served);
+  async execute(input: Input<typeof Scan>): Promise<CommandResult> {
+    return runScan(input);
   }
 }
 
-interface ScanFlags extends DataFlags {
-  readonly prefix: string | undefined;
-  readonly after: string | undefined;
-  readonly limit: number | undefined;
-}
+type ScanFlags = FlagsOf<typeof Scan>;
 
 /** What the table does not show exactly, with the first key that it concerns and the number of others. */
 type Losses = Map<string, { readonly key: string; more: number }>;
@@ -47,11 +43,7 @@ type Losses = Map<string, { readonly key: string; more: number }>;
 /** About what the version of an entry takes in memory. */
 const versionBytes = 400;
 
-async function runScan(
-  flags: ScanFlags,
-  output: Output,
-  served?: ServedRequest,
-): Promise<CommandResult> {
+async function runScan({ flags, output, served }: Input<typeof Scan>): Promise<CommandResult> {
   const cluster = served?.cluster ?? (await openCluster(flags.name));
   let bytes = 0;
   const entries: object[] = [];

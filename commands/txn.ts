@@ -120,10 +120,11 @@ function refuseUnordered(steps: readonly TxnStep[], words: readonly string[]): v
   for (const { kind, key } of steps) {
     if (kind === 'check' || (kind === 'get' && readsFirst)) continue;
     const other = kinds.get(key) ?? kind;
+    const remedy = other === 'get' ? 'name get first to read the old value' : 'keep one of them';
     if (other !== kind)
       throw usageError(
         `${other} and ${kind} both name ${JSON.stringify(key)}, so it is not clear which comes first`,
-        advice`keep one of them, or write the steps in their order in a file: ${dsys`txn FILE`}`,
+        advice`${remedy}, or write the steps in their order in a file: ${dsys`txn FILE`}`,
       );
     kinds.set(key, kind);
   }

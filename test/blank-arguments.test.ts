@@ -109,8 +109,19 @@ describe('commands', () => {
 });
 
 describe('HTTP', async () => {
-  const reached = vi.fn(async () => ({ exitCode: 0, output: '{}', json: {} }));
-  const gateway = { run: reached, execute: reached, stream: reached, close: async () => undefined };
+  const reached = vi.fn(async () => ({
+    exitCode: 0,
+    output: '',
+    status: 200,
+    headers: {},
+    body: '',
+  }));
+  const gateway = {
+    run: reached,
+    withCluster: reached,
+    stream: reached,
+    close: async () => undefined,
+  };
   const server = await serveCommands(gateway as unknown as Gateway, 'token', null);
   const { open } = clientOf(server.url, 'token');
   afterAll(() => server.close());

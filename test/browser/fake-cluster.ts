@@ -31,13 +31,8 @@ export class FakeCluster implements ViewerSource {
 
   readonly select = (key: string): void => void this.selected.push(key);
 
-  readonly run = async ({ verb, args, value, flags }: CommandLine) => {
-    const words = [
-      verb,
-      Object.values(args),
-      value?.toString() ?? [],
-      flags.map((flag) => flag.split('=')),
-    ];
+  readonly run = async ({ verb, args, flags }: CommandLine) => {
+    const words = [verb, Object.values(args), flags.map((flag) => flag.split('='))];
     this.commands.push(words.flat(2).join(' '));
     const error = { code: 'unavailable', ...refusal };
     return verb === 'get'

@@ -40,8 +40,6 @@ export interface Input<Class extends typeof Command> {
 /** What the gateway gives to the commands that it runs in its own process (http-api/gateway.ts). */
 export interface ServedRequest {
   readonly cluster: Cluster;
-  /** The value of `put`. */
-  readonly value: Uint8Array | undefined;
   /** Set for the commands that run until the caller disconnects. */
   readonly stream: ResponseStream | undefined;
   /** Throws if a result of this size is too large to collect in the server. */

@@ -1,11 +1,15 @@
 // Flags and arguments shared by several commands. `ignoreStdin` stops oclif from reading arguments
 // from stdin, which belongs to VALUE.
 
+import type { VersionVector } from '../../core/model/ids.ts';
+import { limits } from '../../core/model/limits.ts';
 import type { Consistency } from '../../core/model/operation.ts';
 import type { Fence } from '../../database/client/api.ts';
 import type { DataMethod } from '../../database/client/unmerged-versions.ts';
+import { jsonObjectIn } from '../../foundation/atomic-files.ts';
 import { advice, dsys, ignoreFailure, usageError } from '../../foundation/errors.ts';
-import { parseDuration, parseWhole } from '../../foundation/home/settings.ts';
+import { parseDuration, parseDurationUpTo, parseWhole } from '../../foundation/home/settings.ts';
+import { isObject } from '../../foundation/input/arguments.ts';
 import { recipeNames } from '../../foundation/package.ts';
 import { Args, Flags } from './command.ts';
 
@@ -81,9 +85,11 @@ export const numberFlag = (options: {
     parse: async (text) => parseWhole(text, options),
   });
 
+export const levels = ['one', 'quorum', 'all'] as const;
+
 export const consistencyFlag = Flags.option({
   char: 'c',
-  options: ['one', 'quorum', 'all'] as const,
+  options: levels,
   default: 'quorum' as const,
   description: 'consistency level',
 });
@@ -105,13 +111,27 @@ export const fenceFlag = {
 };
 
 /** Parses `NAME:TOKEN`. The name of a lock may itself contain colons. */
-function parseFence(text: string): Fence {
+export function parseFence(text: string): Fence {
   const [, name = '', token = ''] = /^(.+):(\d+)$/s.exec(text) ?? [];
   if (name !== '' && Number(token) >= 1 && Number.isSafeInteger(Number(token)))
     return { name, token: Number(token) };
   throw usageError(
     `${JSON.stringify(text)} is not a fence`,
     advice`use NAME:TOKEN, as printed by ${dsys`lock`}, such as jobs:118`,
+  );
+}
+
+export function parseTtl(text: string): number {
+  return parseDurationUpTo(text, limits.ttlMsMax);
+}
+
+/** Parses --context as JSON. The client library validates its entries. */
+export function parseContext(text: string): VersionVector {
+  const context = jsonObjectIn(text);
+  if (isObject(context)) return context as VersionVector;
+  throw usageError(
+    `--context must be a JSON object, not ${text}`,
+    advice`copy it from the output of ${dsys`get KEY --json`}`,
   );
 }
 

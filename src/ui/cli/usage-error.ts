@@ -44,17 +44,20 @@ export function reportFailure(
 const flagsOfOptions = { ifVersion: '--if-version', ttlMs: '--ttl', timeoutMs: '--timeout' };
 const refusedOption = /(?<=^|^the )(?:ifVersion|ttlMs|timeoutMs)(?= )/;
 
-/**
- * Leaves the flags that the command does not have out of the hint. If the library has refused an option, the
- * message names its flag.
- */
-export function withUsableHint(error: DsysError, { flags }: CommandFacts): DsysError {
-  const hint = adviceForFlags(error.advice, Object.keys(flags ?? {}));
+/** Leaves the flags that the command does not have out of the hint. */
+export function withUsableHint(error: DsysError, { flags = {} }: CommandFacts): DsysError {
+  const hint = adviceForFlags(error.advice, Object.keys(flags));
+  const usable = adviceText(hint) === error.hint ? error : error.with({ hint });
+  return 'name' in flags ? withFlagNames(usable) : usable;
+}
+
+/** If the library has refused an option, makes the message name its flag. */
+export function withFlagNames(error: DsysError): DsysError {
   const toFlag = (option: string) => flagsOfOptions[option as keyof typeof flagsOfOptions];
-  const isOwn = error.code === 'invalid-argument' && flags !== undefined && 'name' in flags;
-  const message = isOwn ? error.message.replace(refusedOption, toFlag) : error.message;
-  const isSame = adviceText(hint) === error.hint && message === error.message;
-  return isSame ? error : error.with({ message, hint });
+  const message = error.message.replace(refusedOption, toFlag);
+  return error.code === 'invalid-argument' && message !== error.message
+    ? error.with({ message })
+    : error;
 }
 
 export function unknownCommand(words: readonly string[], commands: readonly string[]): DsysError {

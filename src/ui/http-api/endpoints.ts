@@ -4,6 +4,7 @@
 import { loneSurrogate } from '../../database/client/dispatch/requests.ts';
 import { didYouMean } from '../../foundation/did-you-mean.ts';
 import { argumentError, type DsysError, usageError } from '../../foundation/errors.ts';
+import { isObject } from '../../foundation/input/arguments.ts';
 import { type Field, readManifest } from '../terminal/manifest.ts';
 
 export interface Endpoint {
@@ -17,12 +18,10 @@ export interface Endpoint {
 
 export interface CommandLine {
   readonly verb: string;
-  /** Such as `--ttl=10s`. */
+  /** Such as `--ttl=10s`, in the order of the request. */
   readonly flags: readonly string[];
   /** The arguments by name, in the order of the command line. */
   readonly args: Readonly<Record<string, string | readonly string[]>>;
-  /** The value of `put`, which may be longer than a command line, and need not be text. */
-  readonly value: Uint8Array | undefined;
   /** True if the command prints a line for each event, and runs until the caller disconnects. */
   readonly isStream: boolean;
   /** Set for a command that changes nothing. It ends when this aborts. */
@@ -86,55 +85,48 @@ const seeDescription = 'see /openapi.json';
 /** The longest command line, which is below the limit of every system. */
 const lineBytesMax = 100_000;
 
-/**
- * Converts a request to a command line. Throws `usage` for unknown fields; the command itself checks the
- * values.
- */
+/** Converts a request to a command line. The command itself checks the values. */
 export function commandLineOf(endpoint: Endpoint, given: unknown = {}): CommandLine {
   const { verb, fields } = endpoint;
-  const found = matchFields(endpoint, given);
-  const flags: string[] = [];
+  const found = readFields(endpoint, given);
+  const flags = [...found].flatMap(([field, texts]) =>
+    field.type === undefined ? [] : texts.flatMap((text) => flagOf(field, text)),
+  );
   const args: Record<string, string | readonly string[]> = {};
-  let bytes = 0;
-  for (const field of fields) {
-    const isArgument = field.type === undefined;
-    const texts = textsOf(field, found.get(field) ?? (isArgument ? field.default : undefined));
-    if (field.required && texts.length === 0)
-      throw usage(`the field ${field.name} is missing`, listFields(endpoint));
-    if (texts.some((text) => loneSurrogate.test(text)))
-      throw usage(`${field.name} contains half a Unicode character`, 'send valid text');
-    if (field === value) continue;
-    for (const text of texts) {
-      bytes += Buffer.byteLength(text) + (isArgument ? 0 : field.name.length);
-      if (bytes > lineBytesMax || text.includes('\0')) throw unfitForCommandLine();
-      if (isArgument) args[field.name] = field.multiple ? texts : text;
-      else flags.push(...flagOf(field, text));
-    }
+  for (const field of fields.filter(({ type }) => type === undefined)) {
+    const texts = found.get(field) ?? textsOf(field, field.default);
+    if (texts[0] !== undefined) args[field.name] = field.multiple ? texts : texts[0];
   }
-  const isStream = streams.includes(verb) || flags.includes('--follow');
-  const text = found.get(value);
-  return {
-    verb,
-    flags,
-    args,
-    value: text === undefined ? text : Buffer.from(String(text)),
-    isStream,
-  };
+  return { verb, flags, args, isStream: streams.includes(verb) || flags.includes('--follow') };
 }
 
-function matchFields(endpoint: Endpoint, given: unknown): ReadonlyMap<Field, unknown> {
-  if (typeof given !== 'object' || given === null || Array.isArray(given))
-    throw usage('the request must be a JSON object', listFields(endpoint));
-  const found = new Map<Field, unknown>();
+/** Returns the texts of each given field. Throws if one is unknown, blank, missing or not valid text. */
+export function readFields(
+  endpoint: Endpoint,
+  given: unknown,
+): ReadonlyMap<Field, readonly string[]> {
+  if (!isObject(given)) throw usage('the request must be a JSON object', listFields(endpoint));
+  const found = new Map<Field, readonly string[]>();
+  let bytes = 0;
   for (const [word, each] of Object.entries(given)) {
-    if (each === undefined) continue;
     const field = expectField(endpoint, word);
     refuseBlank(field, each);
     if (found.has(field))
       throw usage(`the field ${field.name} is given under two names`, listFields(endpoint));
-    found.set(field, each);
+    const texts = textsOf(field, each);
+    found.set(field, texts);
+    if (texts.some((text) => loneSurrogate.test(text)))
+      throw usage(`${field.name} contains half a Unicode character`, 'send valid text');
+    // `put` runs in the server, so its value never becomes an argument of a process.
+    if (field === value) continue;
+    for (const text of texts) {
+      bytes += Buffer.byteLength(text) + (field.type === undefined ? 0 : field.name.length);
+      if (bytes > lineBytesMax || text.includes('\0')) throw unfitForCommandLine();
+    }
   }
-  return found;
+  const missing = endpoint.fields.find((field) => field.required && !found.has(field));
+  if (missing === undefined) return found;
+  throw usage(`the field ${missing.name} is missing`, listFields(endpoint));
 }
 
 /** A missing key has the version null, so a condition that is null must not make the write unconditional. */

@@ -8,6 +8,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { addAbortListener, once } from 'node:events';
 import { join } from 'node:path';
+import type { Cluster } from '../../cluster/cluster.ts';
 import { spawnReaper } from '../../cluster/processes/child-process.ts';
 import { ServedCluster } from '../../cluster/served-cluster.ts';
 import { DsysError, exitCodes } from '../../foundation/errors.ts';
@@ -68,14 +69,15 @@ export class Gateway {
    * unreported one.
    */
   async run(line: CommandLine): Promise<Outcome> {
-    const result = isData(line) ? await this.execute(line) : null;
+    const kind = line.verb === 'scan' ? 'scans' : 'operations';
+    const result = isData(line) ? await this.#admit(kind, () => this.#execute(line)) : null;
     if (result !== null && result.failure?.cause !== tooLarge) return outcomeOf(result);
     return this.#admit('commands', () => this.#collect(line));
   }
 
-  /** Runs a data command, and returns its result as an object. */
-  execute(line: CommandLine): Promise<DataResult> {
-    return this.#admit(line.verb === 'scan' ? 'scans' : 'operations', () => this.#execute(line));
+  /** Runs a read or a write that needs no command line, on the same client and within the same limit. */
+  withCluster<Result>(work: (cluster: Cluster) => Promise<Result>): Promise<Result> {
+    return this.#admit('operations', async () => work(await this.#cluster.open()));
   }
 
   /** Runs a command that prints a line for each event. An error is the last line. */
@@ -118,7 +120,7 @@ export class Gateway {
     try {
       const { command, flags } = await this.#parse(line);
       const cluster = { ...(await this.#cluster.open()), signal: line.callerGone };
-      const served = { cluster, value: line.value, stream, checkSize };
+      const served = { cluster, stream, checkSize };
       const output = standardOutput({ json: true, quiet: false }, (text) => stream?.write(text));
       const input = { args: line.args, flags, output, served };
       return command.withUsableHint(await command.execute(input).catch(failed));

@@ -14,7 +14,7 @@ import { commonHeaders } from './local-server.ts';
 export interface Reply {
   readonly status: number;
   readonly headers: OutgoingHttpHeaders;
-  readonly body: string | Buffer;
+  readonly body: string | Uint8Array;
 }
 
 /** The HTTP status for each exit code, and its meaning. */

@@ -12,7 +12,7 @@ import { parseJsonAsTexts } from '../../foundation/input/exact-json.ts';
 import { asDsysError } from '../terminal/error-text.ts';
 import { commandLineOf, readEndpoints, unknown, usage } from './endpoints.ts';
 import { type Gateway, overloaded } from './gateway.ts';
-import { type KeyRequest, KeyRoutes, keysPath, keyVerbs } from './key-routes.ts';
+import { answerKey, type KeyRequest, keyEndpoint, keysPath, keyVerbs } from './key-routes.ts';
 import {
   isLocal,
   isToken,
@@ -57,13 +57,11 @@ class Router {
   readonly #gateway: Gateway;
   readonly #token: string;
   readonly #endpoints = readEndpoints();
-  readonly #keys: KeyRoutes;
   #heldBytes = 0;
 
   constructor(gateway: Gateway, token: string) {
     this.#gateway = gateway;
     this.#token = token;
-    this.#keys = new KeyRoutes(gateway, this.#endpoints);
   }
 
   async answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
@@ -124,7 +122,7 @@ class Router {
     const body = await readBody(request, limits.valueBytesMax, reserve);
     if (body === null) return refusal(valueTooLarge(), 413);
     const { headers } = request;
-    return this.#keys.answer({
+    return answerKey(this.#gateway, keyEndpoint(this.#endpoints, method), {
       method,
       path: path.slice(keysPath.length),
       query: parseQuery(query),

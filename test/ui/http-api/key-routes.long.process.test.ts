@@ -116,6 +116,14 @@ test.each([
   ['GET kv/100%', {}, 400, /%25/],
   ['GET kv/a?consistancy=all', {}, 400, /did you mean consistency/],
   ['GET kv/a?consistency=most', {}, 400, /one, quorum or all/],
+  ['GET kv/a?timeout=soon', {}, 400, /--timeout: /],
+  ['GET kv/a?ttl=1h', {}, 400, /no field/],
+  ['GET kv/a%00', {}, 400, /null character/],
+  ['PUT kv/a?ttl=366d', {}, 400, /--ttl: /],
+  ['PUT kv/a?ttl=1h&ttl=2h', {}, 400, /one text/],
+  ['PUT kv/a?fence=jobs', {}, 400, /not a fence/],
+  ['PUT kv/a?context=[]', {}, 400, /JSON object/],
+  ['DELETE kv/none*', {}, 400, /not a wildcard/],
   ['GET kv/?key=caf%E9', {}, 400, /UTF-8/],
   ['PUT kv/a', { 'content-range': 'bytes 0-0/5' }, 400, /whole value/],
   ['GET kv/a?via=node9', {}, 400, /node-not-found/],
@@ -125,7 +133,7 @@ test.each([
   ['POST txn?put=a%3D%3Db', {}, 400, /several =/],
   ['PUT kv/a', { 'content-encoding': 'gzip' }, 415, /uncompressed/],
   ['DELETE kv/a?prefix=a', {}, 400, /no field/],
-  ['PUT kv/a?consistency=one', { 'if-match': '*' }, 400, /quorum or all/],
+  ['PUT kv/a?consistency=ONE', { 'if-match': '*' }, 400, /quorum or all/],
 ])('%s is refused (%#)', async (target, headers, status, text) => {
   expect(await send(target, '', headers)).toMatchObject({
     status,
@@ -140,6 +148,17 @@ test.each(['19.90', '0.12345678901234567890', '1e400', '-0'])(
     expect((await send('GET kv/price')).text).toBe(text);
   },
 );
+
+test('a transaction gets a key that it writes only if the field get comes first', async () => {
+  await send('PUT kv/swap', 'old');
+  for (const write of [{ put: 'swap=lost' }, { del: 'swap' }])
+    expect(await call('txn', { ...write, get: 'swap', timeout })).toMatchObject({
+      status: 400,
+      error: { hint: expect.stringContaining('name get first') },
+    });
+  const { reads } = await call('txn', { get: 'swap', put: 'swap=new', timeout });
+  expect([reads[0].value, (await send('GET kv/swap')).text]).toEqual(['old', 'new']);
+});
 
 test('a condition in the body of a DELETE is not ignored', async () => {
   await send('PUT kv/kept', 'x');

@@ -9,11 +9,11 @@ import { formatAdvice } from '../../../foundation/invocation.ts';
 import type { Output } from '../output.ts';
 
 /** Opens the cluster that a command writes to. If it is attached, names it on stderr. */
-export async function openForWriting(name: string | undefined, output: Output): Promise<Cluster> {
+export async function openForWriting(name: string | undefined, output?: Output): Promise<Cluster> {
   const cluster = await openCluster(name);
   if (kindOf(cluster) === 'attached') {
     const server = cluster.file.members[0]?.addresses.client.replace('tcp://', '');
-    output.note(`writing to the attached cluster ${cluster.paths.name} (${server})`);
+    output?.note(`writing to the attached cluster ${cluster.paths.name} (${server})`);
   }
   return cluster;
 }

@@ -1,11 +1,15 @@
-// Shared by the commands that read and write data: connects, runs one operation, and formats the
-// result.
+// Shared by the commands that read and write data, and by the key routes of the HTTP API: connects, runs one
+// operation, and formats the result.
 
 import { fstatSync } from 'node:fs';
 import { type Cluster, kindOf, openCluster } from '../../../cluster/cluster.ts';
 import { withConnection } from '../../../cluster/connection.ts';
+import { withMachineTime } from '../../../cluster/data/entry.ts';
+import { jsonFields } from '../../../cluster/data/json-fields.ts';
+import { looksLikePattern, notAPattern } from '../../../cluster/data/wildcards.ts';
 import { expectNode } from '../../../cluster/faults/target.ts';
 import { withExplainHint } from '../../../cluster/status/failed-operations.ts';
+import type { VersionVector } from '../../../core/model/ids.ts';
 import type { Db, Fence, ReadResult } from '../../../database/client/api.ts';
 import { can } from '../../../database/client/capabilities.ts';
 import { unmergedIndex, withUnmergedVersions } from '../../../database/client/unmerged-versions.ts';
@@ -17,11 +21,11 @@ import {
   exitCodes,
   usageError,
 } from '../../../foundation/errors.ts';
+import { readJump } from '../../../foundation/home/clock-file.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
 import { asDsysError } from '../../terminal/error-text.ts';
 import { printable } from '../../terminal/text.ts';
-import type { ServedRequest } from '../command.ts';
-import type { CommandResult, Output } from '../output.ts';
+import { type CommandResult, noOutput, type Output } from '../output.ts';
 import { hasOwnInput } from '../own-input.ts';
 import { openForWriting } from './attached.ts';
 
@@ -31,6 +35,20 @@ export interface DataFlags {
   readonly via: string | undefined;
   readonly timeout: number | undefined;
   readonly fence?: Fence | undefined;
+}
+
+export interface WriteFlags extends DataFlags {
+  readonly 'if-version'?: number | undefined;
+  readonly ttl?: number | undefined;
+  readonly context?: VersionVector | undefined;
+}
+
+interface Write {
+  readonly key: string;
+  readonly flags: WriteFlags;
+  /** A server passes its open cluster. Otherwise, the one that the flags select is opened. */
+  readonly cluster: Cluster | undefined;
+  readonly output?: Output;
 }
 
 /** Client options that were given as flags. */
@@ -47,6 +65,56 @@ interface Measured<Result> {
   readonly durationMs: number;
   /** Number of replicas of each key. */
   readonly replicas: number;
+}
+
+export async function readKey(key: string, flags: DataFlags, cluster: Cluster) {
+  const read = await runOperation(flags, (db, options) => db.get(key, options), cluster);
+  const aheadMs = read.result.expiresAt ? readJump(cluster.paths.root).aheadMs : 0;
+  return { ...read, result: withMachineTime(read.result, aheadMs) };
+}
+
+/** The JSON of a read, and the failure if the key has no value. */
+export function presentRead(
+  key: string,
+  { consistency }: DataFlags,
+  { result, durationMs }: Measured<ReadResult>,
+): CommandResult {
+  const { found, version, via } = result;
+  const context = version?.vector ?? {};
+  const json = {
+    found,
+    key,
+    ...jsonFields(result),
+    context,
+    version,
+    consistency,
+    via,
+    durationMs,
+  };
+  return { ...noOutput, json, ...(result.value === null && { failure: keyNotFound(key) }) };
+}
+
+export function putKey(write: Write, value: Uint8Array): Promise<CommandResult> {
+  const { key, flags } = write;
+  const expiry = flags.ttl === undefined ? {} : { ttlMs: flags.ttl };
+  const context = flags.context === undefined ? {} : { context: flags.context };
+  return presentWrite(write, (db, options) =>
+    db.put(key, value, { ...options, ...conditionOf(flags), ...expiry, ...context }),
+  );
+}
+
+export async function deleteKey(write: Write): Promise<CommandResult> {
+  const { key, flags, cluster } = write;
+  // The response to a delete does not say whether the key existed. Only a key that looks like a pattern is
+  // read first, because a read also appears in recordings, and uses up a fault that counts requests.
+  const isSuspect = looksLikePattern(key) && flags['if-version'] === undefined;
+  if (isSuspect && (await tryToRead(key, flags, cluster))?.found === false)
+    throw notAPattern(key, 'name');
+  return presentWrite(write, (db, options) => db.del(key, { ...options, ...conditionOf(flags) }));
+}
+
+function conditionOf({ 'if-version': ifVersion }: WriteFlags) {
+  return ifVersion === undefined ? {} : { ifVersion };
 }
 
 /** Connects, runs one operation and measures its duration. */
@@ -104,18 +172,12 @@ interface Written {
 
 /** Formats the result of a write: `ok`, `failed` or `unknown`. */
 export async function presentWrite<Result extends Written>(
-  write: {
-    readonly key: string;
-    readonly flags: DataFlags;
-    readonly output: Output;
-    readonly served: ServedRequest | undefined;
-  },
+  { key, flags, cluster: opened, output }: Write,
   operation: (db: Db, options: CallOptions) => Promise<Result>,
 ): Promise<CommandResult> {
-  const { key, flags, output, served } = write;
   const facts = { key, consistency: flags.consistency };
   try {
-    const cluster = served?.cluster ?? (await openForWriting(flags.name, output));
+    const cluster = opened ?? (await openForWriting(flags.name, output));
     const measured = await runOperation(flags, operation, cluster);
     const { result, durationMs }: Measured<Written> = measured;
     return {
@@ -165,7 +227,7 @@ function writtenLine(
   return `${line} ${evidence(durationMs, via)}`;
 }
 
-export function keyNotFound(key: string): DsysError {
+function keyNotFound(key: string): DsysError {
   return new DsysError({
     code: 'key-not-found',
     message: `key ${JSON.stringify(key)} does not exist`,
