@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { execa } from 'execa';
 import { afterAll, expect, test } from 'vitest';
 import { formatCheckedFile } from '../../src/foundation/wire/json-file.ts';
-import { decodePlan, encodePlan } from '../../src/simulation/search/stored-plan.ts';
 import { Lab } from './lab.ts';
 
 const inProject = (path: string) => new URL(`../../${path}`, import.meta.url).pathname;
@@ -34,18 +33,18 @@ async function replay(path: string, name: string) {
   return JSON.parse(stdout);
 }
 
-test('all files were unpacked', () => expect(files).toHaveLength(8));
+test('all files were unpacked', () => expect(files).toHaveLength(10));
 
 test.each(files)('%s', async (name) => {
   const path = join(lab.home, name);
   const stored = JSON.parse(readFileSync(path, 'utf8'));
-  expect(encodePlan(decodePlan(stored.plan))).toEqual(stored.plan);
   const { verdict, traceHash } = await replay(path, name);
   expect(verdict).toBe('fails-as-before');
   // The client and the workloads have changed since the oldest release, and with them the traces.
   // The node with await-vote waits for its disk, which now takes other times. In the runs with
-  // the lock and the payment, the cluster now sends its messages at other times.
-  if (!/^d06040a|await-vote|lock|payment/.test(name)) expect(traceHash).toBe(stored.traceHash);
+  // the lock, the queue and the payment, the cluster and its client now send other messages.
+  if (!/^d06040a|await-vote|lock|queue|payment/.test(name))
+    expect(traceHash).toBe(stored.traceHash);
 });
 
 test.each(['35a7222-payment.json', 'd06040a-forget-vote.json'])(

@@ -97,3 +97,14 @@ describe.each(ways)('%s', (way) => {
     },
   );
 });
+
+test('the snapshot and the run of 528c38f', async () => {
+  const archive = new URL('../released/528c38f-files.tar.gz', import.meta.url).pathname;
+  execFileSync('tar', ['-xzf', archive, '-C', lab.home]);
+  const port = ['--base-port', String(lab.basePort)];
+  const checked = await lab.succeed(['check', '1-register', '--name', 'kept', '--json']);
+  expect(JSON.parse(checked.stdout)).toMatchObject({ verdict: 'valid', operations: 26 });
+  await lab.succeed(['snapshot', 'restore', 'before', '--yes', ...port, ...patiently]);
+  const { stdout } = await lab.succeed(['scan', ...patiently]);
+  expect(stdout).toBe('user:1\tv1\nuser:2\tv2\nuser:3\tv3\n');
+});

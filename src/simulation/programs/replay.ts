@@ -6,7 +6,7 @@ import { awaitDebugger } from '../runtime/debugger.ts';
 import { inRuntime } from '../runtime/runtime.ts';
 import { firstDifferentStep } from '../search/fingerprints.ts';
 import type { RecordedResult } from '../search/replay-file.ts';
-import { decodePlan, type FaultPlan } from '../search/stored-plan.ts';
+import type { FaultPlan } from '../search/stored-plan.ts';
 import { nameOfFault } from './execution/injection/points.ts';
 import { replayTrial } from './requests/report.ts';
 import { type ProgramRunResult, recordPlan, runProgramPlan } from './run-plan.ts';
@@ -19,10 +19,9 @@ import type { RunVerdict } from './verdicts/run-verdict.ts';
 const seedsMin = 100;
 
 export async function replayPlan(
-  { plan: stored, steps, port }: ReplayRequest,
+  { plan, steps, port }: ReplayRequest,
   settings: Settings,
 ): Promise<RecordedResult> {
-  const plan = decodePlan(stored);
   const { experiment, excusesMax } = plan;
   if (typeof experiment === 'object' && excusesMax === undefined && settings.requests !== null)
     return withoutInternals(

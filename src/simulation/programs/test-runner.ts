@@ -13,13 +13,13 @@ import { DsysError, type DsysErrorOptions, quoted } from '../../foundation/error
 import { keepOutputTail } from '../../foundation/output-tail.ts';
 import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
 import type { RecordedResult, TestCall } from '../search/replay-file.ts';
-import type { StoredPlan } from '../search/stored-plan.ts';
+import type { FaultPlan } from '../search/stored-plan.ts';
 import { isAtPlace, type NotedPlace, notePlace } from './call-place.ts';
 
 export interface ReplayRequest {
   readonly caller: TestCall;
   /** The plan in its stored form, because the test may import a different release of dsys. */
-  readonly plan: StoredPlan;
+  readonly plan: FaultPlan;
   /** The hashes of the steps, if the file has them. */
   readonly steps?: string | undefined;
   /** The port on which to wait for a debugger, or null for none. */

@@ -9,7 +9,7 @@ import { assertIntact, formatCheckedFile, parseJsonFile } from '../../foundation
 import type { TimelineEvent } from '../../timeline/event.ts';
 import { type CodeFingerprint, hashSteps } from './fingerprints.ts';
 import { hashOf } from './search.ts';
-import { decodePlan, encodePlan, type FaultPlan, type StoredPlan } from './stored-plan.ts';
+import { decodePlan, type FaultPlan, type PlanOfSchema1 } from './stored-plan.ts';
 import type { Attempt, RunResult } from './target.ts';
 
 export interface ProgramReplay extends Pick<RunResult, 'why' | 'symptom' | 'story'> {
@@ -57,18 +57,18 @@ export interface RecordedResult extends RunResult {
   readonly fullTrace?: string;
 }
 
-type StoredProgramReplay = Omit<ProgramReplay, 'kind' | 'plan'> & {
-  readonly schema: 1;
-  readonly plan: StoredPlan;
-};
+type StoredProgramReplay = Omit<ProgramReplay, 'kind' | 'plan'> &
+  ({ schema: 1; plan: PlanOfSchema1 } | { schema: 2; plan: FaultPlan });
 
 /** Parses a replay file. Its checksum ensures that it was written by dsys and not edited. */
 export function parseProgramReplay(text: string, path: string): ProgramReplay {
-  const root = parseJsonFile(text, { path, schema: 1, hint: 'run the test again for a new file' });
+  const root = parseJsonFile(text, { path, hint: 'run the test again for a new file' });
+  root.at('schema').whole(1, 2);
   root.at('checksum').text('a checksum', () => true);
   assertIntact(root);
   const stored = root.value as StoredProgramReplay;
-  return { ...stored, kind: 'program', plan: decodePlan(stored.plan) };
+  const plan = stored.schema === 1 ? decodePlan(stored.plan) : stored.plan;
+  return { ...stored, kind: 'program', plan };
 }
 
 /**
@@ -91,11 +91,11 @@ export function formatProgramReplay(
     directory: process.cwd(),
     caller,
     traceHash: hashOf(run),
-    plan: encodePlan(plan),
+    plan,
     steps: hashSteps(run.trace),
     code,
   };
-  const stored: StoredProgramReplay = { schema: 1, why, symptom, story, ...facts };
+  const stored: StoredProgramReplay = { schema: 2, why, symptom, story, ...facts };
   return formatCheckedFile(stored);
 }
 

@@ -1,11 +1,10 @@
-// The plan of a run of a user's program, and the form that it has in replay files. Files of every release
-// have that form, so its field names are fixed.
+// The plan of a run of a user's program. Replay files store it as it is, so renaming a field needs a new
+// schema. Files of schema 1 have other names, which `decodePlan` translates.
 
-import {
-  type CallFault,
-  isNodeEffect,
-  type NodeEffect,
-  type PlannedFault,
+import type {
+  CallFault,
+  NodeEffect,
+  PlannedFault,
 } from '../../verification/faults/planned-fault.ts';
 import type { Experiment } from '../../verification/requests/trial.ts';
 
@@ -31,12 +30,8 @@ export interface FaultPlan extends ServerRoles {
   readonly experiment?: Experiment;
 }
 
-export interface StoredPlan extends ServerRoles {
-  readonly seed: string;
+export interface PlanOfSchema1 extends Omit<FaultPlan, 'test' | 'faults'> {
   readonly trial?: unknown;
-  readonly experiment?: Experiment;
-  readonly excusesMax?: number;
-  readonly withoutCluster?: boolean;
   readonly faults: readonly (StoredCallFault | StoredClusterFault)[];
 }
 
@@ -52,7 +47,6 @@ interface StoredCallFault {
   readonly effect?: StoredEffect;
 }
 
-/** An effect as replay files store it. They use older names for power cuts and disk errors. */
 type StoredEffect =
   | Exclude<PlannedFault['effect'], { kind: 'power-cut' | 'file' }>
   | { readonly kind: 'crash-host'; readonly seed: number; readonly hitsOneFile?: boolean }
@@ -68,56 +62,11 @@ interface StoredClusterFault {
   readonly effect: NodeEffect | null;
 }
 
-export function encodePlan(plan: FaultPlan): StoredPlan {
-  const { seed, test, faults, withoutCluster, temporaryServers, permanentServers } = plan;
-  return {
-    seed,
-    ...(test !== undefined && { trial: test }),
-    ...(plan.experiment && { experiment: plan.experiment }),
-    ...(withoutCluster && { withoutCluster }),
-    ...(plan.excusesMax !== undefined && { excusesMax: plan.excusesMax }),
-    ...(temporaryServers && { temporaryServers }),
-    ...(permanentServers && { permanentServers }),
-    faults: faults.map(encodeFault),
-  };
-}
-
-export function decodePlan({ trial, faults, ...rest }: StoredPlan): FaultPlan {
+export function decodePlan({ trial, faults, ...rest }: PlanOfSchema1): FaultPlan {
   const decoded = faults.map((fault) =>
     'call' in fault ? decodeCallFault(fault) : decodeClusterFault(fault),
   );
   return { ...rest, ...(trial !== undefined && { test: trial }), faults: decoded };
-}
-
-function encodeFault(fault: PlannedFault): StoredCallFault | StoredClusterFault {
-  const { trigger, effect, durationMs } = fault;
-  if (trigger.kind === 'call') return encodeCallFault({ ...fault, trigger });
-  return {
-    ...(trigger.kind === 'time'
-      ? { cue: null }
-      : { cue: trigger.type, awaitsSuccess: trigger.awaitsSuccess }),
-    afterMs: trigger.afterMs,
-    forMs: durationMs,
-    effect: isNodeEffect(effect) ? effect : null,
-  };
-}
-
-function encodeCallFault({ trigger, effect, durationMs: ms }: CallFault): StoredCallFault {
-  const at = { cue: trigger.point, call: trigger.occurrence };
-  const { when } = trigger;
-  if (effect.kind === 'skew-program') return { ...at, kind: 'skew', when, ms: effect.offsetMs };
-  if (effect.kind === 'pause-program')
-    return { ...at, kind: 'pause', when, ms, ...(effect.outlastsLock && { outlastsLock: true }) };
-  const stored = encodeEffect(effect);
-  const kind = stored.kind === 'partition' ? 'split' : stored.kind;
-  const isOnlyKind = kind === 'lose' || kind === 'delay' || kind === 'crash';
-  return { ...at, kind, when, ms, ...(!isOnlyKind && { effect: stored }) };
-}
-
-function encodeEffect(effect: PlannedFault['effect']): StoredEffect {
-  if (effect.kind === 'power-cut') return { ...effect, kind: 'crash-host' };
-  if (effect.kind !== 'file') return effect;
-  return { kind: 'file-error', code: effect.how === 'disk-full' ? 'ENOSPC' : 'EIO' };
 }
 
 function decodeEffect(stored: StoredEffect): PlannedFault['effect'] {

@@ -61,7 +61,7 @@ const replayTexts = ['why', 'story', 'message', 'args', 'command'];
  * Fields that may quote a request or an error, and so a secret, but that a replay must still be able to
  * match. They are masked with `maskName`, which leaves plain words alone.
  */
-const replayNames = ['cue', 'symptom', 'test', 'containing'];
+const replayNames = ['point', 'type', 'cue', 'symptom', 'test', 'containing'];
 
 /** Masks a JSON replay file, and recomputes its checksum if it has one. */
 export function maskJsonReplay(text: string, secrets: Secrets): string {

@@ -9,7 +9,6 @@ import type { Db } from '../../../src/database/client/api.ts';
 import {
   cachedBriefly,
   noticeMsMax,
-  nowMicros,
   recordedDb,
   recordingFiles,
   recordTo,
@@ -158,17 +157,12 @@ it('counts what it leaves out, with the reason and the keys', async () => {
   ]);
 });
 
-it('reads the lines of clients of earlier versions, and not one that is half written', () => {
-  const call = { client: '7/1', key: 'a', outcome: 'ok' };
-  const now = nowMicros();
-  const lines = [
-    { ...call, f: 'write', value: '1', call: now, return: now + 1 },
-    { ...call, f: 'read', value: '1', call: now + 2, return: now + 3 },
-    { key: 'b', excluded: true },
-  ];
-  const text = lines.map((line) => `${JSON.stringify(line)}\n`).join('');
-  appendFileSync(join(cluster.paths.recording, recordingFiles.calls), `${text}{"client":`);
-  expect(verdict()).toMatchObject({ operations: 2, excluded: ['b'], result: { verdict: 'valid' } });
+it('does not read a line that is half written', async () => {
+  const { db } = recordedStore();
+  await db.put('a', '1');
+  await db.get('a');
+  appendFileSync(join(cluster.paths.recording, recordingFiles.calls), '{"client":');
+  expect(verdict()).toMatchObject({ operations: 2, result: { verdict: 'valid' } });
 });
 
 it('records a program that runs already, and stops with the recording', async () => {

@@ -41,8 +41,8 @@ test('a replay file keeps its plan', () => {
     why: secret,
     plan: {
       seed: '123456',
-      trial: { workload: 'broadcast', command: ['node.js', secret] },
-      faults: [{ cue: `postgres: GET /${secret}`, when: 'before' }],
+      test: { workload: 'broadcast', command: ['node.js', secret] },
+      faults: [{ trigger: { point: `postgres: GET /${secret}`, when: 'before' } }],
     },
   });
   const secrets = secretsOf('s3cret-1 123456 broadcast before postgres faults');

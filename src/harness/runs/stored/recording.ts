@@ -135,7 +135,7 @@ export function readRecording({ paths }: Recorded, from = 0): Recording {
   const { at, micros } = start;
   return {
     start: { faults: [], isPermanent: false, ...start, at, micros },
-    calls: latestCalls(lines.map(callOf)),
+    calls: latestCalls(lines.map((line) => JSON.parse(line))),
     bytes,
   };
 }
@@ -154,19 +154,6 @@ function completeLines(path: string, from: number): { lines: string[]; bytes: nu
   } finally {
     closeSync(file);
   }
-}
-
-/** Parses a recorded call. Older clients write one key on each line, and only when the call has ended. */
-function callOf(line: string, position: number): RecordedCall {
-  const { key, value, excluded, ...call } = JSON.parse(line);
-  if (key === undefined) return call;
-  const id = String(position);
-  if (!excluded) {
-    const accesses = [call.f === 'read' ? { key, read: value } : { key, write: value }];
-    return { ...call, id, f: call.f === 'read' ? 'read' : 'write', accesses };
-  }
-  const accesses = [{ key, excluded: 'keys that a client of an earlier version could not record' }];
-  return { client: '', id, f: 'txn', accesses, call: 0, return: 0, outcome: 'ok' };
 }
 
 export interface RecordedHistory {

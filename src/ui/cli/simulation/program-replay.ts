@@ -14,7 +14,6 @@ import {
   relocated,
 } from '../../../simulation/search/replay-file.ts';
 import { hashOf, withoutNumbers } from '../../../simulation/search/search.ts';
-import { encodePlan } from '../../../simulation/search/stored-plan.ts';
 import { evidenceLines } from '../../../verification/checkers/evidence.ts';
 import { oneLine, verdictText } from '../../terminal/text.ts';
 import { interruptible } from '../interrupt.ts';
@@ -36,7 +35,7 @@ export async function replayProgram(
   return interruptible(async (signal) => {
     if (caller !== null)
       return replayInTest(
-        { caller, plan: encodePlan(plan), steps: saved.steps, port },
+        { caller, plan, steps: saved.steps, port },
         { command, directory, signal },
       );
     const { test } = plan as SimulatedTestPlan;
