@@ -56,3 +56,11 @@ test.each(['35a7222-payment.json', 'd06040a-forget-vote.json'])(
     expect((await replay(path, name)).verdict).toBe('fails-otherwise');
   },
 );
+
+test('a test that imports an older dsys does not pass a replay', async () => {
+  const older = `const { file } = JSON.parse(process.env.DSYS_REPLAY);
+    fs.writeFileSync(file, JSON.stringify({ run: { verdict: 'valid' } }));`;
+  const path = join(lab.home, '528c38f-payment.json');
+  const { code, stderr } = await lab.run(['replay', path, '--', 'node', '-e', older]);
+  expect([code, stderr]).toEqual([64, expect.stringContaining('imports an older dsys')]);
+});

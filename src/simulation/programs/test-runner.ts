@@ -9,7 +9,12 @@ import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { assertNotInterrupted } from '../../cluster/wait-until.ts';
 import { readJsonObjectIfAny } from '../../foundation/atomic-files.ts';
-import { DsysError, type DsysErrorOptions, quoted } from '../../foundation/errors.ts';
+import {
+  argumentError,
+  DsysError,
+  type DsysErrorOptions,
+  quoted,
+} from '../../foundation/errors.ts';
 import { keepOutputTail } from '../../foundation/output-tail.ts';
 import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
 import type { RecordedResult, TestCall } from '../search/replay-file.ts';
@@ -18,7 +23,6 @@ import { isAtPlace, type NotedPlace, notePlace } from './call-place.ts';
 
 export interface ReplayRequest {
   readonly caller: TestCall;
-  /** The plan in its stored form, because the test may import a different release of dsys. */
   readonly plan: FaultPlan;
   /** The hashes of the steps, if the file has them. */
   readonly steps?: string | undefined;
@@ -136,7 +140,9 @@ export function replayRequest():
   const { DSYS_REPLAY: text } = process.env;
   if (!text) return null;
   const { file, ...request } = JSON.parse(text) as ReplayRequest & { readonly file: string };
-  return { ...request, respond: (response) => writeFileSync(file, JSON.stringify(response)) };
+  const respond = (response: ReplayResponse) =>
+    writeFileSync(file, JSON.stringify({ schema: 2, ...response }));
+  return { ...request, respond };
 }
 
 const outputLines = 15;
@@ -169,6 +175,9 @@ export async function replayInTest(
   const response = readJsonObjectIfAny(file) as ReplayResponse | null;
   await folder.remove();
   assertNotInterrupted({ signal });
+  // A release that knows only plans of schema 1 injects none of the faults, so its run would pass.
+  if (response !== null && !('schema' in response))
+    throw argumentError('the test imports an older dsys', 'install this version in its project');
   if (response !== null && 'run' in response) return response.run;
   throw new DsysError(response?.error ?? notReached(request.caller, words, output()));
 }
