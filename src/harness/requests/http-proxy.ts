@@ -98,8 +98,7 @@ export class HttpProxy {
     this.#signal.removeEventListener('abort', close);
     clearTimeout(timer);
     close();
-    if (isLate) return 'timeout';
-    return typeof reply === 'string' ? reply : { ...reply, isLive: true };
+    return isLate ? 'timeout' : reply;
   }
 }
 

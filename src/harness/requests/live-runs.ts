@@ -1,6 +1,6 @@
 // Runs the plans of a search of `requests` on real processes, in one of three ways:
 //
-//   runner     before the trial                                               its waits end
+//   kind       before the trial                                               its waits end
 //   undo       the data is put back below the running service                 when the service is quiet
 //   restart    a new database, a restart, and the path up to the request      the same
 //   confirm    the same                                                       after their whole time
@@ -19,13 +19,7 @@ import type {
   TrialObservations,
 } from '../../verification/requests/observations.ts';
 import { formatOutcome, maskNames, provesNothing } from '../../verification/requests/survey.ts';
-import type {
-  Plan,
-  RealRunners,
-  Runner,
-  Trial,
-  TrialPlan,
-} from '../../verification/requests/trial.ts';
+import type { Plan, Run, Trial, TrialPlan } from '../../verification/requests/trial.ts';
 import type { Step } from '../../verification/trace/steps.ts';
 import { serversOf } from '../servers/endpoints.ts';
 import { withLogLine } from '../servers/start-failure.ts';
@@ -54,7 +48,7 @@ const noRun: PathRun = {
   crashes: [],
 };
 
-export class LiveRuns implements RealRunners {
+export class LiveRuns {
   count = 0;
   /** The steps of the runs, from which findings are told. */
   readonly steps = new WeakMap<Plan, Steps>();
@@ -82,31 +76,32 @@ export class LiveRuns implements RealRunners {
     this.#redirectsPath = serversOf(service.cluster).allowed !== undefined;
   }
 
-  readonly run = this.#createRunner(async (plan) => {
+  readonly run = this.#takeTurns(async (plan) => {
     if (plan.experiment === 'survey') return this.#survey();
     if (plan.experiment) return this.#runWithUndo(plan as TrialPlan, this.#surveyed as Recording);
     return this.#runBaseline();
   });
 
-  readonly confirm = this.#createRunner((plan) => this.#runFromStart(plan as TrialPlan, true));
+  readonly confirm = this.#takeTurns((plan) => this.#runFromStart(plan as TrialPlan, true));
 
-  readonly restart = this.#createRunner((plan) => this.#runFromStart(plan as TrialPlan, false));
+  readonly restart = this.#takeTurns((plan) => this.#runFromStart(plan as TrialPlan, false));
 
   /** A new recording has tokens that have not expired, and sessions that no restart has ended. */
-  recordAgain(): Runner {
+  recordAgain(): Run {
     let recording: Recording | undefined;
-    return this.#createRunner(async (plan) => {
+    return this.#takeTurns(async (plan) => {
       recording ??= await this.#record(listIds((plan as TrialPlan).experiment));
       return this.#runWithUndo(plan as TrialPlan, recording);
     });
   }
 
+  /** True if the service has been seen to work by itself. */
   hasBackgroundWork(): boolean {
     return this.#service.traffic.hasBackgroundWork;
   }
 
-  /** There is one service, so runs take turns. */
-  #createRunner(run: Runner): Runner {
+  /** There is only one service. */
+  #takeTurns(run: Run): Run {
     return (plan) => {
       const result = this.#turn
         .then(() => assertNotInterrupted(this.#service.limit))

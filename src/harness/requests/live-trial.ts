@@ -68,6 +68,7 @@ class Injector extends CallList {
 
 export class LiveTrial implements TrialHost {
   readonly injector = new Injector();
+  readonly readsDetails = true;
   readonly options: PathSettings['options'];
   readonly timeMs: number;
   readonly steps: Step[] = [];

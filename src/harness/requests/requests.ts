@@ -5,7 +5,8 @@
 //            recording.ts      applications.ts  live-trial.ts   ├─► Redis       redis.ts (copies, queues)
 //                                               traffic.ts      └─► mocks       mocks.ts (calls, mails)
 //
-//   RequestSearch ──► live-runs.ts: a plan goes in, and observations come out
+//   RequestSearch ──► runner.ts ─┬─► live-runs.ts  a plan goes in, and observations come out
+//                                └─► verdicts/     the checks that only real processes need
 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -22,7 +23,6 @@ import { formatFinding } from '../../verification/requests/findings.ts';
 import { parseRequests } from '../../verification/requests/options.ts';
 import { RequestSearch, type SearchObserver } from '../../verification/requests/requests.ts';
 import type { Plan } from '../../verification/requests/trial.ts';
-import { trialTuning } from '../../verification/requests/tuning.ts';
 import { ofCommand } from '../../verification/requests/wording.ts';
 import { withStoppedServers } from '../runs/server-cluster.ts';
 import type { PathConfig } from '../servers/path-config.ts';
@@ -30,6 +30,7 @@ import { explain, type LiveFailure } from './failures.ts';
 import { LiveRuns } from './live-runs.ts';
 import { type Limit, LiveService } from './live-service.ts';
 import { faultKinds, isStartFailure } from './live-trial.ts';
+import { createLiveRunner } from './runner.ts';
 import {
   checkVariables,
   nameServices,
@@ -82,7 +83,7 @@ export async function searchLive<Report>(
   report: (result: LiveResult) => Promise<Report>,
 ): Promise<Report> {
   const { command, allow, bails = false, durationMs = null, ...others } = path;
-  const { settleMs = trialTuning.realSettleMs } = others;
+  const { settleMs = liveTuning.settleMs } = others;
   const options = parseRequests({ ...others, settleMs }, ofCommand);
   const selected = await selectServers(given);
   const allowed = await resolveAllowed(allow);
@@ -106,10 +107,10 @@ export async function searchLive<Report>(
         timeMs,
         bails,
         hosts: service.hosts,
-        real: runs,
       };
       const observer = createObserver(runs, progress, options.failOnWarnings);
-      const search = await runSearch(() => new RequestSearch(settings, runs.run, observer), signal);
+      const create = () => new RequestSearch(settings, createLiveRunner(runs), observer);
+      const search = await runSearch(create, signal);
       const isOutOfTime = deadline.signal.aborted;
       if (limit.signal.aborted && search.causes.length === 0)
         throw interruptionOf(search, runs.count);

@@ -1,6 +1,13 @@
 // The waits and limits of a search of `requests` on real processes.
 
 export const liveTuning = {
+  /** Real processes take real time, so they get these in place of the simulator's waits. */
+  settleMs: 3000,
+  longSettleMs: 30_000,
+  /** An alarm is undecided if this many runs from a clean start cannot settle it. */
+  cleanRunsMax: 3,
+  /** A read that the service caches needs a restart for each fault. If there are more, they are named. */
+  cachedReadsMax: 3,
   /** A service that has sent only its routine statements for this long counts as quiet. */
   quietMs: 100,
   /** Requests that begin within this time count as sent at once. Each may come from a new process. */

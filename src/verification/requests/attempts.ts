@@ -33,6 +33,8 @@ export interface TrialHost {
   readonly injector: FaultInjector;
   readonly options: RequestsOptions;
   readonly timeMs: number;
+  /** Only for a path that ends with the trial. Any other would end as soon as one of the details differs. */
+  readonly readsDetails?: boolean;
   nowMs(): number;
   /** Gives background work this much time. */
   wait(ms: number): Promise<unknown>;
@@ -113,7 +115,7 @@ export class Attempts {
     host.injector.phase = 'settling';
     const attempt = {
       ...describeReply(request, reply, host.options),
-      leaves: leavesOfReply(reply),
+      leaves: leavesOfReply(reply, host.readsDetails),
       fields: listFields(reply),
       label: `${request.text} ${excerptOfRequest(request, this.#requests)}`.trim(),
       sentMs,

@@ -3,8 +3,6 @@
 import { assert } from '../../core/model/assert.ts';
 import { checkFault, checkRecovery } from './fault-checks.ts';
 import type { Finding, Verdict } from './findings.ts';
-import { replacesField } from './http-exchange.ts';
-import { explainByJob } from './job-checks.ts';
 import { checkRace } from './race-checks.ts';
 import { distanceOf, effectOf, type References, type TrialResult } from './references.ts';
 import { checkData } from './shared-checks.ts';
@@ -20,20 +18,7 @@ export async function checkTrial(
     race: checkRace,
     fault: times > 1 ? checkRecovery : checkFault,
   };
-  const verdicts: Verdict[] = [];
-  for (const verdict of await checks[kind](references, result))
-    verdicts.push(await explainByJob(references, result, verdict));
-  return [...verdicts, ...noteAssumedFailures(result)];
-}
-
-/** If such a response is meant as a success, the retry that follows it hides a lost write. */
-function noteAssumedFailures({ plan, attempts }: TrialResult): readonly Verdict[] {
-  const { fields: usual = [] } = plan.experiment;
-  return attempts.flatMap(({ status, isSuccess, fields = [] }) =>
-    !isSuccess && Number(status) < 400 && replacesField(usual, fields)
-      ? { note: `status ${status} counts as a failure if the response has: ${fields.join(', ')}` }
-      : [],
-  );
+  return checks[kind](references, result);
 }
 
 /** Checks a request that is sent twice in a row. */

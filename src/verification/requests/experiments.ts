@@ -87,8 +87,7 @@ export async function listRaces(references: References): Promise<Rounds> {
   const atOnce = references.createPlan({ kind: 'race', order: all });
   const promising = held.flatMap((each) => each.promising);
   return [
-    // On real processes, only a race with a hold can be repeated, and so confirmed at the first try.
-    references.survey.settings.real ? [...promising, atOnce] : [atOnce, ...promising],
+    references.survey.runner.prefersHolds ? [...promising, atOnce] : [atOnce, ...promising],
     held.flatMap(({ others }) => others),
   ];
 }

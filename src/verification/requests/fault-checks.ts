@@ -12,25 +12,14 @@ import {
   isFailure,
   isFinding,
   type Kind,
-  leavesData,
   type Match,
   type Serial,
   type Verdict,
 } from './findings.ts';
 import { replacesField } from './http-exchange.ts';
 import { distanceOf, effectOf, type References, type TrialResult } from './references.ts';
-import {
-  checkData,
-  checkFailedAttempt,
-  checkRestOfPath,
-  checkRun,
-  hasEffect,
-} from './shared-checks.ts';
+import { checkData, checkFailedAttempt, checkRestOfPath, hasEffect } from './shared-checks.ts';
 import { formatOutcome, isServerFailure } from './survey.ts';
-import { findUnusualValue } from './unusual-response.ts';
-
-/** Laravel uses 419. */
-const refusalsOfTokens = [401, 403, 419];
 
 export async function checkFault(references: References, result: TrialResult): Promise<Verdict[]> {
   const { plan, attempts, crashed } = result;
@@ -58,16 +47,7 @@ export async function checkFault(references: References, result: TrialResult): P
   }
   if (retry && !verdicts.some(isFinding))
     return [...verdicts, ...(await checkFailedAttempt(references, result))];
-  const failure = verdicts.find(isFailure);
-  if (failure?.kind === 'no-recovery' && (await hasSpentToken(references, Number(retry?.status))))
-    return [{ ...failure, kind: 'spent-token', isWarning: true }];
-  const lacksEffect = !retry && (failure?.kind === 'lost' || failure?.kind === 'no-effect');
-  const detail = lacksEffect && crashed.length === 0 && (await findUnusualValue(references, first));
-  if (!detail) return verdicts;
-  return [
-    ...(await checkAsFailure(references, result)),
-    { kind: 'unusual-response', plan, detail },
-  ];
+  return verdicts;
 }
 
 function classify({ attempts }: TrialResult, { comparison }: Match): Kind {
@@ -88,24 +68,6 @@ async function succeeds(references: References, control: Serial): Promise<boolea
     attempt.redirect === usual?.redirect &&
     !replacesField(usual.fields ?? [], attempt.fields ?? [])
   );
-}
-
-/** A recorded request cannot fetch a new CSRF token, as a browser would before it tries again. */
-async function hasSpentToken(references: References, status: number): Promise<boolean> {
-  if (!references.survey.settings.real || !refusalsOfTokens.includes(status)) return false;
-  return (await references.run(references.twice)).attempts[1]?.status === status;
-}
-
-/** If an unusual response reports a failure, the client retries, and that must complete the request. */
-async function checkAsFailure(references: References, { plan }: TrialResult): Promise<Verdict[]> {
-  const experiment = { ...plan.experiment, isAlwaysRetried: true };
-  const result = await references.runTrial({ ...plan, experiment });
-  if (result.hasMissedFault) {
-    const why = 'the statement that was to get the fault did not recur';
-    return [{ note: `a retry of ${experiment.name} is not checked: ${why}`, isDoubt: true }];
-  }
-  const failure = checkRun(result).find((each) => !leavesData(each));
-  return failure ? [failure] : checkFault(references, result);
 }
 
 /** After a repeated fault, any number of attempts may have taken effect, so only the recovery is checked. */

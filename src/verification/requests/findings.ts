@@ -193,6 +193,8 @@ export interface Finding {
     readonly isEnough: boolean;
     /** True if those runs have not needed the longer wait, so that they do not show what has helped. */
     readonly wasUnused?: boolean;
+    /** If true, the finding is only a doubt. */
+    readonly isDoubt?: boolean;
   };
 }
 

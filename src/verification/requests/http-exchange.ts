@@ -90,7 +90,8 @@ export function describeReply(
   return { ...outcome, isSuccess: status < 400 && !hasErrors };
 }
 
-export function leavesOfReply(reply: Reply): Attempt['leaves'] {
+/** `hasDetails` adds the further places in which a response can report a failure. */
+export function leavesOfReply(reply: Reply, hasDetails = false): Attempt['leaves'] {
   if (typeof reply === 'string') return {};
   const all = splitIntoLeaves(readText(reply));
   const shorten = (leaves: readonly Leaf[]) =>
@@ -98,8 +99,7 @@ export function leavesOfReply(reply: Reply): Attempt['leaves'] {
       .slice(0, limits.responseValuesMax)
       .map(([path, value]) => [path, value.slice(0, limits.responseValueLengthMax)]);
   const common = [['redirect', redirectOf(reply)], ...shorten(all)];
-  // A simulated path ends if a leaf differs, so further leaves would keep the rest of it from being checked.
-  if (!reply.isLive) return Object.fromEntries(common);
+  if (!hasDetails) return Object.fromEntries(common);
   const { query } = parseLocation(reply);
   return Object.fromEntries([
     ...common,

@@ -15,8 +15,6 @@ export interface HttpMessage {
   /** By their names in lowercase. */
   readonly headers: ReadonlyMap<string, string>;
   readonly body: Buffer;
-  /** True for the response of a real process. */
-  readonly isLive?: boolean;
 }
 
 export interface HttpRequest extends HttpMessage {

@@ -6,7 +6,6 @@ import { isWithin, type Write } from '../effects/changes.ts';
 import { listDifferentPlaces } from '../effects/side-by-side.ts';
 import { type Finding, type Kind, trialOf } from './findings.ts';
 import { effectOf, type References } from './references.ts';
-import { trialTuning } from './tuning.ts';
 
 const unfinished: readonly Kind[] = [
   'no-effect',
@@ -20,19 +19,26 @@ const unfinished: readonly Kind[] = [
   'failed-job',
 ];
 
+export interface LongWait {
+  readonly settleMs: number;
+  /** The `settleMs` that the report suggests is a multiple of this. */
+  readonly unitMs: number;
+  /** How often a run is repeated whose work ends in the usual time. With 0, the wait has helped anyway. */
+  readonly repeatsMax: number;
+}
+
 /** Returns the finding, with the `settleMs` that helps, if there is one. Null if the time is up. */
 export async function tryLongerWait(
   references: References,
   finding: Finding,
-  runs = 1,
+  long: LongWait,
+  repeats = 0,
 ): Promise<Finding | null> {
   const { kind, plan, match, isRetryRefused } = finding;
   const trial = trialOf(finding);
   if (trial === null || finding.isWarning || !unfinished.includes(kind)) return finding;
   const { options, settings } = references.survey;
-  if (settings.real?.hasBackgroundWork() === false) return finding;
-  const longMs = settings.real ? trialTuning.realLongSettleMs : trialTuning.longSettleMs;
-  const settleMs = Math.max(longMs, 2 * options.settleMs);
+  const settleMs = Math.max(long.settleMs, 2 * options.settleMs);
   // A retry that has succeeded stays where it is, because its token may not last.
   const gapMs = isRetryRefused ? settleMs : trial.gapMs;
   const experiment = { ...trial, settleMs, gapMs, expected: undefined };
@@ -53,15 +59,14 @@ export async function tryLongerWait(
   if (repaired.length === 0) return finding;
   const isRepair = ({ table }: Write) => repaired.some((place) => isWithin(place, table));
   const lastMs = result.writes.findLast(isRepair)?.atMs ?? settleMs;
-  // On real processes, the same fault may do no harm the next time. Such a run needs no longer wait.
+  // If runs vary, the same fault may do no harm the next time. Such a run needs no longer wait.
   const usualEndMs = Number(result.attempts.at(-1)?.endedMs) + options.settleMs;
-  const wasUnused = Boolean(settings.real) && !isRetryAccepted && lastMs <= usualEndMs;
-  if (wasUnused && runs < trialTuning.cleanRunsMax)
-    return tryLongerWait(references, finding, runs + 1);
+  const wasUnused = long.repeatsMax > 0 && !isRetryAccepted && lastMs <= usualEndMs;
+  if (wasUnused && repeats < long.repeatsMax)
+    return tryLongerWait(references, finding, long, repeats + 1);
   const neededMs = isRetryAccepted || wasUnused ? settleMs : Math.min(settleMs, lastMs);
   const isEnough = repaired.length === places.length;
   if (wasUnused && !isEnough) return finding;
-  const unitMs = settings.real ? 1000 : 60_000;
-  const roundedMs = Math.ceil(neededMs / unitMs) * unitMs;
+  const roundedMs = Math.ceil(neededMs / long.unitMs) * long.unitMs;
   return { ...finding, wait: { settleMs: roundedMs, isEnough, wasUnused } };
 }

@@ -1,8 +1,8 @@
 // Checks a race against the serial orders of its requests: first its data, and then its responses.
 
-import { type Finding, isFailure, isFinding, type Serial, type Verdict } from './findings.ts';
+import { type Finding, isFinding, type Serial, type Verdict } from './findings.ts';
 import type { Attempt } from './observations.ts';
-import { distanceOf, effectOf, type References, type TrialResult } from './references.ts';
+import { effectOf, type References, type TrialResult } from './references.ts';
 import {
   checkData,
   checkFailedAttempt,
@@ -11,7 +11,6 @@ import {
 } from './shared-checks.ts';
 import { formatStatus, isServerFailure } from './survey.ts';
 import { trialTuning, variantTuning } from './tuning.ts';
-import { findUnusualValue } from './unusual-response.ts';
 
 /** The response that each request gets by itself. */
 type UsualResponses = ReadonlyMap<string, Attempt | undefined>;
@@ -36,12 +35,8 @@ export async function checkRace(references: References, result: TrialResult): Pr
       : checkFailedAttempt(references, result);
   const options = (await repeatsValue(references, result, controls)) && withDistinct;
   const ofData = await checkData(references, { ...result, ...options }, controls, () => 'race');
-  const unusual = ofData.some(isFailure) && (await explainRace(references, result));
   // An accepted difference must not hide two winners.
-  const verdicts = [
-    ...(unusual ? [unusual] : ofData),
-    ...(await checkWinners(references, result, controls, usual)),
-  ];
+  const verdicts = [...ofData, ...(await checkWinners(references, result, controls, usual))];
   return verdicts.some(isFinding)
     ? verdicts
     : [...verdicts, ...(await checkStatuses(references, result))];
@@ -80,21 +75,6 @@ async function repeatsValue(
     if (comparison.relations.length === 0) return false;
   }
   return true;
-}
-
-/** Returns null unless the data is right when the responses with unusual values count as failures. */
-async function explainRace(references: References, result: TrialResult): Promise<Finding | null> {
-  const { plan, attempts } = result;
-  if (references.target.requests.length > 1) return null;
-  const { attempts: usual } = await references.run(references.twice);
-  const values: (string | undefined)[] = [];
-  for (const attempt of attempts) values.push(await findUnusualValue(references, attempt, usual));
-  const detail = values.find((each) => each !== undefined);
-  if (detail === undefined) return null;
-  const happened = attempts.map(({ isSuccess }, at) => isSuccess && values[at] === undefined);
-  const controls = listSerialOrders(plan.experiment.order, happened);
-  const match = await references.match(effectOf(result), controls, { omitsBookkeeping: true });
-  return match && distanceOf(match) === 0 ? { kind: 'unusual-response', plan, detail } : null;
 }
 
 /**

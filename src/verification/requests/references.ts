@@ -26,9 +26,9 @@ import type {
   TimedWrite,
   TrialObservations,
 } from './observations.ts';
-import { formatOutcome, provesNothing, type Survey, wordingOf } from './survey.ts';
+import { formatOutcome, provesNothing, type Survey } from './survey.ts';
 import type { Target } from './targets.ts';
-import type { ExpectedResponse, Plan, Runner, Trial, TrialPlan } from './trial.ts';
+import type { ExpectedResponse, Plan, Run, Trial, TrialPlan } from './trial.ts';
 import { distances, trialTuning, variantTuning } from './tuning.ts';
 
 export interface TrialResult extends TrialObservations {
@@ -38,7 +38,7 @@ export interface TrialResult extends TrialObservations {
   readonly failure: string | null;
 }
 
-/** What a real service does only the first time, and the shapes of the calls that it makes each time. */
+/** What a service does only the first time, and the shapes of the calls that it makes each time. */
 export interface FirstTime extends Cached {
   readonly usualShapes: ReadonlySet<string>;
 }
@@ -70,7 +70,7 @@ export class References {
   firstTime: FirstTime | null = null;
   /** What the runs and comparisons so far have left out. */
   readonly exclusions: Exclusions;
-  readonly #runner: Runner;
+  readonly #runPlan: Run;
   readonly #serials = new Map<string, Promise<TrialResult>>();
   readonly #references = new Map<string, Reference>();
   #gapMs: number;
@@ -81,13 +81,13 @@ export class References {
   #laterWork = new Map<string, Change>();
   #learned: Promise<void> | undefined;
 
-  constructor(survey: Survey, target: Target, runner: Runner, exclusions: Exclusions) {
+  constructor(survey: Survey, target: Target, runPlan: Run, exclusions: Exclusions) {
     const [{ id, outcome }] = target.requests;
     this.survey = survey;
     this.target = target;
     this.once = { order: [id] };
     this.twice = { order: [id, id] };
-    this.#runner = runner;
+    this.#runPlan = runPlan;
     this.exclusions = exclusions;
     this.#gapMs = survey.options.settleMs;
     this.#expected = { status: Number(outcome?.status), leaves: {} };
@@ -101,8 +101,8 @@ export class References {
   }
 
   /** Returns references for the same target that have made no runs yet. */
-  renew(runner = this.#runner): References {
-    const references = new References(this.survey, this.target, runner, this.exclusions);
+  renew(runPlan = this.#runPlan): References {
+    const references = new References(this.survey, this.target, runPlan, this.exclusions);
     references.firstTime = this.firstTime;
     references.#laterWork = this.#laterWork;
     return references;
@@ -178,8 +178,7 @@ export class References {
     const expected = isSingle ? this.#expected : 'any';
     const checksRedirect = isSingle && this.survey.options.isSuccess === undefined;
     const redirect = checksRedirect ? this.#expected.leaves.redirect : undefined;
-    // A command has no `isSuccess`, with which the user could say that `200 {"error": …}` is a failure.
-    const fields = isSingle && this.survey.settings.real && { fields: this.#fields };
+    const fields = isSingle && this.survey.runner.comparesFields && { fields: this.#fields };
     return {
       faults,
       experiment: {
@@ -195,7 +194,7 @@ export class References {
   }
 
   async runTrial(plan: TrialPlan): Promise<TrialResult> {
-    const run = await this.#runner(plan);
+    const run = await this.#runPlan(plan);
     if (run.trial === null) throw this.#differs(run.failure ?? 'it is not sent');
     return { ...run.trial, plan, crashes: run.crashes, failure: this.#findFailure(run) };
   }
@@ -280,7 +279,6 @@ export class References {
     return !comparison.extra.every((change) => unfinished.has(fingerprint(change)));
   }
 
-  /** On real processes, variants take seconds, so a control gets none if it only repeats an earlier one. */
   async #addsOutcome(
     serial: Serial,
     earlier: readonly Serial[],
@@ -288,7 +286,7 @@ export class References {
   ): Promise<boolean> {
     const result = await this.run(serial);
     if (result.writes === null) return false;
-    for (const other of this.survey.settings.real ? earlier : [])
+    for (const other of this.survey.runner.skipsEqualControls ? earlier : [])
       if (distanceOf(await this.compare(effectOf(result), other, options)) === 0) return false;
     return true;
   }
@@ -308,7 +306,7 @@ export class References {
       generated.map((column) => placeOf({ table, column })),
     );
     this.exclusions.add(plain.exclusions);
-    if (this.survey.settings.real && `${serial.order}` === `${this.once.order}`)
+    if (this.survey.runner.endsWaitsEarly && `${serial.order}` === `${this.once.order}`)
       this.exclusions.add(this.#findUnfinished([plain, ...variants]));
     return new Reference({
       effect: effectOf(plain),
@@ -401,7 +399,7 @@ export class References {
 
   #differs(why: string): Error {
     const { name, requests } = this.target;
-    const { passExcept } = wordingOf(this.survey.settings);
+    const { passExcept } = this.survey.runner.wording;
     return provesNothing(
       `${name} behaves differently with other random numbers and ids, even without faults: ${why}`,
       `take generated ids from the responses, or ${passExcept(requests[0].name)}`,

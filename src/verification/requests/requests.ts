@@ -12,7 +12,6 @@
 //   effect     the rows, cells and outside calls that a trial leaves
 //   shape      a statement without its values
 //   finding    a failure or a warning of one trial; those that one fix would end have one cause
-//   alarm      on real processes, a finding that no clean start has confirmed yet
 //   doubt      what keeps a search without failures from passing
 //
 // docs/internals/decisions/028-only-a-control-excuses.md lists the rules.
@@ -22,9 +21,7 @@ import { timeOf } from '../../foundation/faults/description.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { netChanges } from '../effects/changes.ts';
 import { matchesPattern } from '../effects/words.ts';
-import { accepts, type Cause, groupByCause } from './causes.ts';
-import { checkTrial } from './checks.ts';
-import { Confirmation, type Judge } from './confirmation.ts';
+import { accepts, type Cause, groupByCause, identify } from './causes.ts';
 import { type Exclusion, Exclusions } from './exclusions.ts';
 import { listFaults, listRaces, type Rounds, selectCalls } from './experiments.ts';
 import {
@@ -36,32 +33,21 @@ import {
   leavesData,
   type Verdict,
 } from './findings.ts';
-import { tryLongerWait } from './longer-wait.ts';
-import { type FirstTime, References, type TrialResult } from './references.ts';
+import { References, type TrialResult } from './references.ts';
+import type { Judge, Runner, TargetRunner } from './runner.ts';
 import { checkRun } from './shared-checks.ts';
-import {
-  formatOutcome,
-  isUndecided,
-  provesNothing,
-  type SearchSettings,
-  type Survey,
-  surveyPath,
-  wordingOf,
-} from './survey.ts';
+import { formatOutcome, type SearchSettings, type Survey, surveyPath } from './survey.ts';
 import { Arranger, listTargets, type Target } from './targets.ts';
-import type { Runner, Trial, TrialPlan } from './trial.ts';
+import type { Trial, TrialPlan } from './trial.ts';
 import { experimentTuning } from './tuning.ts';
 import type { AcceptedFinding, NotCompared, RequestResult } from './types.ts';
-import { formatDoubt } from './unusual-response.ts';
 import type { Wording } from './wording.ts';
 
 type Row = { -readonly [Field in keyof RequestResult]: RequestResult[Field] };
 
 /** A target, and how far its test has come. */
 interface Test {
-  references: References;
-  /** Null in the simulator. */
-  readonly confirmation: Confirmation | null;
+  readonly runner: TargetRunner;
   readonly row: Row;
   /** The failures and warnings that are not accepted. */
   readonly findings: Finding[];
@@ -69,7 +55,6 @@ interface Test {
   rounds: (readonly TrialPlan[])[];
   /** For each statement that was to get a fault, whether it has come in at least one of those runs. */
   readonly reached: Map<string, boolean>;
-  firstTime: FirstTime | null;
   canRace: boolean;
 }
 
@@ -99,17 +84,16 @@ export class RequestSearch {
   readonly #waited = new Map<Finding, Finding | null>();
   /** The number of runs that each entry of `accept` has accepted. */
   readonly #accepted: Map<string, number>;
-  readonly #confirmed: Finding[] = [];
   #hasBailed = false;
 
   constructor(settings: SearchSettings, runner: Runner, observer: SearchObserver) {
     this.#settings = settings;
-    this.wording = wordingOf(settings);
+    this.wording = runner.wording;
     this.#runner = runner;
     this.#observer = observer;
     this.#endMs = monotonicMs() + (settings.budgetMs ?? Infinity);
     this.#accepted = new Map(settings.options.accept.map((id) => [id, 0]));
-    const lateMs = (settings.real ? 1 : 2) * settings.options.settleMs;
+    const lateMs = runner.watchFactor * settings.options.settleMs;
     const late = `work that begins more than ${timeOf(lateMs)} after a request`;
     this.#exclusions.add([{ name: late, reason: 'late' }]);
   }
@@ -151,7 +135,7 @@ export class RequestSearch {
     while (!isOver() && this.#tests.some(({ rounds }) => rounds.length > 0))
       for (const test of this.#tests)
         if (!isOver()) await this.#runTrials(test, test.rounds.shift() ?? []);
-    for (const test of [...this.#tests]) await this.#testFirstTime(test);
+    for (const test of [...this.#tests]) await this.#runLastRound(test);
     for (const test of this.#tests)
       for (const note of noteMissedFaults(test)) this.#add(test, note);
     await this.conclude();
@@ -200,23 +184,19 @@ export class RequestSearch {
       .filter(isWanted)
       .sort((a, b) => isSaved(b) - isSaved(a));
     if (saved?.name.includes(' + ') === false) return;
-    // By now, a restart may have ended the sessions of the recorded requests.
-    const runner = this.#settings.real?.restart ?? this.#runner;
-    for await (const target of new Arranger(survey, runner).arrange(() => this.#hasTime()))
-      if (isWanted(target)) yield target;
+    const arranged = new Arranger(survey).arrange(() => this.#hasTime());
+    for await (const target of arranged) if (isWanted(target)) yield target;
   }
 
   /** Runs the most promising experiments of a target, so that a budget cuts only those that find less. */
   async #begin(survey: Survey, target: Target, saved: TrialPlan | undefined): Promise<void> {
     const skipped = target.skipped ?? (this.#hasTime() ? null : this.#outOfTime);
-    const references = new References(survey, target, this.#runner, this.#exclusions);
-    const { confirm } = this.#settings.real ?? {};
-    const isAccepted = (finding: Finding) => this.#isAccepted(finding);
+    const references = new References(survey, target, this.#runner.run, this.#exclusions);
     const test: Test = {
-      references,
-      confirmation: confirm
-        ? new Confirmation(references.renew(confirm), this.#confirmed, isAccepted)
-        : null,
+      runner: this.#runner.open(references, {
+        add: (verdict) => this.#add(test, verdict),
+        isAccepted: (finding) => this.#isAccepted(finding),
+      }),
       row: {
         request: target.name,
         skipped,
@@ -230,7 +210,6 @@ export class RequestSearch {
       findings: [],
       rounds: [],
       reached: new Map(),
-      firstTime: null,
       canRace: true,
     };
     const { row } = test;
@@ -238,96 +217,61 @@ export class RequestSearch {
     // A GET that changes no rows can still change Redis, or call an outside host.
     if (skipped !== null) return this.#exclusions.add(target.requests[0].exclusions);
     this.#observer.onProgress([`testing ${row.request}`]);
-    if (!(await this.#withFallbacks(test, () => this.#prepare(test)))) return;
+    if (!(await this.#attempt(test, () => this.#prepare(test)))) return;
     if (saved?.experiment.at === target.arrangement.at) {
       row.left = 1;
       await this.#runTrials(test, [references.createPlan(saved.experiment, saved.faults)]);
       if (this.#hasFailed(test)) return;
     }
-    test.rounds = [...((await this.#withFallbacks(test, () => this.#listExperiments(test))) ?? [])];
+    test.rounds = [...((await this.#attempt(test, () => this.#listExperiments(test))) ?? [])];
     row.left += test.rounds.flat().length;
     await this.#runTrials(test, test.rounds.shift() ?? []);
   }
 
-  /** A service may read or store something only the first time, and remember it. That needs restarts. */
-  async #testFirstTime(test: Test): Promise<void> {
-    const { firstTime, references, row } = test;
-    const { real } = this.#settings;
-    if (real === undefined || firstTime === null || row.skipped !== null) return;
-    const what = [
-      ...(firstTime.table ? [`the write to ${firstTime.table}`] : []),
-      ...firstTime.reads,
-    ];
-    this.#add(test, { note: `some runs restart the service, to repeat ${what.join(', ')}` });
-    test.references = references.renew(real.restart);
-    test.references.firstTime = firstTime;
+  async #runLastRound(test: Test): Promise<void> {
+    const { runner, row } = test;
+    if (row.skipped !== null || !runner.beginLastRound()) return;
     row.left += 1;
     if (!this.#hasTime()) return;
-    const plans =
-      (await this.#withFallbacks(test, () => this.#listExperiments(test)))?.flat() ?? [];
+    const plans = (await this.#attempt(test, () => this.#listExperiments(test)))?.flat() ?? [];
     if (this.#hasTime()) row.left = plans.length;
     await this.#runTrials(test, plans);
   }
 
-  /**
-   * An undo does not restore what a real process keeps in memory, and tokens expire. So if a request cannot
-   * be repeated, `work` begins again with a slower runner. Returns null if none helps.
-   */
-  async #withFallbacks<Result>(test: Test, work: () => Promise<Result>): Promise<Result | null> {
-    const { real, deadline } = this.#settings;
-    const fallbacks = real && [real.recordAgain(), real.restart];
-    for (;;)
-      try {
-        return await work();
-      } catch (error) {
-        if (deadline?.aborted) {
-          test.row.left ||= 1;
-          return null;
-        }
-        if (fallbacks === undefined || !isUndecided(error)) throw error;
-        const runner = fallbacks.shift();
-        if (runner === undefined) {
-          this.#add(test, { note: `${error.message}; ${error.hint}`, isDoubt: true });
-          test.rounds = [];
-          test.row.left = 0;
-          return null;
-        }
-        test.references = test.references.renew(runner);
-        if (fallbacks.length === 0)
-          this.#add(test, { note: 'an undo cannot repeat it, so each run restarts the service' });
-      }
-  }
-
-  /** On real processes, the undo may be why a request cannot be tested. */
-  #demandRestart({ row }: Test, why: string): void {
-    if (this.#settings.real === undefined) return;
-    throw provesNothing(
-      `${row.request} cannot be repeated: ${why}`,
-      this.wording.passExcept(row.request),
-    );
+  /** Returns null if the runner has given up on the target, or the deadline has passed. */
+  async #attempt<Result>(test: Test, work: () => Promise<Result>): Promise<Result | null> {
+    try {
+      const result = await test.runner.attempt(work);
+      if (result !== null) return result;
+      test.rounds = [];
+      test.row.left = 0;
+    } catch (error) {
+      if (!this.#settings.deadline?.aborted) throw error;
+      test.row.left ||= 1;
+    }
+    return null;
   }
 
   /** Makes the first runs without faults. Returns false if the target cannot be tested. */
   async #prepare(test: Test): Promise<boolean> {
-    const { references, row } = test;
+    const { runner, row } = test;
+    const { references } = runner;
     const once = await references.run(references.once);
     const verdicts = await this.#check(test, once, async (_, result) => this.#checkRun(result));
     if (once.writes === null || !verdicts.filter(isFinding).every((each) => this.#isMinor(each))) {
       if (test.findings.some(isFailure)) return false;
-      this.#demandRestart(test, String(once.failure));
+      runner.onFailure(String(once.failure));
       row.skipped = 'it fails even without faults';
       return false;
     }
     await references.learn();
-    test.firstTime = await findFirstTime(references);
-    const { table } = test.firstTime ?? {};
     row.skipped = references.target.requests.length > 1 ? null : await examineEffect(references);
-    if (row.skipped !== null && table) this.#demandRestart(test, `it no longer writes to ${table}`);
+    await runner.onPrepared(references, row.skipped);
     return row.skipped === null;
   }
 
   async #listExperiments(test: Test): Promise<Rounds> {
-    const { references } = test;
+    const { references } = test.runner;
     const { length } = references.target.requests;
     const { raceSizeMax } = experimentTuning;
     await references.learn();
@@ -354,15 +298,15 @@ export class RequestSearch {
     // A check can wait for a further reference run. The workers must have other runs to do meanwhile.
     const lookahead = 2 * this.#settings.workers - 1;
     const run = async (plan: TrialPlan) => {
-      await test.references.learn();
-      return test.references.runTrial(plan);
+      await test.runner.references.learn();
+      return test.runner.references.runTrial(plan);
     };
     const results = startAhead(plans, lookahead, run);
     for (const plan of plans) {
       if (!this.#hasTime()) return;
       this.#observer.onProgress([`testing ${row.request}`, `at least ${this.left.runs} runs left`]);
       const started = [results.next()];
-      const result = await this.#withFallbacks(test, async () => {
+      const result = await this.#attempt(test, async () => {
         const each = await (started.pop() ?? run(plan));
         // If a program dies of an unhandled error, its data shows whether that has done harm.
         for (const program of each.crashes)
@@ -385,14 +329,9 @@ export class RequestSearch {
   async #check(
     test: Test,
     result: TrialResult,
-    judge: Judge = (...given) => this.#judge(...given),
+    judge: Judge = (...given) => this.#judge(test, ...given),
   ): Promise<readonly Verdict[]> {
-    const { references, confirmation } = test;
-    const refuted = confirmation?.refuted;
-    const alarms = await judge(references, result);
-    const verdicts = (await confirmation?.review(result, alarms, judge)) ?? alarms;
-    // What has caused a false alarm, such as a new date, would cause one in every further run.
-    if (confirmation?.refuted !== refuted) test.references = references.renew();
+    const verdicts = await test.runner.review(result, judge);
     for (const verdict of verdicts) this.#add(test, verdict);
     if (verdicts.some(isFinding)) await this.#decideEarly(test);
     return verdicts;
@@ -408,11 +347,15 @@ export class RequestSearch {
     }
   }
 
-  async #judge(references: References, result: TrialResult): Promise<readonly Verdict[]> {
+  async #judge(
+    { runner }: Test,
+    references: References,
+    result: TrialResult,
+  ): Promise<readonly Verdict[]> {
     this.#exclusions.add(result.exclusions);
     const findings = this.#checkRun(result);
     if (!findings.every((each) => this.#isMinor(each))) return findings;
-    const verdicts = await checkTrial(references, result);
+    const verdicts = await runner.check(references, result);
     // Beside a failure, a warning about the same run would report its cause again.
     const hasFailed = verdicts.filter(isFinding).some((each) => !this.#isMinor(each));
     return [
@@ -462,21 +405,15 @@ export class RequestSearch {
   /** One finding that a longer wait does not help is enough for its cause. */
   async #waitLonger({ example, findings }: Cause): Promise<Finding | null> {
     if (findings.some((each) => this.#waited.get(each) === each)) return example;
-    const { references, confirmation } = this.#testOf(example);
     if (!this.#waited.has(example))
-      this.#waited.set(
-        example,
-        await tryLongerWait(confirmation?.references ?? references, example),
-      );
+      this.#waited.set(example, await this.#testOf(example).runner.waitLonger(example));
     return this.#waited.get(example) ?? null;
   }
 
   async #conclude(cause: Cause): Promise<void> {
-    const { real, options } = this.#settings;
     const example = await this.#waitLonger(cause);
     const message = formatFinding(example ?? cause.example, this.wording);
-    // Real waits are short, so work that only takes longer is no evidence of a bug.
-    if (example === null || (real && example.wait?.isEnough)) {
+    if (example === null || example.wait?.isDoubt) {
       const [remedy] = example
         ? formatRemedies(example, cause.id, [], this.wording)
         : ['No time was left to try a longer wait.'];
@@ -490,7 +427,7 @@ export class RequestSearch {
       cause.findings.every((each) => !each.isWarning === !isWarning),
       'a warning never hides a failure',
     );
-    const fails = !isWarning || options.failOnWarnings;
+    const fails = !isWarning || this.#settings.options.failOnWarnings;
     for (const { row } of new Set(cause.findings.map((each) => this.#testOf(each)))) {
       if (isWarning) row.warnings = [...row.warnings, message];
       if (fails) row.failures = [...row.failures, message];
@@ -500,20 +437,7 @@ export class RequestSearch {
   }
 }
 
-/** The plain run may itself be the first after a restart, so its variant counts too. */
-async function findFirstTime(references: References): Promise<FirstTime | null> {
-  const once = await references.run(references.once);
-  const { cached } = await references.runVariant(references.once);
-  const table = once.cached?.table ?? cached?.table;
-  const all = once.cached?.reads ?? [];
-  const reads = all.length > experimentTuning.cachedReadsMax ? [] : all;
-  if (reads !== all)
-    references.exclusions.add(all.map((name) => ({ name, reason: 'cached-read' })));
-  if (table === undefined && reads.length === 0) return null;
-  return { table, reads, usualShapes: new Set(once.calls.map(({ shape }) => shape)) };
-}
-
-/** Real processes send some statements only now and then, such as the check of an idle connection. */
+/** A service may send some statements only now and then, such as the check of an idle connection. */
 function noteMissedFaults({ reached }: Test): Verdict[] {
   const missed = [...reached].flatMap(([point, hasCome]) =>
     hasCome ? [] : point.replace(/^\S+ /, ''),
@@ -525,6 +449,12 @@ function noteMissedFaults({ reached }: Test): Verdict[] {
       isDoubt: missed.length === reached.size,
     },
   ];
+}
+
+function formatDoubt(finding: Finding, wording: Wording): string {
+  const accept = wording.formatAccept(identify([finding]));
+  const advice = `If that reports a failure, pass ${accept}; otherwise it is a bug`;
+  return `${formatFinding(finding, wording)}. ${advice}`;
 }
 
 /** The name in a replay file may lack the GETs of a race, or have a generated segment. */

@@ -7,8 +7,8 @@ import type { Finding } from './findings.ts';
 import { matchesAny } from './http-exchange.ts';
 import type { IdleObservations, Outcome, PathRequest, PathRun } from './observations.ts';
 import type { RequestsSettings } from './options.ts';
-import type { Plan, RealRunners, Runner } from './trial.ts';
-import { ofCommand, ofLibrary, type Wording } from './wording.ts';
+import type { Plan, Runs } from './trial.ts';
+import type { Wording } from './wording.ts';
 
 /** What the search must know about the service, besides what it observes. */
 export interface SearchSettings {
@@ -28,25 +28,23 @@ export interface SearchSettings {
   readonly bails?: boolean;
   /** The longest that a response may take. */
   readonly timeMs: number;
-  /** Absent in the simulator, where every run has a clean start and can be repeated exactly. */
-  readonly real?: RealRunners;
 }
 
 export interface Survey {
   readonly settings: SearchSettings;
+  readonly runner: Runs;
   readonly options: RequestsSettings;
   readonly requests: readonly PathRequest[];
   readonly idle: IdleObservations;
 }
 
-export function wordingOf({ real }: SearchSettings): Wording {
-  return real === undefined ? ofLibrary : ofCommand;
-}
-
 /** Returns a finding if the path fails. */
-export async function surveyPath(run: Runner, settings: SearchSettings): Promise<Survey | Finding> {
+export async function surveyPath(
+  runner: Runs,
+  settings: SearchSettings,
+): Promise<Survey | Finding> {
   const { options } = settings;
-  const wording = wordingOf(settings);
+  const { run, wording } = runner;
   const baseline = await run({ faults: [] });
   if (baseline.failure !== null) return describeFailure(baseline, { faults: [] }, wording);
   expectHappyPath(baseline, options, wording);
@@ -62,7 +60,7 @@ export async function surveyPath(run: Runner, settings: SearchSettings): Promise
     atLeastOnce: [...parse('atLeastOnce'), ...idle.mailServers],
   };
   const requests = maskNames(survey.requests, baseline.requests);
-  return { settings, options: { ...options, ...places }, requests, idle };
+  return { settings, runner, options: { ...options, ...places }, requests, idle };
 }
 
 /** A name must not depend on the seed. The first run has another one, and so shows generated segments. */

@@ -8,8 +8,8 @@
 import { groupBy } from '../../foundation/arrays.ts';
 import { matchesAny } from './http-exchange.ts';
 import type { Attempt, PathRequest } from './observations.ts';
-import { formatOutcome, formatStatus, isServerFailure, type Survey, wordingOf } from './survey.ts';
-import type { Arrangement, Runner } from './trial.ts';
+import { formatOutcome, formatStatus, isServerFailure, type Survey } from './survey.ts';
+import type { Arrangement } from './trial.ts';
 import { experimentTuning } from './tuning.ts';
 
 /** One request, or several that race. */
@@ -49,11 +49,9 @@ export function listTargets(survey: Survey): readonly Target[] {
 /** The races of requests that are not sent at once. It takes runs to find out whether they can be. */
 export class Arranger {
   readonly #survey: Survey;
-  readonly #runner: Runner;
 
-  constructor(survey: Survey, runner: Runner) {
+  constructor(survey: Survey) {
     this.#survey = survey;
-    this.#runner = runner;
   }
 
   /** Once `hasTime` returns false, it makes no more runs, and yields the rest as they might have raced. */
@@ -109,7 +107,7 @@ export class Arranger {
   ): Promise<readonly Attempt[]> {
     const order = requests.map(({ id }) => id);
     const experiment = { kind: 'serial', name, ...arrangement, order, gapMs: 0 } as const;
-    return (await this.#runner({ experiment, faults: [] })).trial?.attempts ?? [];
+    return (await this.#survey.runner.runAlone({ experiment, faults: [] })).trial?.attempts ?? [];
   }
 }
 
@@ -181,12 +179,12 @@ function mayDisturb({ options }: Survey, request: PathRequest): boolean {
 }
 
 function findReasonToSkip(
-  { settings, options }: Survey,
+  { runner, options }: Survey,
   request: PathRequest,
   batch: readonly PathRequest[],
 ): string | null {
   const { id, outcome, writes } = request;
-  if (matchesAny(options.except, request)) return `it is in ${wordingOf(settings).except}`;
+  if (matchesAny(options.except, request)) return `it is in ${runner.wording.except}`;
   if (id === '' || outcome === null) return 'it is sent without faults';
   // The seed decides which of several requests loses, and each may succeed by itself.
   if (!outcome.isSuccess && batch.length < 2 && writes.length === 0)

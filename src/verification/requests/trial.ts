@@ -3,20 +3,27 @@
 
 import type { CallFault } from '../faults/planned-fault.ts';
 import type { Exchange, PathRun } from './observations.ts';
+import type { Wording } from './wording.ts';
 
 /** Runs the happy path once, from a fresh database. It may be called again before it has resolved. */
-export type Runner = (plan: Plan) => Promise<PathRun>;
+export type Run = (plan: Plan) => Promise<PathRun>;
 
-/** What a search on real processes needs besides its runner, which undoes each run in place. */
-export interface RealRunners {
-  /** Runs a plan with a new database, a restarted service, the path before it and the full waits. */
-  readonly confirm: Runner;
-  /** The same, but it waits only until the service is quiet. */
-  readonly restart: Runner;
-  /** Returns a runner like the first, which begins by running the path again. */
-  recordAgain(): Runner;
-  /** True if the service has been seen to work by itself. */
-  hasBackgroundWork(): boolean;
+/** The runs of a `Runner`, and the rules that suit them. */
+export interface Runs {
+  readonly run: Run;
+  /** For a plan without controls, which must not depend on the runs before it. */
+  readonly runAlone: Run;
+  readonly wording: Wording;
+  /** How long a trial watches for the work of a request, as a multiple of `settleMs`. */
+  readonly watchFactor: number;
+  /** If true, a response with another field in place of a usual one is a failure. */
+  readonly comparesFields?: boolean;
+  /** If true, the races with a hold come before the one without. */
+  readonly prefersHolds?: boolean;
+  /** If true, a control that has the effect of an earlier one gets no variants. */
+  readonly skipsEqualControls?: boolean;
+  /** If true, a control may end before the work of its request, which the search then reports. */
+  readonly endsWaitsEarly?: boolean;
 }
 
 export interface Plan {

@@ -39,8 +39,6 @@ export const experimentTuning = {
   repeatMs: 400,
   /** The number of statements at the beginning of a loop that get faults. The last one does too. */
   loopStart: 4,
-  /** A read that a real service caches needs a restart for each fault. If there are more, they are named. */
-  cachedReadsMax: 3,
 } as const;
 
 /** How long a trial waits. */
@@ -55,11 +53,6 @@ export const trialTuning = {
   earlyRetryMs: 2000,
   /** A program that listens again gets this long for the rest of its start. */
   restartMs: 2000,
-  /** Real processes take real time, so they get these in place of `settleMs` and `longSettleMs`. */
-  realSettleMs: 3000,
-  realLongSettleMs: 30_000,
-  /** An alarm on real processes is undecided if this many runs from a clean start cannot settle it. */
-  cleanRunsMax: 3,
 } as const;
 
 /** How a variant differs from the plain run. */

@@ -5,11 +5,11 @@ import { leavesOfReply } from '../../../src/verification/requests/http-exchange.
 import { shortenBody } from '../../../src/verification/requests/large-body.ts';
 import { insert, type Script, search } from './scripted-service.ts';
 
-function respond(text: string, isLive = true) {
+function respond(text: string, hasDetails = true) {
   const isRedirect = text.startsWith('/');
   const body = Buffer.from(isRedirect ? '' : text);
   const headers = new Map(isRedirect ? [['location', text]] : []);
-  return leavesOfReply({ status: isRedirect ? 303 : 200, headers, body, bytes: body, isLive });
+  return leavesOfReply({ status: isRedirect ? 303 : 200, headers, body, bytes: body }, hasDetails);
 }
 
 const page = (token: string, content: string) =>

@@ -2,6 +2,7 @@
 // which makes one call, and optionally a GET.
 
 import { assertNotInterrupted } from '../../../src/cluster/wait-until.ts';
+import { createLiveRunner } from '../../../src/harness/requests/runner.ts';
 import type { Row, Write } from '../../../src/verification/effects/changes.ts';
 import { formatRemedies } from '../../../src/verification/requests/findings.ts';
 import type {
@@ -13,6 +14,7 @@ import type {
 } from '../../../src/verification/requests/observations.ts';
 import { parseRequests } from '../../../src/verification/requests/options.ts';
 import { RequestSearch } from '../../../src/verification/requests/requests.ts';
+import { createRunner } from '../../../src/verification/requests/runner.ts';
 import { formatSummary } from '../../../src/verification/requests/summary.ts';
 import type { Plan, Trial, TrialPlan, Variant } from '../../../src/verification/requests/trial.ts';
 import type { RequestsOptions } from '../../../src/verification/requests/types.ts';
@@ -185,6 +187,7 @@ export async function search(script: Script, clean?: { confirm: Script; restart?
     return observed;
   };
   const real = clean && {
+    run: runnerOf(script),
     confirm: runnerOf(clean.confirm),
     restart: runnerOf(clean.restart ?? script),
     recordAgain: () => runnerOf(script),
@@ -198,7 +201,6 @@ export async function search(script: Script, clean?: { confirm: Script; restart?
     workers: 1,
     budgetMs: null,
     timeMs: 300_000,
-    ...(real && { real }),
     ...(script.deadline && { deadline: script.deadline }),
   };
   const trials: Trial[] = [];
@@ -206,7 +208,8 @@ export async function search(script: Script, clean?: { confirm: Script; restart?
     onProgress: () => undefined,
     onTrial: ({ experiment }: TrialPlan) => trials.push(experiment),
   };
-  const result = new RequestSearch(settings, runnerOf(script), observer);
+  const runner = real ? createLiveRunner(real) : createRunner(runnerOf(script));
+  const result = new RequestSearch(settings, runner, observer);
   await result.run();
   return {
     causes: result.causes,

@@ -6,6 +6,7 @@ import { count } from '../../../foundation/phrases.ts';
 import { type Cause, requestOf } from '../../../verification/requests/causes.ts';
 import type { RequestsSettings } from '../../../verification/requests/options.ts';
 import { RequestSearch } from '../../../verification/requests/requests.ts';
+import { createRunner } from '../../../verification/requests/runner.ts';
 import { formatSummary } from '../../../verification/requests/summary.ts';
 import { provesNothing } from '../../../verification/requests/survey.ts';
 import type { TrialPlan } from '../../../verification/requests/trial.ts';
@@ -43,7 +44,8 @@ export async function searchRequests(
     hosts: [...settings.hosts.keys()],
     instancesMax: Math.max(1, ...Array.from(settings.instances.values(), ({ length }) => length)),
   };
-  const search = new RequestSearch(searchSettings, (plan) => simulated.run(plan), simulated);
+  const runner = createRunner((plan) => simulated.run(plan));
+  const search = new RequestSearch(searchSettings, runner, simulated);
   await search.run(saved).finally(() => simulated.close());
   return { search, simulated };
 }

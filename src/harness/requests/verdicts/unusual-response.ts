@@ -1,13 +1,22 @@
 // A command has no `isSuccess`, so on real processes dsys cannot know whether `200 {"ok": false}` is a
 // failure. It only sees that a value differs from the runs without faults, and asks the user what that means.
 
-import { identify } from './causes.ts';
-import { type Finding, formatFinding } from './findings.ts';
-import { isNested, pageField, queryMark, textPath } from './http-exchange.ts';
-import type { Attempt } from './observations.ts';
+import type { Finding } from '../../../verification/requests/findings.ts';
+import {
+  isNested,
+  pageField,
+  queryMark,
+  textPath,
+} from '../../../verification/requests/http-exchange.ts';
+import type { Attempt } from '../../../verification/requests/observations.ts';
+import {
+  distanceOf,
+  effectOf,
+  type References,
+  type TrialResult,
+} from '../../../verification/requests/references.ts';
+import { listSerialOrders } from '../../../verification/requests/shared-checks.ts';
 import { hasNewPhrase } from './page-text.ts';
-import type { References } from './references.ts';
-import type { Wording } from './wording.ts';
 
 type Leaves = Attempt['leaves'];
 
@@ -21,7 +30,7 @@ export async function findUnusualValue(
   { isSuccess, leaves, fields }: Attempt,
   others: readonly Attempt[] = [],
 ): Promise<string | undefined> {
-  if (!references.survey.settings.real || !isSuccess) return undefined;
+  if (!isSuccess) return undefined;
   const { once } = references;
   const runs = [await references.run(once), await references.runVariant(once)];
   const [plain = {}, variant = {}] = runs.map(({ attempts }) => attempts[0]?.leaves);
@@ -49,10 +58,22 @@ export async function findUnusualValue(
   return path === undefined ? undefined : nameOf(path);
 }
 
-export function formatDoubt(finding: Finding, wording: Wording): string {
-  const accept = wording.formatAccept(identify([finding]));
-  const advice = `If that reports a failure, pass ${accept}; otherwise it is a bug`;
-  return `${formatFinding(finding, wording)}. ${advice}`;
+/** Returns null unless the data is right when the responses with unusual values count as failures. */
+export async function explainRace(
+  references: References,
+  result: TrialResult,
+): Promise<Finding | null> {
+  const { plan, attempts } = result;
+  if (references.target.requests.length > 1) return null;
+  const { attempts: usual } = await references.run(references.twice);
+  const values: (string | undefined)[] = [];
+  for (const attempt of attempts) values.push(await findUnusualValue(references, attempt, usual));
+  const detail = values.find((each) => each !== undefined);
+  if (detail === undefined) return null;
+  const happened = attempts.map(({ isSuccess }, at) => isSuccess && values[at] === undefined);
+  const controls = listSerialOrders(plan.experiment.order, happened);
+  const match = await references.match(effectOf(result), controls, { omitsBookkeeping: true });
+  return match && distanceOf(match) === 0 ? { kind: 'unusual-response', plan, detail } : null;
 }
 
 /** Of a value with a generated part, only the words count that both runs without faults have. */
