@@ -9,7 +9,7 @@ import { SMTPServer } from 'smtp-server';
 import { host } from '../../cluster/services/placeholders.ts';
 import { waitUntil } from '../../cluster/wait-until.ts';
 import { isFromOwner } from '../../foundation/peer-user.ts';
-import { decodeMail, type Mail } from '../../verification/requests/mail.ts';
+import { decodeMail, type Mail } from '../../verification/requests/runs/mail.ts';
 import { listLinks } from './links.ts';
 
 const mailBytesMax = 25 << 20;

@@ -6,7 +6,7 @@ import type { Cluster } from '../../cluster/cluster.ts';
 import { inodesByPid, listSockets } from '../../cluster/ports/port-occupant.ts';
 import { nodesByPid } from '../../cluster/processes/node-process.ts';
 import { matchesPattern } from '../../verification/effects/words.ts';
-import type { Limitation } from '../../verification/requests/observations.ts';
+import type { Limitation } from '../../verification/requests/runs/observations.ts';
 import { applicationNodes } from '../servers/application.ts';
 import { serversOf } from '../servers/endpoints.ts';
 import { connectionLog } from '../servers/launcher/launcher.ts';

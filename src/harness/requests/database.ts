@@ -11,7 +11,7 @@ import {
   type Server,
   WriteLog,
 } from '../../verification/postgres/write-log.ts';
-import type { DatabaseEffects, TimedWrite } from '../../verification/requests/observations.ts';
+import type { DatabaseEffects, TimedWrite } from '../../verification/requests/runs/observations.ts';
 import { LiveSessions, type Login } from './sessions.ts';
 import {
   moveProperties,

@@ -2,11 +2,11 @@
 
 import type { TimelineEvent } from '../../timeline/event.ts';
 import { withVerdict } from '../../timeline/verdict.ts';
-import { type Cause, requestOf } from '../../verification/requests/causes.ts';
-import { formatFinding, trialOf } from '../../verification/requests/findings.ts';
-import { provesNothing } from '../../verification/requests/survey.ts';
+import { provesNothing } from '../../verification/requests/plans/survey.ts';
+import { type Cause, requestOf } from '../../verification/requests/report/causes.ts';
+import { formatFinding, trialOf } from '../../verification/requests/report/findings.ts';
+import { ofCommand } from '../../verification/requests/report/wording.ts';
 import type { RequestWarning } from '../../verification/requests/types.ts';
-import { ofCommand } from '../../verification/requests/wording.ts';
 import {
   formatAdviceOn,
   formatStory,

@@ -14,9 +14,9 @@ import {
   withoutInterimResponses,
 } from '../../verification/protocols/http.ts';
 import { HttpReader } from '../../verification/protocols/http-reader.ts';
-import type { SendableRequest } from '../../verification/requests/attempts.ts';
-import { describeRequest } from '../../verification/requests/http-exchange.ts';
-import type { HttpMessage, Reply } from '../../verification/requests/http-message.ts';
+import type { SendableRequest } from '../../verification/requests/runs/attempts.ts';
+import { describeRequest } from '../../verification/requests/runs/http-exchange.ts';
+import type { HttpMessage, Reply } from '../../verification/requests/runs/http-message.ts';
 import { limits } from '../../verification/requests/tuning.ts';
 
 /** A request whose client waits. Each connection serves only one. */

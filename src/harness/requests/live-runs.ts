@@ -10,6 +10,12 @@ import { groupBy } from '../../foundation/arrays.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { identifyRows, netChanges, subjectOf } from '../../verification/effects/changes.ts';
 import { RowSecurity } from '../../verification/postgres/row-security.ts';
+import {
+  formatOutcome,
+  maskNames,
+  provesNothing,
+} from '../../verification/requests/plans/survey.ts';
+import type { Plan, Run, Trial, TrialPlan } from '../../verification/requests/plans/trial.ts';
 import type {
   IdleObservations,
   Limitation,
@@ -17,9 +23,7 @@ import type {
   PathRun,
   TimedWrite,
   TrialObservations,
-} from '../../verification/requests/observations.ts';
-import { formatOutcome, maskNames, provesNothing } from '../../verification/requests/survey.ts';
-import type { Plan, Run, Trial, TrialPlan } from '../../verification/requests/trial.ts';
+} from '../../verification/requests/runs/observations.ts';
 import type { Step } from '../../verification/trace/steps.ts';
 import { serversOf } from '../servers/endpoints.ts';
 import { withLogLine } from '../servers/start-failure.ts';

@@ -17,7 +17,7 @@ import type { WaitLimit } from '../../cluster/wait-until.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { RowSecurity } from '../../verification/postgres/row-security.ts';
-import type { OutsideObservations } from '../../verification/requests/observations.ts';
+import type { OutsideObservations } from '../../verification/requests/runs/observations.ts';
 import { serveSocketPorts } from '../proxy/socket-ports.ts';
 import { backendNodes } from '../servers/application.ts';
 import { serversOf } from '../servers/endpoints.ts';

@@ -8,22 +8,22 @@ import { DsysError } from '../../foundation/errors.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import type { CallFault } from '../../verification/faults/planned-fault.ts';
 import { handshake, type Message } from '../../verification/protocols/message.ts';
+import { formatOutcome } from '../../verification/requests/plans/survey.ts';
+import type { TrialPlan } from '../../verification/requests/plans/trial.ts';
+import type { Exclusion } from '../../verification/requests/report/exclusions.ts';
 import {
   Attempts,
   type SendableRequest,
   type TrialHost,
-} from '../../verification/requests/attempts.ts';
-import { CallList } from '../../verification/requests/call-list.ts';
-import type { Exclusion } from '../../verification/requests/exclusions.ts';
+} from '../../verification/requests/runs/attempts.ts';
+import { CallList } from '../../verification/requests/runs/call-list.ts';
 import type {
   Attempt,
   Call,
   Limitation,
   OutsideObservations,
   TrialObservations,
-} from '../../verification/requests/observations.ts';
-import { formatOutcome } from '../../verification/requests/survey.ts';
-import type { TrialPlan } from '../../verification/requests/trial.ts';
+} from '../../verification/requests/runs/observations.ts';
 import type { ProgramEvent, Step } from '../../verification/trace/steps.ts';
 import { CommitHold } from './commit-hold.ts';
 import type { LiveService } from './live-service.ts';

@@ -7,10 +7,10 @@ import { httpHeadIn } from '../../verification/protocols/http.ts';
 import { HttpReader } from '../../verification/protocols/http-reader.ts';
 import { excerptOf, type Message } from '../../verification/protocols/message.ts';
 import { beginsHello } from '../../verification/protocols/tls.ts';
-import type { HttpMessage } from '../../verification/requests/http-message.ts';
-import type { Limitation } from '../../verification/requests/observations.ts';
 import type { RequestsSettings } from '../../verification/requests/options.ts';
-import { OutsideEffects } from '../../verification/requests/outside-effects.ts';
+import type { HttpMessage } from '../../verification/requests/runs/http-message.ts';
+import type { Limitation } from '../../verification/requests/runs/observations.ts';
+import { OutsideEffects } from '../../verification/requests/runs/outside-effects.ts';
 import { Programs } from './programs.ts';
 import type { Link } from './server-proxy.ts';
 

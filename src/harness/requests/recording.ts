@@ -12,17 +12,17 @@ import { nodePaths } from '../../foundation/home/home.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import type { CommandLine } from '../../foundation/wire/server-facts.ts';
 import type { Message } from '../../verification/protocols/message.ts';
-import type { SendableRequest } from '../../verification/requests/attempts.ts';
-import type { Exclusion } from '../../verification/requests/exclusions.ts';
+import type { RequestsSettings } from '../../verification/requests/options.ts';
+import type { Trial } from '../../verification/requests/plans/trial.ts';
+import type { Exclusion } from '../../verification/requests/report/exclusions.ts';
+import type { SendableRequest } from '../../verification/requests/runs/attempts.ts';
 import {
   describeReply,
   describeRequest,
   matchesAny,
-} from '../../verification/requests/http-exchange.ts';
-import { decompressBody, type Reply } from '../../verification/requests/http-message.ts';
-import type { PathRequest, TimedWrite } from '../../verification/requests/observations.ts';
-import type { RequestsSettings } from '../../verification/requests/options.ts';
-import type { Trial } from '../../verification/requests/trial.ts';
+} from '../../verification/requests/runs/http-exchange.ts';
+import { decompressBody, type Reply } from '../../verification/requests/runs/http-message.ts';
+import type { PathRequest, TimedWrite } from '../../verification/requests/runs/observations.ts';
 import { limits, pathTuning } from '../../verification/requests/tuning.ts';
 import { clientAddress, launchOf } from '../servers/endpoints.ts';
 import { throughProxy } from '../servers/launcher/launcher.ts';

@@ -7,7 +7,7 @@ import { host } from '../../cluster/services/placeholders.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import type { Words } from '../../redis/resp.ts';
 import { findsNothing, type Message } from '../../verification/protocols/message.ts';
-import { withoutValues } from '../../verification/requests/call-list.ts';
+import { withoutValues } from '../../verification/requests/runs/call-list.ts';
 import type { Login } from './sessions.ts';
 import { liveTuning } from './tuning.ts';
 

@@ -6,7 +6,7 @@
 //                                               traffic.ts      └─► mocks       mocks.ts (calls, mails)
 //
 //   RequestSearch ──► runner.ts ─┬─► live-runs.ts  a plan goes in, and observations come out
-//                                └─► verdicts/     the checks that only real processes need
+//                                └─► checks.ts     the checks that only real processes need
 
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
@@ -18,12 +18,12 @@ import { timeOf } from '../../foundation/faults/description.ts';
 import { count } from '../../foundation/phrases.ts';
 import { TemporaryDirectory } from '../../foundation/temporary-directory.ts';
 import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
-import type { Exclusion } from '../../verification/requests/exclusions.ts';
-import { formatFinding } from '../../verification/requests/findings.ts';
 import { parseRequests } from '../../verification/requests/options.ts';
+import type { Plan } from '../../verification/requests/plans/trial.ts';
+import type { Exclusion } from '../../verification/requests/report/exclusions.ts';
+import { formatFinding } from '../../verification/requests/report/findings.ts';
+import { ofCommand } from '../../verification/requests/report/wording.ts';
 import { RequestSearch, type SearchObserver } from '../../verification/requests/requests.ts';
-import type { Plan } from '../../verification/requests/trial.ts';
-import { ofCommand } from '../../verification/requests/wording.ts';
 import { withStoppedServers } from '../runs/server-cluster.ts';
 import type { PathConfig } from '../servers/path-config.ts';
 import { explain, type LiveFailure } from './failures.ts';

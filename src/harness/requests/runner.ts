@@ -2,33 +2,33 @@
 // If a request cannot be repeated in that way, it falls back on restarts. A cache or a slow worker can also
 // cause a false finding, so a finding is only an alarm until it has recurred from a clean start.
 
-import { covers, groupByCause, identify } from '../../verification/requests/causes.ts';
+import { tryLongerWait } from '../../verification/requests/checks/longer-wait.ts';
+import {
+  differsOnlyInValues,
+  type FirstTime,
+  type References,
+  type TrialResult,
+} from '../../verification/requests/checks/references.ts';
+import { noControl } from '../../verification/requests/checks/shared.ts';
+import { isUndecided, provesNothing } from '../../verification/requests/plans/survey.ts';
+import { covers, groupByCause, identify } from '../../verification/requests/report/causes.ts';
 import {
   concernsJob,
   type Finding,
   isFailure,
   isFinding,
   type Verdict,
-} from '../../verification/requests/findings.ts';
-import { tryLongerWait } from '../../verification/requests/longer-wait.ts';
-import {
-  differsOnlyInValues,
-  type FirstTime,
-  type References,
-  type TrialResult,
-} from '../../verification/requests/references.ts';
+} from '../../verification/requests/report/findings.ts';
+import { ofCommand } from '../../verification/requests/report/wording.ts';
 import {
   type Judge,
   type Runner,
   TargetRunner,
   type TargetVerdicts,
 } from '../../verification/requests/runner.ts';
-import { noControl } from '../../verification/requests/shared-checks.ts';
-import { isUndecided, provesNothing } from '../../verification/requests/survey.ts';
-import { ofCommand } from '../../verification/requests/wording.ts';
+import { checkLiveTrial } from './checks.ts';
 import type { LiveRuns } from './live-runs.ts';
 import { liveTuning } from './tuning.ts';
-import { checkLiveTrial } from './verdicts/verdicts.ts';
 
 type RunKinds = Pick<LiveRuns, 'run' | 'restart' | 'confirm' | 'recordAgain' | 'hasBackgroundWork'>;
 

@@ -12,7 +12,11 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { assertNotInterrupted, waitUntil } from '../../cluster/wait-until.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { findsNothing, type Message } from '../../verification/protocols/message.ts';
-import { emptyMark, preliminary, withoutValues } from '../../verification/requests/call-list.ts';
+import {
+  emptyMark,
+  preliminary,
+  withoutValues,
+} from '../../verification/requests/runs/call-list.ts';
 import { deliversJob, identifyCommand, isBlocking } from './redis.ts';
 import type { Link } from './server-proxy.ts';
 import { liveTuning } from './tuning.ts';

@@ -2,8 +2,8 @@
 // them is first. Only a trial that holds a single request lets its job go ahead.
 
 import { wallMs } from '../../foundation/real-time.ts';
-import type { Jobs } from '../../verification/requests/observations.ts';
-import type { Trial } from '../../verification/requests/trial.ts';
+import type { Trial } from '../../verification/requests/plans/trial.ts';
+import type { Jobs } from '../../verification/requests/runs/observations.ts';
 import type { LiveService } from './live-service.ts';
 import type { Queue } from './redis.ts';
 import { liveTuning } from './tuning.ts';

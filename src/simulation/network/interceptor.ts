@@ -12,8 +12,8 @@ import {
 import { HttpReader } from '../../verification/protocols/http-reader.ts';
 import type { LazyLocation } from '../../verification/protocols/message.ts';
 import { beginsHello, decodeHello } from '../../verification/protocols/tls.ts';
-import type { SendableRequest } from '../../verification/requests/attempts.ts';
-import type { HttpMessage, Reply } from '../../verification/requests/http-message.ts';
+import type { SendableRequest } from '../../verification/requests/runs/attempts.ts';
+import type { HttpMessage, Reply } from '../../verification/requests/runs/http-message.ts';
 import { limits } from '../../verification/requests/tuning.ts';
 import { outside } from '../guest/guest.ts';
 import { outermostOriginHere } from '../guest/origins.ts';

@@ -6,7 +6,7 @@ import type {
   NodeEffect,
   PlannedFault,
 } from '../../verification/faults/planned-fault.ts';
-import type { Experiment } from '../../verification/requests/trial.ts';
+import type { Experiment } from '../../verification/requests/plans/trial.ts';
 
 /** For `simulate`: what the run without faults shows about the programs that listen. */
 export interface ServerRoles {

@@ -3,9 +3,9 @@
 //   table public.stock: UPDATE: old-key: note[text]:'it''s' new-tuple: note[text]:null
 
 import type { Row, Write } from '../effects/changes.ts';
-import type { Exclusion, Reason } from '../requests/exclusions.ts';
-import { toText } from '../requests/http-message.ts';
-import type { TimedWrite } from '../requests/observations.ts';
+import type { Exclusion, Reason } from '../requests/report/exclusions.ts';
+import { toText } from '../requests/runs/http-message.ts';
+import type { TimedWrite } from '../requests/runs/observations.ts';
 import type { Catalog, Table } from './catalog.ts';
 
 interface Source extends Pick<Catalog, 'tables'> {

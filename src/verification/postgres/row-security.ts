@@ -3,7 +3,7 @@
 
 import type { Write } from '../effects/changes.ts';
 import type { Message } from '../protocols/message.ts';
-import type { Limitation } from '../requests/observations.ts';
+import type { Limitation } from '../requests/runs/observations.ts';
 
 const token = /--.*|\/\*[\s\S]*?\*\/|'[^']*'|"([^"]*)"|([\p{L}_][\p{L}\d_$]*)/gu;
 

@@ -5,9 +5,9 @@
 import { firstWhere } from '../../foundation/arrays.ts';
 import { argumentError, type DsysError } from '../../foundation/errors.ts';
 import type { Write } from '../effects/changes.ts';
-import type { Exclusion } from '../requests/exclusions.ts';
-import type { CatalogTable, DatabaseEffects } from '../requests/observations.ts';
-import type { Variant } from '../requests/trial.ts';
+import type { Variant } from '../requests/plans/trial.ts';
+import type { Exclusion } from '../requests/report/exclusions.ts';
+import type { CatalogTable, DatabaseEffects } from '../requests/runs/observations.ts';
 import { limits, variantTuning } from '../requests/tuning.ts';
 import {
   type Catalog,

@@ -1,7 +1,7 @@
 // Collects one whole HTTP/1 request or response, with the parser of Node.js.
 
 import process from 'node:process';
-import type { HttpMessage } from '../requests/http-message.ts';
+import type { HttpMessage } from '../requests/runs/http-message.ts';
 
 interface Parser {
   [callback: number]: (...given: never[]) => unknown;

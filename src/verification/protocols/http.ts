@@ -1,7 +1,7 @@
 // Recognizes the first line of an HTTP/1 request or response.
 
 import { METHODS } from 'node:http';
-import { safeMethods } from '../requests/http-message.ts';
+import { safeMethods } from '../requests/runs/http-message.ts';
 import { type Content, excerptOf, type Message } from './message.ts';
 
 const headBytesMax = 16_384;

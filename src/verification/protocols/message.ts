@@ -1,6 +1,6 @@
 // What a program has written to a connection, in the terms of its protocol.
 
-import type { Mail } from '../requests/mail.ts';
+import type { Mail } from '../requests/runs/mail.ts';
 
 export interface Message {
   /** `data` is anything that is neither a request nor a response. */

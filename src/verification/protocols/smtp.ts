@@ -1,7 +1,7 @@
 // Notices when an SMTP server accepts a mail (RFC 5321, section 3.3).
 
 import type { Direction } from '../../foundation/faults/proxy/connection.ts';
-import type { Mail } from '../requests/mail.ts';
+import type { Mail } from '../requests/runs/mail.ts';
 
 export function beginsSmtpGreeting(bytes: Buffer): boolean {
   return /^220[ -]/.test(bytes.toString('latin1', 0, 4));

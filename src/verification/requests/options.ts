@@ -1,10 +1,10 @@
 // Checks the option `requests`. Its names of tables and requests are checked in survey.ts.
 
 import { expectAmong, isObject, wrongArgument } from '../../foundation/input/arguments.ts';
-import { expectId } from './causes.ts';
+import { expectId } from './report/causes.ts';
+import { ofLibrary } from './report/wording.ts';
 import { limits, trialTuning } from './tuning.ts';
 import type { RequestsOptions } from './types.ts';
-import { ofLibrary } from './wording.ts';
 
 export type RequestsSettings = RequestsOptions &
   Required<Omit<RequestsOptions, 'isSuccess' | 'effectOf'>>;

@@ -1,8 +1,13 @@
 // The search of the option `requests`. The service is its own specification: a run in which one request of a
 // happy path is disturbed must end with the data of a run in which it is not.
 //
-//   survey.ts ─► targets.ts ─► experiments.ts ─► trial.ts ─► checks.ts ─► causes.ts ─► summary.ts
-//                (requests)    (races, faults)   (a run)       └─ references.ts (controls)
+//   plans/    survey.ts runs the path, targets.ts chooses its requests, and experiments.ts their faults
+//     ▼
+//   runs/     a `Runner` sends the requests of a plan, and observes responses, rows and outside calls
+//     ▼
+//   checks/   compares these with the controls of references.ts, which are runs too
+//     ▼
+//   report/   groups the findings by their causes, and names what was not compared
 //
 //   survey     the run of the whole path that lists its requests, and what the idle service does
 //   target     a request, or several that race
@@ -21,9 +26,14 @@ import { timeOf } from '../../foundation/faults/description.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
 import { netChanges } from '../effects/changes.ts';
 import { matchesPattern } from '../effects/words.ts';
-import { accepts, type Cause, groupByCause, identify } from './causes.ts';
-import { type Exclusion, Exclusions } from './exclusions.ts';
-import { listFaults, listRaces, type Rounds, selectCalls } from './experiments.ts';
+import { References, type TrialResult } from './checks/references.ts';
+import { checkRun } from './checks/shared.ts';
+import { listFaults, listRaces, type Rounds, selectCalls } from './plans/experiments.ts';
+import { formatOutcome, type SearchSettings, type Survey, surveyPath } from './plans/survey.ts';
+import { Arranger, listTargets, type Target } from './plans/targets.ts';
+import type { Trial, TrialPlan } from './plans/trial.ts';
+import { accepts, type Cause, groupByCause, identify } from './report/causes.ts';
+import { type Exclusion, Exclusions } from './report/exclusions.ts';
 import {
   type Finding,
   formatFinding,
@@ -32,16 +42,11 @@ import {
   isFinding,
   leavesData,
   type Verdict,
-} from './findings.ts';
-import { References, type TrialResult } from './references.ts';
+} from './report/findings.ts';
+import type { Wording } from './report/wording.ts';
 import type { Judge, Runner, TargetRunner } from './runner.ts';
-import { checkRun } from './shared-checks.ts';
-import { formatOutcome, type SearchSettings, type Survey, surveyPath } from './survey.ts';
-import { Arranger, listTargets, type Target } from './targets.ts';
-import type { Trial, TrialPlan } from './trial.ts';
 import { experimentTuning } from './tuning.ts';
 import type { AcceptedFinding, NotCompared, RequestResult } from './types.ts';
-import type { Wording } from './wording.ts';
 
 type Row = { -readonly [Field in keyof RequestResult]: RequestResult[Field] };
 

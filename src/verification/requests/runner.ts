@@ -1,13 +1,13 @@
 // What the search needs from whatever runs the service. The defaults suit the simulator, where every run has
 // a clean start and can be repeated exactly. src/harness/requests/runner.ts replaces them.
 
-import { checkTrial } from './checks.ts';
-import type { Finding, Verdict } from './findings.ts';
-import { tryLongerWait } from './longer-wait.ts';
-import type { References, TrialResult } from './references.ts';
-import type { Run, Runs } from './trial.ts';
+import { checkTrial } from './checks/checks.ts';
+import { tryLongerWait } from './checks/longer-wait.ts';
+import type { References, TrialResult } from './checks/references.ts';
+import type { Run, Runs } from './plans/trial.ts';
+import type { Finding, Verdict } from './report/findings.ts';
+import { ofLibrary } from './report/wording.ts';
 import { trialTuning } from './tuning.ts';
-import { ofLibrary } from './wording.ts';
 
 export type Judge = (references: References, result: TrialResult) => Promise<readonly Verdict[]>;
 

@@ -7,12 +7,12 @@ import { differencesIn } from '../effects/reference.ts';
 import { formatSideBySide, tabulate } from '../effects/side-by-side.ts';
 import { findsNothing } from '../protocols/message.ts';
 import { withoutMiddle } from '../protocols/sql.ts';
-import { preliminary } from '../requests/call-list.ts';
-import { type Cause, requestOf } from '../requests/causes.ts';
-import { type Finding, formatFinding, formatRemedies } from '../requests/findings.ts';
-import type { TrialObservations } from '../requests/observations.ts';
-import { wrap } from '../requests/summary.ts';
-import type { Wording } from '../requests/wording.ts';
+import { type Cause, requestOf } from '../requests/report/causes.ts';
+import { type Finding, formatFinding, formatRemedies } from '../requests/report/findings.ts';
+import { wrap } from '../requests/report/summary.ts';
+import type { Wording } from '../requests/report/wording.ts';
+import { preliminary } from '../requests/runs/call-list.ts';
+import type { TrialObservations } from '../requests/runs/observations.ts';
 import { formatCounterexample } from './counterexample.ts';
 import { roleOf, type Step } from './steps.ts';
 

@@ -2,8 +2,8 @@
 
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
-import { accepts, groupByCause } from '../../../src/verification/requests/causes.ts';
-import type { Finding, Kind } from '../../../src/verification/requests/findings.ts';
+import { accepts, groupByCause } from '../../../src/verification/requests/report/causes.ts';
+import type { Finding, Kind } from '../../../src/verification/requests/report/findings.ts';
 
 /** `text` has the request, the kind, the missing tables and columns, and the statement of the fault. */
 function finding(text: string, detail?: string): Finding {

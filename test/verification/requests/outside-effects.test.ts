@@ -3,7 +3,7 @@
 import { brotliCompressSync, deflateRawSync, deflateSync, gzipSync } from 'node:zlib';
 import { describe, expect, it } from 'vitest';
 import { netChanges } from '../../../src/verification/effects/changes.ts';
-import { OutsideEffects } from '../../../src/verification/requests/outside-effects.ts';
+import { OutsideEffects } from '../../../src/verification/requests/runs/outside-effects.ts';
 import type { OutsideCall, RequestsOptions } from '../../../src/verification/requests/types.ts';
 
 interface Sent extends RequestInit {

@@ -1,8 +1,8 @@
 // What dsys reads from a response: the few values of a large body, and the places that can report a failure.
 
 import { expect, it } from 'vitest';
-import { leavesOfReply } from '../../../src/verification/requests/http-exchange.ts';
-import { shortenBody } from '../../../src/verification/requests/large-body.ts';
+import { leavesOfReply } from '../../../src/verification/requests/runs/http-exchange.ts';
+import { shortenBody } from '../../../src/verification/requests/runs/large-body.ts';
 import { insert, type Script, search } from './scripted-service.ts';
 
 function respond(text: string, hasDetails = true) {

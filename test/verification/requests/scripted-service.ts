@@ -4,19 +4,24 @@
 import { assertNotInterrupted } from '../../../src/cluster/wait-until.ts';
 import { createLiveRunner } from '../../../src/harness/requests/runner.ts';
 import type { Row, Write } from '../../../src/verification/effects/changes.ts';
-import { formatRemedies } from '../../../src/verification/requests/findings.ts';
+import { parseRequests } from '../../../src/verification/requests/options.ts';
+import type {
+  Plan,
+  Trial,
+  TrialPlan,
+  Variant,
+} from '../../../src/verification/requests/plans/trial.ts';
+import { formatRemedies } from '../../../src/verification/requests/report/findings.ts';
+import { formatSummary } from '../../../src/verification/requests/report/summary.ts';
+import { RequestSearch } from '../../../src/verification/requests/requests.ts';
+import { createRunner } from '../../../src/verification/requests/runner.ts';
 import type {
   Attempt,
   Call,
   PathRequest,
   PathRun,
   TrialObservations,
-} from '../../../src/verification/requests/observations.ts';
-import { parseRequests } from '../../../src/verification/requests/options.ts';
-import { RequestSearch } from '../../../src/verification/requests/requests.ts';
-import { createRunner } from '../../../src/verification/requests/runner.ts';
-import { formatSummary } from '../../../src/verification/requests/summary.ts';
-import type { Plan, Trial, TrialPlan, Variant } from '../../../src/verification/requests/trial.ts';
+} from '../../../src/verification/requests/runs/observations.ts';
 import type { RequestsOptions } from '../../../src/verification/requests/types.ts';
 
 /** The status of an attempt, or the values of a response with the status 200. Then its writes. */

@@ -1,10 +1,10 @@
 // The lines that summarize a search of `requests`.
 
 import { expect, it } from 'vitest';
-import { type Finding, formatFinding } from '../../../src/verification/requests/findings.ts';
+import { type Finding, formatFinding } from '../../../src/verification/requests/report/findings.ts';
+import { formatSummary } from '../../../src/verification/requests/report/summary.ts';
+import { ofCommand as wording } from '../../../src/verification/requests/report/wording.ts';
 import type { RequestSearch } from '../../../src/verification/requests/requests.ts';
-import { formatSummary } from '../../../src/verification/requests/summary.ts';
-import { ofCommand as wording } from '../../../src/verification/requests/wording.ts';
 
 it('refers a request only to its own failures, although another has the same message', () => {
   const findingOf = (name: string) => ({ kind: 'lost', plan: { experiment: { name } } }) as Finding;

@@ -1,7 +1,7 @@
 // The warnings of the option `requests`, from scripted observations.
 
 import { describe, expect, it } from 'vitest';
-import type { Trial } from '../../../src/verification/requests/trial.ts';
+import type { Trial } from '../../../src/verification/requests/plans/trial.ts';
 import { insert, late, type Script, type Step, search, update } from './scripted-service.ts';
 
 const order = insert('orders', { item: 'book' });

@@ -4,7 +4,7 @@
 import type { TimelineEvent } from '../../../timeline/event.ts';
 import type { Evidence } from '../../../verification/checkers/evidence.ts';
 import type { CallFault } from '../../../verification/faults/planned-fault.ts';
-import type { PathObservations } from '../../../verification/requests/observations.ts';
+import type { PathObservations } from '../../../verification/requests/runs/observations.ts';
 import type { Step, Transaction } from '../../../verification/trace/steps.ts';
 import type { UseLog } from '../../guest/leftover-state.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';

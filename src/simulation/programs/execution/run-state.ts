@@ -5,7 +5,7 @@ import { seededRandom } from '../../../core/model/random.ts';
 import { faultName } from '../../../foundation/faults/kinds.ts';
 import type { NemesisEvent } from '../../../verification/faults/nemesis.ts';
 import { type CallFault, isClusterEffect } from '../../../verification/faults/planned-fault.ts';
-import { OutsideEffects } from '../../../verification/requests/outside-effects.ts';
+import { OutsideEffects } from '../../../verification/requests/runs/outside-effects.ts';
 import { variantTuning } from '../../../verification/requests/tuning.ts';
 import type { Step, Transaction } from '../../../verification/trace/steps.ts';
 import { UseLog } from '../../guest/leftover-state.ts';

@@ -1,10 +1,13 @@
 // Runs the trial of a finding again, for its few steps, their lines in the user's code, and the page.
 
-import type { Cause } from '../../../verification/requests/causes.ts';
-import { formatFinding, trialOf } from '../../../verification/requests/findings.ts';
-import type { Attempt, TrialObservations } from '../../../verification/requests/observations.ts';
-import { formatOutcome } from '../../../verification/requests/survey.ts';
-import { ofLibrary } from '../../../verification/requests/wording.ts';
+import { formatOutcome } from '../../../verification/requests/plans/survey.ts';
+import type { Cause } from '../../../verification/requests/report/causes.ts';
+import { formatFinding, trialOf } from '../../../verification/requests/report/findings.ts';
+import { ofLibrary } from '../../../verification/requests/report/wording.ts';
+import type {
+  Attempt,
+  TrialObservations,
+} from '../../../verification/requests/runs/observations.ts';
 import {
   formatAdviceOn,
   formatStory,

@@ -3,13 +3,13 @@
 import { DsysError, dsys } from '../../../foundation/errors.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
 import { count } from '../../../foundation/phrases.ts';
-import { type Cause, requestOf } from '../../../verification/requests/causes.ts';
 import type { RequestsSettings } from '../../../verification/requests/options.ts';
+import { provesNothing } from '../../../verification/requests/plans/survey.ts';
+import type { TrialPlan } from '../../../verification/requests/plans/trial.ts';
+import { type Cause, requestOf } from '../../../verification/requests/report/causes.ts';
+import { formatSummary } from '../../../verification/requests/report/summary.ts';
 import { RequestSearch } from '../../../verification/requests/requests.ts';
 import { createRunner } from '../../../verification/requests/runner.ts';
-import { formatSummary } from '../../../verification/requests/summary.ts';
-import { provesNothing } from '../../../verification/requests/survey.ts';
-import type { TrialPlan } from '../../../verification/requests/trial.ts';
 import type { RequestWarning } from '../../../verification/requests/types.ts';
 import { indentAdvice } from '../../../verification/trace/finding-story.ts';
 import { awaitDebugger } from '../../runtime/debugger.ts';

@@ -3,9 +3,9 @@
 
 import { DsysError } from '../../../foundation/errors.ts';
 import { noEvidence, sumEvidence } from '../../../verification/checkers/evidence.ts';
-import type { Exchange, PathRun } from '../../../verification/requests/observations.ts';
+import type { Plan, Trial, TrialPlan } from '../../../verification/requests/plans/trial.ts';
 import type { SearchObserver } from '../../../verification/requests/requests.ts';
-import type { Plan, Trial, TrialPlan } from '../../../verification/requests/trial.ts';
+import type { Exchange, PathRun } from '../../../verification/requests/runs/observations.ts';
 import { notDeterministic } from '../../search/repetition.ts';
 import { hashOf } from '../../search/search.ts';
 import type { FaultPlan } from '../../search/stored-plan.ts';

@@ -3,7 +3,7 @@
 import type { CallFault } from '../../../../verification/faults/planned-fault.ts';
 import { RowSecurity } from '../../../../verification/postgres/row-security.ts';
 import type { Message } from '../../../../verification/protocols/message.ts';
-import { CallList, withoutValues } from '../../../../verification/requests/call-list.ts';
+import { CallList, withoutValues } from '../../../../verification/requests/runs/call-list.ts';
 import { limits } from '../../../../verification/requests/tuning.ts';
 import { changesDisk } from '../../../../verification/trace/file-operation.ts';
 import { roleOf, type Step } from '../../../../verification/trace/steps.ts';

@@ -5,20 +5,20 @@ import { groupBy } from '../../../../foundation/arrays.ts';
 import { timeOf } from '../../../../foundation/faults/description.ts';
 import { netChanges, subjectOf } from '../../../../verification/effects/changes.ts';
 import type { RequestHead } from '../../../../verification/protocols/http.ts';
+import type { Trial } from '../../../../verification/requests/plans/trial.ts';
 import {
   describeReply,
   describeRequest,
   matchesAny,
-} from '../../../../verification/requests/http-exchange.ts';
-import type { Reply } from '../../../../verification/requests/http-message.ts';
+} from '../../../../verification/requests/runs/http-exchange.ts';
+import type { Reply } from '../../../../verification/requests/runs/http-message.ts';
 import type {
   Exchange,
   IdleObservations,
   PathObservations,
   PathRequest,
   TimedWrite,
-} from '../../../../verification/requests/observations.ts';
-import type { Trial } from '../../../../verification/requests/trial.ts';
+} from '../../../../verification/requests/runs/observations.ts';
 import { limits, pathTuning } from '../../../../verification/requests/tuning.ts';
 import { type InterceptedRequest, interceptRequests } from '../../../network/interceptor.ts';
 import type { ProcessSockets } from '../../../network/process-sockets.ts';

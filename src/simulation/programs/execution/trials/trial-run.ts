@@ -5,15 +5,15 @@
 
 import type { CallFault } from '../../../../verification/faults/planned-fault.ts';
 import type { WriteLog } from '../../../../verification/postgres/write-log.ts';
-import { Attempts, type SendableRequest } from '../../../../verification/requests/attempts.ts';
-import type { Reply } from '../../../../verification/requests/http-message.ts';
+import type { RequestsSettings } from '../../../../verification/requests/options.ts';
+import type { Trial, Variant } from '../../../../verification/requests/plans/trial.ts';
+import { Attempts, type SendableRequest } from '../../../../verification/requests/runs/attempts.ts';
+import type { Reply } from '../../../../verification/requests/runs/http-message.ts';
 import type {
   Attempt,
   OutsideObservations,
   TrialObservations,
-} from '../../../../verification/requests/observations.ts';
-import type { RequestsSettings } from '../../../../verification/requests/options.ts';
-import type { Trial, Variant } from '../../../../verification/requests/trial.ts';
+} from '../../../../verification/requests/runs/observations.ts';
 import { trialTuning } from '../../../../verification/requests/tuning.ts';
 import { outside } from '../../../guest/guest.ts';
 import type { InterceptedRequest } from '../../../network/interceptor.ts';

@@ -1,7 +1,7 @@
 // The controls with which the trials of one target are compared. Most are needed only if a trial
 // differs from the first, so each is made when it is first asked for.
 
-import { assert } from '../../core/model/assert.ts';
+import { assert } from '../../../core/model/assert.ts';
 import {
   type Change,
   identifyRows,
@@ -9,15 +9,18 @@ import {
   placeOf,
   subjectOf,
   type Write,
-} from '../effects/changes.ts';
-import { type Comparison, fingerprint, Reference } from '../effects/reference.ts';
-import type { Relation } from '../effects/relations.ts';
-import { pairDifferences } from '../effects/side-by-side.ts';
-import { parseTimeMs } from '../effects/times.ts';
-import { matchesPattern } from '../effects/words.ts';
-import type { Exclusion, Exclusions } from './exclusions.ts';
-import type { Match, Serial } from './findings.ts';
-import { matchesAny } from './http-exchange.ts';
+} from '../../effects/changes.ts';
+import { type Comparison, fingerprint, Reference } from '../../effects/reference.ts';
+import type { Relation } from '../../effects/relations.ts';
+import { pairDifferences } from '../../effects/side-by-side.ts';
+import { parseTimeMs } from '../../effects/times.ts';
+import { matchesPattern } from '../../effects/words.ts';
+import { formatOutcome, provesNothing, type Survey } from '../plans/survey.ts';
+import type { Target } from '../plans/targets.ts';
+import type { ExpectedResponse, Plan, Run, Trial, TrialPlan } from '../plans/trial.ts';
+import type { Exclusion, Exclusions } from '../report/exclusions.ts';
+import type { Match, Serial } from '../report/findings.ts';
+import { matchesAny } from '../runs/http-exchange.ts';
 import type {
   Attempt,
   Cached,
@@ -25,11 +28,8 @@ import type {
   PathRun,
   TimedWrite,
   TrialObservations,
-} from './observations.ts';
-import { formatOutcome, provesNothing, type Survey } from './survey.ts';
-import type { Target } from './targets.ts';
-import type { ExpectedResponse, Plan, Run, Trial, TrialPlan } from './trial.ts';
-import { distances, trialTuning, variantTuning } from './tuning.ts';
+} from '../runs/observations.ts';
+import { distances, trialTuning, variantTuning } from '../tuning.ts';
 
 export interface TrialResult extends TrialObservations {
   readonly plan: TrialPlan;

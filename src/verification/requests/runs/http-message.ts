@@ -4,8 +4,8 @@ import { isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { MIMEType } from 'node:util';
 import zlib from 'node:zlib';
-import { groupBy } from '../../foundation/arrays.ts';
-import { limits } from './tuning.ts';
+import { groupBy } from '../../../foundation/arrays.ts';
+import { limits } from '../tuning.ts';
 
 export interface HttpMessage {
   /** As it was sent. */

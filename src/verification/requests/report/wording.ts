@@ -1,8 +1,8 @@
 // What the reports call the options. The simulator gets them from a test, and `dsys run` from its flags.
 
 import { inspect } from 'node:util';
-import { quoted } from '../../foundation/errors.ts';
-import { exactDuration } from '../../foundation/home/settings.ts';
+import { quoted } from '../../../foundation/errors.ts';
+import { exactDuration } from '../../../foundation/home/settings.ts';
 
 export const ofLibrary = {
   accept: 'requests.accept',

@@ -1,12 +1,12 @@
 // The summary of a search of `requests`: a line for each request, and what was not compared.
 
-import { groupBy } from '../../foundation/arrays.ts';
-import { count } from '../../foundation/phrases.ts';
-import { wrapWords } from '../../foundation/wrapping.ts';
+import { groupBy } from '../../../foundation/arrays.ts';
+import { count } from '../../../foundation/phrases.ts';
+import { wrapWords } from '../../../foundation/wrapping.ts';
+import type { RequestSearch } from '../requests.ts';
+import type { RequestResult } from '../types.ts';
 import { requestOf } from './causes.ts';
 import { formatFinding, trialOf } from './findings.ts';
-import type { RequestSearch } from './requests.ts';
-import type { RequestResult } from './types.ts';
 
 const lineLengthMax = 78;
 const nameLengthMax = 44;

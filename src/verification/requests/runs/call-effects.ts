@@ -1,11 +1,11 @@
 // Says what a call to an outside host means. The user's `effectOf` decides, because only the user knows the
 // vendor. The default follows HTTP (RFC 9110, section 9) and OAuth (RFC 6749).
 
-import { DsysError } from '../../foundation/errors.ts';
-import type { Row } from '../effects/changes.ts';
-import type { Reason } from './exclusions.ts';
+import { DsysError } from '../../../foundation/errors.ts';
+import type { Row } from '../../effects/changes.ts';
+import type { Reason } from '../report/exclusions.ts';
+import type { OutsideCall, RequestsOptions } from '../types.ts';
 import { type Content, collectFields, safeMethods, toJson } from './http-message.ts';
-import type { OutsideCall, RequestsOptions } from './types.ts';
 
 export interface CallEffect {
   readonly row: Row;

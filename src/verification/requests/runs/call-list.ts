@@ -1,8 +1,8 @@
 // Lists the calls that programs make during a trial of `requests`, and says where its fault belongs. Visits
 // count from the beginning of an attempt, so the fault cannot hit an earlier request, and can be repeated.
 
-import type { CallFault } from '../faults/planned-fault.ts';
-import { findsNothing, type Message } from '../protocols/message.ts';
+import type { CallFault } from '../../faults/planned-fault.ts';
+import { findsNothing, type Message } from '../../protocols/message.ts';
 import type { FaultInjector } from './attempts.ts';
 import type { Call, Place } from './observations.ts';
 

@@ -6,8 +6,9 @@
 //
 // Two are allowed because a COMMIT whose response is lost has committed, and the client cannot know that.
 
-import { assert } from '../../core/model/assert.ts';
-import { differencesIn } from '../effects/reference.ts';
+import { assert } from '../../../core/model/assert.ts';
+import { differencesIn } from '../../effects/reference.ts';
+import { formatOutcome, isServerFailure } from '../plans/survey.ts';
 import {
   isFailure,
   isFinding,
@@ -15,11 +16,10 @@ import {
   type Match,
   type Serial,
   type Verdict,
-} from './findings.ts';
-import { replacesField } from './http-exchange.ts';
+} from '../report/findings.ts';
+import { replacesField } from '../runs/http-exchange.ts';
 import { distanceOf, effectOf, type References, type TrialResult } from './references.ts';
-import { checkData, checkFailedAttempt, checkRestOfPath, hasEffect } from './shared-checks.ts';
-import { formatOutcome, isServerFailure } from './survey.ts';
+import { checkData, checkFailedAttempt, checkRestOfPath, hasEffect } from './shared.ts';
 
 export async function checkFault(references: References, result: TrialResult): Promise<Verdict[]> {
   const { plan, attempts, crashed } = result;

@@ -1,21 +1,18 @@
 // Adds to the checks of a trial what only real processes need: a command has no `isSuccess`, a recorded
 // request has no new tokens, and a job may wait in Redis.
 
-import { isWithin } from '../../../verification/effects/changes.ts';
-import {
-  listDifferentPlaces,
-  pairDifferences,
-} from '../../../verification/effects/side-by-side.ts';
-import { checkTrial } from '../../../verification/requests/checks.ts';
+import { isWithin } from '../../verification/effects/changes.ts';
+import { listDifferentPlaces, pairDifferences } from '../../verification/effects/side-by-side.ts';
+import { checkTrial } from '../../verification/requests/checks/checks.ts';
+import type { References, TrialResult } from '../../verification/requests/checks/references.ts';
+import { checkRun } from '../../verification/requests/checks/shared.ts';
 import {
   isFailure,
   isFinding,
   leavesData,
   type Verdict,
-} from '../../../verification/requests/findings.ts';
-import { replacesField } from '../../../verification/requests/http-exchange.ts';
-import type { References, TrialResult } from '../../../verification/requests/references.ts';
-import { checkRun } from '../../../verification/requests/shared-checks.ts';
+} from '../../verification/requests/report/findings.ts';
+import { replacesField } from '../../verification/requests/runs/http-exchange.ts';
 import { explainRace, findUnusualValue } from './unusual-response.ts';
 
 /** Laravel uses 419. */

@@ -1,11 +1,11 @@
 // Gives the verdict on one trial, by comparing it with its controls. The terms are those of requests.ts.
 
-import { assert } from '../../core/model/assert.ts';
-import { checkFault, checkRecovery } from './fault-checks.ts';
-import type { Finding, Verdict } from './findings.ts';
-import { checkRace } from './race-checks.ts';
+import { assert } from '../../../core/model/assert.ts';
+import type { Finding, Verdict } from '../report/findings.ts';
+import { checkFault, checkRecovery } from './faults.ts';
+import { checkRace } from './races.ts';
 import { distanceOf, effectOf, type References, type TrialResult } from './references.ts';
-import { checkData } from './shared-checks.ts';
+import { checkData } from './shared.ts';
 
 export async function checkTrial(
   references: References,

@@ -1,14 +1,14 @@
 // Sends the requests of a trial: in order, in a race, or with a fault and a retry. The simulator and real
 // processes differ only in how they send and wait.
 
-import type { CallFault } from '../faults/planned-fault.ts';
+import type { CallFault } from '../../faults/planned-fault.ts';
+import type { Trial } from '../plans/trial.ts';
+import { experimentTuning } from '../tuning.ts';
+import type { RequestsOptions } from '../types.ts';
 import { describeReply, leavesOfReply, listFields, replacesField } from './http-exchange.ts';
 import type { HttpRequest, Reply } from './http-message.ts';
 import type { Attempt, Call } from './observations.ts';
 import { excerptOfRequest } from './request-fields.ts';
-import type { Trial } from './trial.ts';
-import { experimentTuning } from './tuning.ts';
-import type { RequestsOptions } from './types.ts';
 
 export interface SendableRequest extends HttpRequest {
   /** Its method and target, short enough for a report. */

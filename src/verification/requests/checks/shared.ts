@@ -1,10 +1,12 @@
 // The checks that races and faults have in common.
 
-import { type Change, netChanges } from '../effects/changes.ts';
-import { type Comparison, fingerprint, type MaskedChange } from '../effects/reference.ts';
-import { listDifferentPlaces } from '../effects/side-by-side.ts';
-import type { Finding, Kind, Match, Serial, Verdict } from './findings.ts';
-import type { Attempt } from './observations.ts';
+import { type Change, netChanges } from '../../effects/changes.ts';
+import { type Comparison, fingerprint, type MaskedChange } from '../../effects/reference.ts';
+import { listDifferentPlaces } from '../../effects/side-by-side.ts';
+import { formatOutcome } from '../plans/survey.ts';
+import type { Finding, Kind, Match, Serial, Verdict } from '../report/findings.ts';
+import type { Attempt } from '../runs/observations.ts';
+import { experimentTuning } from '../tuning.ts';
 import {
   type CompareOptions,
   differsOnlyInValues,
@@ -13,8 +15,6 @@ import {
   type References,
   type TrialResult,
 } from './references.ts';
-import { formatOutcome } from './survey.ts';
-import { experimentTuning } from './tuning.ts';
 
 export const noControl = {
   note: 'some runs have no control, because it fails when it is repeated or reordered',

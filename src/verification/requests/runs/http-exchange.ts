@@ -1,14 +1,14 @@
 // Names the requests of a happy path, and decides whether their responses report a success.
 
-import { DsysError } from '../../foundation/errors.ts';
-import { shortened } from '../../foundation/phrases.ts';
-import { type Leaf, splitIntoLeaves } from '../effects/leaves.ts';
+import { DsysError } from '../../../foundation/errors.ts';
+import { shortened } from '../../../foundation/phrases.ts';
+import { type Leaf, splitIntoLeaves } from '../../effects/leaves.ts';
+import { limits } from '../tuning.ts';
+import type { RequestsOptions, ResponseData } from '../types.ts';
 import { decompressBody, type HttpMessage, type HttpRequest, type Reply } from './http-message.ts';
 import { shortenBody } from './large-body.ts';
 import type { Attempt, Outcome, PathRequest } from './observations.ts';
 import { hashRequest } from './request-fields.ts';
-import { limits } from './tuning.ts';
-import type { RequestsOptions, ResponseData } from './types.ts';
 
 type Request = Pick<HttpRequest, 'method' | 'target'> & Partial<HttpRequest>;
 

@@ -1,7 +1,7 @@
 // Turns a mail into a row, whatever its encodings and its structure of parts are.
 
 import PostalMime, { type Email } from 'postal-mime';
-import type { Row } from '../effects/changes.ts';
+import type { Row } from '../../effects/changes.ts';
 import { toJson, toText } from './http-message.ts';
 
 /** A mail that an SMTP server has accepted. */

@@ -1,14 +1,14 @@
 // Runs the happy path without faults, and rejects one from which nothing could be learned.
 
-import { DsysError } from '../../foundation/errors.ts';
-import { expectAmong } from '../../foundation/input/arguments.ts';
-import { matchesPattern } from '../effects/words.ts';
-import type { Finding } from './findings.ts';
-import { matchesAny } from './http-exchange.ts';
-import type { IdleObservations, Outcome, PathRequest, PathRun } from './observations.ts';
-import type { RequestsSettings } from './options.ts';
+import { DsysError } from '../../../foundation/errors.ts';
+import { expectAmong } from '../../../foundation/input/arguments.ts';
+import { matchesPattern } from '../../effects/words.ts';
+import type { RequestsSettings } from '../options.ts';
+import type { Finding } from '../report/findings.ts';
+import type { Wording } from '../report/wording.ts';
+import { matchesAny } from '../runs/http-exchange.ts';
+import type { IdleObservations, Outcome, PathRequest, PathRun } from '../runs/observations.ts';
 import type { Plan, Runs } from './trial.ts';
-import type { Wording } from './wording.ts';
 
 /** What the search must know about the service, besides what it observes. */
 export interface SearchSettings {

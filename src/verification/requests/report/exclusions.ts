@@ -1,7 +1,7 @@
 // What a search has observed, but not compared. A pass means that everything else is as without faults, so
 // code that leaves an observation out must return it with one of these reasons.
 
-import type { NotCompared } from './types.ts';
+import type { NotCompared } from '../types.ts';
 import type { Wording } from './wording.ts';
 
 /** In the order of the report. */

@@ -1,21 +1,21 @@
 // A command has no `isSuccess`, so on real processes dsys cannot know whether `200 {"ok": false}` is a
 // failure. It only sees that a value differs from the runs without faults, and asks the user what that means.
 
-import type { Finding } from '../../../verification/requests/findings.ts';
-import {
-  isNested,
-  pageField,
-  queryMark,
-  textPath,
-} from '../../../verification/requests/http-exchange.ts';
-import type { Attempt } from '../../../verification/requests/observations.ts';
 import {
   distanceOf,
   effectOf,
   type References,
   type TrialResult,
-} from '../../../verification/requests/references.ts';
-import { listSerialOrders } from '../../../verification/requests/shared-checks.ts';
+} from '../../verification/requests/checks/references.ts';
+import { listSerialOrders } from '../../verification/requests/checks/shared.ts';
+import type { Finding } from '../../verification/requests/report/findings.ts';
+import {
+  isNested,
+  pageField,
+  queryMark,
+  textPath,
+} from '../../verification/requests/runs/http-exchange.ts';
+import type { Attempt } from '../../verification/requests/runs/observations.ts';
 import { hasNewPhrase } from './page-text.ts';
 
 type Leaves = Attempt['leaves'];

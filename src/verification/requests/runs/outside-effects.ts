@@ -1,16 +1,16 @@
 // Collects the calls to outside hosts, and the mail that servers accept. Each becomes a row of a table that
 // has the name of its host, so it is compared like the rows of the database, or else it becomes an exclusion.
 
-import type { Row } from '../effects/changes.ts';
-import { listDifferentValues } from '../effects/leaves.ts';
-import { matchesPattern } from '../effects/words.ts';
+import type { Row } from '../../effects/changes.ts';
+import { listDifferentValues } from '../../effects/leaves.ts';
+import { matchesPattern } from '../../effects/words.ts';
+import type { RequestsSettings } from '../options.ts';
+import type { Exclusion, Reason } from '../report/exclusions.ts';
 import { type CallEffect, findEffect } from './call-effects.ts';
-import type { Exclusion, Reason } from './exclusions.ts';
 import { withoutIds } from './http-exchange.ts';
 import { decodeBody, type HttpMessage } from './http-message.ts';
 import { decodeMail, type Mail } from './mail.ts';
 import type { OutsideObservations, TimedWrite } from './observations.ts';
-import type { RequestsSettings } from './options.ts';
 
 /** A call that has reached the handler of its host. */
 export interface HandledCall extends Pick<HttpMessage, 'headers' | 'body' | 'status'> {

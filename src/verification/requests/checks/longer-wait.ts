@@ -1,10 +1,10 @@
 // Work that seems lost may only wait for a lease to expire, or for a backoff. So before the report blames it,
 // the same trial runs once more with a longer `settleMs`.
 
-import { ignoreFailure } from '../../foundation/errors.ts';
-import { isWithin, type Write } from '../effects/changes.ts';
-import { listDifferentPlaces } from '../effects/side-by-side.ts';
-import { type Finding, type Kind, trialOf } from './findings.ts';
+import { ignoreFailure } from '../../../foundation/errors.ts';
+import { isWithin, type Write } from '../../effects/changes.ts';
+import { listDifferentPlaces } from '../../effects/side-by-side.ts';
+import { type Finding, type Kind, trialOf } from '../report/findings.ts';
 import { effectOf, type References } from './references.ts';
 
 const unfinished: readonly Kind[] = [

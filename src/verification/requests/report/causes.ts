@@ -5,11 +5,11 @@
 //
 // An id accepts a run only if it lists that run's request, kind and places.
 
-import { groupBy } from '../../foundation/arrays.ts';
-import { expectAmong, wrongArgument } from '../../foundation/input/arguments.ts';
-import { placeOf } from '../effects/changes.ts';
-import { differencesIn, type MaskedChange } from '../effects/reference.ts';
-import { listDifferentPlaces } from '../effects/side-by-side.ts';
+import { groupBy } from '../../../foundation/arrays.ts';
+import { expectAmong, wrongArgument } from '../../../foundation/input/arguments.ts';
+import { placeOf } from '../../effects/changes.ts';
+import { differencesIn, type MaskedChange } from '../../effects/reference.ts';
+import { listDifferentPlaces } from '../../effects/side-by-side.ts';
 import {
   concernsJob,
   type Finding,

@@ -1,7 +1,7 @@
 // What a run of the option `requests` has observed. It is plain data, because workers send it.
 
-import type { Write } from '../effects/changes.ts';
-import type { Exclusion } from './exclusions.ts';
+import type { Write } from '../../effects/changes.ts';
+import type { Exclusion } from '../report/exclusions.ts';
 
 export interface PathRun extends PathObservations {
   /** Why the path or a program has failed, or null if the run has passed. */

@@ -1,11 +1,11 @@
 // Lists the races and faults for one target, from the calls that its requests cause without faults.
 
-import { groupBy } from '../../foundation/arrays.ts';
-import type { CallFault } from '../faults/planned-fault.ts';
-import type { Call, Place } from './observations.ts';
-import type { References, TrialResult } from './references.ts';
+import { groupBy } from '../../../foundation/arrays.ts';
+import type { CallFault } from '../../faults/planned-fault.ts';
+import type { References, TrialResult } from '../checks/references.ts';
+import type { Call, Place } from '../runs/observations.ts';
+import { experimentTuning } from '../tuning.ts';
 import type { TrialPlan } from './trial.ts';
-import { experimentTuning } from './tuning.ts';
 
 const {
   raceSizeMax,

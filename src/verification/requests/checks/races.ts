@@ -1,16 +1,11 @@
 // Checks a race against the serial orders of its requests: first its data, and then its responses.
 
-import { type Finding, isFinding, type Serial, type Verdict } from './findings.ts';
-import type { Attempt } from './observations.ts';
+import { formatStatus, isServerFailure } from '../plans/survey.ts';
+import { type Finding, isFinding, type Serial, type Verdict } from '../report/findings.ts';
+import type { Attempt } from '../runs/observations.ts';
+import { trialTuning, variantTuning } from '../tuning.ts';
 import { effectOf, type References, type TrialResult } from './references.ts';
-import {
-  checkData,
-  checkFailedAttempt,
-  formatStatuses,
-  listSerialOrders,
-} from './shared-checks.ts';
-import { formatStatus, isServerFailure } from './survey.ts';
-import { trialTuning, variantTuning } from './tuning.ts';
+import { checkData, checkFailedAttempt, formatStatuses, listSerialOrders } from './shared.ts';
 
 /** The response that each request gets by itself. */
 type UsualResponses = ReadonlyMap<string, Attempt | undefined>;

@@ -5,12 +5,12 @@
 //   a refused one, and the success before it         one of them is moved to the time of the other
 //   the webhooks that follow a request               the first is held until the others have arrived
 
-import { groupBy } from '../../foundation/arrays.ts';
-import { matchesAny } from './http-exchange.ts';
-import type { Attempt, PathRequest } from './observations.ts';
+import { groupBy } from '../../../foundation/arrays.ts';
+import { matchesAny } from '../runs/http-exchange.ts';
+import type { Attempt, PathRequest } from '../runs/observations.ts';
+import { experimentTuning } from '../tuning.ts';
 import { formatOutcome, formatStatus, isServerFailure, type Survey } from './survey.ts';
 import type { Arrangement } from './trial.ts';
-import { experimentTuning } from './tuning.ts';
 
 /** One request, or several that race. */
 export interface Target {

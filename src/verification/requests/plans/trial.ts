@@ -1,9 +1,9 @@
 // The interface between the rules of the option `requests` and whatever runs the service: a plan goes in, and
 // plain observations come out. Replay files contain a `Trial`, so its field names are fixed.
 
-import type { CallFault } from '../faults/planned-fault.ts';
-import type { Exchange, PathRun } from './observations.ts';
-import type { Wording } from './wording.ts';
+import type { CallFault } from '../../faults/planned-fault.ts';
+import type { Wording } from '../report/wording.ts';
+import type { Exchange, PathRun } from '../runs/observations.ts';
 
 /** Runs the happy path once, from a fresh database. It may be called again before it has resolved. */
 export type Run = (plan: Plan) => Promise<PathRun>;

@@ -1,10 +1,10 @@
 // The kinds of failures and warnings that `requests` finds, with their sentences and remedies.
 
 import { inspect } from 'node:util';
-import type { Comparison } from '../effects/reference.ts';
-import { listDifferentPlaces, pairDifferences } from '../effects/side-by-side.ts';
-import { limitationKinds } from './observations.ts';
-import type { Plan, Trial } from './trial.ts';
+import type { Comparison } from '../../effects/reference.ts';
+import { listDifferentPlaces, pairDifferences } from '../../effects/side-by-side.ts';
+import type { Plan, Trial } from '../plans/trial.ts';
+import { limitationKinds } from '../runs/observations.ts';
 import type { Wording } from './wording.ts';
 
 const replaceServer =

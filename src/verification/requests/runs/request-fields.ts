@@ -1,9 +1,9 @@
 // Says whether two requests are the same one, and shows enough of a request to tell it from another.
 
 import { createHash } from 'node:crypto';
-import { shortened } from '../../foundation/phrases.ts';
-import { secretName } from '../artifacts/secrets.ts';
-import { splitIntoLeaves } from '../effects/leaves.ts';
+import { shortened } from '../../../foundation/phrases.ts';
+import { secretName } from '../../artifacts/secrets.ts';
+import { splitIntoLeaves } from '../../effects/leaves.ts';
 import { decompressBody, type HttpRequest } from './http-message.ts';
 
 type Field = readonly [name: string, value: string];
