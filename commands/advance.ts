@@ -2,7 +2,7 @@
 
 import { openCluster } from '../src/cluster/cluster.ts';
 import { advanceTime } from '../src/cluster/faults/advance.ts';
-import { exactDuration } from '../src/foundation/home/settings.ts';
+import { exactDuration } from '../src/foundation/units.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

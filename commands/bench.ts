@@ -5,7 +5,7 @@ import { withConnection } from '../src/cluster/connection.ts';
 import { expectCapability } from '../src/database/client/capabilities.ts';
 import { writeFileWhole } from '../src/foundation/atomic-files.ts';
 import { exitCodes, usageError } from '../src/foundation/errors.ts';
-import { parseDuration } from '../src/foundation/home/settings.ts';
+import { parseDuration } from '../src/foundation/units.ts';
 import { confirmLoad, openForWriting, warnOfKeysLeft } from '../src/ui/cli/cluster/attached.ts';
 import { DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import {

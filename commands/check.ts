@@ -4,6 +4,7 @@
 import { unknownChoice } from '../src/foundation/did-you-mean.ts';
 import { DsysError, usageError } from '../src/foundation/errors.ts';
 import { parseExactJson } from '../src/foundation/input/exact-json.ts';
+import { bytesIn, formatDuration } from '../src/foundation/units.ts';
 import { timelineWithResult } from '../src/harness/explain/checked-timeline.ts';
 import { reportOfHistory } from '../src/harness/explain/failure-reports.ts';
 import { type FoundHistory, findHistory } from '../src/harness/runs/stored/history-file.ts';
@@ -97,7 +98,7 @@ async function check(
   );
   const result = checkText(history.text, options);
   if ('kind' in result) throw invalidHistory(history.name, result);
-  const seconds = (performance.now() - startedAt) / 1000;
+  const elapsedMs = performance.now() - startedAt;
   const timed = history.run === null ? result : withWitnessTimes(result, history.text);
   const checkedRun = withFindings(timed, history);
   const { model, isolation } = options;
@@ -110,7 +111,7 @@ async function check(
   const title = `${history.name}: ${checkedRun.verdict}`;
   if (flags.html !== undefined)
     await writePage(flags.html, title, timelineWithResult(history, checkedRun));
-  return shown(checkedRun, { history, html: flags.html, seconds });
+  return shown(checkedRun, { history, html: flags.html, elapsedMs });
 }
 
 function shown(
@@ -118,7 +119,7 @@ function shown(
   facts: {
     readonly history: FoundHistory;
     readonly html: string | undefined;
-    readonly seconds: number;
+    readonly elapsedMs: number;
   },
 ): CommandResult {
   const {
@@ -175,13 +176,10 @@ function parseInitial(text: string): (CheckOptions['initial'] & {}) | null {
   }
 }
 
-const unitBytes: Readonly<Record<string, number>> = { KB: 1e3, MB: 1e6, GB: 1e9 };
-
 function parseMemory(text: string | undefined): number {
   if (text === undefined) return checkLimits.memoryBytes;
-  const match = /^(\d+(?:\.\d+)?)(KB|MB|GB)$/i.exec(text.trim());
-  const bytes = Number(match?.[1]) * (unitBytes[match?.[2]?.toUpperCase() ?? ''] ?? 0);
-  if (bytes > 0) return bytes;
+  const bytes = bytesIn(text.trim().toUpperCase().replace('IB', 'iB'));
+  if (bytes > 0 && /b/i.test(text)) return bytes;
   throw usageError(
     `${JSON.stringify(text)} is not a valid size`,
     'use a number with a unit, such as 500MB or 2GB',
@@ -190,11 +188,11 @@ function parseMemory(text: string | undefined): number {
 
 function headline(
   result: HistoryResult,
-  { history, seconds }: { readonly history: FoundHistory; readonly seconds: number },
+  { history, elapsedMs }: { readonly history: FoundHistory; readonly elapsedMs: number },
 ): string {
   const { verdict, model, evidence } = result;
   const { run, isOpen, name } = history;
   const where = isOpen ? `${name}, ` : run === null ? '' : `run ${run}, `;
-  const facts = `${where}${model}, ${evidence.operations} operations, ${seconds.toFixed(1)} s`;
+  const facts = `${where}${model}, ${evidence.operations} operations, ${formatDuration(elapsedMs)}`;
   return `${verdictText(verdict)}  ${facts}`;
 }

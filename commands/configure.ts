@@ -2,11 +2,11 @@
 
 import { openCluster } from '../src/cluster/cluster.ts';
 import { ranges } from '../src/foundation/home/settings.ts';
+import { formatDuration } from '../src/foundation/units.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
-import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 120_000;
 
@@ -44,7 +44,7 @@ export default class Configure extends DsysCommand<typeof Configure> {
       text: () => [
         `replication ${after.replicationFactor}`,
         `partitions ${after.partitions}`,
-        `dead-node-timeout ${durationText(after.deadNodeTimeoutMs)}`,
+        `dead-node-timeout ${formatDuration(after.deadNodeTimeoutMs)}`,
       ],
       names: [cluster.paths.name],
     };

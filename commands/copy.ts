@@ -5,6 +5,7 @@ import { formats, losses } from '../src/cluster/data/formats.ts';
 import { DsysError, dsys, usageError } from '../src/foundation/errors.ts';
 import { clusterNames } from '../src/foundation/home/home.ts';
 import { count } from '../src/foundation/phrases.ts';
+import { formatDuration } from '../src/foundation/units.ts';
 import { openForWriting } from '../src/ui/cli/cluster/attached.ts';
 import {
   Args,
@@ -19,7 +20,6 @@ import { interruptible } from '../src/ui/cli/interrupt.ts';
 import { type CommandResult, noOutput } from '../src/ui/cli/output.ts';
 import type { Phases } from '../src/ui/terminal/phases.ts';
 import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
-import { durationText } from '../src/ui/terminal/text.ts';
 
 export default class Copy extends DsysCommand<typeof Copy> {
   static override summary = 'copy keys between clusters and files';
@@ -134,7 +134,7 @@ function summaryLine({ from, to, dryRun, elapsedMs, ...copied }: Summary): strin
   const source = copied.source === 'snapshot' ? `snapshot ${from}` : from;
   const sides = `from ${from === '-' ? 'stdin' : source} to ${to === '-' ? 'stdout' : to}`;
   const what = `${count(copied.keys, 'key')} ${sides}`;
-  const line = dryRun ? `would copy ${what}` : `copied ${what} in ${durationText(elapsedMs)}`;
+  const line = dryRun ? `would copy ${what}` : `copied ${what} in ${formatDuration(elapsedMs)}`;
   if (copied.destination === 'file') return line;
   return `${line}, and ${dryRun ? 'overwrite' : 'overwrote'} ${copied.overwritten ?? 'an unknown number'}`;
 }

@@ -2,11 +2,11 @@
 
 import { openCluster } from '../src/cluster/cluster.ts';
 import { checkLabels, splitLabels } from '../src/foundation/home/labels.ts';
+import { formatDuration } from '../src/foundation/units.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, labelFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
-import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 120_000;
 
@@ -47,7 +47,7 @@ export default class Join extends DsysCommand<typeof Join> {
     return {
       json: { cluster: { name: cluster.paths.name }, ...joined },
       text: () => [
-        `${node} joined: ${shares} in ${durationText(durationMs)}`,
+        `${node} joined: ${shares} in ${formatDuration(durationMs)}`,
         ...(kept === null ? [] : [`an old directory with this name was moved to ${kept}`]),
       ],
       names: [node],

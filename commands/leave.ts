@@ -1,12 +1,12 @@
 // `dsys leave NODE`: removes a node after moving its data.
 
 import { openCluster } from '../src/cluster/cluster.ts';
+import { formatDuration } from '../src/foundation/units.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { targetFlags, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { selectionLine } from '../src/ui/terminal/status-view.ts';
-import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 120_000;
 
@@ -44,7 +44,7 @@ export default class Leave extends DsysCommand<typeof Leave> {
       json: { cluster: { name: cluster.paths.name }, ...result },
       text: () => [
         ...(named ? [] : [selectionLine([args.node], [node], result.seed)]),
-        `removed ${node}: ${moved} groups moved in ${durationText(durationMs)}`,
+        `removed ${node}: ${moved} groups moved in ${formatDuration(durationMs)}`,
         kept === null ? deleted : movedAway,
       ],
       names: [node],

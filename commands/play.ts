@@ -7,6 +7,7 @@ import { assertNotInterrupted } from '../src/cluster/wait-until.ts';
 import { advice, DsysError, dsys, usageError } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import { templateNames } from '../src/foundation/package.ts';
+import { formatDuration } from '../src/foundation/units.ts';
 import { partsOfCluster } from '../src/harness/explain/failure-reports.ts';
 import { TimelineCollector } from '../src/harness/inspection/timelines.ts';
 import { expectPlayable, withLiveSystem } from '../src/harness/runs/live-system.ts';
@@ -22,7 +23,7 @@ import { pageFlag, pageLines, writePage } from '../src/ui/cli/viewer.ts';
 import { columns } from '../src/ui/terminal/columns.ts';
 import { passagePrinter } from '../src/ui/terminal/passage-view.ts';
 import { askText, canAsk, confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
-import { durationText, paletteFor } from '../src/ui/terminal/text.ts';
+import { paletteFor } from '../src/ui/terminal/text.ts';
 import type { FailureReport } from '../src/verification/artifacts/artifacts.ts';
 import { type Evidence, evidenceLines } from '../src/verification/checkers/evidence.ts';
 import { playScenario } from '../src/verification/scenarios/player.ts';
@@ -89,7 +90,7 @@ function shown(
   return {
     json: { scenario: name, passed, verdict, why, steps, elapsedMs, html, evidence },
     text: (detail) => [
-      `${word.padEnd(7)} ${name}: ${steps.length} steps in ${durationText(elapsedMs)}`,
+      `${word.padEnd(7)} ${name}: ${steps.length} steps in ${formatDuration(elapsedMs)}`,
       ...[...(why === undefined ? [] : [why]), ...evidenceLines(evidence, detail)].map(
         (line) => `        ${line}`,
       ),

@@ -1,12 +1,12 @@
 // `dsys replace NODE`: gives a node with a lost or damaged disk a new one.
 
 import { openCluster } from '../src/cluster/cluster.ts';
+import { formatDuration } from '../src/foundation/units.ts';
 import { Args, DsysCommand, type Input } from '../src/ui/cli/command.ts';
 import { targetFlags, timeFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { selectionLine } from '../src/ui/terminal/status-view.ts';
-import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 120_000;
 
@@ -40,7 +40,7 @@ export default class Replace extends DsysCommand<typeof Replace> {
       json: { cluster: { name: cluster.paths.name }, ...result },
       text: () => [
         ...(named ? [] : [selectionLine([args.node], [node], result.seed)]),
-        `${node} has a new disk (pid ${pid}): ${moved} replicas moved in ${durationText(durationMs)}`,
+        `${node} has a new disk (pid ${pid}): ${moved} replicas moved in ${formatDuration(durationMs)}`,
         kept === null
           ? 'its old directory had no data and was deleted'
           : `its old directory was moved to ${kept}`,

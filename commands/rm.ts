@@ -4,7 +4,7 @@ import { allClusters, kindOf } from '../src/cluster/cluster.ts';
 import { assertStopped, deleteCluster } from '../src/cluster/lifecycle/down.ts';
 import { advice, dsys, usageError } from '../src/foundation/errors.ts';
 import { resolveCluster } from '../src/foundation/home/home.ts';
-import { millisecondsIn } from '../src/foundation/home/settings.ts';
+import { millisecondsIn } from '../src/foundation/units.ts';
 import { Args, DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { yesFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';

@@ -3,12 +3,12 @@
 import { openCluster } from '../src/cluster/cluster.ts';
 import { advice, DsysError, dsys, usageError } from '../src/foundation/errors.ts';
 import { count } from '../src/foundation/phrases.ts';
+import { formatDuration } from '../src/foundation/units.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, numberFlag, timeFlag, yesFlag } from '../src/ui/cli/flags.ts';
 import { withProgress } from '../src/ui/cli/interrupt.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
 import { askYes, canAsk } from '../src/ui/terminal/prompts.ts';
-import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 60_000;
 
@@ -42,7 +42,7 @@ export default class RollingRestart extends DsysCommand<typeof RollingRestart> {
     const durationMs = Math.round(performance.now() - startedAt);
     return {
       json: { cluster: { name: cluster.paths.name }, nodes, durationMs },
-      text: () => [`restarted ${count(nodes.length, 'node')} in ${durationText(durationMs)}`],
+      text: () => [`restarted ${count(nodes.length, 'node')} in ${formatDuration(durationMs)}`],
       names: nodes.map(({ node }) => node),
     };
   }

@@ -10,6 +10,7 @@ import { clusterNames } from '../src/foundation/home/home.ts';
 import { ranges } from '../src/foundation/home/settings.ts';
 import { formatAdvice, formatAdviceForProgram } from '../src/foundation/invocation.ts';
 import { count } from '../src/foundation/phrases.ts';
+import { formatDuration, formatSize } from '../src/foundation/units.ts';
 import { Args, DsysCommand, Flags, type FlagsOf, type Input } from '../src/ui/cli/command.ts';
 import { allowFlag, clusterFlag, numberFlag, timeFlag, yesFlag } from '../src/ui/cli/flags.ts';
 import { interruptible } from '../src/ui/cli/interrupt.ts';
@@ -17,7 +18,6 @@ import type { CommandResult, Output } from '../src/ui/cli/output.ts';
 import { columns } from '../src/ui/terminal/columns.ts';
 import { warningLines } from '../src/ui/terminal/error-text.ts';
 import { confirmOrRefuse } from '../src/ui/terminal/prompts.ts';
-import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 30_000;
 const actions = ['save', 'restore', 'ls', 'rm'] as const;
@@ -201,7 +201,7 @@ async function restore(
         hints,
       },
       text: () => [
-        `Cluster ${name} is ready with ${count(keys, 'key')} in ${durationText(elapsedMs)}`,
+        `Cluster ${name} is ready with ${count(keys, 'key')} in ${formatDuration(elapsedMs)}`,
         versionsAbove > 0
           ? `Versions and lock tokens continue above ${versionsAbove}.`
           : 'Versions and lock tokens start again, so old ones can match new values.',
@@ -223,7 +223,7 @@ async function snapshotLines(snapshots: readonly Snapshot[]): Promise<string[]> 
     { title: 'SNAPSHOT', cell: ({ name }) => name },
     { title: 'CLUSTER', cell: ({ cluster }) => cluster },
     { title: 'KEYS', align: 'right', cell: ({ keys }) => String(keys) },
-    { title: 'KIB', align: 'right', cell: ({ bytes }) => String(Math.ceil(bytes / 1024)) },
+    { title: 'SIZE', align: 'right', cell: ({ bytes }) => formatSize(bytes) },
     { title: 'SAVED', cell: ({ savedAt }) => savedAt.slice(0, 19).replace('T', ' ') },
   ]);
 }

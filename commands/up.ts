@@ -19,6 +19,7 @@ import {
 } from '../src/foundation/home/settings.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
 import { count } from '../src/foundation/phrases.ts';
+import { formatDuration } from '../src/foundation/units.ts';
 import { wrapWords } from '../src/foundation/wrapping.ts';
 import { type FaultNotice, faultNotice } from '../src/ui/cli/cluster/active-faults.ts';
 import { presentStatus } from '../src/ui/cli/cluster/status.ts';
@@ -33,7 +34,6 @@ import {
 import { interruptible } from '../src/ui/cli/interrupt.ts';
 import { type CommandResult, noOutput, type Output } from '../src/ui/cli/output.ts';
 import { removedLine } from '../src/ui/terminal/status-view.ts';
-import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 30_000;
 
@@ -252,7 +252,7 @@ function presentResult(
   const { name } = plan;
   const start = plan.start.filter((node) => !removed.includes(node));
   const isImpaired = report !== null && !isReady;
-  const time = durationText(elapsedMs);
+  const time = formatDuration(elapsedMs);
   return {
     json: {
       ...(report ?? { cluster: { name, nodes: plan.nodes } }),

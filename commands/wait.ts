@@ -2,10 +2,10 @@
 
 import { openCluster } from '../src/cluster/cluster.ts';
 import { count } from '../src/foundation/phrases.ts';
+import { formatDuration } from '../src/foundation/units.ts';
 import { DsysCommand, Flags, type Input } from '../src/ui/cli/command.ts';
 import { clusterFlag, timeFlag } from '../src/ui/cli/flags.ts';
 import type { CommandResult } from '../src/ui/cli/output.ts';
-import { durationText } from '../src/ui/terminal/text.ts';
 
 const defaultTimeoutMs = 10_000;
 
@@ -38,7 +38,7 @@ export default class Wait extends DsysCommand<typeof Wait> {
     const except = leftOut === null ? '' : `; left out: ${omissions.join(', ')}`;
     return {
       json: { for: goal, reached: true, elapsedMs: Math.round(elapsedMs), leftOut },
-      text: () => [`${goal} after ${durationText(elapsedMs)}${except}`],
+      text: () => [`${goal} after ${formatDuration(elapsedMs)}${except}`],
       names: [],
     };
   }

@@ -7,6 +7,7 @@ import { withConnection } from '../src/cluster/connection.ts';
 import { deleteKeys } from '../src/cluster/data/delete-keys.ts';
 import { advice, dsys, exitCodes } from '../src/foundation/errors.ts';
 import { formatAdvice } from '../src/foundation/invocation.ts';
+import { formatDuration } from '../src/foundation/units.ts';
 import { partsOfCluster, reportOfHistory } from '../src/harness/explain/failure-reports.ts';
 import { historyOf } from '../src/harness/runs/stored/history-file.ts';
 import type { NamedPlan, WorkloadResult } from '../src/harness/runs/workloads/workload.ts';
@@ -29,7 +30,7 @@ import {
   workloadFlags,
   workloadLines,
 } from '../src/ui/cli/runs/workload.ts';
-import { durationText, oneLine } from '../src/ui/terminal/text.ts';
+import { oneLine } from '../src/ui/terminal/text.ts';
 import type { HistoryResult } from '../src/verification/checkers/result.ts';
 import { workloadNames } from '../src/verification/workloads/workloads.ts';
 
@@ -179,6 +180,6 @@ function replicasText({
   difference,
 }: NonNullable<WorkloadResult['settled']>): string {
   if (verdict === 'different') return `different: ${difference}`;
-  const time = durationText(afterMs);
+  const time = formatDuration(afterMs);
   return verdict === 'equal' ? `equal after ${time}` : `not all responded within ${time}`;
 }

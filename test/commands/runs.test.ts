@@ -45,12 +45,12 @@ const remove = (words: string) => runCommand('rm', ['--runs', ...words.split(' '
 
 test('runs are listed with their verdict, age and size, the oldest first', async () => {
   const { stdout } = await runCommand('ls', ['--runs']);
-  expect(stdout.replace(/ +\d+s /, ' 0s ').split('\n')).toEqual([
-    'RUN         CLUSTER  VERDICT       AGE   SIZE',
-    '1-echo      -        valid      30d00h  21 kB',
-    '2-register  -        unchecked  10d00h   1 kB',
-    '3-echo      -        cut off     9d00h   1 kB',
-    '4-lin-kv    -        running 0s   1 kB',
+  expect(stdout.replace(/ +\d+s +\d+ B$/m, ' 0s').split('\n')).toEqual([
+    'RUN         CLUSTER  VERDICT    AGE     SIZE',
+    '1-echo      -        valid      30d  20.1 KB',
+    '2-register  -        unchecked  10d    168 B',
+    '3-echo      -        cut off     9d     14 B',
+    '4-lin-kv    -        running 0s',
     '',
   ]);
 });
@@ -70,7 +70,7 @@ test('a check gives a run its verdict, and does not make it the newest', async (
 });
 
 test('old runs are deleted, and a running one never is', async () => {
-  expect((await remove('--older-than 20d --yes')).stdout).toBe('deleted 1 run (21 kB)\n');
+  expect((await remove('--older-than 20d --yes')).stdout).toBe('deleted 1 run (20.1 KB)\n');
   expect(await remove('4-lin-kv --yes')).toMatchObject({ exitCode: 5 });
   expect(await names()).toEqual(['2-register', '3-echo', '4-lin-kv']);
   expect((await remove('--yes')).stderr).toBe('kept 4-lin-kv, which is still running\n');

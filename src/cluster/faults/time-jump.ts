@@ -3,7 +3,7 @@
 import type { NodeStatus } from '../../core/model/status.ts';
 import type { NodeAnswer } from '../../database/client/api.ts';
 import { argumentError } from '../../foundation/errors.ts';
-import { millisecondsIn } from '../../foundation/home/settings.ts';
+import { millisecondsIn } from '../../foundation/units.ts';
 
 /** The limit for the sum of all jumps of a cluster: a hundred years. */
 const aheadMsMax = 36_500 * 86_400_000;

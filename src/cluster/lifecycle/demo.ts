@@ -4,6 +4,7 @@
 import type { Db } from '../../database/client/api.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
+import { formatDuration } from '../../foundation/units.ts';
 import type { Cluster } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
 import { killNode } from '../processes/node-process.ts';
@@ -42,7 +43,7 @@ export function runDemo({ report, limit }: DemoOptions): Promise<void> {
   };
   return withTemporaryCluster('demo', { nodes: 3 }, { limit }, async (cluster, startedMs) => {
     const { name } = cluster.paths;
-    const text = `three nodes are ready after ${(startedMs / 1000).toFixed(1)} s`;
+    const text = `three nodes are ready after ${formatDuration(startedMs)}`;
     step('up', text, { cluster: name, nodes: cluster.nodes });
     await withConnection(cluster, async (db) => {
       await writeAndRead(db, step);

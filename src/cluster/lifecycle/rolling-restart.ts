@@ -7,6 +7,7 @@ import { groupViews } from '../../database/status/group-views.ts';
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { count } from '../../foundation/phrases.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
+import { formatDuration } from '../../foundation/units.ts';
 import type { Cluster } from '../cluster.ts';
 import { withConnection } from '../connection.ts';
 import { recordEvent } from '../events.ts';
@@ -70,7 +71,9 @@ export async function restartRolling(
       await expectHealthy(cluster, options);
       done.push(await restart(cluster, node, options.limit));
       const { downMs, caughtUpMs } = done.at(-1) ?? { downMs: 0, caughtUpMs: 0 };
-      progress.done(`${node} restarted: down ${ms(downMs)}, caught up after ${ms(caughtUpMs)}`);
+      progress.done(
+        `${node} restarted: down ${formatDuration(downMs)}, caught up after ${formatDuration(caughtUpMs)}`,
+      );
     }
   } catch (cause) {
     throw stopped(diagnosed(cluster, cause), done, nodes);
@@ -198,7 +201,7 @@ async function watchCanaries(
   options: RollingOptions,
   progress: WaitProgress,
 ): Promise<void> {
-  progress.begin(`watching for ${watchMs / 1000} s`);
+  progress.begin(`watching for ${formatDuration(watchMs)}`);
   await withConnection(cluster, async (db) => {
     let missing: string[] = [];
     const watch = new CanaryWatch({ watchMs, unhealthyMsMax }, monotonicMs());
@@ -217,7 +220,7 @@ async function watchCanaries(
       details: { missing },
     });
   });
-  progress.done(`healthy for ${watchMs / 1000} s`);
+  progress.done(`healthy for ${formatDuration(watchMs)}`);
 }
 
 /** Adds to the error which nodes were restarted. */
@@ -236,10 +239,6 @@ function stopped(
     message: `stopped at ${at}: ${message} (restarted: ${doneText}${rest})`,
     details: { ...details, restarted, stoppedAt: at, untouched },
   });
-}
-
-function ms(number: number): string {
-  return number < 1000 ? `${number} ms` : `${(number / 1000).toFixed(1)} s`;
 }
 
 interface CanaryLimits {

@@ -7,6 +7,7 @@ import { DsysError, dsys } from '../../foundation/errors.ts';
 import { clusterPaths } from '../../foundation/home/home.ts';
 import { count } from '../../foundation/phrases.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
+import { formatDuration } from '../../foundation/units.ts';
 import { type Cluster, moveCluster, readCluster } from '../cluster.ts';
 import { recordEvent } from '../events.ts';
 import { diagnosed } from '../faults/cluster-facts.ts';
@@ -205,6 +206,5 @@ function portsLine({ basePort, nodes, start }: UpPlan): string {
 }
 
 function timed(text: string, attempt: Attempt): string {
-  const seconds = ((monotonicMs() - attempt.startedAt) / 1000).toFixed(1);
-  return `${text.padEnd(46)} ${seconds} s`;
+  return `${text.padEnd(46)} ${formatDuration(monotonicMs() - attempt.startedAt)}`;
 }

@@ -4,8 +4,8 @@ import { nodeId } from '../../core/model/ids.ts';
 import type { NodeRecord } from '../../database/events/node-events.ts';
 import { beliefs } from '../../database/events/recorder.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
-import { exactDuration } from '../../foundation/home/settings.ts';
 import { listSome } from '../../foundation/phrases.ts';
+import { exactDuration } from '../../foundation/units.ts';
 import {
   type ConditionEvent,
   faultEvent,

@@ -2,6 +2,7 @@
 
 import { limits } from '../../core/model/limits.ts';
 import { count } from '../phrases.ts';
+import { formatSize, timeOf } from '../units.ts';
 import {
   type Configure,
   durationOf,
@@ -167,9 +168,9 @@ function amountsOf(amount: number, text: string, stream: StreamOptions | undefin
     stream ?? {};
   const parts = [
     (amount > 0 || stream === undefined) && text,
-    bytesPerSecond !== undefined && `${sizeOf(bytesPerSecond)}/s`,
-    sliceBytes !== undefined && `in slices of ${sizeOf(sliceBytes)}`,
-    afterBytes !== undefined && `after ${sizeOf(afterBytes)}`,
+    bytesPerSecond !== undefined && `${formatSize(bytesPerSecond)}/s`,
+    sliceBytes !== undefined && `in slices of ${formatSize(sliceBytes)}`,
+    afterBytes !== undefined && `after ${formatSize(afterBytes)}`,
     isHalfOpen && 'half-open',
   ].filter(Boolean);
   const scope = [
@@ -183,14 +184,6 @@ function amountsOf(amount: number, text: string, stream: StreamOptions | undefin
   return scope.length > 0 ? `${amounts} (${scope.join(', ')})` : amounts;
 }
 
-/** Formats a size without rounding, in the largest unit that divides it evenly. */
-function sizeOf(bytes: number): string {
-  const units = { GB: 1e9, GiB: 2 ** 30, MB: 1e6, MiB: 2 ** 20, KB: 1e3, KiB: 2 ** 10 };
-  const fitting = Object.entries(units).find(([, size]) => bytes > 0 && bytes % size === 0);
-  const [unit, size] = fitting ?? ['B', 1];
-  return `${bytes / size} ${unit}`;
-}
-
 /** For example `100 ms to 120 ms`. */
 function delayOf({ delayMs, jitterMs }: Extract<Effect, { kind: 'slow' }>): string {
   return `${timeOf(delayMs)}${jitterMs === 0 ? '' : ` to ${timeOf(delayMs + jitterMs)}`}`;
@@ -202,8 +195,4 @@ export function offsetOf(ms: number): string {
 
 function percentOf(share: number): string {
   return `${Math.round(share * 100)} %`;
-}
-
-export function timeOf(ms: number): string {
-  return ms < 1000 ? `${ms} ms` : `${Number((ms / 1000).toFixed(2))} s`;
 }

@@ -1,7 +1,8 @@
 // Describes the impact of an active fault for the user, and rates it: whether a cluster can become ready
 // while the fault lasts, and whether the fault can be the cause of an error.
 
-import { offsetOf, timeOf } from './description.ts';
+import { timeOf } from '../units.ts';
+import { offsetOf } from './description.ts';
 import { type Corruption, isStreamEffect, type OnLinks } from './fault.ts';
 import type { LiveEffect } from './kinds.ts';
 

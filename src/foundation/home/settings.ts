@@ -17,6 +17,7 @@ import {
 } from '../errors.ts';
 import { decodeText } from '../input/text-file.ts';
 import { packageRoot } from '../package.ts';
+import { parseDuration } from '../units.ts';
 import { checkLabelLists, parseLabelValue } from './labels.ts';
 import { isExtension, parseYaml } from './yaml.ts';
 
@@ -48,47 +49,6 @@ export function parseDelta(text: string): number {
   throw argumentError(
     `the increment must be an integer within ±(2^53 - 1), not ${text}`,
     'store larger numbers as text, with put',
-  );
-}
-
-const unitMs: Readonly<Record<string, number>> = {
-  ms: 1,
-  s: 1000,
-  '': 1000,
-  m: 60_000,
-  h: 3_600_000,
-  d: 86_400_000,
-};
-/** The longest duration: one day, which is within the range of Node's timers. */
-const durationMsMax = 24 * 3_600_000;
-
-/**
- * Parses `250ms`, `2s`, `1.5m`, `1h` or `1d`; a number without a unit means seconds. Returns 0 for invalid
- * text.
- */
-export function millisecondsIn(text: string): number {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d|)$/.exec(text.trim());
-  return match === null ? 0 : Math.round(Number(match[1]) * (unitMs[match[2] ?? ''] ?? 0));
-}
-
-/** For example `1d 2h 30m`. */
-export function exactDuration(ms: number): string {
-  const units = ['d', 'h', 'm', 's', 'ms'];
-  const sizeAt = (at: number): number => unitMs[units[at] ?? 'none'] ?? Number.POSITIVE_INFINITY;
-  const parts = units.map((unit, at) => `${Math.floor((ms % sizeAt(at - 1)) / sizeAt(at))}${unit}`);
-  return parts.filter((part) => !part.startsWith('0')).join(' ');
-}
-
-export function parseDuration(text: string): number {
-  return parseDurationUpTo(text, durationMsMax);
-}
-
-export function parseDurationUpTo(text: string, msMax: number): number {
-  const ms = millisecondsIn(text);
-  if (ms > 0 && ms <= msMax) return ms;
-  throw usageError(
-    `${JSON.stringify(text)} is not a valid duration`,
-    `use a number with a unit, such as 250ms, 2s or 1m; at most ${exactDuration(msMax)}`,
   );
 }
 

@@ -8,8 +8,8 @@ import { listDirectory, listSockets, readText } from '../../cluster/ports/port-o
 import { nodesByPid } from '../../cluster/processes/node-process.ts';
 import { listens, nodesOfService, serviceOf } from '../../cluster/services/layout.ts';
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
-import { timeOf } from '../../foundation/faults/description.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
+import { timeOf } from '../../foundation/units.ts';
 import { applicationNodes, backendNodes } from '../servers/application.ts';
 import { serversOf } from '../servers/endpoints.ts';
 import { waitForServers } from '../servers/readiness.ts';

@@ -1,7 +1,7 @@
 // The happy path of `dsys run --requests` and its options, from the key `requests` of a configuration file.
 
-import { parseDuration } from '../../foundation/home/settings.ts';
 import { readBoolean, type YamlValue } from '../../foundation/home/yaml.ts';
+import { parseDuration } from '../../foundation/units.ts';
 import type { CommandLine } from '../../foundation/wire/server-facts.ts';
 import { readCommand } from './command-line.ts';
 

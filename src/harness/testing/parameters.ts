@@ -3,7 +3,7 @@
 import { consensusNames } from '../../core/model/configuration.ts';
 import { corruptions, messageKinds } from '../../foundation/faults/fault.ts';
 import { delayMsMax } from '../../foundation/faults/field-checks.ts';
-import { engineNames, millisecondsIn } from '../../foundation/home/settings.ts';
+import { engineNames } from '../../foundation/home/settings.ts';
 import {
   aBoolean,
   aNumber,
@@ -17,6 +17,7 @@ import {
   typeCheck,
   wrongArgument,
 } from '../../foundation/input/arguments.ts';
+import { millisecondsIn } from '../../foundation/units.ts';
 import { waitGoals } from '../inspection/goals.ts';
 import type {
   CheckOptions,

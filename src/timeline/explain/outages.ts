@@ -1,6 +1,6 @@
 // The faults of a run as intervals of time, and the choice of those that concern a violation.
 
-import { timeOf } from '../../foundation/faults/description.ts';
+import { timeOf } from '../../foundation/units.ts';
 import type { Row } from '../diagram.ts';
 import type { TimelineEvent } from '../event.ts';
 import { allLanes } from './steps.ts';

@@ -1,8 +1,8 @@
 // Chooses the faults that concern the operations of a violation, and says how each relates to them. It is
 // for runs whose messages are not recorded, where only the times can connect a fault with an operation.
 
-import { timeOf } from '../../foundation/faults/description.ts';
 import { shortened } from '../../foundation/phrases.ts';
+import { timeOf } from '../../foundation/units.ts';
 import type { Clue, WitnessOperation } from '../event.ts';
 import { lastOf, startOf } from '../verdict.ts';
 import type { Outage } from './outages.ts';

@@ -8,9 +8,10 @@ import type { Fence } from '../../database/client/api.ts';
 import type { DataMethod } from '../../database/client/unmerged-versions.ts';
 import { jsonObjectIn } from '../../foundation/atomic-files.ts';
 import { advice, dsys, ignoreFailure, usageError } from '../../foundation/errors.ts';
-import { parseDuration, parseDurationUpTo, parseWhole } from '../../foundation/home/settings.ts';
+import { parseWhole } from '../../foundation/home/settings.ts';
 import { isObject } from '../../foundation/input/arguments.ts';
 import { recipeNames } from '../../foundation/package.ts';
+import { parseDuration, parseDurationUpTo } from '../../foundation/units.ts';
 import { Args, Flags } from './command.ts';
 
 export const clusterFlag = {

@@ -5,7 +5,7 @@ import type { IncomingHttpHeaders, OutgoingHttpHeaders } from 'node:http';
 import type { Cluster } from '../../cluster/cluster.ts';
 import type { ReadResult } from '../../database/client/api.ts';
 import { DsysError } from '../../foundation/errors.ts';
-import { parseDuration } from '../../foundation/home/settings.ts';
+import { parseDuration } from '../../foundation/units.ts';
 import { deleteKey, presentRead, putKey, readKey, type WriteFlags } from '../cli/cluster/data.ts';
 import { levels, parseContext, parseFence, parseTtl } from '../cli/flags.ts';
 import { withFlagNames } from '../cli/usage-error.ts';

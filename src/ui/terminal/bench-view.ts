@@ -2,6 +2,7 @@
 
 import type { BenchPlan, BenchResult } from '../../cluster/bench/bench.ts';
 import type { LevelResult } from '../../cluster/bench/consistency-levels.ts';
+import { formatDuration } from '../../foundation/units.ts';
 import { type Column, columns } from './columns.ts';
 
 export function benchLines(
@@ -21,9 +22,7 @@ export function benchLines(
     `${plan.op} ${plan.consistency}  ${plan.clients} in flight  ${throughput}/s`,
     `  latency  ${percentiles.join('  ')}`,
     `  ok ${count}  failed ${failed}  unknown ${unknown}${why}`,
-    ...(result.interrupted
-      ? [`  interrupted after ${(result.elapsedMs / 1000).toFixed(1)} s`]
-      : []),
+    ...(result.interrupted ? [`  interrupted after ${formatDuration(result.elapsedMs)}`] : []),
     ...(keysLeft > 0 ? [`  ${keysLeft} keys with the prefix ${prefix} could not be deleted`] : []),
   ];
 }

@@ -2,7 +2,8 @@
 // scripts. The only file that imports `ora`, which is loaded only for terminals.
 
 import type { WaitProgress } from '../../cluster/wait-until.ts';
-import { bar, durationText, paletteFor } from './text.ts';
+import { formatDuration } from '../../foundation/units.ts';
+import { bar, paletteFor } from './text.ts';
 
 export interface Phases extends WaitProgress {
   /** Like `begin`, but without a spinner, it prints a line whenever `text` changes. */
@@ -114,7 +115,7 @@ export class RunProgress {
   get #words(): string {
     const elapsedMs = performance.now() - this.#startedAt;
     const leftMs = (elapsedMs / this.#done) * (this.#total - this.#done);
-    const left = this.#done === this.#total ? '' : `, about ${durationText(leftMs)} left`;
+    const left = this.#done === this.#total ? '' : `, about ${formatDuration(leftMs)} left`;
     return `${this.#done} of ${this.#total} seeds, ${this.#failed} failed${left}`;
   }
 }

@@ -5,9 +5,10 @@ import type { Command } from '../../foundation/errors.ts';
 import { faultName } from '../../foundation/faults/kinds.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import { count } from '../../foundation/phrases.ts';
+import { formatDuration } from '../../foundation/units.ts';
 import { wrapWords } from '../../foundation/wrapping.ts';
 import type { PlanSummary } from '../../simulation/cluster/run-totals.ts';
-import { durationText, type Palette } from './text.ts';
+import type { Palette } from './text.ts';
 
 export interface TimeFacts {
   readonly ticks: number;
@@ -55,8 +56,8 @@ export function planLines(plan: PlanSummary, { bold }: Palette): string[] {
 /** For example `3,080 ticks: 30.8 s of simulated time in 600 ms (51 × real time)`. */
 export function timeLine({ ticks, simulatedMs, elapsedMs }: TimeFacts): string {
   const factor = Math.round(simulatedMs / Math.max(1, elapsedMs));
-  const simulated = durationText(simulatedMs);
-  const real = durationText(elapsedMs);
+  const simulated = formatDuration(simulatedMs);
+  const real = formatDuration(elapsedMs);
   return `${formatCount(ticks)} ticks: ${simulated} of simulated time in ${real} (${factor} × real time)`;
 }
 

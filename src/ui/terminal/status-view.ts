@@ -12,23 +12,14 @@ import type {
 } from '../../cluster/status/report.ts';
 import type { LockInfo } from '../../database/client/api.ts';
 import { formatLabels } from '../../foundation/home/labels.ts';
-import { exactDuration } from '../../foundation/home/settings.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
 import { count } from '../../foundation/phrases.ts';
+import { exactDuration, formatAge, formatDuration } from '../../foundation/units.ts';
 import { terminalWidth, visibleLength, wrapWords } from '../../foundation/wrapping.ts';
 import { vocabularyOf } from '../../timeline/cluster-state.ts';
 import { type Column, columns, wrapCell } from './columns.ts';
 import { warningText } from './error-text.ts';
-import {
-  bar,
-  durationText,
-  healthText,
-  oneLine,
-  type Paint,
-  type Palette,
-  printable,
-  uptimeText,
-} from './text.ts';
+import { bar, healthText, oneLine, type Paint, type Palette, printable } from './text.ts';
 
 type Row = NodeReport & {
   readonly control: ControlNodeReport | undefined;
@@ -86,7 +77,7 @@ async function serverLines(report: ClusterReport, palette: Palette): Promise<str
             : 'ok'),
       },
       { title: 'PID', align: 'right', dropOrder: 1, cell: (row) => cell(row.pid) },
-      { title: 'UPTIME', align: 'right', dropOrder: 2, cell: (row) => uptimeText(row.uptimeMs) },
+      { title: 'UPTIME', align: 'right', dropOrder: 2, cell: (row) => formatAge(row.uptimeMs) },
       ...labelColumns(report),
     ])),
     `RUNS   ${what}`,
@@ -208,7 +199,7 @@ export function nodeColumns(report: ClusterReport, palette: Palette) {
       title: 'UPTIME',
       align: 'right',
       dropOrder: 6,
-      cell: (row) => uptimeText(row.uptimeMs),
+      cell: (row) => formatAge(row.uptimeMs),
     },
   } satisfies Record<string, Column<Row>>;
 }
@@ -546,9 +537,7 @@ export function ranges(numbers: readonly number[]): string {
 /** For example `f3 slow node1 100 ms  ends in 12s`. */
 export function faultLine({ id, summary, expires, lost }: FaultReport): string {
   const end =
-    expires === null
-      ? ''
-      : `  ends in ${uptimeText(Math.max(0, Date.parse(expires) - Date.now()))}`;
+    expires === null ? '' : `  ends in ${formatAge(Math.max(0, Date.parse(expires) - Date.now()))}`;
   return `${id} ${summary}${lost === undefined ? '' : `  lost ${lost}`}${end}`;
 }
 
@@ -563,11 +552,11 @@ export async function lockLines(locks: readonly LockInfo[]): Promise<string[]> {
     { title: 'LOCK', cell: ({ name }) => printable(name) },
     { title: 'HOLDER', cell: holderText },
     { title: 'TOKEN', align: 'right', cell: ({ token }) => String(token ?? '-') },
-    { title: 'AGE', align: 'right', cell: ({ ageMs }) => uptimeText(ageMs) },
+    { title: 'AGE', align: 'right', cell: ({ ageMs }) => formatAge(ageMs) },
     { title: 'WAITING', align: 'right', cell: ({ waiting }) => String(waiting) },
     {
       title: 'FREE UNLESS RENEWED',
-      cell: ({ freeInMs: ms }) => (ms === null ? '-' : `in ${uptimeText(ms)}`),
+      cell: ({ freeInMs: ms }) => (ms === null ? '-' : `in ${formatAge(ms)}`),
     },
   ]);
 }
@@ -575,7 +564,7 @@ export async function lockLines(locks: readonly LockInfo[]): Promise<string[]> {
 /** For example `LOCKS  backup held by dsys/7f… for 2m10s, 1 waiting`. Nothing if there are none. */
 function coordinationLines({ locks, transactions }: ClusterReport): string[] {
   const oldest = Math.max(0, ...transactions.map(({ ageMs }) => ageMs));
-  const open = `${count(transactions.length, 'transaction')}, the oldest for ${durationText(oldest)}`;
+  const open = `${count(transactions.length, 'transaction')}, the oldest for ${formatDuration(oldest)}`;
   return [
     ...(transactions.length === 0 ? [] : [`OPEN   ${open}`]),
     ...locks.map((lock, at) => `${at === 0 ? 'LOCKS ' : '      '} ${lockText(lock)}`),
@@ -586,7 +575,7 @@ function lockText(lock: LockInfo): string {
   const { name, holder, ageMs, waiting } = lock;
   const queue = waiting === 0 ? '' : `, ${waiting} waiting`;
   if (holder === null) return `${printable(name)} is free again in a moment${queue}`;
-  return `${printable(name)} held by ${holderText(lock)} for ${uptimeText(ageMs)}${queue}`;
+  return `${printable(name)} held by ${holderText(lock)} for ${formatAge(ageMs)}${queue}`;
 }
 
 /** Describes the holder by its candidate value if it has one, which says more than its client id. */

@@ -6,6 +6,7 @@ import { byNumber } from '../../core/model/ids.ts';
 import { advice, dsys } from '../../foundation/errors.ts';
 import { commandWords, formatAdvice } from '../../foundation/invocation.ts';
 import { count } from '../../foundation/phrases.ts';
+import { formatAge, formatSize } from '../../foundation/units.ts';
 import { wrapWords } from '../../foundation/wrapping.ts';
 import { type Column, columns } from './columns.ts';
 import {
@@ -24,7 +25,6 @@ import {
   statusLines,
   type View,
 } from './status-view.ts';
-import { sizeText, uptimeText } from './text.ts';
 
 type Partition = ClusterReport['consensus']['partitions'][number];
 
@@ -67,7 +67,7 @@ export const clusterLines: View = async (report, palette) => {
 };
 
 function agoText(time: string | null): string {
-  return time === null ? '-' : `${uptimeText(Math.max(0, Date.now() - Date.parse(time)))} ago`;
+  return time === null ? '-' : `${formatAge(Math.max(0, Date.now() - Date.parse(time)))} ago`;
 }
 
 function membershipOf({ name }: NodeReport, { membership, consensus }: ClusterReport): string {
@@ -134,7 +134,7 @@ export const dataSummaryLines: View = async (report, palette) => {
   const isPartial = consensus.partitions.some(({ replicas }) => replicas.length === 0);
   const totals = [
     isKnown ? `${isPartial ? 'at least ' : ''}${count(data.keys, 'key')}` : 'keys unknown',
-    ...(data.bytes === null ? [] : [bytesText(data.bytes)]),
+    ...(data.bytes === null ? [] : [formatSize(data.bytes)]),
     count(cluster.partitions, 'partition'),
     `replication factor ${cluster.replicationFactor}`,
   ];
@@ -152,7 +152,7 @@ export const dataSummaryLines: View = async (report, palette) => {
       {
         title: 'BYTES',
         align: 'right',
-        cell: ({ bytes }) => bytesText(bytes),
+        cell: ({ bytes }) => (bytes === null ? '-' : formatSize(bytes)),
       },
       numberColumn('LOG', (row) => row.progress?.logLength),
     ])),
@@ -169,11 +169,6 @@ export const dataSummaryLines: View = async (report, palette) => {
     ...membershipLines(report),
   ];
 };
-
-function bytesText(bytes: number | null): string {
-  if (bytes === null) return '-';
-  return bytes < 1000 ? `${bytes} B` : sizeText(bytes);
-}
 
 /** Waiting for convergence compares the replicas, which makes each of them load all its keys. */
 function unknownSizeLines({ cluster, nodes }: ClusterReport): string[] {

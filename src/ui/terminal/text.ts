@@ -1,6 +1,7 @@
-// Pieces of text for terminals: safe keys and values, durations, colors and small bars.
+// Pieces of text for terminals: safe keys and values, colors and small bars.
 
 import type { HealthReport } from '../../database/status/health.ts';
+import { formatDuration } from '../../foundation/units.ts';
 
 const unsafe = /[\p{Cc}\u2028\u2029\u202a-\u202e\u2066-\u2069]/u;
 const unsafeEach = new RegExp(unsafe, 'gu');
@@ -22,42 +23,10 @@ function escaped(text: string): string {
   });
 }
 
-/** For example `12 ms`, `3.4 s`, `2m10s`, `1h05m` or `3d04h`. */
-export function durationText(ms: number): string {
-  if (ms < 1000) return `${Math.round(ms)} ms`;
-  if (ms < 60_000) return `${(ms / 1000).toFixed(1)} s`;
-  return longDuration(ms);
-}
-
 /** For example `expires in 59m58s, at 2030-01-31T12:00:00.000Z`. */
 export function expiryText(expiresAt: Date): string {
   const leftMs = Math.max(0, expiresAt.getTime() - Date.now());
-  return `expires in ${durationText(leftMs)}, at ${expiresAt.toISOString()}`;
-}
-
-/** Shorter form for table columns: `45s`, `2m10s`. */
-export function uptimeText(ms: number | null): string {
-  if (ms === null) return '-';
-  return ms < 60_000 ? `${Math.floor(ms / 1000)}s` : longDuration(ms);
-}
-
-/** For example `12 kB` or `3.4 MB`. */
-export function sizeText(bytes: number): string {
-  if (bytes < 1e6) return `${Math.ceil(bytes / 1e3)} kB`;
-  return bytes < 1e9 ? `${(bytes / 1e6).toFixed(1)} MB` : `${(bytes / 1e9).toFixed(1)} GB`;
-}
-
-function longDuration(ms: number): string {
-  const seconds = Math.floor(ms / 1000);
-  const minutes = Math.floor(seconds / 60);
-  const hours = Math.floor(minutes / 60);
-  if (hours >= 24) return `${Math.floor(hours / 24)}d${two(hours % 24)}h`;
-  if (hours > 0) return `${hours}h${two(minutes % 60)}m`;
-  return `${minutes}m${two(seconds % 60)}s`;
-}
-
-function two(number: number): string {
-  return String(number).padStart(2, '0');
+  return `expires in ${formatDuration(leftMs)}, at ${expiresAt.toISOString()}`;
 }
 
 export type Paint = (text: string) => string;

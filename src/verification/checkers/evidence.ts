@@ -4,6 +4,7 @@
 
 import { faultName } from '../../foundation/faults/kinds.ts';
 import { listSome } from '../../foundation/phrases.ts';
+import { formatDuration } from '../../foundation/units.ts';
 
 export interface Evidence {
   /** The name of the recorded run, for `dsys check` and `dsys ui`. null if none was saved. */
@@ -223,10 +224,6 @@ function accountingLines({ answered, omitted, faults }: Evidence): readonly stri
 }
 
 function recoveryText({ convergedMs, longestOutageMs }: Recovery): string {
-  const converged = convergedMs === null ? '' : `converged in ${secondsText(convergedMs)}; `;
-  return `${converged}longest time without a successful write: ${secondsText(longestOutageMs)}`;
-}
-
-export function secondsText(ms: number): string {
-  return `${(ms / 1000).toFixed(1)} s`;
+  const converged = convergedMs === null ? '' : `converged in ${formatDuration(convergedMs)}; `;
+  return `${converged}longest time without a successful write: ${formatDuration(longestOutageMs)}`;
 }

@@ -22,8 +22,8 @@
 // docs/internals/decisions/028-only-a-control-excuses.md lists the rules.
 
 import { assert } from '../../core/model/assert.ts';
-import { timeOf } from '../../foundation/faults/description.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
+import { timeOf } from '../../foundation/units.ts';
 import { netChanges } from '../effects/changes.ts';
 import { matchesPattern } from '../effects/words.ts';
 import { References, type TrialResult } from './checks/references.ts';

@@ -10,7 +10,7 @@ import { type Capability, capabilityFor } from '../../database/client/capabiliti
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { isStreamEffect } from '../../foundation/faults/fault.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
-import { parseDuration } from '../../foundation/home/settings.ts';
+import { parseDuration } from '../../foundation/units.ts';
 import type { PassageListener } from '../../timeline/passage.ts';
 import { countsOf, type Evidence, noEvidence, withContext } from '../checkers/evidence.ts';
 import {

@@ -5,9 +5,10 @@
 import { type ConsensusName, consensusNames, isPbftSize } from '../../core/model/configuration.ts';
 import { nodeId } from '../../core/model/ids.ts';
 import { corruptions } from '../../foundation/faults/fault.ts';
-import { parseDelta, parseDuration, parseWhole, ranges } from '../../foundation/home/settings.ts';
+import { parseDelta, parseWhole, ranges } from '../../foundation/home/settings.ts';
 import { readYaml, type YamlValue } from '../../foundation/home/yaml.ts';
 import { readTemplate } from '../../foundation/package.ts';
+import { parseDuration } from '../../foundation/units.ts';
 import { goals } from '../system-under-test.ts';
 import { effectsOf, type FaultOptions, faultVerbs, scenarioClientWays } from './fault-steps.ts';
 

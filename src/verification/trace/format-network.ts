@@ -1,7 +1,7 @@
 // The sentences for the steps of a program on the network. A trace has the names of messages but not their
 // ids and values, which packages often take from a counter or a pool that outlives a run.
 
-import { timeOf } from '../../foundation/faults/description.ts';
+import { timeOf } from '../../foundation/units.ts';
 import type { CallFault, ConnectionEffect } from '../faults/planned-fault.ts';
 import { excerptOf, type Message } from '../protocols/message.ts';
 import { formatBytes } from './file-operation.ts';

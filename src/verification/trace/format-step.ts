@@ -3,8 +3,8 @@
 import { assertNever } from '../../core/model/assert.ts';
 import type { BatchOperation, PutOptions } from '../../database/client/api.ts';
 import { encodeValue } from '../../database/client/json-values.ts';
-import { describeEffect, offsetOf, timeOf } from '../../foundation/faults/description.ts';
-import { exactDuration } from '../../foundation/home/settings.ts';
+import { describeEffect, offsetOf } from '../../foundation/faults/description.ts';
+import { exactDuration, timeOf } from '../../foundation/units.ts';
 import { showOperation } from '../checkers/report.ts';
 import type { MessageCause } from '../faults/nemesis.ts';
 import type { CallFault, NodeEffect } from '../faults/planned-fault.ts';

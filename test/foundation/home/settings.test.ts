@@ -1,26 +1,12 @@
-// Tests how values that users type are parsed: durations, misspelled names, and the configuration
-// file.
+// Tests how values that users type are parsed: misspelled names, and the configuration file.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { didYouMean, editDistance } from '../../../src/foundation/did-you-mean.ts';
-import { parseConfig, parseDuration, settingNames } from '../../../src/foundation/home/settings.ts';
+import { parseConfig, settingNames } from '../../../src/foundation/home/settings.ts';
 import { hasExternalData, readExternal } from '../../external-data.ts';
 import { root } from '../../tidy/tree.ts';
-
-describe('durations', () => {
-  it('accept ms, s, m and h, and are in seconds without a unit', () => {
-    const found = ['250ms', '2s', '1.5m', '1h', '3'].map(parseDuration);
-    expect(found).toEqual([250, 2000, 90_000, 3_600_000, 3000]);
-  });
-
-  it('refuse everything else', () => {
-    for (const text of ['', 'soon', '-2s', '0', '2 weeks', '1e3', '25h', '9'.repeat(400)]) {
-      expect(() => parseDuration(text)).toThrow(/is not a valid duration/);
-    }
-  });
-});
 
 describe('suggestions', () => {
   it('count inserted, deleted, replaced and swapped characters', () => {

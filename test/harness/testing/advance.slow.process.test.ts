@@ -4,7 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { Redis } from 'ioredis';
 import { afterAll, expect, test } from 'vitest';
-import { exactDuration } from '../../../src/foundation/home/settings.ts';
+import { exactDuration } from '../../../src/foundation/units.ts';
 import { startCluster } from '../../../src/harness/testing/testing.ts';
 import { eventually, Lab } from '../../commands/lab.ts';
 

@@ -79,7 +79,7 @@ it('the consensus view folds the partitions of each leader, and names the slowes
 
 it('the data view counts each partition once, although no node has them all', async () => {
   const text = await textOf(dataSummaryLines, reportWith(['node5']));
-  expect(text).toContain('DATA   1280 keys  64 kB');
+  expect(text).toContain('DATA   1280 keys  64 KB');
   expect(text).toContain('conflicts 64');
   expect(text).toMatch(/2 of 3 +26 .*\n3 of 3 +25 .*\nunavailable +13 /);
 });
@@ -94,5 +94,5 @@ it('the data view says what it does not know', async () => {
   const nodes = names.map((name) => nodeReport(name, { bytes: null }));
   const restarted = await textOf(dataSummaryLines, { ...reportWith([], names), nodes });
   expect(restarted).toContain('unknown until a restarted node loads its keys');
-  expect(restarted).not.toMatch(/\d k?B/);
+  expect(restarted).not.toMatch(/\d K?B/);
 });

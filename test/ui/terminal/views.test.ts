@@ -18,7 +18,7 @@ import {
   ringLines,
   statusLines,
 } from '../../../src/ui/terminal/status-view.ts';
-import { durationText, paletteFor, plain, uptimeText } from '../../../src/ui/terminal/text.ts';
+import { paletteFor, plain } from '../../../src/ui/terminal/text.ts';
 import {
   cluster,
   controlRow,
@@ -290,18 +290,6 @@ describe('tables', () => {
 });
 
 describe('numbers', () => {
-  it('have a suitable unit', () => {
-    expect([0.4, 12, 3400, 130_000, 7_500_000, 270_000_000].map(durationText)).toEqual([
-      '0 ms',
-      '12 ms',
-      '3.4 s',
-      '2m10s',
-      '2h05m',
-      '3d03h',
-    ]);
-    expect([null, 900, 45_000, 130_000].map(uptimeText)).toEqual(['-', '0s', '45s', '2m10s']);
-  });
-
   it('show the result of a benchmark', () => {
     const lines = benchLines(
       { op: 'put', consistency: 'quorum', clients: 64 },
@@ -326,7 +314,7 @@ describe('numbers', () => {
       'put quorum  64 in flight  5000/s',
       '  latency  p50 1.23 ms  p99 12.3 ms  p999 20.0 ms  max 30.0 ms',
       '  ok 1000  failed 1  unknown 2  (timeout 3)',
-      '  interrupted after 0.2 s',
+      '  interrupted after 200 ms',
       '  4 keys with the prefix bench/1/ could not be deleted',
     ]);
   });

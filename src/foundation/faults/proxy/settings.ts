@@ -4,6 +4,7 @@
 import { randomUUID } from 'node:crypto';
 import type { NodeId } from '../../../core/model/ids.ts';
 import { usageError } from '../../errors.ts';
+import { bytesIn } from '../../units.ts';
 import {
   type ClientFault,
   type ConnectionChoice,
@@ -196,23 +197,9 @@ function optionsOf(
   };
 }
 
-const unitBytes: Readonly<Record<string, number>> = {
-  '': 1,
-  b: 1,
-  kb: 1e3,
-  mb: 1e6,
-  gb: 1e9,
-  kib: 2 ** 10,
-  mib: 2 ** 20,
-  gib: 2 ** 30,
-};
-
 function bytesOf(given: string | number, setting: 'bandwidth' | 'slice' | 'afterBytes'): number {
   const per = setting === 'bandwidth' ? '/s' : '';
-  const size = String(given).replace(new RegExp(`${per}$`), '');
-  // A lowercase b means bits, so reject it rather than be off by a factor of eight.
-  const [, amount, unit = ''] = /^(\d+(?:\.\d+)?) ?((?:[kKMG]i?)?B|)$/.exec(size) ?? [];
-  const bytes = Math.floor(Number(amount) * (unitBytes[unit.toLowerCase()] ?? Number.NaN) + 1e-6);
+  const bytes = bytesIn(String(given).replace(new RegExp(`${per}$`), ''));
   if (Number.isSafeInteger(bytes) && bytes >= (setting === 'afterBytes' ? 0 : 1)) return bytes;
   throw usageError(
     `${JSON.stringify(given)} is not a valid value for ${flags[setting]}`,

@@ -1,5 +1,6 @@
 // Tells from the outcomes of requests when an application goes down, and when it works again.
 
+import { formatDuration } from '../../../foundation/units.ts';
 import type { Outcome } from './success-window.ts';
 
 export type OutageEvent =
@@ -39,8 +40,8 @@ export class Outages {
   /** Call it often, because a request that hangs has no outcome. */
   checkSilence(nowMs: number): void {
     if (nowMs - this.#succeededAtMs < this.#silenceMsMin) return;
-    const seconds = (this.#silenceMsMin / 1000).toFixed(1);
-    this.#goDown(`no request has succeeded for ${seconds} s`, Number.NEGATIVE_INFINITY);
+    const silence = formatDuration(this.#silenceMsMin);
+    this.#goDown(`no request has succeeded for ${silence}`, Number.NEGATIVE_INFINITY);
   }
 
   #goDown(reason: string, sinceMs: number): void {

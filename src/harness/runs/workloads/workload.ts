@@ -23,11 +23,11 @@ import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { faultName, faultTable } from '../../../foundation/faults/kinds.ts';
 import { nodePaths } from '../../../foundation/home/home.ts';
 import { monotonicMs, wallMs } from '../../../foundation/real-time.ts';
+import { formatDuration } from '../../../foundation/units.ts';
 import type { ServerFacts } from '../../../foundation/wire/server-facts.ts';
 import {
   type Evidence,
   type RunContext,
-  secondsText,
   uncheckedEvidence,
   untestedFaultWarnings,
 } from '../../../verification/checkers/evidence.ts';
@@ -171,7 +171,8 @@ function contextOf(
   const requested = requestedFaults(plan);
   const outageMs = longestOutageMs(recorder.operations, period);
   const timeMs = (period.until - period.from) / 1000;
-  const outage = `no write succeeded in ${secondsText(outageMs)} of the ${secondsText(timeMs)} of the run`;
+  const share = `${formatDuration(outageMs)} of the ${formatDuration(timeMs)}`;
+  const outage = `no write succeeded in ${share} of the run`;
   return {
     // If no random faults were requested, report those in the cluster's event history. The user may have
     // injected them from another terminal.

@@ -1,8 +1,8 @@
 // Decides when a run has taken too long. The time counts from the end of the last fault, and time that is
 // skipped does not count at all.
 
-import { timeOf } from '../../../foundation/faults/description.ts';
 import { shortened } from '../../../foundation/phrases.ts';
+import { timeOf } from '../../../foundation/units.ts';
 import { formatProgramEvent } from '../../../verification/trace/format-step.ts';
 import type { Step } from '../../../verification/trace/steps.ts';
 import type { Scheduler } from '../../guest/scheduler.ts';

@@ -4,7 +4,7 @@ import { type Cluster, openCluster } from '../../../cluster/cluster.ts';
 import type { SelectedNodes } from '../../../cluster/faults/target.ts';
 import { DsysError, usageError } from '../../../foundation/errors.ts';
 import type { LiveEffect } from '../../../foundation/faults/kinds.ts';
-import { parseDuration } from '../../../foundation/home/settings.ts';
+import { parseDuration } from '../../../foundation/units.ts';
 import { Args, Flags } from '../command.ts';
 import { clusterFlag, timeFlag } from '../flags.ts';
 import type { CommandResult } from '../output.ts';

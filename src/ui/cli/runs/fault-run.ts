@@ -7,6 +7,7 @@ import { assertNever } from '../../../core/model/assert.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { describeEffect } from '../../../foundation/faults/description.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
+import { formatDuration } from '../../../foundation/units.ts';
 import { partsOfCluster } from '../../../harness/explain/failure-reports.ts';
 import {
   type ApplicationResult,
@@ -15,7 +16,7 @@ import {
   type FaultRunEvent,
   injectUntilAborted,
 } from '../../../harness/runs/applications/fault-run.ts';
-import { countsText, secondsText } from '../../../verification/checkers/evidence.ts';
+import { countsText } from '../../../verification/checkers/evidence.ts';
 import { wrapResult } from '../../terminal/columns.ts';
 import { verdictText } from '../../terminal/text.ts';
 import type { ReportingOutput } from '../artifacts.ts';
@@ -70,7 +71,7 @@ export async function testApplication(
 
 function resultLines(result: ApplicationResult, logs: string | null): readonly string[] {
   const { verdict, why, outcomes, faults, failovers, longestOutageMs, warnings } = result;
-  const survived = `the application works again; its longest outage was ${secondsText(longestOutageMs)}`;
+  const survived = `the application works again; its longest outage was ${formatDuration(longestOutageMs)}`;
   const streak = verdict === 'valid' ? `; the last ${result.finalSuccesses} were ok` : '';
   return [
     `REQUESTS  ${outcomes.ok} ok, ${outcomes.fail} failed${streak}`,
@@ -94,7 +95,8 @@ function createPrinter({ seed }: FaultPlan, output: Output): (event: FaultRunEve
       beganMs = monotonicMs();
       output.note(`Random faults, seed ${seed}:`);
     } else {
-      output.note(`${secondsText(monotonicMs() - beganMs).padStart(9)}  ${describeEvent(event)}`);
+      const time = formatDuration(monotonicMs() - beganMs);
+      output.note(`${time.padStart(9)}  ${describeEvent(event)}`);
     }
   };
 }
@@ -112,7 +114,7 @@ function describeEvent(event: Exclude<FaultRunEvent, { kind: 'begin' }>): string
     case 'down':
       return `  ${event.node} is down: ${event.reason}`;
     case 'up':
-      return `  ${event.node} works again after ${secondsText(event.outageMs)}`;
+      return `  ${event.node} works again after ${formatDuration(event.outageMs)}`;
     default:
       return assertNever(event);
   }

@@ -11,6 +11,7 @@ import { assertNotInterrupted, type WaitProgress } from '../../../cluster/wait-u
 import { advice, dsys } from '../../../foundation/errors.ts';
 import { selectedCluster } from '../../../foundation/home/home.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
+import { formatDuration } from '../../../foundation/units.ts';
 import { timelineWithResult } from '../../../harness/explain/checked-timeline.ts';
 import { partsOfCluster, reportOfHistory } from '../../../harness/explain/failure-reports.ts';
 import { historyOf } from '../../../harness/runs/stored/history-file.ts';
@@ -32,7 +33,7 @@ import { resultJson, resultLines } from '../../../verification/checkers/report.t
 import type { HistoryResult } from '../../../verification/checkers/result.ts';
 import { wrapResult } from '../../terminal/columns.ts';
 import { crashLines } from '../../terminal/status-view.ts';
-import { durationText, plain, verdictText } from '../../terminal/text.ts';
+import { plain, verdictText } from '../../terminal/text.ts';
 import type { ReportingOutput } from '../artifacts.ts';
 import { type CommandResult, verdictCodes } from '../output.ts';
 import { writePage } from '../viewer.ts';
@@ -59,7 +60,7 @@ export async function presentReady(cluster: Cluster, elapsedMs: number): Promise
   return {
     json: { cluster: { name, nodes: nodes.length }, nodes, url, elapsedMs: Math.round(elapsedMs) },
     text: () => [
-      `Cluster ${name} is ready in ${durationText(elapsedMs)}`,
+      `Cluster ${name} is ready in ${formatDuration(elapsedMs)}`,
       ...nodes.map((node) => line(node.name, placeOf(node))),
       ...(url === null || nodes.some((node) => node.url === url) ? [] : [line(urlTitle, url)]),
       'Ctrl-C stops and deletes it. In another terminal:',

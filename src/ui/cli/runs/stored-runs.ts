@@ -3,6 +3,7 @@
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import { formatAdvice } from '../../../foundation/invocation.ts';
 import { count } from '../../../foundation/phrases.ts';
+import { formatAge, formatSize } from '../../../foundation/units.ts';
 import {
   deleteRun,
   type ListedRun,
@@ -11,7 +12,7 @@ import {
 } from '../../../harness/runs/stored/run-list.ts';
 import { columns } from '../../terminal/columns.ts';
 import { confirmOrRefuse } from '../../terminal/prompts.ts';
-import { printable, sizeText, uptimeText } from '../../terminal/text.ts';
+import { printable } from '../../terminal/text.ts';
 import type { CommandResult, Output } from '../output.ts';
 
 export function presentRuns(): CommandResult {
@@ -62,8 +63,8 @@ async function runLines(runs: readonly ListedRun[]): Promise<readonly string[]> 
     { title: 'RUN', cell: ({ name }) => printable(name) },
     { title: 'CLUSTER', cell: ({ cluster }) => cluster ?? '-' },
     { title: 'VERDICT', cell: verdictOf },
-    { title: 'AGE', align: 'right', cell: (run) => uptimeText(ageMsOf(run)) },
-    { title: 'SIZE', align: 'right', cell: ({ bytes }) => sizeText(bytes) },
+    { title: 'AGE', align: 'right', cell: (run) => formatAge(ageMsOf(run)) },
+    { title: 'SIZE', align: 'right', cell: ({ bytes }) => formatSize(bytes) },
   ]);
   const removal = advice`delete old ones: ${dsys`rm --runs --older-than 7d`}`;
   return process.stdout.isTTY ? [...table, `${amountOf(runs)}; ${formatAdvice(removal)}`] : table;
@@ -79,5 +80,5 @@ function ageMsOf({ changedAt }: ListedRun): number {
 
 function amountOf(runs: readonly ListedRun[]): string {
   const bytes = runs.reduce((sum, run) => sum + run.bytes, 0);
-  return `${count(runs.length, 'run')} (${sizeText(bytes)})`;
+  return `${count(runs.length, 'run')} (${formatSize(bytes)})`;
 }

@@ -5,7 +5,7 @@ import { freshSeed } from '../../../cluster/faults/target.ts';
 import { isPbftSize } from '../../../core/model/configuration.ts';
 import { limits } from '../../../core/model/limits.ts';
 import { type DsysError, usageError } from '../../../foundation/errors.ts';
-import { millisecondsIn, parseDuration } from '../../../foundation/home/settings.ts';
+import { millisecondsIn, parseDuration } from '../../../foundation/units.ts';
 import type {
   GeneratorOptions,
   MemberMode,

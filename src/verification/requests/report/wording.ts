@@ -2,7 +2,7 @@
 
 import { inspect } from 'node:util';
 import { quoted } from '../../../foundation/errors.ts';
-import { exactDuration } from '../../../foundation/home/settings.ts';
+import { exactDuration } from '../../../foundation/units.ts';
 
 export const ofLibrary = {
   accept: 'requests.accept',

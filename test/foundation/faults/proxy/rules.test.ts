@@ -97,13 +97,13 @@ test.each([
       connections: '30%',
     }),
   ],
-  ['clients reset db1 after 1 KiB (both directions)', clients('reset', { afterBytes: '1KiB' })],
+  ['clients reset db1 after 1.02 KB (both directions)', clients('reset', { afterBytes: '1KiB' })],
   ['clients half-open db1 (open connections)', clients('half-open', { connections: 'open' })],
   [
     'clients lose 1 response (to a request containing "COMMIT") at db1',
     searchRule([db1], { containing: 'COMMIT' }),
   ],
-  ['slow db1 5 ms, 1500 KB/s', slowLinks(links, { delayMs: 5, bandwidth: '1.5MB' })],
+  ['slow db1 5 ms, 1.5 MB/s', slowLinks(links, { delayMs: 5, bandwidth: '1.5MB' })],
   ['slow db1 100 ms (first 2 connections)', slowLinks(links, { connections: 2 })],
   ['flaky db1 half-open', flakyLinks(links, { halfOpen: true }, 0.2)],
   [

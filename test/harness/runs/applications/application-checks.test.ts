@@ -79,7 +79,7 @@ test('requests that hang are an outage, which the first of them that succeeds en
   outages.checkSilence(1100);
   outages.add({ sentAtMs: 10, failure: null }, 1500);
   expect(events).toEqual([
-    { kind: 'down', reason: 'no request has succeeded for 1.0 s' },
+    { kind: 'down', reason: 'no request has succeeded for 1 s' },
     { kind: 'up', outageMs: 1500 },
   ]);
 });

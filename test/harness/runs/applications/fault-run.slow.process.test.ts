@@ -20,7 +20,7 @@ test.each(['none', 'slow', 'caches'])(
   'an application that recovers is valid (flaw %s)',
   async (flaw) => {
     const { code, stdout, stderr } = await run(`${failover} --ready / --duration 8s`, flaw);
-    expect(stdout).toMatch(/FAILOVERS [1-9].* VALID .* longest outage was (?!0\.0)/);
+    expect(stdout).toMatch(/FAILOVERS [1-9].* VALID .* longest outage was (?!\d?\d ms)/);
     expect(stderr).toMatch(
       /kill db1\n.*app1 is down: .*db[23] became the leader.*app1 works again/s,
     );

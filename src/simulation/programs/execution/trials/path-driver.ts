@@ -2,7 +2,7 @@
 // the work of the previous one can end. At the request of the plan's trial, it runs that trial instead.
 
 import { groupBy } from '../../../../foundation/arrays.ts';
-import { timeOf } from '../../../../foundation/faults/description.ts';
+import { timeOf } from '../../../../foundation/units.ts';
 import { netChanges, subjectOf } from '../../../../verification/effects/changes.ts';
 import type { RequestHead } from '../../../../verification/protocols/http.ts';
 import type { Trial } from '../../../../verification/requests/plans/trial.ts';
