@@ -3,6 +3,7 @@
 
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { encodingOf } from './input/text-file.ts';
 
 const assignment = /^\s*(?:export\s+)?(\w+)[ \t]*[=:][ \t]*(?:(["'`])([\s\S]*?)\2|(\S*))/gm;
 
@@ -15,9 +16,12 @@ export function envFilesIn(directory: string): string[] {
 
 /** Returns the variables in their order. A value without quotes ends at the first space. */
 export function readEnvFile(path: string): (readonly [name: string, value: string])[] {
-  return ifReadable(() =>
-    statSync(path).isFile() ? [...readFileSync(path, 'utf8').matchAll(assignment)] : [],
-  ).map(([, name = '', , quoted, plain = '']) => [name, quoted ?? plain]);
+  return ifReadable(() => {
+    if (!statSync(path).isFile()) return [];
+    const bytes = readFileSync(path);
+    // An invalid byte, such as one in a comment, must not hide the variables from our checks.
+    return [...new TextDecoder(encodingOf(bytes)).decode(bytes).matchAll(assignment)];
+  }).map(([, name = '', , quoted, plain = '']) => [name, quoted ?? plain]);
 }
 
 /** What this process cannot read, the user's programs cannot read either. */

@@ -5,7 +5,7 @@ import { limits } from '../../core/model/limits.ts';
 import type { Entry } from '../../database/client/api.ts';
 import { jsonObjectIn } from '../../foundation/atomic-files.ts';
 import { didYouMean } from '../../foundation/did-you-mean.ts';
-import { argumentError, DsysError } from '../../foundation/errors.ts';
+import { argumentError, DsysError, errorMessage } from '../../foundation/errors.ts';
 import { isObject } from '../../foundation/input/arguments.ts';
 import { findStrayInSyntax } from '../../foundation/input/characters.ts';
 import { plainPieces, wholeLines } from '../../foundation/input/text-file.ts';
@@ -68,7 +68,13 @@ export function inLine<Parsed>(line: number, parse: () => Parsed): Parsed {
 function notAnObject({ line, text }: Line): DsysError {
   if (text.startsWith('[')) return badLine(line, 'is not a JSON object, but an array');
   const stray = findStrayInSyntax(text);
-  return badLine(line, `is not a JSON object${stray ? `: it contains ${stray.name}` : ''}`);
+  if (stray) return badLine(line, `is not a JSON object: it contains ${stray.name}`);
+  try {
+    JSON.parse(text);
+    return badLine(line, 'is not a JSON object, but a single value');
+  } catch (cause) {
+    return badLine(line, `is not a JSON object: ${errorMessage(cause)}`);
+  }
 }
 
 /** The reader of the file adds the line and a hint. */

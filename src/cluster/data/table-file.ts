@@ -171,7 +171,9 @@ function expectTsv(row: Row, header: Row | undefined, remarks: Remarks): void {
       'add --format postgres to decode its escapes, or --format tsv if it is plain TSV' +
         (header ? '' : '; the table of scan is not exact, so export with copy instead'),
     );
-  if (quoted.length > 0) remarks.add('quotes', `line ${line}`);
+  // With a header and Excel's line endings too, it is a sheet that was saved as text.
+  const isExcel = header && /\r\n?$/.test(raw) && quoted.every((cell) => cell.includes(','));
+  if (quoted.length > 0 && !isExcel) remarks.add('quotes', `line ${line}`);
 }
 
 const postgresEscapes: Readonly<Record<string, string>> = {
@@ -314,7 +316,8 @@ function skipTitle(row: Row, header: Row, remarks: Remarks): void {
   const [title = '', ...others] = row.cells.filter((cell) => !isBlank(cell));
   const why = `has several cells, but is above the header in line ${header.line}`;
   if (others.length > 0) throw badLine(row.line, why, 'delete the line, or move it below');
-  remarks.add('title', nameOf({ key: title, line: row.line }));
+  // Export-Csv of Windows PowerShell begins each file with the type of its rows.
+  if (!/^#TYPE \S+$/.test(title)) remarks.add('title', nameOf({ key: title, line: row.line }));
 }
 
 /** Notes what may be a mistake in the row, and returns its cells without spaces around the key. */

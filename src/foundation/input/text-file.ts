@@ -18,13 +18,16 @@ export function decodeText(bytes: Uint8Array, file: string): string {
 }
 
 /** A byte order mark overrides `named`. */
+export function encodingOf(bytes: Uint8Array, named = 'utf-8'): string {
+  return byteOrderMarks.get(Buffer.from(bytes.subarray(0, 2)).toString('hex')) ?? named;
+}
+
 function* decode(chunks: Iterable<Uint8Array>, file: string, named = 'utf-8'): Generator<string> {
   let decoder: InstanceType<typeof TextDecoder> | undefined;
   try {
     for (const bytes of chunks) {
       const isFirst = decoder === undefined;
-      const mark = Buffer.from(bytes.subarray(0, 2)).toString('hex');
-      decoder ??= new TextDecoder(byteOrderMarks.get(mark) ?? named, { fatal: true });
+      decoder ??= new TextDecoder(encodingOf(bytes, named), { fatal: true });
       const text = decoder.decode(bytes, { stream: true });
       // UTF-16 without a byte order mark can be valid UTF-8, with a NUL beside each letter.
       if (isFirst && text.slice(0, 2).includes('\0')) throw notText(file, decoder.encoding);

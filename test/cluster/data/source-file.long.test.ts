@@ -42,9 +42,15 @@ describe('a table', () => {
     ['empty rows', `\n${clean.replaceAll('\n', '\n,\n \n')}`],
     ['an empty last column', clean.replaceAll('\n', ',\n')],
     ['the separator line of Excel', `sep=;\n${separated(';')}`],
+    ['the type line of PowerShell', `#TYPE System.Data.DataRow\r\n${clean}`],
     ['the value first', 'value,key\n01067,zip\n"a, ""b""",Jörg\n,empty'],
   ])('with %s means the same', async (_, content) => {
     expect(await load(content)).toEqual({ rows, warnings: [] });
+  });
+
+  test('that Excel has saved as Unicode text may have a comma in a cell', async () => {
+    const content = Buffer.from('\uFEFFkey\tvalue\r\nk\t"Smith, Zoë"\r\n', 'utf16le');
+    expect(await load(content, 'a.txt')).toEqual({ rows: [['k', 'Smith, Zoë']], warnings: [] });
   });
 
   test.each([
@@ -168,7 +174,7 @@ describe('JSON lines', () => {
     ['line 2: the value is given twice', '{"key":"b","value":1,"text":"2"}'],
     ['line 2: the value contains half a Unicode character', '{"key":"b","value":"\\ud83d"}'],
     ['line 2: "encoding" can only be', '{"key":"b","value":"78","encoding":"hex"}'],
-    ['line 2 is not a JSON object', '{"key":"b","value":NaN}'],
+    ["line 2 is not a JSON object: Unexpected token 'N'", '{"key":"b","value":NaN}'],
     ['line 2 repeats the key of line 1', '{"key":"a","value":2}'],
   ])('are refused because %s', async (message, line) => {
     await expect(load(`{"key":"a","value":1}\n${line}`, 'a.jsonl')).rejects.toThrow(message);
@@ -213,6 +219,8 @@ describe('the files of other tools', () => {
       ['a', 'key\tvalue\nk\tC:\\new', { format: 'tsv' }, 'C:\\new'],
       ['a', 'key\tvalue\nk\tC:\\Users\\new', {}, 'C:\\Users\\new'],
       ['a', 'key\tvalue\nk\t"dark"', {}, 'dark', 'quotes'],
+      ['a', 'key\tvalue\r\nk\t"dark"\r\n', {}, 'dark', 'quotes'],
+      ['a', 'key\tvalue\nk\t"a, b"\n', {}, 'a, b', 'quotes'],
       ['a.csv', "key,value\nk,'=x", {}, "'=x"],
       ['a.csv', "key,value,encoding,expiresAt\nk,'=x,latin1,soon", {}, "'=x", 'fields', 'times'],
     ],
