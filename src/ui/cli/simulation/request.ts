@@ -5,7 +5,7 @@ import { freshSeed } from '../../../cluster/faults/target.ts';
 import { isPbftSize } from '../../../core/model/configuration.ts';
 import { limits } from '../../../core/model/limits.ts';
 import { type DsysError, usageError } from '../../../foundation/errors.ts';
-import { millisecondsIn, parseDuration } from '../../../foundation/units.ts';
+import { parseDurationUpTo } from '../../../foundation/units.ts';
 import type {
   GeneratorOptions,
   MemberMode,
@@ -58,8 +58,7 @@ export function requestOf(flags: SimFlags): SimRequest {
 
 /** Parses a simulated duration to milliseconds. It may exceed the 24 hours that other flags allow. */
 export function parseSimulatedTime(text: string): number {
-  const ms = millisecondsIn(text);
-  return ms > 0 && ms <= ticksRange.max * limits.tickMs ? ms : parseDuration(text);
+  return parseDurationUpTo(text, ticksRange.max * limits.tickMs);
 }
 
 export function generatorOf({
