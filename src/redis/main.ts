@@ -4,7 +4,6 @@
 import { basename, dirname } from 'node:path';
 import { parseArgs } from 'node:util';
 import { nodeId } from '../core/model/ids.ts';
-import { limits } from '../core/model/limits.ts';
 import { openClientWithFacts } from '../database/client/open-client.ts';
 import { systemClock as clock } from '../database/node/clock.ts';
 import { FaultPlayer } from '../database/node/fault-player.ts';
@@ -30,7 +29,8 @@ const { port = '', home = '', node = '' } = values;
 jumps.aheadMs = followJumps(home, Date.now);
 const cluster = { cluster: basename(home), home: dirname(home), name: gatewayClient };
 const { db, kind } = await openClientWithFacts(cluster);
-const etcdLimits = { ...storageLimits, sharedKeysMax: limits.smallTransactionKeysMax };
+/** By default, a transaction of etcd has at most 128 operations. */
+const etcdLimits = { ...storageLimits, sharedKeysMax: 128 };
 /** Has no `incr`, which on etcd would add to a value that has expired but is not deleted yet. */
 const etcdStore: Store = {
   get: db.get.bind(db),

@@ -82,7 +82,7 @@ export const features = {
   policies: 4,
   /** Partitions are placed on a few fixed sets of nodes (copysets). Chosen when a cluster is created. */
   sets: 5,
-  /** Transactions with more than `smallTransactionKeysMax` keys. */
+  /** Transactions with more than 128 keys. */
   largeTransactions: 6,
   /**
    * A merge keeps the TTL of a surviving value, a write keeps the siblings that it has not seen, and a

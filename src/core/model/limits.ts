@@ -163,8 +163,6 @@ export const limits = {
   /** The maximum number of keys in a transaction, and the maximum size of its keys and values. */
   transactionKeysMax: 16_384,
   transactionBytesMax: 1 << 20,
-  /** The key limit of a transaction on etcd, and on clusters without the feature `largeTransactions`. */
-  smallTransactionKeysMax: 128,
   /** The maximum number and total size of the open transactions that lock keys of a group. */
   preparedMax: 1024,
   preparedBytesMax: 16 << 20,

@@ -20,11 +20,11 @@ export interface GroupStatus {
   readonly voters: readonly NodeId[];
   readonly learners: readonly NodeId[];
   readonly keys: number;
-  /** etcd and older nodes report neither this nor `bytes`. */
+  /** etcd reports neither this nor `bytes`. */
   readonly conflicts?: number;
   /** The approximate size of the keys and values. After a restart, it is absent until they are loaded. */
   readonly bytes?: number;
-  /** The entries in the log, without those that were compacted. PBFT, etcd and older nodes omit it. */
+  /** The entries in the log, without those that were compacted. PBFT and etcd omit it. */
   readonly logLength?: number;
   /** The vote in the current term. Absent if there is none, or if `logLength` is absent. */
   readonly votedFor?: NodeId;

@@ -263,9 +263,7 @@ export function nameOfKey(key: string): string {
  *   1x9k3zq:17            everything up to index 17 was delivered
  *   1x9k3zq:17+8fk2.230   17 is a transaction, delivered up to the key with this hash; the next partition
  *
- * Cursors of earlier versions do not name their cluster.
- *
- * `clusterId` is null when the engine does not know it.
+ * `clusterId` is null when the engine does not know it. The cursor then does not name its cluster.
  */
 function formatCursor(clusterId: string | null, positions: Iterable<WatchPosition>): string {
   const texts = Array.from(positions, ({ index, key }) =>
