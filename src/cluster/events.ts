@@ -3,6 +3,7 @@
 import { appendFileSync } from 'node:fs';
 import { readTextIfAny } from '../foundation/atomic-files.ts';
 import type { ClusterPaths } from '../foundation/home/home.ts';
+import { ifPossible } from '../foundation/if-possible.ts';
 import { wallMs } from '../foundation/real-time.ts';
 import { followLines, Tail, wholeLine } from './processes/tail.ts';
 
@@ -53,12 +54,8 @@ export async function* followEvents(
 }
 
 export function parseEvent(line: string): ClusterEvent | null {
-  try {
-    const value: unknown = JSON.parse(line);
-    return isEvent(value) ? value : null;
-  } catch {
-    return null;
-  }
+  const value: unknown = ifPossible(() => JSON.parse(line));
+  return isEvent(value) ? value : null;
 }
 
 function isEvent(value: unknown): value is ClusterEvent {

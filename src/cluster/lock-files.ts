@@ -19,6 +19,7 @@ import {
 } from '../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../foundation/errors.ts';
 import type { ClusterPaths } from '../foundation/home/home.ts';
+import { formatDuration } from '../foundation/units.ts';
 import { processFacts, recordedProcess } from './processes/processes.ts';
 import { assertNotInterrupted, waitUntil } from './wait-until.ts';
 
@@ -182,7 +183,7 @@ function removed({ name }: ClusterPaths): DsysError {
 function held(doing: string, ms: number): DsysError {
   return new DsysError({
     code: 'still-running',
-    message: `another command has been ${doing} for ${ms / 1000} s`,
+    message: `another command has been ${doing} for ${formatDuration(ms)}`,
     hint: advice`wait until it has finished (${dsys`status`}), then try again`,
   });
 }

@@ -2,6 +2,7 @@
 
 import { type Advice, advice, DsysError, dsys, ifFlag } from '../foundation/errors.ts';
 import { monotonicMs, setImmediate, setTimeout } from '../foundation/real-time.ts';
+import { formatDuration } from '../foundation/units.ts';
 
 export function pause(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, ms));
@@ -60,7 +61,7 @@ export function notReady(limit: WaitLimit, missing: readonly string[], details =
   const shown = missing.slice(0, 4).join('; ');
   return new DsysError({
     code: 'not-ready',
-    message: `not ready after ${limit.timeoutMs / 1000} s: ${shown}`,
+    message: `not ready after ${formatDuration(limit.timeoutMs)}: ${shown}`,
     hint: [
       ifFlag('timeout', 'allow more time (--timeout 60s); '),
       advice`${dsys`doctor`} checks this machine`,
@@ -80,7 +81,7 @@ export function waitFailed(limit: WaitLimit, state: { message: string; hint: Adv
     });
   return new DsysError({
     code: 'not-ready',
-    message: `${state.message} after ${limit.timeoutMs / 1000} s`,
+    message: `${state.message} after ${formatDuration(limit.timeoutMs)}`,
     hint: state.hint,
   });
 }

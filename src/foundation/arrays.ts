@@ -4,24 +4,6 @@ export function sum(numbers: readonly number[]): number {
   return numbers.reduce((total, number) => total + number, 0);
 }
 
-/**
- * Binary search for the index of the first item for which `holds` is true. It must also be true for all later
- * items. Returns the length if there is none.
- */
-export function firstWhere<Item>(
-  items: { readonly length: number; at(index: number): Item | undefined },
-  holds: (item: Item) => boolean,
-): number {
-  let low = 0;
-  let high = items.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (holds(items.at(middle) as Item)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
-}
-
 /** Like `Map.groupBy`: the groups and their items keep their order. */
 export function groupBy<Item, Key>(
   items: Iterable<Item>,

@@ -7,6 +7,7 @@ import {
   chownSync,
   fsync,
   lstatSync,
+  readdirSync,
   readFileSync,
   renameSync,
   rmSync,
@@ -16,6 +17,7 @@ import {
 import { type FileHandle, open, readdir } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
 import { DsysError, errorMessage } from './errors.ts';
+import { ifPossible } from './if-possible.ts';
 import { decodeText } from './input/text-file.ts';
 
 /**
@@ -91,13 +93,14 @@ function writeDraft(path: string, text: string): string {
   }
 }
 
+/** The names in the directory, or none if it cannot be read for any reason. */
+export function listDirectory(path: string): string[] {
+  return ifPossible(() => readdirSync(path)) ?? [];
+}
+
 /** The content of the file, or null if it cannot be read for any reason. */
 export function readTextIfPossible(path: string): string | null {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return null;
-  }
+  return ifPossible(() => readFileSync(path, 'utf8'));
 }
 
 /** The content of the file, or null if it does not exist. */
@@ -174,12 +177,8 @@ export function readJsonObjectIfAny(path: string): Readonly<Record<string, unkno
 
 /** Parses the text as a JSON object. Returns null if it is invalid JSON or not an object. */
 export function jsonObjectIn(text: string): Readonly<Record<string, unknown>> | null {
-  try {
-    const value: unknown = JSON.parse(text);
-    return typeof value === 'object' && value !== null ? (value as Record<string, unknown>) : null;
-  } catch {
-    return null;
-  }
+  const value: unknown = ifPossible(() => JSON.parse(text));
+  return typeof value === 'object' ? (value as Record<string, unknown> | null) : null;
 }
 
 export function isMissing(cause: unknown): boolean {

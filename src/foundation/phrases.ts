@@ -20,3 +20,7 @@ export function shortened(text: string, lengthMax: number): string {
 export function cutToWidth(text: string, width: number): string {
   return text.length <= width ? text : shortened(text, Math.max(0, width - 1));
 }
+
+export function percentOf(share: number): string {
+  return `${Math.round(share * 100)} %`;
+}

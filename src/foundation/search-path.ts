@@ -1,8 +1,9 @@
 // Finds programs in the directories of PATH, and in further directories whose names may contain a `*`.
 
-import { accessSync, constants, existsSync, readdirSync, statSync } from 'node:fs';
+import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { delimiter, resolve } from 'node:path';
 import { byNumber } from '../core/model/ids.ts';
+import { listDirectory } from './atomic-files.ts';
 
 /** PATH, followed by the directories that match. For a `*`, the highest version comes first. */
 export function extendedPath(patterns: readonly string[], directory: string): string {
@@ -31,7 +32,7 @@ function matchingPaths(pattern: string): readonly string[] {
   const [, parent, start = '', end = '', rest = ''] =
     /^([^*]*\/)([^/*]*)\*([^/]*)(.*)$/.exec(pattern) ?? [];
   if (parent === undefined) return existsSync(pattern) ? [pattern] : [];
-  const names = existsSync(parent) ? readdirSync(parent) : [];
+  const names = listDirectory(parent);
   return names
     .filter((name) => name.startsWith(start) && name.endsWith(end) && !name.includes('*'))
     .sort((a, b) => byNumber(b, a))

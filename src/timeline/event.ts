@@ -15,6 +15,7 @@ import { describeEffect } from '../foundation/faults/description.ts';
 import type { Effect } from '../foundation/faults/fault.ts';
 import { isNetworkEffect } from '../foundation/faults/kinds.ts';
 import { healthyLink, linkState } from '../foundation/faults/links.ts';
+import { ifPossible } from '../foundation/if-possible.ts';
 import type { Passage } from './passage.ts';
 import type { ProgramActivity } from './program-events.ts';
 import type { ReplicaEvent } from './replica-event.ts';
@@ -189,12 +190,8 @@ export function parseEvents(text: string): TimelineEvent[] {
 
 function parseEvent(line: string): TimelineEvent | null {
   if (line === '') return null;
-  try {
-    const value: unknown = JSON.parse(line);
-    return isEvent(value) ? value : null;
-  } catch {
-    return null;
-  }
+  const value: unknown = ifPossible(() => JSON.parse(line));
+  return isEvent(value) ? value : null;
 }
 
 function isEvent(value: unknown): value is TimelineEvent {

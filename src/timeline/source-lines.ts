@@ -2,6 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import type { Stack } from '../database/events/node-events.ts';
+import { ifPossible } from '../foundation/if-possible.ts';
 import { shortened } from '../foundation/phrases.ts';
 import type { SourceEvent } from './program-events.ts';
 
@@ -37,12 +38,8 @@ export class Sources {
   }
 }
 
-function readLines(path: string): readonly string[] {
-  try {
-    return readFileSync(path, 'utf8').split(/\r\n?|[\n\u2028\u2029]/);
-  } catch {
-    // The file cannot be read, because a bundler or test runner made up its name. The location alone still
-    // helps.
-    return [];
-  }
+export function readLines(path: string): readonly string[] {
+  // The file cannot be read, because a bundler or test runner made up its name. The location alone still
+  // helps.
+  return ifPossible(() => readFileSync(path, 'utf8').split(/\r\n?|[\n\u2028\u2029]/)) ?? [];
 }

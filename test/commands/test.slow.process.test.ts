@@ -103,7 +103,7 @@ it.each([
 it('a program that is missing, silent or endless is told so', async () => {
   expect((await test('echo', ['no-such-program'])).error.hint).toContain('begins with ./');
   const silent = await test('echo --start-timeout 100ms', ['tail', '-f', '/dev/null']);
-  expect(silent.error.message).toBe('n1 did not respond to init within 0.1 s');
+  expect(silent.error.message).toBe('n1 did not respond to init within 100 ms');
   expect((await test('echo', ['cat', '/dev/zero'])).error.message).toContain('128 MiB');
 });
 

@@ -8,6 +8,7 @@ import type { Db } from '../../database/client/api.ts';
 import { can } from '../../database/client/capabilities.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { wallMs } from '../../foundation/real-time.ts';
+import { formatDuration } from '../../foundation/units.ts';
 import { groupOfKey } from '../../foundation/wire/key-hash.ts';
 import { assertNotInterrupted, type WaitProgress, waitUntil } from '../wait-until.ts';
 import {
@@ -226,6 +227,6 @@ async function awaitMerge(
   if (await waitUntil({ ask, everyMs: 5, timeoutMs })) return;
   throw new DsysError({
     code: 'outcome-unknown',
-    message: `a concurrent value was not merged within ${timeoutMs / 1000} s`,
+    message: `a concurrent value was not merged within ${formatDuration(timeoutMs)}`,
   });
 }

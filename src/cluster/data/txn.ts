@@ -17,6 +17,7 @@ import type {
 } from '../../database/client/api.ts';
 import { DsysError, quoted as shellWord, usageError } from '../../foundation/errors.ts';
 import { parseDelta } from '../../foundation/home/settings.ts';
+import { ifPossible } from '../../foundation/if-possible.ts';
 import {
   findInvisible,
   findStrayInWord,
@@ -157,12 +158,8 @@ function splitComment(text: string): readonly [before: string, comment: string] 
 /** Returns null if the text has an invalid escape. */
 function unquote(text: string): string | null {
   if (!text.startsWith('"')) return text.slice(1, -1);
-  try {
-    const content: string = JSON.parse(text.replaceAll('\t', '\\t'));
-    return /\p{Surrogate}/u.test(content) ? null : content;
-  } catch {
-    return null;
-  }
+  const content: string | null = ifPossible(() => JSON.parse(text.replaceAll('\t', '\\t')));
+  return content === null || /\p{Surrogate}/u.test(content) ? null : content;
 }
 
 function refuseEscape(where: string): never {

@@ -26,7 +26,9 @@ import {
 } from '../../foundation/faults/file.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
+import { ifPossible } from '../../foundation/if-possible.ts';
 import { wallMs } from '../../foundation/real-time.ts';
+import { formatDuration } from '../../foundation/units.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
 import { recordEvent } from '../events.ts';
 import { withFaultsLock } from '../lock-files.ts';
@@ -240,11 +242,7 @@ function endOne(cluster: Cluster, id: string): Promise<readonly ActiveFault[]> {
 }
 
 export function faultsIfReadable(cluster: Pick<Cluster, 'paths'>): readonly ActiveFault[] {
-  try {
-    return activeFaults(cluster);
-  } catch {
-    return [];
-  }
+  return ifPossible(() => activeFaults(cluster)) ?? [];
 }
 
 /**
@@ -323,7 +321,7 @@ function unconfirmed(nodes: readonly string[]): DsysError {
   const names = nodes.join(', ');
   return new DsysError({
     code: 'not-ready',
-    message: `${names} did not confirm the change of faults within ${confirmMsMax / 1000} s`,
+    message: `${names} did not confirm the change of faults within ${formatDuration(confirmMsMax)}`,
     hint: [
       'it is stored, but may not be in effect there; ',
       advice`restart the node: ${dsys`restart ${nodes.includes(proxyName) ? 'all' : nodes.slice(0, 1)}`}`,

@@ -101,7 +101,7 @@ async function waitForLeader(
   if (found !== null) return found;
   throw new DsysError({
     code: 'not-ready',
-    message: `no leader was elected within ${electionLimitMs / 1000} s`,
+    message: `no leader was elected within ${formatDuration(electionLimitMs)}`,
     hint: advice`${dsys`doctor`} checks this machine`,
   });
 }

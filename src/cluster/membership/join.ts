@@ -26,6 +26,7 @@ import { advice, argumentError, type Command, DsysError, dsys } from '../../foun
 import { type ClusterPaths, nodePaths } from '../../foundation/home/home.ts';
 import type { Labels } from '../../foundation/home/labels.ts';
 import { monotonicMs, wallMs } from '../../foundation/real-time.ts';
+import { formatDuration } from '../../foundation/units.ts';
 import { type ClusterFile, withDetails, withMember } from '../../foundation/wire/cluster-file.ts';
 import {
   formatIdentityFile,
@@ -276,7 +277,7 @@ export function removedWhileJoining(
   code: DsysError['code'] = 'member-removed',
 ): DsysError {
   markJoined(paths, node);
-  const timeout = `${settings.deadNodeTimeoutMs / 1000} s`;
+  const timeout = formatDuration(settings.deadNodeTimeoutMs);
   // Suggest `replace` if the node is listed in cluster.json, which that command requires, or else `join`.
   const again = nodes.includes(node) ? dsys`replace ${node}` : dsys`join ${node}`;
   return new DsysError({

@@ -7,6 +7,7 @@ import { type GroupView, groupViews } from '../../database/status/group-views.ts
 import { advice, DsysError, dsys } from '../../foundation/errors.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
 import { count } from '../../foundation/phrases.ts';
+import { formatDuration } from '../../foundation/units.ts';
 import type { Cluster } from '../cluster.ts';
 import { connectTo, withConnection } from '../connection.ts';
 import {
@@ -209,7 +210,7 @@ export async function waitUntilResponding(
   const silent = silentNodes().join(', ');
   throw new DsysError({
     code: 'not-ready',
-    message: `${silent} did not answer within ${timeoutMs / 1000} s`,
+    message: `${silent} did not answer within ${formatDuration(timeoutMs)}`,
     hint: advice`see its log: ${dsys`logs ${silentNodes()}`}`,
     details: { nodes: silentNodes() },
   });

@@ -4,7 +4,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { readdirSync, readlinkSync } from 'node:fs';
-import { hasCode, readTextIfPossible } from '../../foundation/atomic-files.ts';
+import { hasCode, listDirectory, readTextIfPossible } from '../../foundation/atomic-files.ts';
 import { isRoot, nobody, searchVariables } from '../../foundation/nobody.ts';
 import { processCommand } from '../../foundation/running-programs.ts';
 import { runProgram } from '../processes/child-process.ts';
@@ -185,14 +185,6 @@ async function pidFromLsof(port: number): Promise<number | null> {
 
 export function readText(path: string): string {
   return readTextIfPossible(path) ?? '';
-}
-
-export function listDirectory(path: string): string[] {
-  try {
-    return readdirSync(path);
-  } catch {
-    return [];
-  }
 }
 
 function readLink(path: string): string {

@@ -3,6 +3,7 @@
 
 import { basename, delimiter, resolve } from 'node:path';
 import { DsysError } from '../../foundation/errors.ts';
+import { ifPossible } from '../../foundation/if-possible.ts';
 import { isProgram } from '../../foundation/search-path.ts';
 import type { LaunchOptions } from './child-process.ts';
 import { readBlock } from './tail.ts';
@@ -39,11 +40,7 @@ function isShell(program: string): boolean {
  * Reads the start of a file. An unreadable file is ignored here, because starting it will report the error.
  */
 function readHead(path: string): string {
-  try {
-    return readBlock(path, 0, headBytes).toString('latin1');
-  } catch {
-    return '';
-  }
+  return ifPossible(() => readBlock(path, 0, headBytes).toString('latin1')) ?? '';
 }
 
 /** Does the first line end in CRLF? Compiled programs never match, because a zero byte comes first. */

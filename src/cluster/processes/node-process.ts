@@ -11,6 +11,7 @@ import { type ClusterPaths, type NodePaths, nodePaths } from '../../foundation/h
 import { ownEnvironment } from '../../foundation/package.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { type RunningProgram, runningPrograms } from '../../foundation/running-programs.ts';
+import { formatDuration } from '../../foundation/units.ts';
 import type { Cluster } from '../cluster.ts';
 import { waitUntil } from '../wait-until.ts';
 import { spawnDetached } from './child-process.ts';
@@ -337,7 +338,7 @@ async function endNode(
   if (await endProcess(record, signals, timeoutMs)) return;
   throw new DsysError({
     code: 'still-running',
-    message: `${node} (pid ${record.pid}) is still running after ${timeoutMs / 1000} s`,
+    message: `${node} (pid ${record.pid}) is still running after ${formatDuration(timeoutMs)}`,
     hint: [
       ifFlag('timeout', 'wait longer (--timeout 60s), or '),
       advice`force it to stop: ${dsys`kill ${node}`}`,

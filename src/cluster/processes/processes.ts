@@ -14,6 +14,7 @@ import {
 import type { Advice } from '../../foundation/errors.ts';
 import { isOtherDirectory, rootOfProcess } from '../../foundation/home/copies.ts';
 import type { NodePaths } from '../../foundation/home/home.ts';
+import { ifPossible } from '../../foundation/if-possible.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import {
   programsFromPs,
@@ -321,11 +322,7 @@ export class ProcessTable {
  * Linux.
  */
 export function descriptorMark(pid: number): readonly string[] {
-  try {
-    return [readlinkSync(`/proc/${pid}/fd/${markDescriptor}`)];
-  } catch {
-    return [];
-  }
+  return ifPossible(() => [readlinkSync(`/proc/${pid}/fd/${markDescriptor}`)]) ?? [];
 }
 
 function entriesFromProc(): readonly ProcessEntry[] {

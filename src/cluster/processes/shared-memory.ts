@@ -1,10 +1,13 @@
 // Shared memory outlives the process that is killed while using it. Before a server is signaled, dsys notes
 // what it has created, and removes that when the cluster is deleted. Until then it stays, as after a real
-// crash. Files in /dev/shm exist only on Linux.
+// crash. Files in /dev/shm exist only on Linux. Ended processes, other users' files or a full disk must not
+// stop a cleanup, so errors are ignored.
 
 import { spawnSync } from 'node:child_process';
 import { appendFileSync, readdirSync, readFileSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
+import { listDirectory } from '../../foundation/atomic-files.ts';
+import { ifPossible } from '../../foundation/if-possible.ts';
 import type { PidRecord } from './processes.ts';
 import { listSegments } from './segments.ts';
 
@@ -40,7 +43,7 @@ export function noteSharedMemory(record: PidRecord, pids: readonly number[]): vo
  * uses.
  */
 export function removeSharedMemory(root: string): void {
-  const nodes = ifPossible(() => readdirSync(root)) ?? [];
+  const nodes = listDirectory(root);
   const noted = new Set(nodes.flatMap((node) => textOf(join(root, node, notesName)).split('\n')));
   for (const { name, isAttached } of noted.size > 1 ? listSegments() : [])
     if (noted.has(name) && !isAttached) spawnSync('ipcrm', ['-m', name.split('@')[0] ?? '']);
@@ -57,16 +60,4 @@ function mappedFiles(pids: readonly number[]): ReadonlySet<string> {
 
 function textOf(path: string): string {
   return ifPossible(() => readFileSync(path, 'utf8')) ?? '';
-}
-
-/**
- * Returns null if `work` throws. Ended processes, other users' files or a full disk must not stop a
- * cleanup.
- */
-function ifPossible<Result>(work: () => Result): Result | null {
-  try {
-    return work();
-  } catch {
-    return null;
-  }
 }

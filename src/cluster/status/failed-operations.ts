@@ -14,6 +14,7 @@ import {
   errorCodes,
 } from '../../foundation/errors.ts';
 import type { ClusterPaths } from '../../foundation/home/home.ts';
+import { ifPossible } from '../../foundation/if-possible.ts';
 import type { FailedOperation } from '../../timeline/explain/steps.ts';
 import { hintOf } from '../processes/processes.ts';
 
@@ -73,13 +74,8 @@ function store(paths: ClusterPaths, failure: FailedOperation): boolean {
 
 /** Reads the stored failures, oldest first. */
 export function readFailures(paths: ClusterPaths): readonly FailedOperation[] {
-  return (readTextIfAny(fileOf(paths)) ?? '').split('\n').flatMap((line) => {
-    try {
-      return [JSON.parse(line) as FailedOperation];
-    } catch {
-      return [];
-    }
-  });
+  const lines = readTextIfAny(fileOf(paths))?.split('\n') ?? [];
+  return lines.flatMap((line) => ifPossible(() => JSON.parse(line) as FailedOperation) ?? []);
 }
 
 // Finds out why a node exited without writing exit.json: from the last lines of its output, or because
@@ -142,14 +138,10 @@ function outOfMemory(lines: readonly string[]): ExitReason | null {
 /** A node prints `{"fatal":{"code","message","hint"}}` when it exits because of an error. */
 function fatalLine(line: string): ExitReason | null {
   if (!line.startsWith('{"fatal":')) return null;
-  try {
-    const { fatal } = JSON.parse(line) as { fatal: Record<string, string> };
-    const { code = '', message } = fatal;
-    if (!isErrorCode(code)) return null;
-    return { exitCode: errorCodes[code].exit, code, message: String(message), hint: hintOf(fatal) };
-  } catch {
-    return null;
-  }
+  const fatal: Record<string, string> = ifPossible(() => JSON.parse(line).fatal) ?? {};
+  const { code = '', message } = fatal;
+  if (!isErrorCode(code)) return null;
+  return { exitCode: errorCodes[code].exit, code, message: String(message), hint: hintOf(fatal) };
 }
 
 function fullDisk(directory: string): ExitReason | null {

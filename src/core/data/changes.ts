@@ -3,6 +3,7 @@
 // memory limit, and whenever new changes have filled half of it, every partition drops its older list.
 
 import type { StateRow } from '../model/applied-state.ts';
+import { firstWhere } from '../model/binary-search.ts';
 import { type LogIndex, logIndex } from '../model/ids.ts';
 import { type Bounds, limits } from '../model/limits.ts';
 import type { Change } from '../model/operation.ts';
@@ -123,14 +124,7 @@ export function lastChangeIn(rows: readonly StateRow[]): LogIndex {
 }
 
 function firstAfter(list: readonly Change[], index: LogIndex): number {
-  let low = 0;
-  let high = list.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((list[middle]?.version.index ?? 0) <= index) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return firstWhere(list, ({ version }) => version.index > index);
 }
 
 function matches({ key }: Change, { what, text }: ChangeFilter): boolean {

@@ -1,5 +1,6 @@
 // Keeps the keys of a partition sorted for scans, and searches and merges such lists.
 
+import { firstWhere } from '../model/binary-search.ts';
 import { compareIds } from '../model/ids.ts';
 
 export interface LiveKeys {
@@ -86,14 +87,7 @@ export class KeyOrder {
 
 /** The position of `key` in `keys`, or where it would be inserted. */
 export function lowerBound(keys: readonly string[], key: string): number {
-  let low = 0;
-  let high = keys.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((keys[middle] ?? '') < key) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return firstWhere(keys, (each) => each >= key);
 }
 
 /** The union of two sorted lists without duplicates. */

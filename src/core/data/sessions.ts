@@ -4,6 +4,7 @@
 // log time.
 
 import type { MachineRow, SessionResult, SessionRow } from '../model/applied-state.ts';
+import { firstWhere } from '../model/binary-search.ts';
 import {
   type ClientId,
   compareTimestamps,
@@ -273,14 +274,7 @@ class SessionResults {
 
   /** The position of `seq`, or where it would be inserted. Usually the end. */
   #position(seq: number): number {
-    let low = 0;
-    let high = this.#entries.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#entries[middle]?.seq ?? 0) < seq) low = middle + 1;
-      else high = middle;
-    }
-    return low;
+    return firstWhere(this.#entries, (entry) => entry.seq >= seq);
   }
 }
 

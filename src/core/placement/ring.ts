@@ -6,6 +6,7 @@
 //     /           \            skipping nodes that it has already passed, and at
 //    n1     p ──►  n2          first also their zones.
 
+import { firstWhere } from '../model/binary-search.ts';
 import { compareIds, type NodeId } from '../model/ids.ts';
 import { limits } from '../model/limits.ts';
 
@@ -83,7 +84,7 @@ export class Ring {
   }
 
   #clockwiseFrom(point: number): readonly RingMember[] {
-    const start = this.#firstAtOrAfter(point);
+    const start = firstWhere(this.#positions, (position) => position.point >= point);
     const met = new Map<NodeId, RingMember>();
     for (let i = 0; i < this.#positions.length && met.size < this.#members; i++) {
       const position = this.#positions[(start + i) % this.#positions.length];
@@ -91,17 +92,6 @@ export class Ring {
         met.set(position.member.node, position.member);
     }
     return [...met.values()];
-  }
-
-  #firstAtOrAfter(point: number): number {
-    let low = 0;
-    let high = this.#positions.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      if ((this.#positions[middle]?.point ?? 0) < point) low = middle + 1;
-      else high = middle;
-    }
-    return low;
   }
 }
 

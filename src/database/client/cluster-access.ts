@@ -11,6 +11,7 @@ import { type ActiveFault, isActive, parseFaultFile } from '../../foundation/fau
 import { followJumps } from '../../foundation/home/clock-file.ts';
 import { assertOwnNodes } from '../../foundation/home/copies.ts';
 import { type ClusterPaths, readClusterFile, resolveCluster } from '../../foundation/home/home.ts';
+import { ifPossible } from '../../foundation/if-possible.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import type { ClusterFile, EtcdFacts } from '../../foundation/wire/cluster-file.ts';
 import { parseKeyFile } from '../../foundation/wire/json-file.ts';
@@ -121,11 +122,8 @@ function factsReader(paths: ClusterPaths, id: ClusterId): () => ClusterFacts {
 
 /** Empty if the file cannot be read, because that must not hide the error of an operation. */
 function faultsIn({ faults: path }: ClusterPaths): readonly ActiveFault[] {
-  try {
-    return parseFaultFile(readTextIfAny(path), path).filter((fault) => isActive(fault, wallMs()));
-  } catch {
-    return [];
-  }
+  const faults = ifPossible(() => parseFaultFile(readTextIfAny(path), path)) ?? [];
+  return faults.filter((fault) => isActive(fault, wallMs()));
 }
 
 function readKeys(path: string): KeyPair {

@@ -4,7 +4,7 @@
 /// <reference lib="es2024.string" />
 
 import { argumentError, DsysError, errorMessage } from '../../foundation/errors.ts';
-import { wrongArgument } from '../../foundation/input/arguments.ts';
+import { tagOf, wrongArgument } from '../../foundation/input/arguments.ts';
 import { shortened } from '../../foundation/phrases.ts';
 import type { JsonReadable, ReadResult, Value } from './api.ts';
 
@@ -80,11 +80,6 @@ function stringify(given: unknown, position: Position): string {
 function hasJsonForm(value: unknown): value is { toJSON(name: string): unknown } {
   if (typeof (value as { toJSON?: unknown } | null)?.toJSON !== 'function') return false;
   return !ArrayBuffer.isView(value) && !(tagOf(value) === 'Date' && Number.isNaN(Number(value)));
-}
-
-/** Avoids `instanceof`, because test environments and simulated programs have their own classes. */
-function tagOf(value: unknown): string {
-  return Object.prototype.toString.call(value).slice('[object '.length, -1);
 }
 
 type Loss = readonly [what: string, hint: string];

@@ -3,8 +3,8 @@
 
 import type { ItemRow, StoredItems } from '../../core/model/applied-state.ts';
 import { assert } from '../../core/model/assert.ts';
+import { firstWhere } from '../../core/model/binary-search.ts';
 import { type GroupId, groupId } from '../../core/model/ids.ts';
-import { firstWhere } from '../../foundation/arrays.ts';
 import type { Span } from '../../foundation/wire/msgpack.ts';
 import { decodeRow, itemKeySpan } from '../../foundation/wire/state-row.ts';
 import { crc32c, type DigestValue, type GroupDigest, type UndecodedItems } from './block.ts';

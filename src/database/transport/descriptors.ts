@@ -2,6 +2,7 @@
 // refuses new clients before they have taken all descriptors.
 
 import { readdirSync } from 'node:fs';
+import { ifPossible } from '../../foundation/if-possible.ts';
 
 /**
  * ZeroMQ accepts a connection before it asks whether to keep it, so the rest must also hold those that arrive
@@ -27,11 +28,7 @@ export function hasRoomForClient(): boolean {
 
 /** The listing needs a descriptor too, so it fails if there is none left. */
 function countOpenFiles(): number {
-  try {
-    return readdirSync('/dev/fd').length;
-  } catch {
-    return Number.MAX_SAFE_INTEGER;
-  }
+  return ifPossible(() => readdirSync('/dev/fd').length) ?? Number.MAX_SAFE_INTEGER;
 }
 
 /** The limit of this process. */

@@ -1,7 +1,7 @@
 // Describes faults in a few words, for lists of faults, events and traces.
 
 import { limits } from '../../core/model/limits.ts';
-import { count } from '../phrases.ts';
+import { count, percentOf } from '../phrases.ts';
 import { formatSize, timeOf } from '../units.ts';
 import {
   type Configure,
@@ -191,8 +191,4 @@ function delayOf({ delayMs, jitterMs }: Extract<Effect, { kind: 'slow' }>): stri
 
 export function offsetOf(ms: number): string {
   return `${ms < 0 ? '-' : '+'}${timeOf(Math.abs(ms))}`;
-}
-
-function percentOf(share: number): string {
-  return `${Math.round(share * 100)} %`;
 }

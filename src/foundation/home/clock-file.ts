@@ -7,6 +7,7 @@
 import { statSync } from 'node:fs';
 import { join } from 'node:path';
 import { readTextIfAny, writeFileWhole } from '../atomic-files.ts';
+import { ifPossible } from '../if-possible.ts';
 import { formatJsonFile, parseJsonFile } from '../wire/json-file.ts';
 
 interface Jump {
@@ -46,12 +47,8 @@ export function followJumps(root: string, machineMs: () => number): () => number
   let readAtMs = 0;
   let aheadMs = 0;
   const readIfPossible = (): Jump => {
-    try {
-      return readJump(root);
-    } catch {
-      // Keep the last known jump. The next command that needs the file reports the error.
-      return jump;
-    }
+    // Keep the last known jump. The next command that needs the file reports the error.
+    return ifPossible(() => readJump(root)) ?? jump;
   };
   return () => {
     const nowMs = machineMs();

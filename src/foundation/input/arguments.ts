@@ -49,7 +49,8 @@ function hasFields(value: unknown): value is Readonly<Record<string, unknown>> {
   return tagOf(value) === 'Object' || Object.keys(value).length > 0;
 }
 
-function tagOf(value: unknown): string {
+/** Avoids `instanceof`, because test environments and simulated programs have their own classes. */
+export function tagOf(value: unknown): string {
   return Object.prototype.toString.call(value).slice('[object '.length, -1);
 }
 

@@ -3,6 +3,7 @@
 
 import { readFileSync } from 'node:fs';
 import { argumentError } from '../errors.ts';
+import { ifPossible } from '../if-possible.ts';
 
 /** `words` are the last arguments of this process. */
 export function expectUtf8Arguments(words: readonly string[], readBytes = readOwnBytes): void {
@@ -30,9 +31,5 @@ export function isStartedByNpm(): boolean {
 /** Null without /proc, and under npx or npm run, which have already replaced the bytes. */
 function readOwnBytes(): Buffer | null {
   if (isStartedByNpm()) return null;
-  try {
-    return readFileSync('/proc/self/cmdline');
-  } catch {
-    return null;
-  }
+  return ifPossible(() => readFileSync('/proc/self/cmdline'));
 }

@@ -188,7 +188,7 @@ export function parseClusterFile(text: string, path: string): ClusterFile {
   const servers = root.at('servers').ifPresent((field) => readServerFacts(field, members.length));
   const metricsPort = root.at('metricsPort').ifPresent((field) => field.whole(1, 65_535));
   const removed = root.at('removed').ifPresent(readRemoved) ?? [];
-  const details = root.at('details').ifPresent((field) => readRecord(field, readDetails));
+  const details = root.at('details').ifPresent((field) => field.record(readDetails));
   return {
     ...file,
     ...(details === null ? {} : { details }),
@@ -228,17 +228,9 @@ function readSettings(field: JsonField): Settings {
   };
 }
 
-function readRecord<Value>(
-  field: JsonField,
-  read: (field: JsonField) => Value,
-): Record<string, Value> {
-  const names = Object.keys((field.value ?? {}) as object);
-  return Object.fromEntries(names.map((name) => [name, read(field.at(name))]));
-}
-
 function readDetails(field: JsonField): MemberDetails {
   return {
-    labels: readRecord(field.at('labels'), (label) => label.text('text', isAny)),
+    labels: field.at('labels').record((label) => label.text('text', isAny)),
     joinedAt: field.at('joinedAt').text('a time in ISO 8601', isTime),
   };
 }
@@ -256,7 +248,7 @@ function readEtcd(field: JsonField): EtcdFacts {
 
 function readOthers(field: JsonField): NonNullable<EtcdFacts['others']> {
   const isAddress = (text: string) => isEndpoint(`tcp://${text}`);
-  return readRecord(field, (addresses) =>
+  return field.record((addresses) =>
     addresses.list().map((each) => each.text('HOST:PORT', isAddress)),
   );
 }
@@ -293,8 +285,7 @@ function readSigningKeys(
 
 function readRules(field: JsonField): ConflictRules {
   const isPolicy = (text: string) => (conflictPolicies as readonly string[]).includes(text);
-  return readRecord(
-    field,
+  return field.record(
     (policy) => policy.text(conflictPolicies.join(', '), isPolicy) as ConflictPolicy,
   );
 }

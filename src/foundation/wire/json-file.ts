@@ -12,6 +12,7 @@ import {
   storageId,
 } from '../../core/model/ids.ts';
 import { type Advice, advice, DsysError, dsys, errorMessage, maskPasswords } from '../errors.ts';
+import { ifPossible } from '../if-possible.ts';
 import { checksum } from './frame.ts';
 import { isNodeName, isUuid, isZ85Key } from './schema.ts';
 
@@ -51,6 +52,12 @@ export class JsonField {
       return this.refuse('an object');
     }
     return value as Readonly<Record<string, unknown>>;
+  }
+
+  /** Reads each member of an object. A missing object has none. */
+  record<Value>(read: (field: JsonField) => Value): Record<string, Value> {
+    const names = Object.keys((this.#value ?? {}) as object);
+    return Object.fromEntries(names.map((name) => [name, read(this.at(name))]));
   }
 
   /** Returns null if the file does not have the field. */
@@ -218,7 +225,8 @@ export interface KeyFile {
 
 /** Throws `config-invalid`. */
 export function parseKeyFile(text: string, path: string): KeyFile {
-  const { publicKey, secretKey } = readKeyFields(text);
+  // The error of JSON.parse is not passed on, because it could quote the secret key.
+  const { publicKey, secretKey } = Object(ifPossible(() => JSON.parse(text)));
   if (isKey(publicKey) && isKey(secretKey)) return { publicKey, secretKey };
   throw new DsysError({
     code: 'config-invalid',
@@ -236,16 +244,3 @@ export function formatKeyFile({ publicKey, secretKey }: KeyFile): string {
 }
 
 const isKey = (value: unknown): value is string => typeof value === 'string' && isZ85Key(value);
-
-/**
- * Parses a key file, or returns an empty object if it is invalid. The error of JSON.parse is not passed on,
- * because it could quote the secret key.
- */
-function readKeyFields(text: string): Readonly<Record<string, unknown>> {
-  try {
-    const value: unknown = JSON.parse(text);
-    return value !== null && typeof value === 'object' ? (value as Record<string, unknown>) : {};
-  } catch {
-    return {};
-  }
-}

@@ -172,6 +172,5 @@ function readList(field: JsonField): readonly string[] {
 }
 
 function readTexts(field: JsonField): Texts {
-  const names = Object.keys((field.value ?? {}) as object);
-  return Object.fromEntries(names.map((name) => [name, readText(field.at(name))]));
+  return field.record(readText);
 }

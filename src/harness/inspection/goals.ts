@@ -20,6 +20,7 @@ import { isDown } from '../../database/status/reachability.ts';
 import { advice, DsysError, dsys, ifFlag } from '../../foundation/errors.ts';
 import { count } from '../../foundation/phrases.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
+import { formatDuration } from '../../foundation/units.ts';
 import { managerOf } from '../node-managers.ts';
 import { readStatus } from './status.ts';
 
@@ -84,7 +85,7 @@ interface Lack {
 }
 
 function notReached(cluster: Cluster, goal: WaitGoal, timeoutMs: number, lack: Lack): DsysError {
-  const outcome = `not reached after ${timeoutMs / 1000} s: ${lack.missing}`;
+  const outcome = `not reached after ${formatDuration(timeoutMs)}: ${lack.missing}`;
   const libraryWording = { message: `waitFor('${goal}'): ${outcome}` };
   const facts = clusterFacts(cluster);
   const steps = nodeSteps(facts, lack.nodes);

@@ -11,6 +11,7 @@
 // because a violation rests only on the messages that were really delivered.
 
 import type { WaitProgress } from '../../cluster/wait-until.ts';
+import { formatDuration } from '../../foundation/units.ts';
 import type { JsonMap } from '../../verification/checkers/history/json.ts';
 import type { BrokenInvariant, Publication } from './failed-check.ts';
 import type { Envelope } from './network.ts';
@@ -193,7 +194,7 @@ export class ElectionCheck {
     const missing = `no node responded to the old leader ${node} with a higher term`;
     await this.#expect(missing, () => response !== null || hasSteppedDown());
     if (!(await this.#waitFor(hasSteppedDown))) {
-      const when = `${this.#settleMs / 1000} s after it got ${response}`;
+      const when = `${formatDuration(this.#settleMs)} after it got ${response}`;
       this.#fail([leader], `${node} was still the leader of term ${term}, ${when}`);
     }
     this.#system.interceptor = null;
@@ -211,7 +212,7 @@ export class ElectionCheck {
 
   async #expect(missing: string, condition: () => boolean): Promise<void> {
     if (await this.#waitFor(condition)) return;
-    this.doubt = `the elections were not checked: for ${this.#settleMs / 1000} s, ${missing}`;
+    this.doubt = `the elections were not checked: for ${formatDuration(this.#settleMs)}, ${missing}`;
   }
 
   /** Resolves to false after the timeout, and to true if the condition holds or the check is over. */

@@ -7,6 +7,7 @@
 //                └─────────────────── next node, two rounds ─────────────────┘
 
 import type { NodeId } from '../../core/model/ids.ts';
+import { formatDuration } from '../../foundation/units.ts';
 import {
   countFaults,
   type FaultCounts,
@@ -119,7 +120,7 @@ export class FaultTurns {
       if (atMs < fromMs + plan.settleMs) await system.sleep(pollMs);
       else {
         const where = excused === null ? '' : ' at another node';
-        const why = `no write succeeded${where} for ${plan.settleMs / 1000} s ${when}`;
+        const why = `no write succeeded${where} for ${formatDuration(plan.settleMs)} ${when}`;
         this.failure = { kind: 'outage', why, fromMs, atMs, excused };
       }
     }

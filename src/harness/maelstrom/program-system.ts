@@ -10,6 +10,7 @@ import type { Random } from '../../core/model/random.ts';
 import { type OperationEvent, rounded } from '../../database/events/node-events.ts';
 import type { Timer } from '../../database/faults/faulty-transport.ts';
 import { isNetworkEffect, type LiveEffect } from '../../foundation/faults/kinds.ts';
+import { formatDuration } from '../../foundation/units.ts';
 import { faultEvent, type NodeCondition } from '../../timeline/event.ts';
 import { type JsonMap, show } from '../../verification/checkers/history/json.ts';
 import type { ProcessAction, SystemUnderTest } from '../../verification/system-under-test.ts';
@@ -359,7 +360,7 @@ function silent(
   ms: number,
   { stdoutLines: { unfinished } }: NodeProcess,
 ): ProtocolViolation {
-  const what = `did not respond to ${type} within ${ms / 1000} s`;
+  const what = `did not respond to ${type} within ${formatDuration(ms)}`;
   if (unfinished !== '')
     return { node, what, line: unfinished, hint: 'end each message with a newline' };
   return {

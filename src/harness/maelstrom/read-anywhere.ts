@@ -1,6 +1,7 @@
 // `dsys test --read-anywhere`: every node must serve a read. This comes before any fault, because after a few
 // elections each node could have served one as the leader.
 
+import { formatDuration } from '../../foundation/units.ts';
 import type { MissingReads } from './failed-check.ts';
 import type { ProgramClient } from './program-client.ts';
 import type { ProgramSystem } from './program-system.ts';
@@ -19,7 +20,7 @@ export async function awaitReads(
     const nodes = system.nodes.filter((node) => !served.has(node));
     if (nodes.length === 0) return null;
     const atMs = system.nowMs();
-    const why = `${nodes.join(', ')} served no read in ${settleMs / 1000} s without faults`;
+    const why = `${nodes.join(', ')} served no read in ${formatDuration(settleMs)} without faults`;
     if (atMs >= endMs) return { kind: 'reads', why, atMs, nodes };
   }
   return null;

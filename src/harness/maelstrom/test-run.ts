@@ -19,6 +19,7 @@ import { percentile } from '../../database/events/operations.ts';
 import { DsysError } from '../../foundation/errors.ts';
 import { shortened } from '../../foundation/phrases.ts';
 import { clearTimeout, monotonicMs, setTimeout, wallMs } from '../../foundation/real-time.ts';
+import { formatDuration } from '../../foundation/units.ts';
 import { readState, statePrefix } from '../../timeline/program-events.ts';
 import { checkText } from '../../verification/checkers/check.ts';
 import {
@@ -402,7 +403,7 @@ export class TestRun {
     const plan = this.#plan;
     const system = this.system;
     const workload = this.#definition;
-    progress.begin(`${plan.workload} for ${plan.timeMs / 1000} s`);
+    progress.begin(`${plan.workload} for ${formatDuration(plan.timeMs)}`);
     const clients = all.slice(0, plan.clients);
     const { nemesis } = this.#context;
     const atRandom = plan.faults.filter((kind) => kind !== 'disk-error');
@@ -468,7 +469,7 @@ export class TestRun {
       }
     };
     await Promise.all(clients.map(probe));
-    const when = `in the ${settleMs / 1000} s after the workload and its faults had ended`;
+    const when = `in the ${formatDuration(settleMs)} after the workload and its faults had ended`;
     if (silent.size === 0) return hasSucceeded ? null : `no request succeeded ${when}`;
     return `${[...silent].map(({ node }) => node).join(', ')} did not respond ${when}`;
   }

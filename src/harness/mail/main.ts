@@ -9,6 +9,7 @@ import { SMTPServer } from 'smtp-server';
 import { host } from '../../cluster/services/placeholders.ts';
 import { waitUntil } from '../../cluster/wait-until.ts';
 import { isFromOwner } from '../../foundation/peer-user.ts';
+import { formatDuration } from '../../foundation/units.ts';
 import { decodeMail, type Mail } from '../../verification/requests/runs/mail.ts';
 import { listLinks } from './links.ts';
 
@@ -44,7 +45,7 @@ async function respond(query: URLSearchParams, response: ServerResponse): Promis
   const found = await waitUntil({ ask, everyMs: 20, timeoutMs: waitMsMax });
   send(
     found ? 200 : 404,
-    found ?? { error: `too few mails have arrived in ${waitMsMax / 1000} s` },
+    found ?? { error: `too few mails have arrived in ${formatDuration(waitMsMax)}` },
   );
 }
 

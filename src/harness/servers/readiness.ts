@@ -11,6 +11,7 @@ import { host } from '../../cluster/services/placeholders.ts';
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
 import { DsysError, ifFlag } from '../../foundation/errors.ts';
 import { clearTimeout, setTimeout } from '../../foundation/real-time.ts';
+import { formatDuration } from '../../foundation/units.ts';
 import type { CommandLine } from '../../foundation/wire/server-facts.ts';
 import { launchOf } from './endpoints.ts';
 import { earlyEnd, type Obstacle, startFailure, usePort } from './start-failure.ts';
@@ -79,7 +80,7 @@ export async function waitForServersDespiteFaults(
 function lateServer(cluster: Cluster, { node, what, hint }: Obstacle, limit: WaitLimit): DsysError {
   return startFailure(cluster, 'not-ready', {
     node,
-    what: `is not ready after ${limit.timeoutMs / 1000} s: ${what}`,
+    what: `is not ready after ${formatDuration(limit.timeoutMs)}: ${what}`,
     hint: [hint, ifFlag('timeout', ', or allow more time with --timeout')],
   }).with({ libraryWording: { hint: `${hint}, or raise timeoutMs` }, cause: undefined });
 }
@@ -135,7 +136,8 @@ async function commandObstacle(
 ): Promise<Obstacle | null> {
   const { exitCode, output } = await runBriefly(launchOf(cluster, command, node), commandMsMax);
   if (exitCode === 0) return null;
-  const end = exitCode === null ? `takes over ${commandMsMax / 1000} s` : `exits with ${exitCode}`;
+  const end =
+    exitCode === null ? `takes over ${formatDuration(commandMsMax)}` : `exits with ${exitCode}`;
   const last = output.trim().split('\n').at(-1);
   const what = `${command[0]} ${end}${last ? `: ${last}` : ''}`;
   return {

@@ -27,6 +27,7 @@ import { assert } from '../../core/model/assert.ts';
 import { type ClusterPaths, nodePaths } from '../../foundation/home/home.ts';
 import { handOver, nobody } from '../../foundation/nobody.ts';
 import { wallMs } from '../../foundation/real-time.ts';
+import { formatDuration } from '../../foundation/units.ts';
 import type { CommandLine, Service } from '../../foundation/wire/server-facts.ts';
 import { nameOfCommand } from './command-line.ts';
 import { launchOf, valuesOf } from './endpoints.ts';
@@ -119,7 +120,7 @@ async function runStep(cluster: Cluster, step: Step, limit: WaitLimit): Promise<
   const obstacle = hasEnded
     ? { what: exit.text, hint: 'fix what its log says' }
     : {
-        what: `has not ended after ${limit.timeoutMs / 1000} s`,
+        what: `has not ended after ${formatDuration(limit.timeoutMs)}`,
         hint: 'a step must exit when it is done; --timeout allows more time',
       };
   throw startFailure(cluster, hasEnded ? 'start-failed' : 'not-ready', {

@@ -14,6 +14,7 @@ import { namesLeader } from '../../cluster/services/placeholders.ts';
 import { assertNotInterrupted, type WaitLimit, waitUntil } from '../../cluster/wait-until.ts';
 import { DsysError, ifFlag } from '../../foundation/errors.ts';
 import { monotonicMs } from '../../foundation/real-time.ts';
+import { formatDuration } from '../../foundation/units.ts';
 import type { AdapterFile, ServerFacts } from '../../foundation/wire/server-facts.ts';
 import { type LoadedAdapter, withAdapter } from './adapters/adapter-thread.ts';
 import { AdapterConnection, adaptedNodes } from './adapters/connection.ts';
@@ -137,7 +138,7 @@ async function formCluster(cluster: Cluster, file: AdapterFile, limit: WaitLimit
     if (adapter.thread.bug !== null) throw adapterFailed(adapter, missing);
     throw new DsysError({
       code: 'not-ready',
-      message: `the cluster is not ready after ${limit.timeoutMs / 1000} s: ${missing}`,
+      message: `the cluster is not ready after ${formatDuration(limit.timeoutMs)}: ${missing}`,
       hint: ['see the logs of the nodes', ifFlag('timeout', ', or allow more time with --timeout')],
       libraryWording: { hint: 'see the logs of the nodes, or raise timeoutMs' },
     });

@@ -35,6 +35,7 @@ import { flakyLinks, onLinks, slowLinks } from '../../foundation/faults/proxy/se
 import { clusterPaths } from '../../foundation/home/home.ts';
 import { checkLabels, type Labels } from '../../foundation/home/labels.ts';
 import { aString, isObject, wrongArgument } from '../../foundation/input/arguments.ts';
+import { formatDuration } from '../../foundation/units.ts';
 import { withVerdict } from '../../timeline/verdict.ts';
 import { writeArtifacts } from '../../verification/artifacts/artifacts.ts';
 import { partsOfCluster } from '../explain/failure-reports.ts';
@@ -418,7 +419,7 @@ export class LiveTestCluster implements TestCluster {
     if ((await waitUntil({ ask, everyMs: pollMs, timeoutMs })) === null)
       throw new DsysError({
         code: 'not-ready',
-        message: `cleanup: after ${timeoutMs / 1000} s, partitions are unavailable or writes are not merged`,
+        message: `cleanup: after ${formatDuration(timeoutMs)}, data is unavailable or writes are not merged`,
         hint: 'stop clients that still write; a larger timeoutMs waits longer',
       });
     await this.reset();

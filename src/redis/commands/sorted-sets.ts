@@ -1,6 +1,6 @@
 // Commands of sorted sets.
 
-import { firstWhere } from '../../foundation/arrays.ts';
+import { firstWhere } from '../../core/model/binary-search.ts';
 import { compare } from '../collections/collection.ts';
 import { type Scored, SortedSet } from '../collections/dictionary.ts';
 import {

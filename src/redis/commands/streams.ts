@@ -1,7 +1,7 @@
 // Commands that add, read and remove the entries of streams. Reading with a position or in a group is in
 // stream-readers.ts.
 
-import { firstWhere } from '../../foundation/arrays.ts';
+import { firstWhere } from '../../core/model/binary-search.ts';
 import type { EntryId, Stream, StreamEntry } from '../collections/stream.ts';
 import { type Command, type Commands, Options, reads, writes } from '../command.ts';
 import { integerOf } from '../numbers.ts';

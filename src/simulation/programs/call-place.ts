@@ -1,9 +1,9 @@
 // Identifies a call of `simulate` by the source lines that made it. This is for test runners that do not
 // expose the test's name, where a call's number would change whenever a test is added above it.
 
-import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
+import { readLines } from '../../timeline/source-lines.ts';
 import { framesIn, stackHere } from '../guest/source-locations.ts';
+import { shortHash } from '../search/fingerprints.ts';
 import type { CallPlace } from '../search/replay-file.ts';
 
 export interface NotedPlace extends CallPlace {
@@ -16,7 +16,7 @@ const calls = new Map<string, number>();
 /** Records the source lines of the current call, and how many calls have come from them. */
 export function notePlace(): NotedPlace {
   const frames = framesIn(stackHere()).filter(({ owner }) => owner === 'user');
-  const files = new Map(frames.map(({ path }) => [path, linesOf(path)]));
+  const files = new Map(frames.map(({ path }) => [path, readLines(path)]));
   const lines = frames.map(({ path, line }) => hashOf(files.get(path)?.[line - 1] ?? ''));
   const call = (calls.get(lines.join()) ?? 0) + 1;
   calls.set(lines.join(), call);
@@ -35,15 +35,6 @@ export function isAtPlace(here: NotedPlace, wanted: CallPlace): boolean | null {
   return here.hasLines(wanted.lines) ? false : null;
 }
 
-function linesOf(path: string): readonly string[] {
-  try {
-    return readFileSync(path, 'utf8').split('\n');
-  } catch {
-    // Code that was evaluated has no file.
-    return [];
-  }
-}
-
 function hashOf(line: string): string {
-  return createHash('sha256').update(line.trim()).digest('hex').slice(0, 8);
+  return shortHash(line.trim(), 8);
 }

@@ -1,13 +1,12 @@
 // The file with which `dsys replay` repeats a program's failure, and where replay files are saved.
 
-import { createHash } from 'node:crypto';
 import { existsSync, mkdirSync } from 'node:fs';
 import { isAbsolute, join, relative, resolve } from 'node:path';
 import { writeFileWhole } from '../../foundation/atomic-files.ts';
 import { homeDirectory } from '../../foundation/home/home.ts';
 import { assertIntact, formatCheckedFile, parseJsonFile } from '../../foundation/wire/json-file.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
-import { type CodeFingerprint, hashSteps } from './fingerprints.ts';
+import { type CodeFingerprint, hashSteps, shortHash } from './fingerprints.ts';
 import { hashOf } from './search.ts';
 import { decodePlan, type FaultPlan, type PlanOfSchema1 } from './stored-plan.ts';
 import type { Attempt, RunResult } from './target.ts';
@@ -105,7 +104,7 @@ export function saveReplay(
   extension: string,
   folder = join(homeDirectory(), 'test.replays'),
 ): string {
-  const name = createHash('sha256').update(text).digest('hex').slice(0, 8);
+  const name = shortHash(text, 8);
   const path = resolve(folder, `${name}.${extension}`);
   mkdirSync(folder, { recursive: true, mode: 0o700 });
   writeFileWhole(path, text);

@@ -4,7 +4,7 @@
 import type { Command } from '../../foundation/errors.ts';
 import { faultName } from '../../foundation/faults/kinds.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
-import { count } from '../../foundation/phrases.ts';
+import { count, percentOf } from '../../foundation/phrases.ts';
 import { formatDuration } from '../../foundation/units.ts';
 import { wrapWords } from '../../foundation/wrapping.ts';
 import type { PlanSummary } from '../../simulation/cluster/run-totals.ts';
@@ -33,9 +33,9 @@ export interface FailureFacts {
 export function planLines(plan: PlanSummary, { bold }: Palette): string[] {
   const { nodes, partitions, replicationFactor, ticks, operations, clients, network } = plan;
   const shares = [
-    `loss ${percent(network.loss)}`,
-    `duplicated ${percent(network.dup)}`,
-    `reordered ${percent(network.reorder)}`,
+    `loss ${percentOf(network.loss)}`,
+    `duplicated ${percentOf(network.dup)}`,
+    `reordered ${percentOf(network.reorder)}`,
   ];
   const facts = [
     count(nodes, 'node'),
@@ -47,7 +47,7 @@ export function planLines(plan: PlanSummary, { bold }: Palette): string[] {
   return [
     `${bold('SEED')} ${plan.seed}  ${facts.join('  ')}`,
     `${bold('NETWORK')} ${rangeOf(network)}  ${shares.join('  ')}`,
-    `${bold('DISK')} ${rangeOf(plan.disk)}  ${bold('PACE')} lazy ${percent(plan.pace.lazy)}`,
+    `${bold('DISK')} ${rangeOf(plan.disk)}  ${bold('PACE')} lazy ${percentOf(plan.pace.lazy)}`,
     ...wrapped(bold('FAULTS'), namedCounts(plan.faults)),
     ...wrapped(bold('BOUNDS'), namedCounts(plan.limits)),
   ];
@@ -123,10 +123,6 @@ function namedCounts(counts: Readonly<Record<string, number>>): string[] {
 /** Adds thousands separators, independent of the locale. */
 export function formatCount(number: number): string {
   return String(number).replace(/\B(?=(\d{3})+$)/g, ',');
-}
-
-function percent(share: number): string {
-  return `${Math.round(share * 100)} %`;
 }
 
 function rangeOf({ delayMin, delayMax }: { delayMin: number; delayMax: number }): string {

@@ -2,7 +2,7 @@
 // decoding, and changes of the schema from the catalog. So the cost does not depend on the size of the
 // tables, and needs no trigger or lock on them. What the database keeps in other ways is named.
 
-import { firstWhere } from '../../foundation/arrays.ts';
+import { firstWhere } from '../../core/model/binary-search.ts';
 import { argumentError, type DsysError } from '../../foundation/errors.ts';
 import type { Write } from '../effects/changes.ts';
 import type { Variant } from '../requests/plans/trial.ts';

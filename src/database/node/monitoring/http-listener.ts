@@ -6,6 +6,7 @@ import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
+import { ifPossible } from '../../../foundation/if-possible.ts';
 import type { MonitoredNode } from './metrics.ts';
 
 export interface MonitoringOptions {
@@ -63,9 +64,5 @@ function connectionsOf({ node, log }: MonitoringOptions): (socket: Socket) => vo
 
 /** Reads the port that the node used before. Returns 0, which means any free port, if there is none. */
 function readPort(path: string): number {
-  try {
-    return Number(readFileSync(path, 'utf8')) || 0;
-  } catch {
-    return 0;
-  }
+  return ifPossible(() => Number(readFileSync(path, 'utf8'))) || 0;
 }

@@ -8,6 +8,7 @@ import { Worker } from 'node:worker_threads';
 import { assertNotInterrupted } from '../../../cluster/wait-until.ts';
 import { DsysError, type DsysErrorOptions } from '../../../foundation/errors.ts';
 import { packageRoot } from '../../../foundation/package.ts';
+import { formatDuration } from '../../../foundation/units.ts';
 import { type PoolWorker, WorkerPool } from '../../../simulation/search/worker-pool.ts';
 import type { Run } from '../../runs/stored/runs.ts';
 import type { SimulatedTestPlan } from './fault-strategies.ts';
@@ -123,7 +124,7 @@ class Thread implements PoolWorker<Job, SimulatedTestResult> {
       stillMs = turns === seen && node !== noNode ? stillMs + heartbeatMs : 0;
       seen = turns;
       if (stillMs < test.startMs) return;
-      const message = `in seed ${seed}, n${node} has computed for ${stillMs / 1000} s without a break`;
+      const message = `in seed ${seed}, n${node} has computed for ${formatDuration(stillMs)} without a break`;
       const hint = 'look for an endless loop; --start-timeout waits longer';
       stuck.abort(
         new DsysError({

@@ -3,6 +3,7 @@
 
 import { pause, type WaitLimit, waitUntil } from '../../../cluster/wait-until.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
+import { formatDuration } from '../../../foundation/units.ts';
 import { Stalls } from '../stalls.ts';
 import { type OutageEvent, Outages } from './outages.ts';
 import { type Outcome, responseMsMax, SuccessWindow, windowMs } from './success-window.ts';
@@ -181,7 +182,7 @@ export class ApplicationChecks {
       return response.ok ? null : this.#answers(response.status);
     } catch (cause) {
       if (signal.aborted)
-        return `${this.request} gets no response within ${responseMsMax / 1000} s`;
+        return `${this.request} gets no response within ${formatDuration(responseMsMax)}`;
       return `${this.request} fails: ${Object(Object(cause).cause).message ?? cause}`;
     }
   }

@@ -16,6 +16,7 @@ import { DsysError } from '../../../foundation/errors.ts';
 import type { LiveEffect } from '../../../foundation/faults/kinds.ts';
 import { faultName } from '../../../foundation/faults/kinds.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
+import { formatDuration } from '../../../foundation/units.ts';
 import type { FaultCounts } from '../../../verification/faults/inject-fault.ts';
 import { injectRandomFaults, leaderTarget } from '../../../verification/faults/random-faults.ts';
 import type { ProcessAction } from '../../../verification/system-under-test.ts';
@@ -277,7 +278,7 @@ class FaultRun {
     const missing = await this.#waitForServers();
     if (missing !== '')
       return unknown(withLogLine(this.#cluster, `the servers have not recovered: ${missing}`));
-    const late = `still fails requests ${this.#plan.settleMs / 1000} s after its servers recovered`;
+    const late = `still fails requests ${formatDuration(this.#plan.settleMs)} after its servers recovered`;
     this.#finalSuccesses = [];
     const judge = async (checks: ApplicationChecks): Promise<Finding | null> => {
       const { failure, successes, isStalled } = await checks.waitForRecovery(

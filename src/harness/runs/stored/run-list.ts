@@ -1,11 +1,13 @@
 // All recorded runs in DSYS_HOME, for `dsys ls --runs` and `dsys rm --runs`. No history is read or checked,
 // so a long list is quick, and a damaged run is listed like any other.
 
-import { closeSync, existsSync, lstatSync, openSync, readdirSync, readSync } from 'node:fs';
+import { closeSync, existsSync, lstatSync, openSync, readSync } from 'node:fs';
 import { join } from 'node:path';
+import { listDirectory } from '../../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys, usageError } from '../../../foundation/errors.ts';
 import { clusterNames, clusterPaths, homeDirectory } from '../../../foundation/home/home.ts';
 import { newScratch, removeAtomically } from '../../../foundation/home/scratch.ts';
+import { ifPossible } from '../../../foundation/if-possible.ts';
 import { parseEvents } from '../../../timeline/event.ts';
 import { isRunning, timelineFile } from './run-timeline.ts';
 import { isOwnerAlive, programTests, type Run, readLastVerdict, runsOf } from './runs.ts';
@@ -75,12 +77,13 @@ function describe(run: Run, cluster: string | null): ListedRun | null {
   const found = lstatSync(directory, { throwIfNoEntry: false });
   if (!found?.isDirectory()) return null;
   const hasHistory = existsSync(history);
-  const isActive = orElse(false, () => isOwnerAlive(run) ?? (!hasHistory && isRunning(run)));
+  // A run's files may vanish at any moment, or be unreadable.
+  const isActive = ifPossible(() => isOwnerAlive(run) ?? (!hasHistory && isRunning(run))) ?? false;
   return {
     name,
     cluster,
     state: isActive ? 'running' : hasHistory ? 'finished' : 'cut-off',
-    verdict: orElse(null, () => readLastVerdict(run) ?? verdictInTimeline(run)),
+    verdict: ifPossible(() => readLastVerdict(run) ?? verdictInTimeline(run)),
     changedAt: found.mtime.toISOString(),
     bytes: bytesIn(directory),
     directory,
@@ -109,18 +112,7 @@ function readEnd(path: string, size: number, lengthMax: number): string {
 
 /** Returns the total size of a file or directory, without following symbolic links. */
 function bytesIn(path: string): number {
-  return orElse(0, () => {
-    const found = lstatSync(path);
-    if (!found.isDirectory()) return found.size;
-    return readdirSync(path).reduce((sum, name) => sum + bytesIn(join(path, name)), 0);
-  });
-}
-
-/** Returns `fallback` if `read` throws. A run's files may vanish at any moment, or be unreadable. */
-function orElse<Value>(fallback: Value, read: () => Value): Value {
-  try {
-    return read();
-  } catch {
-    return fallback;
-  }
+  const found = ifPossible(() => lstatSync(path));
+  if (!found?.isDirectory()) return found?.size ?? 0;
+  return listDirectory(path).reduce((sum, name) => sum + bytesIn(join(path, name)), 0);
 }

@@ -11,6 +11,7 @@ import { crashedNodes } from '../../../cluster/status/probe.ts';
 import { pause, waitUntil } from '../../../cluster/wait-until.ts';
 import { DsysError } from '../../../foundation/errors.ts';
 import { monotonicMs } from '../../../foundation/real-time.ts';
+import { formatDuration } from '../../../foundation/units.ts';
 import type { FaultCounts } from '../../../verification/faults/inject-fault.ts';
 import { leaderTarget } from '../../../verification/faults/random-faults.ts';
 import {
@@ -197,7 +198,9 @@ class ServerWorkload {
       missing && withLogLine(cluster, `the cluster has not recovered after its faults: ${missing}`),
     );
     if (isWhole() && missing === null) this.#problems.push(await this.#writeAgain());
-    progress.begin(`waiting up to ${plan.settleMs / 1000} s until all nodes have every write`);
+    progress.begin(
+      `waiting up to ${formatDuration(plan.settleMs)} until all nodes have every write`,
+    );
     await recordRoles(cluster);
     const leader = await this.#system.leaderOrFirst();
     const finals = await this.#reads.finish(leader, this.#system.downNodes(), missing === null);

@@ -11,6 +11,7 @@ import {
   type TsConfigResult,
 } from 'get-tsconfig';
 import { resolve as resolveUrl } from 'import-meta-resolve';
+import { ifPossible } from '../../../foundation/if-possible.ts';
 import { remembered } from '../modules/remembered.ts';
 
 export interface Project {
@@ -106,11 +107,7 @@ function typedFile(path: string): string | undefined {
 }
 
 function isFile(path: string): boolean {
-  try {
-    return statSync(path).isFile();
-  } catch {
-    return false;
-  }
+  return ifPossible(() => statSync(path).isFile()) ?? false;
 }
 
 function nearestConfig(directory: string): string | undefined {

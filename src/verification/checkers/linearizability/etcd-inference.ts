@@ -2,7 +2,7 @@
 // revision each key was changed last, so most of these requests can have taken effect at one revision only.
 // Without this, a search would notice a wrong guess only thousands of operations later.
 
-import { firstWhere } from '../../../foundation/arrays.ts';
+import { firstWhere } from '../../../core/model/binary-search.ts';
 import { isLargeInteger } from '../../../foundation/input/exact-json.ts';
 import type { Operation } from '../history/history.ts';
 import { isList, isMap, type Json, type JsonMap, show } from '../history/json.ts';

@@ -2,7 +2,7 @@
 // conditions, leases, and reads of old revisions. Every change increases the revision by one.
 // Compaction and defragmentation change no response that is checked here.
 
-import { firstWhere } from '../../../foundation/arrays.ts';
+import { firstWhere } from '../../../core/model/binary-search.ts';
 import { canonical, Interner, isMap, type Json, type JsonMap } from '../history/json.ts';
 import {
   contentOf,

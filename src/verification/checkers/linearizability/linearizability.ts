@@ -2,6 +2,7 @@
 // history is linearizable if the operations on each object are, so the objects are checked one by
 // one, the smallest first. A violation is reduced to few operations before it is explained.
 
+import { firstWhere } from '../../../core/model/binary-search.ts';
 import { groupBy } from '../../../foundation/arrays.ts';
 import type { Conventions, Operation } from '../history/history.ts';
 import { canonical, type Json, show } from '../history/json.ts';
@@ -230,14 +231,9 @@ function shortestPrefix(
   const returns = entries
     .flatMap(({ operation }) => (operation.return === null ? [] : [operation.return]))
     .sort((a, b) => a - b);
-  let low = 0;
-  let high = returns.length - 1;
-  while (low < high) {
-    const middle = (low + high) >> 1;
-    if (isViolation(prefix(entries, returns[middle] ?? 0, options.kind), options)) high = middle;
-    else low = middle + 1;
-  }
-  const found = prefix(entries, returns[high] ?? 0, options.kind);
+  const until = (at: number) => prefix(entries, at, options.kind);
+  const first = firstWhere(returns.slice(0, -1), (at) => isViolation(until(at), options));
+  const found = until(returns[first] ?? 0);
   return isViolation(found, options) ? found : entries;
 }
 

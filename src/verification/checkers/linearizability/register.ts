@@ -2,7 +2,7 @@
 // never read are treated as one state, `unobserved`. No result depends on the difference, and the
 // search has far fewer states to visit.
 
-import { firstWhere } from '../../../foundation/arrays.ts';
+import { firstWhere } from '../../../core/model/binary-search.ts';
 import type { Conventions, Operation } from '../history/history.ts';
 import {
   canonical,

@@ -1,7 +1,8 @@
 // Splits the operations of a key-value store by key. An access is what one operation did to one key, in
 // the terms of a register: a transaction that reads and writes a key becomes a cas of that key.
 
-import { firstWhere, groupBy } from '../../../foundation/arrays.ts';
+import { firstWhere } from '../../../core/model/binary-search.ts';
+import { groupBy } from '../../../foundation/arrays.ts';
 import type { Expiry, Operation } from '../history/history.ts';
 import { canonical, isList, type Json } from '../history/json.ts';
 import { observedBy, writtenBy } from '../linearizability/register.ts';

@@ -3,7 +3,7 @@
 // write that it must have seen, judging by values and times, and repeated values get the line of their
 // write as a label. A read that may have seen several writes is left to the check of its key.
 
-import { firstWhere } from '../../../foundation/arrays.ts';
+import { firstWhere } from '../../../core/model/binary-search.ts';
 import { shortened } from '../../../foundation/phrases.ts';
 import type { Operation } from '../history/history.ts';
 import { canonical, type Json, show } from '../history/json.ts';

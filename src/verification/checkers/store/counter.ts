@@ -1,7 +1,7 @@
 // A register that is also incremented. An increment returns the new number, so the increments that
 // succeeded form a chain, which a lost or a repeated one breaks.
 
-import { firstWhere } from '../../../foundation/arrays.ts';
+import { firstWhere } from '../../../core/model/binary-search.ts';
 import type { Operation } from '../history/history.ts';
 import { Interner, isList, type Json, show } from '../history/json.ts';
 import {

@@ -2,6 +2,7 @@
 // vendor. The default follows HTTP (RFC 9110, section 9) and OAuth (RFC 6749).
 
 import { DsysError } from '../../../foundation/errors.ts';
+import { tagOf } from '../../../foundation/input/arguments.ts';
 import type { Row } from '../../effects/changes.ts';
 import type { Reason } from '../report/exclusions.ts';
 import type { OutsideCall, RequestsOptions } from '../types.ts';
@@ -75,7 +76,7 @@ function parseEffect(result: unknown): CallEffect {
   if (typeof result === 'boolean') throw new TypeError('it returns a Boolean');
   expectPlainData(result);
   const fields =
-    typeOf(result) === 'Object' ? (result as Record<string, unknown>) : { effect: result };
+    tagOf(result) === 'Object' ? (result as Record<string, unknown>) : { effect: result };
   for (const name of ['replaces', 'deletes'])
     if (name in fields && typeof fields[name] !== 'string')
       throw new TypeError(`${name} must be a string, not ${String(fields[name])}`);
@@ -91,14 +92,9 @@ function parseEffect(result: unknown): CallEffect {
 
 /** Refuses values that JSON would reduce to a constant, because all calls would then be equal. */
 function expectPlainData(value: unknown): void {
-  const type = typeOf(value);
+  const type = tagOf(value);
   if (Number.isNaN(value)) throw new TypeError('it returns NaN');
   if (type === 'Object' || type === 'Array') Object.values(Object(value)).forEach(expectPlainData);
   else if (Object(value) === value && !['Uint8Array', 'Date', 'URL'].includes(type))
     throw new TypeError(`it returns a ${type}`);
-}
-
-/** `instanceof` would fail for the objects of jest, which runs tests in another context. */
-function typeOf(value: unknown): string {
-  return Object.prototype.toString.call(value).slice('[object '.length, -1);
 }

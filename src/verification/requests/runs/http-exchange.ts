@@ -1,6 +1,7 @@
 // Names the requests of a happy path, and decides whether their responses report a success.
 
 import { DsysError } from '../../../foundation/errors.ts';
+import { ifPossible } from '../../../foundation/if-possible.ts';
 import { shortened } from '../../../foundation/phrases.ts';
 import { type Leaf, splitIntoLeaves } from '../../effects/leaves.ts';
 import { limits } from '../tuning.ts';
@@ -185,9 +186,5 @@ function procedureOf({ body }: Request): string | undefined {
 
 /** GraphQL sends one object, or a list of them for a batch. */
 function parseObjects(text: string): readonly Record<string, unknown>[] {
-  try {
-    return [JSON.parse(text)].flat().map(Object);
-  } catch {
-    return [];
-  }
+  return ifPossible(() => [JSON.parse(text)].flat().map(Object)) ?? [];
 }

@@ -5,6 +5,7 @@ import { createHash } from 'node:crypto';
 import { MIMEType } from 'node:util';
 import zlib from 'node:zlib';
 import { groupBy } from '../../../foundation/arrays.ts';
+import { ifPossible } from '../../../foundation/if-possible.ts';
 import { limits } from '../tuning.ts';
 
 export interface HttpMessage {
@@ -53,7 +54,7 @@ export function decompressBody({ headers, body }: Encoded): Buffer {
   const encodings = headers.get('content-encoding')?.toLowerCase().split(',') ?? [];
   return encodings.reduceRight((bytes, encoding) => {
     const candidates = decompressors.get(encoding.trim()) ?? [];
-    const results = candidates.map((decompress) => attempt(() => decompress(bytes, options)));
+    const results = candidates.map((decompress) => ifPossible(() => decompress(bytes, options)));
     return results.find(Boolean) ?? bytes;
   }, body);
 }
@@ -61,14 +62,14 @@ export function decompressBody({ headers, body }: Encoded): Buffer {
 /** A body that is not what its `Content-Type` says counts as text or binary data. */
 export async function decodeBody(message: Encoded): Promise<Content> {
   const bytes = decompressBody(message);
-  const type = attempt(() => new MIMEType(message.headers.get('content-type') ?? ''));
+  const type = ifPossible(() => new MIMEType(message.headers.get('content-type') ?? ''));
   const form = type && (await parseForm(bytes, type).catch(() => undefined));
   if (form !== undefined) return { value: form, text: toJson(form) };
   const charset = type?.params.get('charset') ?? 'utf-8';
-  const text = attempt(() => new TextDecoder(charset, { fatal: true }).decode(bytes));
-  if (text === undefined) return { value: bytes, text: toText(bytes) };
+  const text = ifPossible(() => new TextDecoder(charset, { fatal: true }).decode(bytes));
+  if (text === null) return { value: bytes, text: toText(bytes) };
   // Clients often send JSON as `text/plain`, which is the default of `fetch`.
-  return { value: (/^\s*[[{]/.test(text) && attempt(() => JSON.parse(text))) || text, text };
+  return { value: (/^\s*[[{]/.test(text) && ifPossible(() => JSON.parse(text))) || text, text };
 }
 
 /** A name that occurs several times gets a list. */
@@ -116,12 +117,4 @@ async function parseForm(bytes: Buffer, type: MIMEType): Promise<object | undefi
     fields.push([name, file ? { filename: file.name, type: file.type, content } : part]);
   }
   return collectFields(fields);
-}
-
-function attempt<Result>(decode: () => Result): Result | undefined {
-  try {
-    return decode();
-  } catch {
-    return undefined;
-  }
 }

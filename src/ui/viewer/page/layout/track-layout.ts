@@ -2,8 +2,9 @@
 // counted in rows, and the middle of row 0 is at 0.5. Bars overlap if their transactions did, however short
 // these were.
 
+import { firstWhere } from '../../../../core/model/binary-search.ts';
 import { byNumber } from '../../../../core/model/ids.ts';
-import { firstWhere, groupBy } from '../../../../foundation/arrays.ts';
+import { groupBy } from '../../../../foundation/arrays.ts';
 import type { Row } from '../../../../timeline/diagram.ts';
 import type { Transaction, Transactions } from '../state/transactions.ts';
 

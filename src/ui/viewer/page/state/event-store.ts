@@ -4,7 +4,7 @@
 //
 //   │ state, events   │ state, events   │ state, events   … │ ◄── add
 
-import { firstWhere } from '../../../../foundation/arrays.ts';
+import { firstWhere } from '../../../../core/model/binary-search.ts';
 import { ClusterState } from '../../../../timeline/cluster-state.ts';
 import type { TimelineEvent } from '../../../../timeline/event.ts';
 

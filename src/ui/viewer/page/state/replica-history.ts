@@ -1,9 +1,9 @@
 // What the replicas held of each key, at any moment of the timeline. It knows nothing of the browser, so
 // tests can use it.
 
+import { firstWhere } from '../../../../core/model/binary-search.ts';
 import { byNumber } from '../../../../core/model/ids.ts';
 import type { ReplicaState } from '../../../../core/model/replica-view.ts';
-import { firstWhere } from '../../../../foundation/arrays.ts';
 import type { TimelineEvent } from '../../../../timeline/event.ts';
 import type { ReplicaEvent } from '../../../../timeline/replica-event.ts';
 

@@ -1,7 +1,7 @@
 // The rows of the sequence diagram that pass the user's filter, and the current one among them. It knows
 // nothing of the browser, so tests can use it.
 
-import { firstWhere } from '../../../../foundation/arrays.ts';
+import { firstWhere } from '../../../../core/model/binary-search.ts';
 import { lossText, type Row, type RowKind } from '../../../../timeline/diagram.ts';
 import { allLanes } from '../../../../timeline/explain/steps.ts';
 
