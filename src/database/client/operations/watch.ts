@@ -25,6 +25,8 @@ import { withJson } from '../json-values.ts';
 const pollMs = 2500;
 /** How long the watch keeps retrying while a partition has no leader that responds. */
 const silenceMsMax = 15_000;
+/** The same, while a majority is reachable but has no leader. With slow disks, an election takes long. */
+const electionMsMax = 60_000;
 const retryMs = 50;
 /** A watch reads no further ahead of its caller than this, plus one page for each partition. */
 const queuedBytesMax = 4 << 20;
@@ -154,22 +156,21 @@ export class Watch implements Changes {
     const operation = { kind: 'watch', group, what, text: key ?? prefix, after } as const;
     const { platform } = this.#requests;
     const startedAt = platform.nowMs();
+    let givesUpAt = startedAt + silenceMsMax;
     for (;;) {
       try {
         return await this.#request(operation, undefined);
       } catch (error) {
         if (!(error instanceof DsysError) || this.#abort.signal.aborted) throw error;
-        // A leader may be elected while the replicas are asked, so that time does not count against it.
-        const leaderlessMs = platform.nowMs() - startedAt;
+        if (error.details.reason === 'no-leader')
+          givesUpAt = Math.min(platform.nowMs() + silenceMsMax, startedAt + electionMsMax);
         // Only the leader knows where a new watch begins. Another replica could present old changes as new.
         const mayBeElsewhere = after !== null && ['compacted', 'unavailable'].includes(error.code);
         const other = mayBeElsewhere ? await this.#askReplicas(operation) : null;
         if (other !== null) return other;
         // A replica that does not respond may still have the changes, but it may also never return.
         const isCompacted = error.code === 'compacted';
-        const isLate = isCompacted
-          ? platform.nowMs() - startedAt > pollMs
-          : leaderlessMs > silenceMsMax;
+        const isLate = platform.nowMs() > (isCompacted ? startedAt + pollMs : givesUpAt);
         if (isLate || !(error.retryable || isCompacted)) throw error;
         await this.#requests.sleep(retryMs);
       }
