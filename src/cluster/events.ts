@@ -3,7 +3,7 @@
 import { appendFileSync } from 'node:fs';
 import { readTextIfAny } from '../foundation/atomic-files.ts';
 import type { ClusterPaths } from '../foundation/home/home.ts';
-import { ifPossible } from '../foundation/if-possible.ts';
+import { ifPossible, succeeds } from '../foundation/if-possible.ts';
 import { wallMs } from '../foundation/real-time.ts';
 import { followLines, Tail, wholeLine } from './processes/tail.ts';
 
@@ -25,12 +25,7 @@ export function recordEvent(
 ): boolean {
   const { kind, node = null, detail = {} } = event;
   const line = JSON.stringify({ at: new Date(wallMs()).toISOString(), kind, node, detail });
-  try {
-    appendFileSync(cluster.events, `${line}\n`, { mode: 0o600 });
-    return true;
-  } catch {
-    return false;
-  }
+  return succeeds(() => appendFileSync(cluster.events, `${line}\n`, { mode: 0o600 }));
 }
 
 /** All recorded events; invalid lines are skipped. */

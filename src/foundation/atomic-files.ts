@@ -5,10 +5,14 @@
 import {
   chmodSync,
   chownSync,
+  closeSync,
+  fstatSync,
   fsync,
   lstatSync,
+  openSync,
   readdirSync,
   readFileSync,
+  readSync,
   renameSync,
   rmSync,
   statSync,
@@ -96,6 +100,17 @@ function writeDraft(path: string, text: string): string {
 /** The names in the directory, or none if it cannot be read for any reason. */
 export function listDirectory(path: string): string[] {
   return ifPossible(() => readdirSync(path)) ?? [];
+}
+
+/** The bytes from `position` to the end of the file. */
+export function readFrom(path: string, position: number): Buffer {
+  const file = openSync(path, 'r');
+  try {
+    const bytes = Buffer.alloc(Math.max(0, fstatSync(file).size - position));
+    return bytes.subarray(0, readSync(file, bytes, { position }));
+  } finally {
+    closeSync(file);
+  }
 }
 
 /** The content of the file, or null if it cannot be read for any reason. */

@@ -8,3 +8,8 @@ export function ifPossible<Result>(work: () => Result): Result | null {
     return null;
   }
 }
+
+/** Returns false if `work` throws. */
+export function succeeds(work: () => unknown): boolean {
+  return ifPossible(() => [work()]) !== null;
+}

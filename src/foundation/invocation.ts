@@ -2,9 +2,9 @@
 // is not on the PATH, or with its path if it was started that way. If the current command has --name, the
 // suggested commands name the same cluster.
 
-import { accessSync, constants } from 'node:fs';
 import { basename, delimiter, dirname, isAbsolute, join, relative, sep } from 'node:path';
 import { type Advice, adviceText, type Command, piecesOf, quoted } from './errors.ts';
+import { isProgram } from './search-path.ts';
 
 /** The folders that npx and npm add to the PATH of what they start. */
 const isOfNpm = (folder: string) => folder.endsWith(join(sep, 'node_modules', '.bin'));
@@ -29,15 +29,8 @@ function ownPath(): string | null {
 function isOnPath(): boolean {
   const { PATH = '', npm_execpath: npm } = process.env;
   const folders = PATH.split(delimiter).filter((folder) => folder !== '');
-  return folders.some((folder) => {
-    if (npm !== undefined && isOfNpm(folder)) return false;
-    try {
-      accessSync(join(folder, 'dsys'), constants.X_OK);
-      return true;
-    } catch {
-      return false;
-    }
-  });
+  const own = npm === undefined ? folders : folders.filter((folder) => !isOfNpm(folder));
+  return own.some((folder) => isProgram(join(folder, 'dsys')));
 }
 
 /** Commands that have no --name. */

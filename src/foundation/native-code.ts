@@ -16,6 +16,7 @@ import { basename, dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { DsysError, type ErrorCode } from './errors.ts';
 import { cacheDirectory } from './home/home.ts';
+import { succeeds } from './if-possible.ts';
 import { packageRoot } from './package.ts';
 
 const checksumBytes = 32;
@@ -99,13 +100,10 @@ function readFromCache(cached: string): Buffer | null {
 function addToCache(compiled: Buffer, cached: string): boolean {
   // Rename a complete copy, because several processes may build and read the same file at once.
   const copy = `${cached}.${randomUUID()}`;
-  try {
+  return succeeds(() => {
     mkdirSync(dirname(cached), { recursive: true, mode: 0o700 });
     const entry = Buffer.concat([checksum(compiled, cached), compiled]);
     writeFileSync(copy, entry, { flag: 'wx', mode: 0o600 });
     renameSync(copy, cached);
-    return true;
-  } catch {
-    return false;
-  }
+  });
 }

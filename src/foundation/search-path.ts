@@ -4,6 +4,7 @@ import { accessSync, constants, existsSync, statSync } from 'node:fs';
 import { delimiter, resolve } from 'node:path';
 import { byNumber } from '../core/model/ids.ts';
 import { listDirectory } from './atomic-files.ts';
+import { succeeds } from './if-possible.ts';
 
 /** PATH, followed by the directories that match. For a `*`, the highest version comes first. */
 export function extendedPath(patterns: readonly string[], directory: string): string {
@@ -20,12 +21,7 @@ export function findProgram(name: string, path = process.env.PATH ?? ''): string
 }
 
 export function isProgram(path: string): boolean {
-  try {
-    accessSync(path, constants.X_OK);
-    return statSync(path).isFile();
-  } catch {
-    return false;
-  }
+  return succeeds(() => accessSync(path, constants.X_OK)) && statSync(path).isFile();
 }
 
 function matchingPaths(pattern: string): readonly string[] {

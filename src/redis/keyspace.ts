@@ -12,6 +12,7 @@ import type {
   TransactionValue,
 } from '../database/client/api.ts';
 import { internalPrefix } from '../database/client/validation/reserved-keys.ts';
+import { succeeds } from '../foundation/if-possible.ts';
 import type { Pattern } from '../foundation/wire/key-pattern.ts';
 import type { Collection, Effect } from './collections/collection.ts';
 import { Aborted, RedisError, Unsupported } from './resp.ts';
@@ -76,12 +77,7 @@ export function storeKeyOf(key: string): string {
 }
 
 export function isStorable(key: string): boolean {
-  try {
-    storeKeyOf(key);
-    return true;
-  } catch {
-    return false;
-  }
+  return succeeds(() => storeKeyOf(key));
 }
 
 export type Stored = Pick<TransactionValue, 'value' | 'version' | 'expiresAt' | 'siblings'>;

@@ -1,6 +1,7 @@
 // What a user's program does besides sending messages, as events of a timeline (event.ts).
 
 import type { Moment, Stack } from '../database/events/node-events.ts';
+import { ifPossible } from '../foundation/if-possible.ts';
 import { shortened } from '../foundation/phrases.ts';
 
 /** One line of the standard error of a node, or of the log of a server. */
@@ -103,13 +104,9 @@ export function eventOfLogLine(t: number, node: string, line: string): LogEvent 
 /** Converts the object that the line publishes. null: it is an ordinary line, or `convert` has thrown. */
 export function readState<State>(line: string, convert: (state: object) => State): State | null {
   if (!line.startsWith(statePrefix)) return null;
-  try {
-    const value: unknown = JSON.parse(line.slice(statePrefix.length));
-    if (typeof value !== 'object' || value === null || Array.isArray(value)) return null;
-    return convert(value);
-  } catch {
-    return null;
-  }
+  const value: unknown = ifPossible(() => JSON.parse(line.slice(statePrefix.length)));
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) return null;
+  return ifPossible(() => convert(value));
 }
 
 function fieldsIn(state: object): PublishedState {

@@ -26,7 +26,7 @@ import {
 } from '../../foundation/faults/file.ts';
 import type { LiveEffect } from '../../foundation/faults/kinds.ts';
 import { nodePaths } from '../../foundation/home/home.ts';
-import { ifPossible } from '../../foundation/if-possible.ts';
+import { ifPossible, succeeds } from '../../foundation/if-possible.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { formatDuration } from '../../foundation/units.ts';
 import { type Cluster, kindOf } from '../cluster.ts';
@@ -56,12 +56,7 @@ export function hasFaults(cluster: Pick<Cluster, 'paths'>): boolean {
 }
 
 function hasReadableFaults(cluster: Pick<Cluster, 'paths'>): boolean {
-  try {
-    activeFaults(cluster);
-    return true;
-  } catch {
-    return false;
-  }
+  return succeeds(() => activeFaults(cluster));
 }
 
 interface StartedFaults {

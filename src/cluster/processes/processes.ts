@@ -14,7 +14,7 @@ import {
 import type { Advice } from '../../foundation/errors.ts';
 import { isOtherDirectory, rootOfProcess } from '../../foundation/home/copies.ts';
 import type { NodePaths } from '../../foundation/home/home.ts';
-import { ifPossible } from '../../foundation/if-possible.ts';
+import { ifPossible, succeeds } from '../../foundation/if-possible.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import {
   programsFromPs,
@@ -131,12 +131,7 @@ export function writeLastAction(
 ): boolean {
   const { pid, startTime } = record;
   const text = JSON.stringify({ ...action, pid, startTime, at: wallMs() });
-  try {
-    writeFileWhole(paths.lastAction, `${text}\n`);
-    return true;
-  } catch {
-    return false;
-  }
+  return succeeds(() => writeFileWhole(paths.lastAction, `${text}\n`));
 }
 
 export function readLastAction(paths: NodePaths): LastAction | null {

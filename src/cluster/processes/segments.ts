@@ -1,7 +1,7 @@
 // Lists the shared memory segments of System V: from /proc, or else with `ipcs`, as on macOS.
 
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
+import { readTextIfPossible } from '../../foundation/atomic-files.ts';
 
 export interface Segment {
   /**
@@ -20,13 +20,8 @@ export function listSegments(): readonly Segment[] {
 }
 
 function listFromProc(): readonly Segment[] | null {
-  let text: string;
-  try {
-    text = readFileSync('/proc/sysvipc/shm', 'utf8');
-  } catch {
-    return null;
-  }
-  if (text === '') return null;
+  const text = readTextIfPossible('/proc/sysvipc/shm');
+  if (!text) return null;
   return parseTable(text).map(({ shmid, ctime, cpid, nattch }) => ({
     name: `${shmid}@${ctime}`,
     creator: Number(cpid),

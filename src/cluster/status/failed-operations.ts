@@ -155,12 +155,8 @@ function fullDisk(directory: string): ExitReason | null {
 }
 
 function freeBytes(directory: string): number {
-  try {
-    const { bavail, bsize } = statfsSync(directory);
-    return bavail * bsize;
-  } catch {
-    return Number.POSITIVE_INFINITY;
-  }
+  const disk = ifPossible(() => statfsSync(directory));
+  return disk === null ? Number.POSITIVE_INFINITY : disk.bavail * disk.bsize;
 }
 
 function isErrorCode(code: string): code is ErrorCode {

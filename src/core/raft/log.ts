@@ -2,6 +2,7 @@
 
 import type { Snapshot } from '../model/applied-state.ts';
 import { assert } from '../model/assert.ts';
+import { firstWhere } from '../model/binary-search.ts';
 import {
   type Configuration,
   type Entry,
@@ -123,15 +124,11 @@ export class Log {
    * works because terms never decrease.
    */
   lastIndexOfTermAtMost(term: Term, upTo: LogIndex): LogIndex {
-    let low = this.#start.index - 1;
-    let high = Math.min(upTo, this.lastIndex);
-    if (high < low) return logIndex(high);
-    while (low < high) {
-      const middle = low + Math.ceil((high - low) / 2);
-      if ((this.termAt(middle) ?? 0) <= term) low = middle;
-      else high = middle - 1;
-    }
-    return logIndex(low);
+    const first = this.#start.index;
+    const last = Math.min(upTo, this.lastIndex);
+    if (last < first) return logIndex(last);
+    const terms = { length: last - first + 1, at: (at: number) => this.termAt(first + at) ?? 0 };
+    return logIndex(first - 1 + firstWhere(terms, (each) => each > term));
   }
 }
 

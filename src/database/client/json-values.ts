@@ -4,6 +4,7 @@
 /// <reference lib="es2024.string" />
 
 import { argumentError, DsysError, errorMessage } from '../../foundation/errors.ts';
+import { ifPossible } from '../../foundation/if-possible.ts';
 import { tagOf, wrongArgument } from '../../foundation/input/arguments.ts';
 import { shortened } from '../../foundation/phrases.ts';
 import type { JsonReadable, ReadResult, Value } from './api.ts';
@@ -43,11 +44,7 @@ export function expectWellFormed(value: string, owner: string): string {
  * the errors of its own calls.
  */
 export function encodeIfValid(value: Value): Value {
-  try {
-    return encodeValue(value);
-  } catch {
-    return value;
-  }
+  return ifPossible(() => encodeValue(value)) ?? value;
 }
 
 interface Position {

@@ -154,16 +154,9 @@ class ItemPack {
   find(key: string): number | null {
     const memory = Buffer.from(key, 'utf8');
     const wanted = { memory, start: 0, end: memory.length };
-    let low = 0;
-    let high = this.length;
-    while (low < high) {
-      const middle = (low + high) >>> 1;
-      const order = compare(this.#key(middle), wanted);
-      if (order === 0) return middle;
-      if (order < 0) low = middle + 1;
-      else high = middle;
-    }
-    return null;
+    const keys = { length: this.length, at: (number: number) => this.#key(number) };
+    const number = firstWhere(keys, (each) => compare(each, wanted) >= 0);
+    return number < this.length && compare(this.#key(number), wanted) === 0 ? number : null;
   }
 
   /** Returns the row with which a scan from `start` begins, or null if it needs another order. */

@@ -5,6 +5,7 @@ import { statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { readJsonObjectIfAny } from '../atomic-files.ts';
 import { advice, DsysError, dsys } from '../errors.ts';
+import { ifPossible } from '../if-possible.ts';
 import { nodeOfCommand, processCommand, runningPrograms } from '../running-programs.ts';
 import type { ClusterFile } from '../wire/cluster-file.ts';
 import { type ClusterPaths, nodePaths } from './home.ts';
@@ -22,12 +23,8 @@ export function isOtherDirectory(other: string, own: string): boolean {
 }
 
 function identify(directory: string): string | null {
-  try {
-    const { dev, ino } = statSync(directory, { bigint: true });
-    return `${dev} ${ino}`;
-  } catch {
-    return null;
-  }
+  const found = ifPossible(() => statSync(directory, { bigint: true }));
+  return found && `${found.dev} ${found.ino}`;
 }
 
 /** Throws if the nodes at this cluster's addresses run from another directory. */

@@ -2,10 +2,16 @@
 // directory per node. Also selects the cluster of a command: --name, DSYS_CLUSTER, ./dsys.yaml, the
 // one selected by `dsys use`, or the only one.
 
-import { existsSync, readdirSync, readFileSync, statSync } from 'node:fs';
+import { existsSync, readdirSync, statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import { join, resolve } from 'node:path';
-import { hasCode, isMissing, readTextIfAny, writeFileWhole } from '../atomic-files.ts';
+import {
+  hasCode,
+  isMissing,
+  readTextIfAny,
+  readTextIfPossible,
+  writeFileWhole,
+} from '../atomic-files.ts';
 import { didYouMean } from '../did-you-mean.ts';
 import {
   type Advice,
@@ -16,6 +22,7 @@ import {
   errorMessage,
   ifFlag,
 } from '../errors.ts';
+import { ifPossible } from '../if-possible.ts';
 import { readVariable } from '../input/arguments.ts';
 import { type ClusterFile, parseClusterFile } from '../wire/cluster-file.ts';
 import { finishSwap, parseScratch, type Scratch } from './scratch.ts';
@@ -262,12 +269,8 @@ export async function selectedInstead(name: string): Promise<string | null> {
 
 /** The default cluster, if it still exists. */
 export function usedCluster(home = homeDirectory()): string | null {
-  try {
-    const name = readFileSync(join(home, usedFile), 'utf8').trim();
-    return clusterNames(home).includes(name) ? name : null;
-  } catch {
-    return null;
-  }
+  const name = readTextIfPossible(join(home, usedFile))?.trim();
+  return name && ifPossible(() => clusterNames(home))?.includes(name) ? name : null;
 }
 
 function clusterNotFound(

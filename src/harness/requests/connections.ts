@@ -1,10 +1,11 @@
 // Follows the connections that the applications open, as the launcher logs them. They show that a worker has
 // started, and that a request uses a server which dsys does not control.
 
-import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
+import { existsSync } from 'node:fs';
 import type { Cluster } from '../../cluster/cluster.ts';
 import { inodesByPid, listSockets } from '../../cluster/ports/port-occupant.ts';
 import { nodesByPid } from '../../cluster/processes/node-process.ts';
+import { readFrom } from '../../foundation/atomic-files.ts';
 import { matchesPattern } from '../../verification/effects/words.ts';
 import type { Limitation } from '../../verification/requests/runs/observations.ts';
 import { applicationNodes } from '../servers/application.ts';
@@ -81,10 +82,7 @@ export class Connections {
   #readNewLines(path: string): string {
     if (!existsSync(path)) return '';
     const offset = this.#offsets.get(path) ?? 0;
-    const file = openSync(path, 'r');
-    const bytes = Buffer.alloc(fstatSync(file).size - offset);
-    readSync(file, bytes, { position: offset });
-    closeSync(file);
+    const bytes = readFrom(path, offset);
     const length = bytes.lastIndexOf('\n') + 1;
     this.#offsets.set(path, offset + length);
     return bytes.toString('utf8', 0, length);

@@ -10,6 +10,7 @@ import { inspect, promisify } from 'node:util';
 import { runInThisContext } from 'node:vm';
 import threads from 'node:worker_threads';
 import { DsysError } from '../../foundation/errors.ts';
+import { ifPossible } from '../../foundation/if-possible.ts';
 import { setImmediate } from '../../foundation/real-time.ts';
 import { nativeBinding } from '../files/files.ts';
 import {
@@ -121,11 +122,7 @@ function guardIfAny(name: string): void {
 }
 
 function isAvailable(name: string): boolean {
-  try {
-    return load(name) !== undefined;
-  } catch {
-    return false;
-  }
+  return ifPossible(() => load(name) !== undefined) ?? false;
 }
 
 /**

@@ -6,10 +6,10 @@
 //     failure.txt  report.html  history.jsonl  history.summary.json  replay.json  trace.txt  logs/n1.log
 //     seed-7/                     the same for each further failure of that search
 
-import { closeSync, fstatSync, mkdirSync, openSync, readSync, writeFileSync } from 'node:fs';
+import { mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { stripVTControlCharacters } from 'node:util';
-import { hasCode, readJsonObjectIfAny } from '../../foundation/atomic-files.ts';
+import { hasCode, readFrom, readJsonObjectIfAny } from '../../foundation/atomic-files.ts';
 import { argumentError, type DsysError } from '../../foundation/errors.ts';
 import { readVariable } from '../../foundation/input/arguments.ts';
 import { formatAdvice } from '../../foundation/invocation.ts';
@@ -259,21 +259,14 @@ function eventsOfText({ title, verdict }: FailureReport, text: string): readonly
 }
 
 function endOfLog(path: string): string {
-  const file = openSync(path, 'r');
-  try {
-    const { size } = fstatSync(file);
-    const position = Math.max(0, size - logBytesMax);
-    const buffer = Buffer.alloc(size - position);
-    const text = buffer.toString('utf8', 0, readSync(file, buffer, { position }));
-    if (position === 0) return text;
-    // We started reading in the middle of a line, possibly inside a secret that could then not be recognized.
-    // So drop that partial line. If it is the only line, drop just its first word.
-    const lineEnd = text.search(/\n./s);
-    const start = lineEnd >= 0 ? lineEnd : text.search(/\s|$/);
-    return `(only the last ${logBytesMax >> 20} MiB of this log are kept)${text.slice(start)}`;
-  } finally {
-    closeSync(file);
-  }
+  const position = Math.max(0, statSync(path).size - logBytesMax);
+  const text = readFrom(path, position).toString();
+  if (position === 0) return text;
+  // We started reading in the middle of a line, possibly inside a secret that could then not be recognized.
+  // So drop that partial line. If it is the only line, drop just its first word.
+  const lineEnd = text.search(/\n./s);
+  const start = lineEnd >= 0 ? lineEnd : text.search(/\s|$/);
+  return `(only the last ${logBytesMax >> 20} MiB of this log are kept)${text.slice(start)}`;
 }
 
 function warningOf(what: string, cause: unknown): string {

@@ -18,6 +18,7 @@ import {
 } from '../../../core/model/operation.ts';
 import { type Fence, type Part, partBytes } from '../../../core/model/transaction.ts';
 import { advice, argumentError, DsysError, dsys } from '../../../foundation/errors.ts';
+import { ifPossible } from '../../../foundation/if-possible.ts';
 import { groupOfKey } from '../../../foundation/wire/key-hash.ts';
 import { MalformedError } from '../../../foundation/wire/msgpack.ts';
 import { clientContext } from '../../../foundation/wire/schema.ts';
@@ -169,11 +170,7 @@ export function asFence(fence: { name: string; token: number }): Fence {
 
 /** Values are bytes, and most of them are text. null when the bytes are not valid UTF-8. */
 export function textOf(bytes: Uint8Array): string | null {
-  try {
-    return utf8.decode(bytes);
-  } catch {
-    return null;
-  }
+  return ifPossible(() => utf8.decode(bytes));
 }
 
 /** Returns `expiresAt` as an object to spread into a result. It is empty if the value does not expire. */

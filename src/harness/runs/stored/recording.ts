@@ -1,17 +1,7 @@
 // What people and programs do to a cluster, as a history: for `dsys record on|off`, and for the clusters of
 // tests. While <cluster>/recording exists, all clients append their calls to it.
 
-import {
-  closeSync,
-  existsSync,
-  fstatSync,
-  mkdirSync,
-  openSync,
-  readSync,
-  renameSync,
-  rmSync,
-  statSync,
-} from 'node:fs';
+import { closeSync, existsSync, mkdirSync, openSync, renameSync, rmSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Cluster } from '../../../cluster/cluster.ts';
 import { type ClusterEvent, readEvents } from '../../../cluster/events.ts';
@@ -22,7 +12,7 @@ import {
   type RecordedCall,
   recordingFiles,
 } from '../../../database/client/recording-client.ts';
-import { readJsonObjectIfAny, writeFileWhole } from '../../../foundation/atomic-files.ts';
+import { readFrom, readJsonObjectIfAny, writeFileWhole } from '../../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys } from '../../../foundation/errors.ts';
 import type { LiveEffect } from '../../../foundation/faults/kinds.ts';
 import { wallMs } from '../../../foundation/real-time.ts';
@@ -142,18 +132,12 @@ export function readRecording({ paths }: Recorded, from = 0): Recording {
 
 /** Reads only complete lines, because a client may be writing the last one. */
 function completeLines(path: string, from: number): { lines: string[]; bytes: number } {
-  const file = openSync(path, 'r');
-  try {
-    const buffer = Buffer.alloc(Math.max(0, fstatSync(file).size - from));
-    const read = buffer.subarray(0, readSync(file, buffer, { position: from }));
-    const lines: string[] = [];
-    let start = 0;
-    for (let end = read.indexOf('\n'); end >= 0; start = end + 1, end = read.indexOf('\n', start))
-      lines.push(read.toString('utf8', start, end));
-    return { lines, bytes: from + start };
-  } finally {
-    closeSync(file);
-  }
+  const read = readFrom(path, from);
+  const lines: string[] = [];
+  let start = 0;
+  for (let end = read.indexOf('\n'); end >= 0; start = end + 1, end = read.indexOf('\n', start))
+    lines.push(read.toString('utf8', start, end));
+  return { lines, bytes: from + start };
 }
 
 export interface RecordedHistory {

@@ -1,9 +1,9 @@
 // All recorded runs in DSYS_HOME, for `dsys ls --runs` and `dsys rm --runs`. No history is read or checked,
 // so a long list is quick, and a damaged run is listed like any other.
 
-import { closeSync, existsSync, lstatSync, openSync, readSync } from 'node:fs';
+import { existsSync, lstatSync } from 'node:fs';
 import { join } from 'node:path';
-import { listDirectory } from '../../../foundation/atomic-files.ts';
+import { listDirectory, readFrom } from '../../../foundation/atomic-files.ts';
 import { advice, DsysError, dsys, usageError } from '../../../foundation/errors.ts';
 import { clusterNames, clusterPaths, homeDirectory } from '../../../foundation/home/home.ts';
 import { newScratch, removeAtomically } from '../../../foundation/home/scratch.ts';
@@ -94,20 +94,11 @@ function verdictInTimeline(run: Run): ListedRun['verdict'] {
   const path = timelineFile(run);
   const size = lstatSync(path, { throwIfNoEntry: false })?.size ?? 0;
   for (const length of size === 0 ? [] : verdictBytes) {
-    const last = parseEvents(readEnd(path, size, length).trimEnd().split('\n').at(-1) ?? '')[0];
+    const end = readFrom(path, Math.max(0, size - length)).toString();
+    const [last] = parseEvents(end.trimEnd().split('\n').at(-1) ?? '');
     if (last !== undefined) return last.kind === 'verdict' ? last.verdict : null;
   }
   return null;
-}
-
-function readEnd(path: string, size: number, lengthMax: number): string {
-  const buffer = Buffer.alloc(Math.min(size, lengthMax));
-  const file = openSync(path, 'r');
-  try {
-    return buffer.toString('utf8', 0, readSync(file, buffer, { position: size - buffer.length }));
-  } finally {
-    closeSync(file);
-  }
 }
 
 /** Returns the total size of a file or directory, without following symbolic links. */

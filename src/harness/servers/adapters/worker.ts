@@ -7,6 +7,7 @@ import { pathToFileURL } from 'node:url';
 import { parentPort, workerData } from 'node:worker_threads';
 import { assertNever } from '../../../core/model/assert.ts';
 import { hasCode } from '../../../foundation/atomic-files.ts';
+import { succeeds } from '../../../foundation/if-possible.ts';
 import { shortened } from '../../../foundation/phrases.ts';
 import type { AdapterModule, ClientAdapter } from './adapter.ts';
 import { ContractError, checkedResult, describeAdapter } from './contract.ts';
@@ -115,11 +116,7 @@ function requireDriver<Driver>(name: string): Driver {
   ] as const;
   for (const [from, specifier] of places) {
     const loader = createRequire(from);
-    try {
-      loader.resolve(specifier);
-    } catch {
-      continue;
-    }
+    if (!succeeds(() => loader.resolve(specifier))) continue;
     return loader(specifier);
   }
   throw Object.assign(new Error(`Cannot find package '${name}'`), { code: 'ERR_MODULE_NOT_FOUND' });

@@ -25,6 +25,7 @@ import {
 import { join } from 'node:path';
 import type { Loss } from '../../../cluster/nodes/node-manager.ts';
 import { hasCode } from '../../../foundation/atomic-files.ts';
+import { succeeds } from '../../../foundation/if-possible.ts';
 
 export interface UndoPlace {
   /** The node's directory. */
@@ -79,12 +80,7 @@ export function deleteSyncMark({ logs }: UndoPlace): void {
 
 /** Makes the next sync wait for a second. Returns false if that fails, which only makes a cut lose less. */
 export function createDelayMark({ logs }: UndoPlace): boolean {
-  try {
-    writeFileSync(join(logs, delayMark), '', { flag: 'wx' });
-    return true;
-  } catch {
-    return false;
-  }
+  return succeeds(() => writeFileSync(join(logs, delayMark), '', { flag: 'wx' }));
 }
 
 /** Returns why the logs cannot be trusted, or null if they can. */

@@ -2,6 +2,7 @@
 // JSON lines, JSON objects over several lines, a JSON array, a sequence of EDN maps, and an EDN
 // vector or list.
 
+import { ifPossible } from '../../../foundation/if-possible.ts';
 import {
   findStrayInSyntax,
   findStrayInWord,
@@ -114,12 +115,8 @@ function rowsOf(values: readonly Json[], lines: readonly number[]): Rows {
   return { kind: 'rows', rows };
 }
 
-function parsedJson(text: string): Json | undefined {
-  try {
-    return parseExactJson(text) as Json;
-  } catch {
-    return undefined;
-  }
+function parsedJson(text: string): Json {
+  return ifPossible(() => parseExactJson(text) as Json);
 }
 
 /**
