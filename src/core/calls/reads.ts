@@ -179,11 +179,15 @@ function stillOpen(
 }
 
 /** The open transactions that write what is read. */
-function writersOf({ transactions }: Partition, operation: ConfirmedRead): readonly string[] {
+function writersOf({ transactions }: Partition, operation: ConfirmedRead | WatchOperation) {
   if (operation.kind === 'pin') return transactions.locks.writersWith('');
   if (operation.kind === 'conflicts') return [];
   if (operation.kind === 'scan') return transactions.locks.writersWith(operation.prefix);
-  const writer = transactions.locks.writerOf(operation.key);
+  if (operation.kind === 'watch' && operation.what === 'prefix')
+    return transactions.locks.writersWith(operation.text);
+  const writer = transactions.locks.writerOf(
+    operation.kind === 'watch' ? operation.text : operation.key,
+  );
   return writer === undefined ? [] : [writer];
 }
 
@@ -303,10 +307,14 @@ export class Watches {
   start(request: WatchRequest): void {
     const { call, replica, partition, operation } = request;
     const { after } = operation;
+    const noChanges = (): Result => ({ kind: 'changes', upTo: replica.appliedIndex, changes: [] });
     if (after === null) {
-      this.#calls.answer(call, { kind: 'changes', upTo: replica.appliedIndex, changes: [] });
+      // An acknowledged write may not be applied here yet, such as this partition's share of a transaction.
+      // A new watch must not deliver it, so it begins like a read.
+      const writers = () => writersOf(partition, operation);
+      this.#reads.ask({ call, replica, answer: noChanges, writers });
     } else if (after < partition.changes.floor && isUnchanged(request, after)) {
-      this.#calls.answer(call, { kind: 'changes', upTo: replica.appliedIndex, changes: [] });
+      this.#calls.answer(call, noChanges());
     } else if (after < partition.changes.floor) {
       const message = `${nameOf(replica)} has only the changes after ${partition.changes.floor} here`;
       this.#calls.refuse(call, replica, { reason: 'compacted', message });

@@ -190,7 +190,7 @@ export interface TransactionValue extends JsonReadable {
   readonly version: Version | null;
   /** When the value expires. Absent if it has no TTL. */
   readonly expiresAt?: Date;
-  /** All concurrent values, as from `db.get`. A put replaces all of them. A batch does not list them. */
+  /** All concurrent values, as from `db.get`. A put replaces all of them. */
   readonly siblings?: NonNullable<ReadResult['siblings']>;
 }
 

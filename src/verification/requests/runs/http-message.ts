@@ -64,7 +64,7 @@ export async function decodeBody(message: Encoded): Promise<Content> {
   const bytes = decompressBody(message);
   const type = ifPossible(() => new MIMEType(message.headers.get('content-type') ?? ''));
   const form = type && (await parseForm(bytes, type).catch(() => undefined));
-  if (form !== undefined) return { value: form, text: toJson(form) };
+  if (form) return { value: form, text: toJson(form) };
   const charset = type?.params.get('charset') ?? 'utf-8';
   const text = ifPossible(() => new TextDecoder(charset, { fatal: true }).decode(bytes));
   if (text === null) return { value: bytes, text: toText(bytes) };
