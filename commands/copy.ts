@@ -139,11 +139,9 @@ function summaryLine({ from, to, dryRun, elapsedMs, ...copied }: Summary): strin
   return `${line}, and ${dryRun ? 'overwrite' : 'overwrote'} ${copied.overwritten ?? 'an unknown number'}`;
 }
 
-/** UTF-8 and UTF-16 are recognized by the first bytes of a file, so naming them changes nothing. */
 function parseEncoding(name: string): string {
   try {
-    const { encoding } = new TextDecoder(name);
-    return encoding.startsWith('utf-') ? 'UTF-8' : encoding;
+    return new TextDecoder(name).encoding;
   } catch (cause) {
     throw new DsysError({
       code: 'usage',

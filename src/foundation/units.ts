@@ -1,14 +1,20 @@
 // Durations and sizes, as users write them and as dsys prints them.
 
+import { sum } from './arrays.ts';
 import { usageError } from './errors.ts';
 
 const unitMs = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1000, ms: 1 };
 const unitBytes = { GB: 1e9, MB: 1e6, KB: 1e3, B: 1, GiB: 2 ** 30, MiB: 2 ** 20, KiB: 2 ** 10 };
+type Unit = keyof typeof unitMs;
 
-/** Parses `250ms`, `2s`, `1.5m`, `1h` or `1d`. A bare number means seconds. Returns 0 for invalid text. */
+const amountAndUnit = /(\d+(?:\.\d+)?) ?(ms|[smhd]) ?/gy;
+
+/** Parses `250ms`, `1.5 m` or `2h5m`. A bare number means seconds. Returns 0 for invalid text. */
 export function millisecondsIn(text: string): number {
-  const [, amount = 0, unit = 's'] = /^(\d+(?:\.\d+)?)(ms|[smhd])?$/.exec(text.trim()) ?? [];
-  return Math.round(Number(amount) * unitMs[unit as keyof typeof unitMs]);
+  const given = text.trim().replace(/^[\d.]+$/, '$&s');
+  if (given.replace(amountAndUnit, '') !== '') return 0;
+  const parts = [...given.matchAll(amountAndUnit)];
+  return Math.round(sum(parts.map(([, amount, unit]) => Number(amount) * unitMs[unit as Unit])));
 }
 
 /** The longest duration is one day, which is within the range of Node's timers. */

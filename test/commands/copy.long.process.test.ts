@@ -44,6 +44,14 @@ test('the Redis gateway does not drop a concurrent value', async () => {
   await redis.del('both');
 });
 
+test('del --prefix does not delete the parts of a large collection', async () => {
+  using redis = connectOnce(`127.0.0.1:${lab.basePort + 29}`);
+  await redis.rpush('parts', ...numbers(3000));
+  const { code, stderr } = await lab.run(['del', '--prefix', '~dsys-redis/', '--name', 'lab']);
+  expect([code, stderr]).toEqual([64, expect.stringContaining('a large Redis collection')]);
+  await redis.del('parts');
+});
+
 test('a dry run gives the counts of the copy, and writes nothing', async () => {
   const entries = ['user1', 'user2', 'other'].map((key) => ({ key, text: 'saved' }));
   const path = saveFile(...entries, { key: 'user3', text: 'expired', expiresAt: new Date(0) });
@@ -207,4 +215,11 @@ test('an export never replaces a snapshot', async () => {
     const { json } = await lab.json(['copy', 'lab', each, '--format', 'jsonl']);
     expect(json.at('error', 'code')).toBe('already-exists');
   }
+});
+
+test('--encoding loads UTF-16 without a byte order mark', async () => {
+  const path = join(lab.home, 'unmarked.csv');
+  writeFileSync(path, 'key,value\r\nunmarked,Zoë\r\n', 'utf16le');
+  await dsys(`copy ${path} lab --yes --encoding utf-16le`);
+  expect(await dsys('get unmarked --name lab --timeout 2m')).toBe('Zoë');
 });

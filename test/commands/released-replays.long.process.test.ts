@@ -64,3 +64,16 @@ test('a test that imports an older dsys does not pass a replay', async () => {
   const { code, stderr } = await lab.run(['replay', path, '--', 'node', '-e', older]);
   expect([code, stderr]).toEqual([64, expect.stringContaining('imports an older dsys')]);
 });
+
+test.each(['payment', 'log-and'])(
+  'a masked argument is not passed to the program: %s',
+  async (bug) => {
+    const text = readFileSync(join(lab.home, `528c38f-${bug}.json`), 'utf8');
+    const { checksum: _, ...stored } = JSON.parse(text.replace(`"${bug}"`, '"REDACTED"'));
+    const path = join(lab.home, `masked-${bug}.json`);
+    writeFileSync(path, formatCheckedFile(stored));
+    const { code, stderr } = await lab.run(['replay', path]);
+    expect([code, stderr]).toEqual([64, expect.stringContaining('pass the command again')]);
+    expect((await replay(path, `528c38f-${bug}.json`)).verdict).toBe('fails-as-before');
+  },
+);

@@ -15,8 +15,24 @@ describe('durations', () => {
     expect(found).toEqual([250, 2000, 90_000, 3_600_000, 3000]);
   });
 
+  it.each([96, 3460, 130_000, 7_500_000])('are accepted as dsys prints them: %d', (ms) => {
+    expect(parseDuration(formatDuration(ms))).toBe(ms);
+  });
+
   it('refuse everything else', () => {
-    for (const text of ['', 'soon', '-2s', '0', '2 weeks', '1e3', '25h', '9'.repeat(400)]) {
+    for (const text of [
+      '',
+      'soon',
+      '-2s',
+      '0',
+      '2 weeks',
+      '1e3',
+      '25h',
+      '1m30',
+      '1..5',
+      'x1s',
+      '9'.repeat(400),
+    ]) {
       expect(() => parseDuration(text)).toThrow(/is not a valid duration/);
     }
   });

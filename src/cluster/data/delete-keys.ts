@@ -2,7 +2,7 @@
 
 import type { Db, ScanOptions } from '../../database/client/api.ts';
 import { DsysError } from '../../foundation/errors.ts';
-import { deleteUnusedParts, scanUserEntries } from './user-entries.ts';
+import { deleteUnusedParts, expectDeletable, scanUserEntries } from './user-entries.ts';
 
 /** Concurrent deletes: far fewer than a node accepts, but enough to share disk writes. */
 const deletesMax = 500;
@@ -27,8 +27,10 @@ export async function deleteKeys(
     await Promise.all(deletes);
   };
   try {
-    for await (const { key } of scanUserEntries(db, { ...options, prefix }))
+    for await (const { key } of scanUserEntries(db, { ...options, prefix })) {
+      expectDeletable(key);
       if (found.push(key) === deletesMax) await deleteFound();
+    }
     await deleteFound();
     return deleted;
   } catch (cause) {

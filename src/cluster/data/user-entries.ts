@@ -4,7 +4,8 @@
 // together with their head.
 
 import type { Db, Entry, ScanOptions } from '../../database/client/api.ts';
-import { DsysError } from '../../foundation/errors.ts';
+import { isPartOfLog } from '../../database/client/validation/reserved-keys.ts';
+import { argumentError, DsysError } from '../../foundation/errors.ts';
 import {
   chainOf,
   decodeSegment,
@@ -44,6 +45,15 @@ export function findRedisType({ value }: Pick<Entry, 'value'>): string | null {
 /** Leaves out the internal keys, unless the prefix asks for them. */
 export function scanUserEntries(db: Pick<Db, 'scan'>, options: ScanOptions): AsyncIterable<Entry> {
   return scanVisible(db, options);
+}
+
+/** Throws for a part of a large collection, whose other parts would be useless without it. */
+export function expectDeletable(key: string): void {
+  if (!isPartOfLog(key)) return;
+  throw argumentError(
+    `${key} is a part of a large Redis collection`,
+    "delete the collection's own key; the gateway then deletes its parts",
+  );
 }
 
 /** Deletes the parts of the collections whose keys were deleted. */

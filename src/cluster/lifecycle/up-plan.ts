@@ -23,6 +23,7 @@ import {
 } from '../../foundation/home/home.ts';
 import { checkLabelLists, type Labels } from '../../foundation/home/labels.ts';
 import { type ClusterConfig, ranges, readConfigFile } from '../../foundation/home/settings.ts';
+import { exactDuration } from '../../foundation/units.ts';
 import { labelsOf } from '../../foundation/wire/cluster-file.ts';
 import type { ServerFacts } from '../../foundation/wire/server-facts.ts';
 import { type Cluster, consensusOf, kindOf, knownBlocks, readCluster } from '../cluster.ts';
@@ -377,9 +378,8 @@ function assertSameShape(cluster: Cluster, asked: UpOptions, config: ClusterConf
   }
 }
 
-/** As the flag takes it, with a single unit. */
-const timeoutText = (ms: number): string =>
-  ms % 60_000 === 0 ? `${ms / 60_000}m` : `${ms / 1000}s`;
+/** As the flag takes it. */
+const timeoutText = (ms: number): string => exactDuration(ms).replaceAll(' ', '');
 
 /** The zones of the first nodes still count after those nodes have left. */
 function assertHasZones({ file }: Cluster, wanted: readonly string[], isFlag: boolean): void {

@@ -22,3 +22,18 @@ it('every node refuses a position that does not exist yet', () => {
     expect(refused).toMatchObject({ kind: 'refused', refusal: { reason, leader } });
   }
 });
+
+it('only a leader that has confirmed its leadership says where a new watch begins', () => {
+  const world = new World();
+  world.runUntilLed();
+  const group = groupId(1);
+  const leader = world.leaderOf(group);
+  const operation = { kind: 'watch', group, what: 'prefix', text: '', after: null } as const;
+  const answering = () =>
+    world.names.filter(
+      (node) => world.call(node, operation, { consistency: 'one' }).kind === 'changes',
+    );
+  expect(answering()).toEqual([leader]);
+  for (const node of world.names) if (node !== leader) world.cut(leader, node);
+  expect(answering()).not.toContain(leader);
+});

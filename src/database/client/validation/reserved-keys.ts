@@ -7,8 +7,12 @@ export const internalPrefix = '~dsys-redis/';
 /** The gateway, copies and restores write such keys through this library, so they are allowed. */
 const partOfLog = /^(logs|segments\/[\w-]{16})\/[\w-]{16}$/;
 
+export function isPartOfLog(key: string): boolean {
+  return key.startsWith(internalPrefix) && partOfLog.test(key.slice(internalPrefix.length));
+}
+
 export function checkWritable(key: string): void {
-  if (key.startsWith(internalPrefix) && !partOfLog.test(key.slice(internalPrefix.length)))
+  if (key.startsWith(internalPrefix) && !isPartOfLog(key))
     throw reservedKey(internalPrefix, 'the Redis gateway');
 }
 

@@ -1,6 +1,7 @@
 // `dsys replay` for the failures of `dsys test --simulate` and of `dsys/sim`.
 
 import { existsSync } from 'node:fs';
+import { advice, dsys, usageError } from '../../../foundation/errors.ts';
 import { count, listSome } from '../../../foundation/phrases.ts';
 import { wrapWords } from '../../../foundation/wrapping.ts';
 import type { SimulatedTestPlan } from '../../../harness/maelstrom/simulated/fault-strategies.ts';
@@ -32,6 +33,13 @@ export async function replayProgram(
   const { plan, directory } = saved;
   const locate = (word: string): string => relocated(word, saved);
   const caller = saved.caller && { ...saved.caller, args: saved.caller.args.map(locate) };
+  const stored = caller?.args ?? (plan as SimulatedTestPlan).test.command;
+  // With a mask in place of an argument, another program would run, and its pass would mean nothing.
+  if (command.length === 0 && stored.some((word) => word.includes('REDACTED')))
+    throw usageError(
+      'the command in this file contained a secret, which was replaced by REDACTED',
+      advice`pass the command again: ${dsys`replay FILE -- COMMAND`}`,
+    );
   return interruptible(async (signal) => {
     if (caller !== null)
       return replayInTest(

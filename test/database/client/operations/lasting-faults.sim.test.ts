@@ -15,12 +15,6 @@ const isolate = (node: NodeId, from: number, to?: number): Fault => ({
   breaks: false,
   ...during(from, to),
 });
-const slowDisk = (node: NodeId): Fault => ({
-  kind: 'disk-slow',
-  node,
-  delayMs: 100,
-  ...during(100),
-});
 const refuse = (node: NodeId, from: number, to?: number): Fault => ({
   kind: 'clients',
   node,
@@ -139,23 +133,6 @@ describe('a watch', () => {
         faults: [isolate(node1, 100), ...[node2, node3].map((node) => refuse(node, 400, 700))],
       },
     ));
-
-  it.each([{ key: 'k:b' }, { prefix: 'k:' }])(
-    'does not deliver a transaction that was acknowledged before it began: %o',
-    (watched) =>
-      inCluster(
-        async (db, { sleep }) => {
-          await sleep(1500);
-          await db.batch([...'abcdef'].map((name) => ({ put: `k:${name}`, value: 'before' })));
-          const watch = db.watch(watched);
-          await watch.ready;
-          await db.put('k:b', 'after');
-          expect((await watch.next()).value?.text).toBe('after');
-          await watch.return?.();
-        },
-        { partitions: 4, ticks: 800, faults: [node1, node2, node3].map(slowDisk) },
-      ),
-  );
 
   it('does not stay with a follower whose disk has stalled', () =>
     inCluster(
