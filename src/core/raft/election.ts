@@ -447,7 +447,7 @@ function newLeadership(state: RaftState): Leadership {
     reads: new ReadQueue(state.bounds.readRoundsInFlightMax),
     heartbeatElapsed: 0,
     electionTicks: electionTicksOf(state),
-    writeLag: new Lag(),
+    matchLag: new Lag(),
     voterLag: new Lag(),
     diskLag: new Lag(),
     commitLag: new Lag(),

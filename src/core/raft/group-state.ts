@@ -19,8 +19,9 @@ export interface Leadership {
   heartbeatElapsed: number;
   /** How long the votes for this leader took. On a slow network, its other responses take as long. */
   readonly electionTicks: number;
-  /** How far the own disk is behind the log, another voter, the commit index, and ahead of it (stalls.ts). */
-  readonly writeLag: Lag;
+  /** How far the fastest other voter is behind the log (stalls.ts). */
+  readonly matchLag: Lag;
+  /** How far the own disk is behind that voter, behind the commit index, and ahead of it. */
   readonly voterLag: Lag;
   readonly diskLag: Lag;
   readonly commitLag: Lag;

@@ -254,10 +254,19 @@ export class CatchUp {
 export class Lag {
   #target = 0;
   #since = 0;
+  #isShort = false;
+  #recent = [0, 0];
+
+  /** The longer time of the last two targets. One may have been set just before it was reached. */
+  get recentTicks(): number {
+    return Math.max(...this.#recent);
+  }
 
   /** Returns for how many ticks `index` has been short of its target. The next target is `other`. */
   measure(index: number, other: number, now: number): number {
     if (index >= this.#target) {
+      if (this.#isShort) this.#recent = [now - this.#since, this.#recent[0] ?? 0];
+      this.#isShort = index < other;
       this.#target = other;
       this.#since = now;
     }

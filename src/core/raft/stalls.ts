@@ -17,23 +17,23 @@ import type { Leadership, RaftState } from './group-state.ts';
 export function findStall(state: RaftState, leadership: Leadership): Stall | null {
   const { commitIndex, now } = state;
   const { persistedIndex } = state.persistence;
-  const { writeLag, voterLag, diskLag, commitLag, reads, electionTicks } = leadership;
+  const { matchLag, voterLag, diskLag, commitLag, reads, electionTicks } = leadership;
   const diskTicks = diskLag.measure(persistedIndex, commitIndex, now);
   const commitTicks = commitLag.measure(commitIndex, persistedIndex, now);
   const readTicks = now - (reads.oldestBegunAt ?? now);
-  const writeTicks = writeLag.measure(persistedIndex, state.log.lastIndex, now);
+  const furthest = furthestMatch(state, leadership);
+  matchLag.measure(furthest, state.log.lastIndex, now);
   // The election took a round trip to a majority and its disks, so it tells how long a commit may take.
   const ticksMax = 2 * (limits.electionTicksMax + electionTicks);
-  // An equally slow disk can be one write behind, which takes as long as the followers needed for the commit.
-  const followerTicks = writeTicks - diskTicks;
-  if (diskTicks > limits.electionTicksMax + Math.max(0, followerTicks)) {
+  // An equally slow disk can be one write behind, which takes as long as the fastest voter needs.
+  const followerTicks = matchLag.recentTicks;
+  if (diskTicks > limits.electionTicksMax + followerTicks) {
     state.stalledIndex = commitIndex;
     return 'disk-behind-commit';
   }
   // If a link is cut, nothing commits without this disk, but another leader may reach more voters.
-  const furthest = furthestMatch(state, leadership);
   const voterTicks = voterLag.measure(persistedIndex, furthest, now);
-  if (voterTicks > ticksMax + Math.max(0, writeTicks - voterTicks)) {
+  if (voterTicks > ticksMax + followerTicks) {
     state.stalledIndex = logIndex(furthest);
     return 'disk-behind-voter';
   }

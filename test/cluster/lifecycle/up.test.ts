@@ -132,7 +132,7 @@ describe('up', () => {
 
   it.each([
     [{ zones: ['a', 'b'] }, 'zones none, not a,b', 'up --name NAME --zones a,b'],
-    [{ deadNodeTimeout: 90_000 }, 'dead-node-timeout 10m, not 90s', 'configure --dead-node'],
+    [{ deadNodeTimeout: 90_000 }, 'dead-node-timeout 10m, not 1m30s', 'configure --dead-node'],
   ])('does not ignore %j for a cluster that exists', async (other, message, hint) => {
     await createCluster((await planUp(options)).create as NewCluster);
     await expect(planUp({ ...options, ...other })).rejects.toMatchObject({
