@@ -167,13 +167,11 @@ test('a lock survives lost responses', async () => {
   first.on('grant', null);
   second.on('grant', 'lease already exists');
   second.on('revoke', null);
-  // The library asks first whether there are locks at all.
-  const asked = ['memberList', 'status', 'range'];
   first.on('revoke', 'requested lease not found');
   const lock = await db.lock('jobs', { ttlMs: 60_000 });
   expect(lock.token).toBe(7);
   await lock.release();
-  expect(first.received).toEqual([...asked, 'grant', 'revoke']);
+  expect(first.received).toEqual(['status', 'grant', 'revoke']);
   expect(second.received).toEqual(['status', 'grant', 'txn', 'revoke']);
 });
 
