@@ -34,6 +34,6 @@ it('only a leader that has confirmed its leadership says where a new watch begin
       (node) => world.call(node, operation, { consistency: 'one' }).kind === 'changes',
     );
   expect(answering()).toEqual([leader]);
-  for (const node of world.names) if (node !== leader) world.cut(leader, node);
+  for (const node of world.names) if (leader !== null && node !== leader) world.cut(leader, node);
   expect(answering()).not.toContain(leader);
 });
