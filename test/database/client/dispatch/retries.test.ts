@@ -1,6 +1,7 @@
 // Retries without a response: the client repeats only what is safe to repeat.
 
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { logIndex } from '../../../../src/core/model/ids.ts';
 import type { FakeCluster } from '../fake-cluster.ts';
 import { startCluster } from '../fake-cluster.ts';
 import { read, refused, written } from '../responses.ts';
@@ -143,4 +144,18 @@ test('the error of a delete that does not fit the heap does not advise to delete
     { timeout: 60_000 },
   );
   expect(hint).toMatch(/^start the nodes that are down, or give the nodes a larger heap/);
+});
+
+test('a watch follows the leader of its partition', async () => {
+  const [node1, node2, node3] = cluster.nodes;
+  const page = { kind: 'changes', upTo: logIndex(1), changes: [] } as const;
+  // As on a real node, a request at `one` is served by a follower too.
+  for (const node of [node1, node3])
+    node.script = ({ consistency }) =>
+      consistency === 'one' ? page : refused({ reason: 'not-leader', leader: node2.name });
+  node2.script = () => (node2.of('watch').length === 1 ? page : null);
+  const watch = cluster.db.watch({ key: 'k' });
+  await watch.ready;
+  await watch.return?.();
+  expect(node2.of('watch')[0]?.consistency).toBe('quorum');
 });
