@@ -263,6 +263,7 @@ export class TransactionCalls {
         this.#proposeOnce(led, { kind: 'abort', txn, why, hlc: this.#options.clock.now() }),
       forget: (txns) => this.#propose(replica, { kind: 'forget', txns }),
       isLocked: (part) => partition.transactions.obstacleTo(part)?.reason === 'locked',
+      valuesOf: (part) => partition.transactions.valuesOf(part),
       isReachable: (group) => reachesMajority(this.#holdersOf(group), this.#options.liveness),
     });
     const led: Led = {

@@ -33,6 +33,7 @@ import type { SessionRef } from '../model/operation.ts';
 import {
   type AbortCause,
   because,
+  exceedsFrame,
   type Fence,
   isSnapshot,
   type Part,
@@ -172,7 +173,8 @@ export class Transactions {
   voteWithoutLog(proposal: Omit<PreparedRow, 'kind' | 'wallMs'>): Vote | null {
     const known = this.locks.table.get(transactionName(proposal.txn));
     if (known !== undefined) return this.#vote(known, null);
-    const no = this.obstacleTo(proposal.part);
+    const isTooLarge = exceedsFrame(this.valuesOf(proposal.part));
+    const no = isTooLarge ? because('too-large') : this.obstacleTo(proposal.part);
     // Do not vote no yet because of a locked key: the lock may be released before this proposal is applied. A
     // read-only snapshot does get its no at once, because the coordinator asks again soon anyway.
     const isFinal = no !== null && (no.reason !== 'locked' || isSnapshot([proposal]));
@@ -192,7 +194,7 @@ export class Transactions {
     const isFull = others.length > 0 && this.decided.count >= bounds.decidedMax;
     const why = isFull ? overloaded : this.obstacleTo(part);
     if (why !== null) return this.#rememberAborted(txn, why, hlc);
-    const values = this.#valuesOf(part);
+    const values = this.valuesOf(part);
     for (const fence of part.fences) this.fences.raise(fence);
     this.#write(own, at, hlc);
     if (others.length > 0) this.decided.set({ kind: 'decided', txn, index: at.index, others });
@@ -262,7 +264,7 @@ export class Transactions {
     for (const { key } of writes) {
       if (this.locks.isLocked(key)) return because('locked', key);
     }
-    if (valueBytes(this.#valuesOf({ reads })) > limits.transactionBytesMax) {
+    if (valueBytes(this.valuesOf({ reads })) > limits.transactionBytesMax) {
       return because('too-large');
     }
     for (const fence of fences) {
@@ -285,10 +287,10 @@ export class Transactions {
   }
 
   #vote({ txn, anchor, part }: Omit<PreparedRow, 'kind' | 'wallMs'>, no: AbortCause | null): Vote {
-    return { kind: 'voted', txn, anchor, no, values: no === null ? this.#valuesOf(part) : [] };
+    return { kind: 'voted', txn, anchor, no, values: no === null ? this.valuesOf(part) : [] };
   }
 
-  #valuesOf({ reads }: Pick<Part, 'reads'>): readonly ReadValue[] {
+  valuesOf({ reads }: Pick<Part, 'reads'>): readonly ReadValue[] {
     return reads
       .filter(({ version }) => version === null)
       .map(({ key }) => {

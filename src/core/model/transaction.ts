@@ -2,7 +2,7 @@
 // (core/transactions/coordinator.ts).
 
 import type { ClientId, GroupId, LogIndex, Timestamp, Version } from './ids.ts';
-import { utf8Length } from './limits.ts';
+import { limits, utf8Length } from './limits.ts';
 
 export interface TransactionRead {
   readonly key: string;
@@ -49,6 +49,8 @@ export interface ReadValue {
   readonly version: Version | null;
   /** Milliseconds since the epoch. Absent: it does not expire. */
   readonly expiresAt?: number;
+  /** The other concurrent values, if there are any. */
+  readonly siblings?: readonly Uint8Array[];
 }
 
 export type TransactionOutcome = 'committed' | 'aborted';
@@ -102,6 +104,21 @@ export function partBytes({ reads, writes, fences }: Part): number {
 /** The size of the values that a transaction has read. */
 export function valueBytes(values: readonly ReadValue[]): number {
   return values.reduce((sum, { value }) => sum + (value?.length ?? 0), 0);
+}
+
+/** The size of their other concurrent values. */
+export function siblingBytes(values: readonly Pick<ReadValue, 'siblings'>[]): number {
+  return values
+    .flatMap(({ siblings = [] }) => siblings)
+    .reduce((sum, { length }) => sum + length, 0);
+}
+
+/**
+ * True if the values are too large for one response. The leader checks this before it proposes an entry,
+ * because nodes of the last release would apply the entry without the check.
+ */
+export function exceedsFrame(values: readonly ReadValue[]): boolean {
+  return siblingBytes(values) > limits.siblingsMax * limits.valueBytesMax;
 }
 
 /**

@@ -16,6 +16,7 @@ import type { SessionRef } from '../model/operation.ts';
 import {
   type AbortCause,
   because,
+  exceedsFrame,
   type GroupPart,
   isSnapshot,
   type Part,
@@ -37,6 +38,8 @@ interface CoordinatorActions {
   forget(txns: readonly SessionRef[]): boolean;
   /** True if another transaction has locked keys of this part, which is in the coordinator's partition. */
   isLocked(part: Part): boolean;
+  /** The values that this part would read now. */
+  valuesOf(part: Part): readonly ReadValue[];
   /** True if a majority of the partition's replicas is reachable. */
   isReachable(group: GroupId): boolean;
 }
@@ -177,8 +180,10 @@ export class Coordinator {
 
   #advance(open: Open): void {
     if (open.isProposed) return;
-    const { txn, own, others, why, votes } = open;
-    if (why !== null) open.isProposed = this.#actions.abort(txn, why);
+    const { txn, own, others, votes } = open;
+    if (exceedsFrame([...votes.values(), this.#actions.valuesOf(own)].flat()))
+      open.why ??= because('too-large');
+    if (open.why !== null) open.isProposed = this.#actions.abort(txn, open.why);
     else if (votes.size < others.length) this.#askForVotes(open);
     else if (!open.isSnapshot || !this.#actions.isLocked(own)) {
       const groups = others.map(({ group }) => group);

@@ -6,7 +6,7 @@ import type { ControlRow } from '../../core/model/control-row.ts';
 import type { ClusterId, ConnectionId, Lane, NodeId } from '../../core/model/ids.ts';
 import { limits } from '../../core/model/limits.ts';
 import { type Reply, type Result, requestBytes } from '../../core/model/operation.ts';
-import { partBytes } from '../../core/model/transaction.ts';
+import { partBytes, type ReadValue, siblingBytes } from '../../core/model/transaction.ts';
 import type { PbftMessage } from '../../core/pbft/contract.ts';
 import { decodePeerFrame, encodePeerFrame, type PeerHeader } from '../../foundation/wire/frame.ts';
 
@@ -122,10 +122,7 @@ function pbftBytes(message: PbftMessage): number {
 }
 
 function resultBytes(result: Result): number {
-  if (result.kind === 'read') {
-    const siblingBytes = result.siblings?.reduce((sum, { length }) => sum + length, 0) ?? 0;
-    return 96 + (result.value?.length ?? 0) + siblingBytes;
-  }
+  if (result.kind === 'read') return 96 + (result.value?.length ?? 0) + siblingBytes([result]);
   if (result.kind === 'conflicts' && result.conflicts.length > 0) return limits.scanBytesMax;
   if (result.kind === 'records') return 128 + result.records.text.length;
   if (result.kind === 'scanned') return limits.scanBytesMax;
@@ -138,10 +135,11 @@ function resultBytes(result: Result): number {
 }
 
 /** Keys and versions have a few hundred bytes at most. */
-function valueBytes(
-  values: readonly { readonly key: string; readonly value: Uint8Array | null }[],
-): number {
-  return values.reduce((sum, { key, value }) => sum + 256 + key.length + (value?.length ?? 0), 0);
+function valueBytes(values: readonly Pick<ReadValue, 'key' | 'value' | 'siblings'>[]): number {
+  return values.reduce(
+    (sum, { key, value }) => sum + 256 + key.length + (value?.length ?? 0),
+    siblingBytes(values),
+  );
 }
 
 function rowBytes({ members, removed, placement }: ControlRow): number {

@@ -470,6 +470,7 @@ export const readValue = struct<ReadValue>({
   value: nullable(value),
   version: nullable(version),
   expiresAt: optional(count),
+  siblings: optional(list(value, limits.siblingsMax)),
 });
 
 export const lockHolder = struct<LockHolder>({

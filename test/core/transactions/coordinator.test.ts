@@ -3,7 +3,12 @@
 import { beforeEach, describe, expect, it } from 'vitest';
 import { type GroupId, groupId } from '../../../src/core/model/ids.ts';
 import { limits } from '../../../src/core/model/limits.ts';
-import { because, type GroupPart, type Part } from '../../../src/core/model/transaction.ts';
+import {
+  because,
+  type GroupPart,
+  type Part,
+  type ReadValue,
+} from '../../../src/core/model/transaction.ts';
 import { Coordinator, Participant } from '../../../src/core/transactions/coordinator.ts';
 import { bytes, session } from '../data/script.ts';
 
@@ -23,12 +28,14 @@ const parts = (part: Part, ...groups: GroupId[]): GroupPart[] =>
 let did: string[];
 let canPropose: boolean;
 let isLocked: boolean;
+let own: ReadValue[];
 let coordinator: Coordinator;
 
 beforeEach(() => {
   did = [];
   canPropose = true;
   isLocked = false;
+  own = [];
   const proposes = (what: string) => {
     if (canPropose) did.push(what);
     return canPropose;
@@ -40,6 +47,7 @@ beforeEach(() => {
     abort: (_, why) => proposes(`abort ${why.reason}`),
     forget: (txns) => proposes(`forget ${txns.length}`),
     isLocked: () => isLocked,
+    valuesOf: () => own,
     isReachable: (group) => group !== g2,
   });
 });
@@ -58,6 +66,14 @@ describe('a coordinator', () => {
   it('commits a transaction of one partition at once', () => {
     coordinator.begin(txn, parts(writing, g1));
     expect(take()).toEqual(['commit with ']);
+  });
+
+  it('aborts a transaction whose concurrent values would not fit into its response', () => {
+    const value = new Uint8Array(limits.valueBytesMax);
+    const siblings = Array.from({ length: limits.siblingsMax - 1 }, () => value);
+    own = ['a', 'b'].map((key) => ({ key, value: null, version: null, siblings }));
+    coordinator.begin(txn, parts(writing, g1));
+    expect(take()).toEqual(['abort too-large']);
   });
 
   it('asks all others first, tells them the outcome, and forgets when they have carried it out', () => {

@@ -39,8 +39,6 @@ import {
   Attempt,
   expectedVersion,
   fieldsOf,
-  isMerged,
-  type Read,
   type Snapshot,
   versionOf,
 } from './transaction-attempt.ts';
@@ -112,8 +110,7 @@ export class OptimisticTransactions {
         const { txn, why, values } = await this.#send(content, retries);
         if (why?.reason === 'changed') throw conditionFailed(why);
         const isComplete = values.length === content.reads.filter(isOpenRead).length;
-        const reads = why === null && isComplete ? await this.#withSiblings(values, retries) : null;
-        if (reads !== null) return { id: txn, values: valuesOf(operations, reads) };
+        if (why === null && isComplete) return { id: txn, values: valuesOf(operations, values) };
         // The batch committed but its values are missing: a node that gets a request again remembers only the
         // outcome. A batch with writes must not run twice, so it fails; one that only reads is retried.
         if (why === null && content.writes.length > 0) throw valuesLost(txn);
@@ -122,26 +119,6 @@ export class OptimisticTransactions {
     } catch (error) {
       throw retries.explain(error);
     }
-  }
-
-  /**
-   * The response to a batch lacks siblings, so the keys that may have some are read again. Returns null if
-   * that fails. If a key has changed since, its version is outdated, and no condition on it can match.
-   */
-  async #withSiblings(
-    values: readonly ReadValue[],
-    { leftMs }: Retries,
-  ): Promise<ReadonlyMap<string, Read> | null> {
-    const complete = async ({ key, ...read }: ReadValue): Promise<[string, Read]> => {
-      if (!isMerged(read)) return [key, read];
-      const result = await this.#requests.run({ kind: 'get', key }, {}, leftMs);
-      const present = expectKind(result, 'read');
-      return [key, versionOf(present) === versionOf(read) ? present : read];
-    };
-    return Promise.all(values.map(complete)).then(
-      (reads) => new Map(reads),
-      () => null,
-    );
   }
 
   /** Throws if no transaction can start here. Called before the callback runs. */
@@ -292,8 +269,9 @@ const isOpenRead = ({ version }: TransactionRead): boolean => version === null;
 
 function valuesOf(
   operations: readonly BatchOperation[],
-  reads: ReadonlyMap<string, Read>,
+  values: readonly ReadValue[],
 ): BatchResult['values'] {
+  const reads = new Map(values.map((read) => [read.key, read]));
   return operations.flatMap((each) => {
     if (!('get' in each)) return [];
     const key = each.get;

@@ -2,7 +2,7 @@
 // reads. It also follows the calls that the callback has not awaited, so that the transaction never commits
 // without a write that one of them leads to.
 
-import { type LogIndex, logIndex, logOrigin } from '../../../core/model/ids.ts';
+import { type LogIndex, logIndex } from '../../../core/model/ids.ts';
 import { limits } from '../../../core/model/limits.ts';
 import {
   type ExactExpiry,
@@ -49,7 +49,7 @@ interface AttemptOptions {
   readonly leftMs: () => number;
 }
 
-export type Read = Omit<ReadValue, 'key'> & { readonly siblings?: readonly Uint8Array[] };
+type Read = Omit<ReadValue, 'key'>;
 
 const encoder = new TextEncoder();
 const wholeNumber = /^-?\d+$/;
@@ -61,11 +61,6 @@ function bytesOf(write: TransactionWrite | undefined): number {
 /** 0 when the key does not exist, even if it was deleted. */
 export function versionOf({ value, version }: Read): LogIndex {
   return logIndex(value === null ? 0 : (version?.index ?? 0));
-}
-
-/** True unless the last write went through the log, which leaves no siblings. */
-export function isMerged({ value, version }: Read): boolean {
-  return value !== null && version !== null && version.vector[logOrigin] !== version.index;
 }
 
 /** What a program sees of a read. */
@@ -335,14 +330,10 @@ export class Attempt implements OpenTransaction {
   }
 
   async #fetch(key: string): Promise<Read> {
-    const seen = this.#seen.get(key);
-    const read = seen === undefined || isMerged(seen) ? await this.#ask(key) : seen;
-    // The snapshot lacks siblings. Without any, its value is preferred, because it fits the other keys.
-    const used = seen === undefined || read.siblings?.length ? read : seen;
-    if (seen !== undefined && versionOf(used) !== versionOf(seen)) this.#seen.delete(key);
-    this.#versions.set(key, { key, version: versionOf(used) });
+    const read = this.#seen.get(key) ?? (await this.#ask(key));
+    this.#versions.set(key, { key, version: versionOf(read) });
     this.#count(key);
-    return used;
+    return read;
   }
 
   /** Enforces the size limits early. The full check runs only once the cheap counters exceed a limit. */

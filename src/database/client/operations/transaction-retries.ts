@@ -89,8 +89,7 @@ export class Retries {
     const options = { timeoutMs, ...(fence && { fence }), ...(signal && { signal }) };
     const operation = { kind: 'get', key, turn: true } as const;
     const read = expectKind(await this.#requests.run(operation, options, timeoutMs), 'read');
-    const { turn, value, version, expiresAt } = read;
-    return turn ? { key, value, version, ...(expiresAt !== undefined && { expiresAt }) } : null;
+    return read.turn ? { ...read, key } : null;
   }
 
   async #pause(why: AbortCause): Promise<void> {

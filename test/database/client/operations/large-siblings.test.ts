@@ -67,6 +67,27 @@ it('shows a transaction all values, also when it runs again, and does not add to
     { ticks: 400, partitions: 1 },
   ));
 
+it.each([1, 8])(
+  'shows a batch all values of a key that it replaces, in %i partitions',
+  (partitions) =>
+    inCluster(
+      async (db, { sleep }) => {
+        const keys = ['s1', 's2', 's3'];
+        for (const key of keys) {
+          await db.put(key, '1');
+          await db.put(key, '2', { consistency: 'one', context: {} });
+          while ((await db.get(key)).siblings === undefined) await sleep(50);
+        }
+        const { values } = await db.batch(
+          keys.flatMap((key) => [{ get: key }, { put: key, value: '3' }]),
+        );
+        const texts = values.map(({ siblings }) => siblings?.map(({ text }) => text).sort());
+        expect(texts).toEqual(keys.map(() => ['1', '2']));
+      },
+      { ticks: 400, partitions },
+    ),
+);
+
 it('reads and moves all values that replicas have accepted independently', () => {
   const faults: Fault[] = [
     { kind: 'isolate', breaks: true, node: nodeId('node2'), at: tick(90), for: 100 },
