@@ -66,7 +66,10 @@ export class Operations implements Activity {
   readonly requests = new Map<string, number>();
   readonly results = new Map<string, number>();
   readonly durations = { count: 0, sumMs: 0, upTo: durationBoundsMs.map(() => 0) };
-  /** By request id. Ids of different connections may be equal; then only one request is followed. */
+  /**
+   * By request id. Of equal ids from different connections, the latest is followed: each command begins with
+   * the same id, and a request whose client has gone never ends.
+   */
   readonly #open = new Map<number, Open>();
   #rate = { since: 0, done: 0, failed: 0, tookMs: [] as number[] };
 
@@ -88,7 +91,7 @@ export class Operations implements Activity {
     count(this.requests, kind);
     const isRecorded = this.#quota.admits(connection);
     if (!isRecorded && request.id % timedShare !== 0) return;
-    if (this.#open.has(request.id)) return;
+    if (this.#open.get(request.id)?.connection === connection) return;
     this.#open.set(request.id, { t: this.#now(), connection, request, isRecorded });
   }
 
