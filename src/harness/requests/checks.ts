@@ -46,13 +46,13 @@ async function checkResponses(
   const [first, retry] = attempts;
   if (kind !== 'fault' || times > 1 || first === undefined) return verdicts;
   if (failure.kind === 'no-recovery' && (await hasSpentToken(references, Number(retry?.status))))
-    return [{ ...failure, kind: 'spent-token', isWarning: true }];
+    return [{ ...failure, kind: 'spent-token', severity: 'warning' }];
   const lacksEffect = !retry && (failure.kind === 'lost' || failure.kind === 'no-effect');
   const detail = lacksEffect && crashed.length === 0 && (await findUnusualValue(references, first));
   if (!detail) return verdicts;
   return [
     ...(await checkAsFailure(references, result)),
-    { kind: 'unusual-response', plan, detail },
+    { kind: 'unusual-response', severity: 'unknown', plan, detail },
   ];
 }
 
@@ -69,10 +69,8 @@ async function checkAsFailure(
 ): Promise<readonly Verdict[]> {
   const experiment = { ...plan.experiment, isAlwaysRetried: true };
   const result = await references.runTrial({ ...plan, experiment });
-  if (result.hasMissedFault) {
-    const why = 'the statement that was to get the fault did not recur';
-    return [{ note: `a retry of ${experiment.name} is not checked: ${why}`, isDoubt: true }];
-  }
+  if (result.hasMissedFault)
+    return [{ kind: 'no-fault', severity: 'unknown', plan, doubt: 'Its retry is not checked' }];
   const failure = checkRun(result).find((each) => !leavesData(each));
   return failure ? [failure] : checkResponses(references, result);
 }
@@ -81,7 +79,7 @@ async function checkAsFailure(
  * Explains a difference in the data by what has become of the request's job in Redis.
  *
  *   the job                                        finding
- *   is still in a list or a sorted set             a warning, because it may be retried minutes later
+ *   is still in a list or a sorted set             a doubt, because it may be retried minutes later
  *   has run while its request was held             early-job
  *   has never reached a worker                     lost-job
  *   has reached one, but lacks some of its effect  failed-job
@@ -99,7 +97,7 @@ async function explainByJob(
     pairDifferences(comparison).every(([expected]) => expected !== undefined) &&
     listDifferentPlaces(comparison).every((place) => ofJobs.some((each) => isWithin(place, each)));
   if (lacksOnlyJobs && jobs.waitingIn.length > 0)
-    return { kind: 'waiting-job', plan, detail: jobs.waitingIn.join(', '), isWarning: true };
+    return { kind: 'waiting-job', severity: 'unknown', plan, detail: jobs.waitingIn.join(', ') };
   if (verdict.kind === 'overtaken') return { ...verdict, kind: 'early-job' };
   const usual = once.jobs?.count ?? 0;
   // With more jobs than usual, the difference may also be that one has run twice.

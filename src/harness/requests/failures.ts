@@ -30,8 +30,13 @@ export function explain(
 ): LiveFailure {
   const { id, example, findings } = cause;
   const message = formatFinding(example, ofCommand);
-  if (trialOf(example) === null || run === undefined)
+  const advice = formatAdviceOn(cause, hosts, ofCommand);
+  const summary = { id, request: requestOf(example), count: findings.length, message };
+  if (trialOf(example) === null || run === undefined) {
+    if (example.severity === 'unknown')
+      return { ...summary, faults: [], story: [], advice, events: [] };
     throw provesNothing(message, 'correct the path or the application; the path must exit with 0');
+  }
   // The waits before the first request say nothing about it.
   const firstMs = Math.min(...run.trial.attempts.map(({ sentMs }) => sentMs));
   const failure = {
@@ -47,7 +52,6 @@ export function explain(
     sentMs: each.sentMs - firstMs,
     endedMs: each.endedMs - firstMs,
   }));
-  const advice = formatAdviceOn(cause, hosts, ofCommand);
   const programs = ['test', program, server, ...(redis ? ['redis'] : []), ...hosts];
   const opening = {
     t: 0,
@@ -59,10 +63,7 @@ export function explain(
   } as const;
   const events = [{ ...opening, programs }, ...eventsOfSteps(steps, programs)];
   return {
-    id,
-    request: requestOf(example),
-    count: findings.length,
-    message,
+    ...summary,
     faults: example.plan.faults.map(({ effect }) =>
       'isOrderly' in effect ? 'close' : 'how' in effect ? effect.how : effect.kind,
     ),

@@ -61,9 +61,9 @@ export interface LiveResult {
   readonly search: RequestSearch;
   readonly runs: number;
   readonly failures: readonly LiveFailure[];
+  readonly doubts: readonly LiveFailure[];
   /** With `failOnWarnings`, they are among the failures too. */
   readonly warnings: readonly LiveFailure[];
-  readonly isOutOfTime: boolean;
   /** It is deleted after `report`. */
   readonly cluster: Cluster;
 }
@@ -111,14 +111,14 @@ export async function searchLive<Report>(
       const observer = createObserver(runs, progress, options.failOnWarnings);
       const create = () => new RequestSearch(settings, createLiveRunner(runs), observer);
       const search = await runSearch(create, signal);
-      const isOutOfTime = deadline.signal.aborted;
       if (limit.signal.aborted && search.causes.length === 0)
         throw interruptionOf(search, runs.count);
       search.exclude(await listExclusions(service, allow, isConfined));
-      const [failures = [], warnings = []] = [search.causes, search.warnings].map((causes) =>
+      const all = [search.causes, search.doubts, search.warnings];
+      const [failures = [], doubts = [], warnings = []] = all.map((causes) =>
         causes.map((cause) => explain(cause, runs.steps.get(cause.example.plan), service)),
       );
-      return await report({ search, runs: runs.count, failures, warnings, isOutOfTime, cluster });
+      return await report({ search, runs: runs.count, failures, doubts, warnings, cluster });
     } catch (error) {
       throw withKeptLogs(cluster, await withRefusals(error, service));
     } finally {
@@ -176,8 +176,9 @@ function createObserver(
     onFinding(finding) {
       const message = formatFinding(finding, ofCommand);
       failed.add(finding.plan);
-      if (shown.size < shown.add(message).size)
-        progress[finding.isWarning && !failOnWarnings ? 'warn' : 'fail'](message);
+      const fails =
+        finding.severity === 'warning' ? failOnWarnings : finding.severity === 'failure';
+      if (shown.size < shown.add(message).size) progress[fails ? 'fail' : 'warn'](message);
     },
   };
 }

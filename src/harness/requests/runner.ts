@@ -9,7 +9,6 @@ import {
   type References,
   type TrialResult,
 } from '../../verification/requests/checks/references.ts';
-import { noControl } from '../../verification/requests/checks/shared.ts';
 import { isUndecided, provesNothing } from '../../verification/requests/plans/survey.ts';
 import { covers, groupByCause, identify } from '../../verification/requests/report/causes.ts';
 import {
@@ -17,6 +16,7 @@ import {
   type Finding,
   isFailure,
   isFinding,
+  toDoubt,
   type Verdict,
 } from '../../verification/requests/report/findings.ts';
 import { ofCommand } from '../../verification/requests/report/wording.ts';
@@ -86,7 +86,9 @@ class LiveTargetRunner extends TargetRunner {
         if (this.references.survey.settings.deadline?.aborted || !isUndecided(error)) throw error;
         const run = fallbacks.shift();
         if (run === undefined) {
-          this.#verdicts.add({ note: `${error.message}; ${error.hint}`, isDoubt: true });
+          const plan = this.references.createPlan({ kind: 'serial', ...this.references.once });
+          const doubt = `${error.message}; ${error.hint}`;
+          this.#verdicts.add({ kind: 'not-repeatable', severity: 'unknown', plan, doubt });
           return null;
         }
         this.references = this.references.renew(run);
@@ -118,11 +120,12 @@ class LiveTargetRunner extends TargetRunner {
       return await this.#repeat(result, alarms, judge);
     } catch (error) {
       const { deadline } = this.references.survey.settings;
-      if (deadline?.aborted) return [this.#describeDoubt(alarms, 'no time was left to confirm it')];
+      if (deadline?.aborted) return this.#leaveUndecided(alarms, 'No time was left to confirm it');
       if (!isUndecided(error)) throw error;
-      return [
-        this.#describeDoubt(alarms, `cannot be checked from a clean start: ${error.message}`),
-      ];
+      return this.#leaveUndecided(
+        alarms,
+        `It cannot be checked from a clean start: ${error.message}`,
+      );
     }
   }
 
@@ -143,7 +146,7 @@ class LiveTargetRunner extends TargetRunner {
     const long = { settleMs: longSettleMs, unitMs: 1000, repeatsMax: cleanRunsMax - 1 };
     const waited = await tryLongerWait(this.#clean, finding, long);
     // Real waits are short, so work that only takes longer is no evidence of a bug.
-    return waited?.wait?.isEnough ? { ...waited, wait: { ...waited.wait, isDoubt: true } } : waited;
+    return waited?.wait?.isEnough ? { ...waited, severity: 'unknown' } : waited;
   }
 
   async #repeat(
@@ -162,16 +165,18 @@ class LiveTargetRunner extends TargetRunner {
     let failures = 0;
     for (let runs = 0; runs < liveTuning.cleanRunsMax; runs++) {
       const result = await references.runTrial(references.createPlan(experiment, faults));
-      doubt = 'its fault finds no place after a clean start';
+      doubt = 'Its fault finds no place after a clean start; run again';
       if (result.hasMissedFault && !hasMissedFault) continue;
 
       const verdicts = await judge(references, result);
-      // A warning confirms no failure, and one that every run has would confirm any alarm.
+      // Only a failure confirms a failure, and a warning that every run has would confirm any alarm.
       const findings = verdicts
         .filter(alarms.some(isFailure) ? isFailure : isFinding)
-        .filter((each) => !each.isWarning || this.#isNew(each, this.#confirmed));
-      doubt = 'clean starts do not agree on it';
-      if (verdicts.includes(noControl)) continue;
+        .filter((each) => each.severity === 'failure' || this.#isNew(each, this.#confirmed));
+      doubt =
+        'Clean starts do not agree on it; run again, or ignore what the service chooses at random';
+      const lacksControl = verdicts.filter(isFinding).some(({ kind }) => kind === 'no-control');
+      if (lacksControl && findings.length === 0) continue;
       if (findings.length > 0) failures += 1;
       const recurs = findings.some((one) => previous.some((other) => haveOneCause(one, other)));
       if (recurs && (failures === liveTuning.cleanRunsMax || !findings.every(mayBeRandom))) {
@@ -189,16 +194,21 @@ class LiveTargetRunner extends TargetRunner {
         return [...verdicts, { note: `a clean start refutes the alarm ${identify(alarms)}` }];
       }
     }
-    return [this.#describeDoubt(alarms, doubt)];
+    return this.#leaveUndecided(alarms, doubt);
   }
 
   #isNew(alarm: Finding, known: readonly Finding[]): boolean {
     return !this.#verdicts.isAccepted(alarm) && !known.some((each) => covers(each, alarm));
   }
 
-  #describeDoubt(alarms: readonly Finding[], why: string): Verdict {
-    const isDoubt = this.references.survey.options.failOnWarnings || alarms.some(isFailure);
-    return { note: `the alarm ${identify(alarms)} is undecided: ${why}`, isDoubt };
+  /** A warning would pass even if it were confirmed, so it leaves no doubt. */
+  #leaveUndecided(alarms: readonly Finding[], why: string): readonly Verdict[] {
+    const { failOnWarnings } = this.references.survey.options;
+    return alarms.map((alarm) =>
+      alarm.severity === 'warning' && !failOnWarnings
+        ? { note: `the alarm ${identify([alarm])} is undecided. ${why}` }
+        : toDoubt(alarm, why),
+    );
   }
 }
 

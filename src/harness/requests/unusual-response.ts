@@ -1,6 +1,7 @@
 // A command has no `isSuccess`, so on real processes dsys cannot know whether `200 {"ok": false}` is a
 // failure. It only sees that a value differs from the runs without faults, and asks the user what that means.
 
+import { allowMail } from '../../verification/requests/checks/extra-mail.ts';
 import {
   distanceOf,
   effectOf,
@@ -72,8 +73,13 @@ export async function explainRace(
   if (detail === undefined) return null;
   const happened = attempts.map(({ isSuccess }, at) => isSuccess && values[at] === undefined);
   const controls = listSerialOrders(plan.experiment.order, happened);
-  const match = await references.match(effectOf(result), controls, { omitsBookkeeping: true });
-  return match && distanceOf(match) === 0 ? { kind: 'unusual-response', plan, detail } : null;
+  const match = await references.match(effectOf(result), controls, {
+    omitsBookkeeping: true,
+    mail: allowMail(result),
+  });
+  return match && distanceOf(match) === 0
+    ? { kind: 'unusual-response', severity: 'unknown', plan, detail }
+    : null;
 }
 
 /** Of a value with a generated part, only the words count that both runs without faults have. */

@@ -16,8 +16,8 @@
 //   variant    a control that is sent later, with other random numbers and ids
 //   effect     the rows, cells and outside calls that a trial leaves
 //   shape      a statement without its values
-//   finding    a failure or a warning of one trial; those that one fix would end have one cause
-//   doubt      what keeps a search without failures from passing
+//   finding    a failure, a doubt or a warning of one trial; those that one fix would end have one cause
+//   doubt      a finding that makes the verdict unknown, because something was not really tested
 //
 // docs/internals/decisions/028-only-a-control-excuses.md lists the rules.
 
@@ -32,15 +32,16 @@ import { listFaults, listRaces, type Rounds, selectCalls } from './plans/experim
 import { formatOutcome, type SearchSettings, type Survey, surveyPath } from './plans/survey.ts';
 import { Arranger, listTargets, type Target } from './plans/targets.ts';
 import type { Trial, TrialPlan } from './plans/trial.ts';
-import { accepts, type Cause, groupByCause, identify } from './report/causes.ts';
+import { accepts, type Cause, groupByCause } from './report/causes.ts';
 import { type Exclusion, Exclusions } from './report/exclusions.ts';
 import {
+  doubts,
   type Finding,
   formatFinding,
-  formatRemedies,
   isFailure,
   isFinding,
   leavesData,
+  toDoubt,
   type Verdict,
 } from './report/findings.ts';
 import type { Wording } from './report/wording.ts';
@@ -54,9 +55,9 @@ type Row = { -readonly [Field in keyof RequestResult]: RequestResult[Field] };
 interface Test {
   readonly runner: TargetRunner;
   readonly row: Row;
-  /** The failures and warnings that are not accepted. */
+  /** Those that are not accepted. */
   readonly findings: Finding[];
-  /** Those that are still to come. */
+  /** The experiments that are still to come. */
   rounds: (readonly TrialPlan[])[];
   /** For each statement that was to get a fault, whether it has come in at least one of those runs. */
   readonly reached: Map<string, boolean>;
@@ -75,7 +76,7 @@ export class RequestSearch {
   /** What fails the test. With `failOnWarnings`, it includes the warnings. */
   readonly causes: Cause[] = [];
   readonly warnings: Cause[] = [];
-  readonly doubts: string[] = [];
+  readonly doubts: Cause[] = [];
   readonly wording: Wording;
   readonly #tests: Test[] = [];
   readonly #exclusions = new Exclusions();
@@ -142,16 +143,10 @@ export class RequestSearch {
         if (!isOver()) await this.#runTrials(test, test.rounds.shift() ?? []);
     for (const test of [...this.#tests]) await this.#runLastRound(test);
     for (const test of this.#tests)
-      for (const note of noteMissedFaults(test)) this.#add(test, note);
+      for (const verdict of checkMissedFaults(test)) this.#add(test, verdict);
     await this.conclude();
     if (this.rows.some(({ races }) => races > 0))
       this.#exclusions.add([{ name: 'different requests that both succeed', reason: 'in-turn' }]);
-    const { settle, ignore } = this.wording;
-    for (const table of this.#exclusions.namesFor('unfinished'))
-      this.doubts.push(
-        `background work on ${table} ends in only some runs without faults; ` +
-          `raise ${settle}, or add the table to ${ignore}`,
-      );
     // A replay tests only one request, so it cannot tell that the findings of others are gone.
     for (const [id, count] of this.#accepted) if (saved && count === 0) this.#accepted.delete(id);
     // These are compared as mails, which a run cannot know if none gets through.
@@ -163,6 +158,8 @@ export class RequestSearch {
   async conclude(): Promise<void> {
     for (const cause of groupByCause(this.#tests.flatMap(({ findings }) => findings)))
       await this.#conclude(cause);
+    for (const finding of this.#checkSearch())
+      if (!this.#accept(finding)) this.doubts.push(...groupByCause([finding]));
   }
 
   /** Names what only the runner knows to be left out. */
@@ -179,7 +176,23 @@ export class RequestSearch {
   }
 
   #hasFailed({ findings }: Test): boolean {
-    return findings.some((each) => this.#settings.options.failOnWarnings || isFailure(each));
+    return findings.some((each) => this.#fails(each));
+  }
+
+  #fails({ severity }: Finding): boolean {
+    return severity === 'warning' ? this.#settings.options.failOnWarnings : severity === 'failure';
+  }
+
+  /** Returns the doubts that concern no single request. */
+  #checkSearch(): readonly Finding[] {
+    const doubt = { severity: 'unknown', plan: { faults: [] } } as const;
+    const findings: Finding[] = this.#exclusions
+      .namesFor('unfinished')
+      .map((detail) => ({ ...doubt, kind: 'unfinished-work', detail }));
+    const isCut = this.#settings.deadline?.aborted || this.left.runs + this.left.requests > 0;
+    // A failure can end a search too, and its verdict does not depend on the rest.
+    if (isCut && this.causes.length === 0) findings.push({ ...doubt, kind: 'out-of-time' });
+    return findings;
   }
 
   async *#findTargets(survey: Survey, saved: Trial | undefined): AsyncGenerator<Target> {
@@ -209,6 +222,7 @@ export class RequestSearch {
         faults: 0,
         left: 0,
         failures: [],
+        doubts: [],
         warnings: [],
         notes: [],
       },
@@ -344,11 +358,11 @@ export class RequestSearch {
 
   /** A deadline may leave no time for the longer wait, and only a failure that outlasts it ends a search. */
   async #decideEarly({ findings }: Test): Promise<void> {
-    const { deadline, bails = false, options } = this.#settings;
+    const { deadline, bails = false } = this.#settings;
     for (const cause of deadline || bails ? groupByCause(findings) : []) {
       const example = await this.#waitLonger(cause);
       if (example === null || example.wait?.isEnough) continue;
-      this.#hasBailed ||= bails && (options.failOnWarnings || isFailure(example));
+      this.#hasBailed ||= bails && this.#fails(example);
     }
   }
 
@@ -361,11 +375,11 @@ export class RequestSearch {
     const findings = this.#checkRun(result);
     if (!findings.every((each) => this.#isMinor(each))) return findings;
     const verdicts = await runner.check(references, result);
-    // Beside a failure, a warning about the same run would report its cause again.
+    // Beside a failure, any other finding of the same run would report its cause again.
     const hasFailed = verdicts.filter(isFinding).some((each) => !this.#isMinor(each));
     return [
       ...findings,
-      ...verdicts.filter((each) => !(hasFailed && isFinding(each) && each.isWarning)),
+      ...verdicts.filter((each) => !(hasFailed && isFinding(each) && !isFailure(each))),
     ];
   }
 
@@ -374,31 +388,28 @@ export class RequestSearch {
     return findings.slice(0, findings.findIndex((each) => !this.#isMinor(each)) + 1 || undefined);
   }
 
-  /** A warning or an accepted failure must not keep the data of its run from being compared. */
+  /** Only a failure that is not accepted may keep the data of its run from being compared. */
   #isMinor(finding: Finding): boolean {
-    return finding.isWarning || (this.#isAccepted(finding) && leavesData(finding));
+    return finding.severity !== 'failure' || (this.#isAccepted(finding) && leavesData(finding));
   }
 
   #isAccepted(finding: Finding): boolean {
     return [...this.#accepted.keys()].some((id) => accepts(id, finding));
   }
 
-  #add(test: Test, verdict: Verdict): void {
-    const { row, findings } = test;
-    if ('note' in verdict) {
-      row.notes = [...new Set([...row.notes, verdict.note])];
-      if (verdict.isDoubt) this.doubts.push(verdict.note);
-      return;
-    }
-    const ids = [...this.#accepted].filter(([id]) => accepts(id, verdict));
+  /** Returns true if an entry of `accept` covers the finding, and counts it there. */
+  #accept(finding: Finding): boolean {
+    const ids = [...this.#accepted].filter(([id]) => accepts(id, finding));
     for (const [id, count] of ids) this.#accepted.set(id, count + 1);
-    if (ids.length > 0) return;
-    if (verdict.kind === 'unusual-response') {
-      this.#add(test, { note: formatDoubt(verdict, this.wording), isDoubt: true });
-      return;
+    return ids.length > 0;
+  }
+
+  #add({ row, findings }: Test, verdict: Verdict): void {
+    if ('note' in verdict) row.notes = [...new Set([...row.notes, verdict.note])];
+    else if (!this.#accept(verdict)) {
+      findings.push(verdict);
+      this.#observer.onFinding?.(verdict);
     }
-    findings.push(verdict);
-    this.#observer.onFinding?.(verdict);
   }
 
   #testOf(finding: Finding): Test {
@@ -416,50 +427,34 @@ export class RequestSearch {
   }
 
   async #conclude(cause: Cause): Promise<void> {
-    const example = await this.#waitLonger(cause);
-    const message = formatFinding(example ?? cause.example, this.wording);
-    if (example === null || example.wait?.isDoubt) {
-      const [remedy] = example
-        ? formatRemedies(example, cause.id, [], this.wording)
-        : ['No time was left to try a longer wait.'];
-      return this.#add(this.#testOf(cause.example), {
-        note: `${message}. ${remedy}`,
-        isDoubt: true,
-      });
-    }
-    const { isWarning } = example;
     assert(
-      cause.findings.every((each) => !each.isWarning === !isWarning),
+      cause.findings.every(({ severity }) => severity === cause.example.severity),
       'a warning never hides a failure',
     );
-    const fails = !isWarning || this.#settings.options.failOnWarnings;
-    for (const { row } of new Set(cause.findings.map((each) => this.#testOf(each)))) {
-      if (isWarning) row.warnings = [...row.warnings, message];
-      if (fails) row.failures = [...row.failures, message];
-    }
-    if (isWarning) this.warnings.push(cause);
-    if (fails) this.causes.push(isWarning ? cause : { ...cause, example });
+    const example = (await this.#waitLonger(cause)) ?? toDoubt(cause.example, doubts.wait);
+    const message = formatFinding(example, this.wording);
+    const concluded = { ...cause, example };
+    const rows = new Set(cause.findings.map((each) => this.#testOf(each).row));
+    const list = (causes: Cause[], column: 'failures' | 'doubts' | 'warnings') => {
+      causes.push(concluded);
+      for (const row of rows) row[column] = [...row[column], message];
+    };
+    if (this.#fails(example)) list(this.causes, 'failures');
+    if (example.severity === 'unknown') list(this.doubts, 'doubts');
+    if (example.severity === 'warning') list(this.warnings, 'warnings');
   }
 }
 
 /** A service may send some statements only now and then, such as the check of an idle connection. */
-function noteMissedFaults({ reached }: Test): Verdict[] {
+function checkMissedFaults({ reached, runner: { references } }: Test): Verdict[] {
   const missed = [...reached].flatMap(([point, hasCome]) =>
     hasCome ? [] : point.replace(/^\S+ /, ''),
   );
   if (missed.length === 0) return [];
-  return [
-    {
-      note: `these did not come again, and so got no fault: ${missed.join(', ')}`,
-      isDoubt: missed.length === reached.size,
-    },
-  ];
-}
-
-function formatDoubt(finding: Finding, wording: Wording): string {
-  const accept = wording.formatAccept(identify([finding]));
-  const advice = `If that reports a failure, pass ${accept}; otherwise it is a bug`;
-  return `${formatFinding(finding, wording)}. ${advice}`;
+  const note = { note: `these did not come again, and so got no fault: ${missed.join(', ')}` };
+  if (missed.length < reached.size) return [note];
+  const plan = references.createPlan({ kind: 'serial', ...references.once });
+  return [note, { kind: 'no-fault', severity: 'unknown', plan }];
 }
 
 /** The name in a replay file may lack the GETs of a race, or have a generated segment. */

@@ -31,7 +31,7 @@ export interface AcceptedFinding {
   readonly count: number;
 }
 
-/** What is a bug in some services and intended in others, or keeps a request from being tested properly. */
+/** A warning, which harms no data or cannot be avoided, or a doubt, which makes the verdict unknown. */
 export interface RequestWarning {
   /** What `requests.accept` takes. */
   readonly id: string;
@@ -79,8 +79,9 @@ export interface RequestResult {
   readonly faults: number;
   /** The runs for which `budgetMs` has left no time. */
   readonly left: number;
-  /** The messages of its failures and warnings. */
+  /** The messages of its failures, doubts and warnings. */
   readonly failures: readonly string[];
+  readonly doubts: readonly string[];
   readonly warnings: readonly string[];
   /** What else was observed. */
   readonly notes: readonly string[];

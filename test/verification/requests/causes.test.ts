@@ -17,6 +17,7 @@ function finding(text: string, detail?: string): Finding {
     });
   return {
     kind: kind as Kind,
+    severity: 'failure',
     plan: { experiment: { name }, faults: point ? [{ trigger: { point } }] : [] },
     ...(missing.length > 0 && { match: { comparison: { missing, extra: [] } } }),
     detail,

@@ -23,7 +23,7 @@ describe('an alarm', () => {
     const confirm = { ...correct, afterFault: { hasMissedFault: true } };
     const { ids, doubts } = await search(losing, { confirm });
     expect(ids).toEqual([]);
-    expect(doubts.join()).toContain('its fault finds no place');
+    expect(doubts.join()).toContain('Its fault finds no place');
   });
 
   it('is replaced by what two clean starts find instead', async () => {
@@ -36,7 +36,7 @@ describe('an alarm', () => {
     const confirm = Object.defineProperty({ ...correct }, 'fault', { get: () => faults.pop() });
     const { ids, doubts } = await search(losing, { confirm });
     expect(ids).toEqual([]);
-    expect(doubts.join()).toContain('clean starts do not agree');
+    expect(doubts.join()).toContain('Clean starts do not agree');
   });
 
   it.each([
@@ -50,7 +50,7 @@ describe('an alarm', () => {
     const get = () => storing(items.shift());
     const confirm = Object.defineProperty({ ...correct }, 'fault', { get });
     const { ids, doubts } = await search({ ...correct, fault: storing() }, { confirm });
-    const disagreements = doubts.filter((each) => each.includes('clean starts do not agree'));
+    const disagreements = doubts.filter((each) => each.includes('Clean starts do not agree'));
     expect([ids.length, disagreements.length]).toEqual(counts);
   });
 
@@ -154,7 +154,7 @@ describe('a response with the status 200', () => {
       missesFault: ({ isAlwaysRetried }) => isAlwaysRetried === true,
       options,
     });
-    expect([ids, doubts]).toEqual([[], [expect.stringContaining('retry of POST /orders')]]);
+    expect([ids, doubts]).toEqual([[], [expect.stringContaining('Its retry is not checked')]]);
   });
 });
 
@@ -170,13 +170,19 @@ describe('a request that an undo cannot repeat', () => {
 
   it('keeps the search from passing if restarts do not help', async () => {
     const script = { ...correct, isRepeatable: false };
-    expect((await search(script, { confirm: script })).doubts).toHaveLength(1);
+    const { doubtIds: accept } = await search(script, { confirm: script });
+    expect(accept).toEqual(['POST /orders: not-repeatable']);
+    expect((await search({ ...script, options: { accept } }, { confirm: script })).doubts).toEqual(
+      [],
+    );
   });
 });
 
 it('does not pass if no fault has found its place', async () => {
   const script = { ...correct, missesFault: () => true };
-  expect((await search(script, { confirm: script })).doubts.join()).toContain('INSERT orders');
+  const { doubtIds, row } = await search(script, { confirm: script });
+  expect(doubtIds).toEqual(['POST /orders: no-fault']);
+  expect(row?.notes.join()).toContain('INSERT orders');
 });
 
 describe('a write that only some runs without faults have', () => {

@@ -27,7 +27,7 @@ it.each<[string, Step, number]>([
 it('a job that is still in Redis is not lost', async () => {
   expect(await searchAfter([200, order], 1, ['retry'])).toMatchObject({
     ids: [],
-    warnings: ['POST /orders: waiting-job: retry'],
+    doubtIds: ['POST /orders: waiting-job: retry'],
   });
 });
 
@@ -69,6 +69,9 @@ it('a job that adds its row in only some controls does not pass', async () => {
     first: (variant) => (variant ? [200, order, late(insert('log', {}))] : [200, order]),
     always: () => ({ jobs: { count: 1, waitingIn: [] } }),
   };
-  const { doubts } = await search(script, { confirm: script });
-  expect(doubts.join()).toContain('background work on log ends in only some runs');
+  const { doubtIds: accept } = await search(script, { confirm: script });
+  expect(accept).toEqual(['unfinished-work: log']);
+  expect((await search({ ...script, options: { accept } }, { confirm: script })).doubts).toEqual(
+    [],
+  );
 });

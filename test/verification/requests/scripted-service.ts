@@ -11,7 +11,10 @@ import type {
   TrialPlan,
   Variant,
 } from '../../../src/verification/requests/plans/trial.ts';
-import { formatRemedies } from '../../../src/verification/requests/report/findings.ts';
+import {
+  formatFinding,
+  formatRemedies,
+} from '../../../src/verification/requests/report/findings.ts';
 import { formatSummary } from '../../../src/verification/requests/report/summary.ts';
 import { RequestSearch } from '../../../src/verification/requests/requests.ts';
 import { createRunner } from '../../../src/verification/requests/runner.ts';
@@ -167,7 +170,7 @@ function run(script: Script, { experiment, faults }: Plan): PathRun {
   const trial = typeof experiment === 'object' && script.isRepeatable !== false ? experiment : null;
   const others = trial?.kind === 'fault' && trial.times === 1 ? script.afterFault : {};
   const catalog = tables.map((table) => ({ table, columns: ['balance'] }));
-  const idle = { shapes: [], catalog, mailServers: [], outsidePlaces: [] };
+  const idle = { shapes: [], catalog, mailServers: ['mail'], outsidePlaces: [] };
   return {
     requests: [toRequest('POST', 0, writes), toRequest('GET', 1, script.read ?? [])],
     trial: trial && {
@@ -225,7 +228,13 @@ export async function search(script: Script, clean?: { confirm: Script; restart?
     ),
     warnings: result.warnings.map(({ id }) => id),
     trials,
-    doubts: result.doubts,
+    doubtIds: result.doubts.map(({ id }) => id),
+    doubts: result.doubts.map(({ example, id }) =>
+      [
+        formatFinding(example, result.wording),
+        ...formatRemedies(example, id, settings.hosts, result.wording),
+      ].join(' '),
+    ),
     row: result.rows[0],
     notCompared: result.notCompared.map(({ name, reason }) => `${reason}: ${name}`),
     summary: formatSummary(result),

@@ -10,7 +10,7 @@ it('refers a request only to its own failures, although another has the same mes
   const findingOf = (name: string) => ({ kind: 'lost', plan: { experiment: { name } } }) as Finding;
   const example = findingOf('POST /a');
   const message = formatFinding(example, wording);
-  const row = { skipped: null, races: 1, faults: 0, left: 0, notes: [], warnings: [] };
+  const row = { skipped: null, races: 1, faults: 0, left: 0, notes: [], doubts: [], warnings: [] };
   const search: Partial<RequestSearch> = {
     causes: [
       { id: 'POST /a: lost: feed', example, findings: [example] },
@@ -22,6 +22,7 @@ it('refers a request only to its own failures, although another has the same mes
     ],
     left: { runs: 0, requests: 0 },
     accepted: [],
+    doubts: [],
     warnings: [],
     notCompared: [],
     wording,

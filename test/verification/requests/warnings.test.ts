@@ -1,7 +1,8 @@
-// The warnings of the option `requests`, from scripted observations.
+// The warnings and doubts of the option `requests`, and what must be a failure instead, from scripted observations.
 
 import { describe, expect, it } from 'vitest';
 import type { Trial } from '../../../src/verification/requests/plans/trial.ts';
+import { limitationKinds } from '../../../src/verification/requests/runs/observations.ts';
 import { insert, late, type Script, type Step, search, update } from './scripted-service.ts';
 
 const order = insert('orders', { item: 'book' });
@@ -18,7 +19,6 @@ const onlyPost = { except: ['GET /orders'] };
 
 describe('a warning', () => {
   it.each<[string, Partial<Script>]>([
-    ['two-winners', { race: [first, [200]] }],
     ['race-error', { second, race: [first, [500]] }],
     [
       'partial: orders',
@@ -29,18 +29,20 @@ describe('a warning', () => {
         ],
       },
     ],
-    [
-      'partial: orders',
-      { fault: [[500, order], [401]], afterFault: { crashed: ['api'] }, restarted: [401] },
-    ],
     ['refusal-writes: log', { second: [409, entry] }],
     ['refusal-writes: log', { first: [402, entry], second: [402, entry] }],
     ['refusal-writes: accounts.balance', { second: [409, debit(90)] }],
     [
-      'lost, refusal-writes: log',
-      { first: [...first, entry], second: [409, entry], fault: [first] },
+      'leftover: log',
+      {
+        first: [...first, entry],
+        read: [entry],
+        fault: [
+          [500, entry],
+          [...first, entry],
+        ],
+      },
     ],
-    ['lost: accounts.balance', { read: [debit(90)], fault: [[200, order]] }],
     ['allowed-server: localhost:6379', { always: usesRedis }],
   ])('passes, fails with failOnWarnings, and is accepted as %s', async (name, runs) => {
     const id = `POST /orders: ${name}`;
@@ -68,11 +70,19 @@ describe('a warning', () => {
   });
 
   it('does not repeat the failure of its run, unless that is accepted', async () => {
-    const script: Script = { first, race: [first, second] };
+    const script: Script = {
+      first: [...first, entry],
+      read: [entry],
+      fault: [
+        [500, entry, order],
+        [...first, entry],
+      ],
+      options: onlyPost,
+    };
     const { ids, warnings } = await search(script);
-    expect([ids.length, warnings]).toEqual([1, []]);
-    expect((await search({ ...script, options: { accept: ids } })).warnings).toEqual([
-      'POST /orders: two-winners',
+    expect([ids, warnings]).toEqual([['POST /orders: leftover: orders'], []]);
+    expect((await search({ ...script, options: { ...onlyPost, accept: ids } })).warnings).toEqual([
+      'POST /orders: leftover: log, orders',
     ]);
   });
 
@@ -80,24 +90,73 @@ describe('a warning', () => {
     const { warnings } = await search({ first, read: [entry], always: usesRedis });
     expect(warnings).toEqual(['GET /orders, POST /orders: allowed-server: localhost:6379']);
   });
+});
 
-  it('replaces a failure if a control cannot be completed', async () => {
-    const { warnings } = await search({
-      first,
-      fault: [[500, order], first],
-      always: ({ kind, order }) => (kind === 'serial' && order.length > 1 ? { writes: null } : {}),
-    });
-    expect(warnings).toContain('POST /orders: leftover: orders');
+describe('a doubt', () => {
+  const withoutControl: Script['always'] = ({ kind, order }) =>
+    kind === 'serial' && order.length > 1 ? { writes: null } : {};
+  const run = (runs: Partial<Script>, options: Script['options'] = {}) =>
+    search({ first, ...runs, options: { ...onlyPost, ...options } });
+
+  it.each<[string, Partial<Script>]>([
+    [
+      'partial: orders',
+      { fault: [[500, order], [401]], afterFault: { crashed: ['api'] }, restarted: [401] },
+    ],
+    ['lost: log', { first: [...first, entry], read: [entry], fault: [first] }],
+    ['lost: accounts.balance', { read: [debit(90)], fault: [[200, order]] }],
+    [
+      'race: log',
+      {
+        first: [200, entry],
+        second: [200],
+        read: [entry],
+        race: [
+          [200, entry],
+          [200, entry],
+        ],
+      },
+    ],
+    ...limitationKinds
+      .filter((kind) => kind !== 'allowed-server')
+      .map((kind): [string, Partial<Script>] => [
+        kind,
+        { always: () => ({ limitations: [{ kind }] }) },
+      ]),
+  ])('is no failure, not even with failOnWarnings, and is accepted as %s', async (name, runs) => {
+    const id = `POST /orders: ${name}`;
+    const { ids, doubtIds, doubts, summary } = await run(runs, { failOnWarnings: true });
+    expect([ids, doubtIds, summary[0]?.[2]]).toEqual([[], [id], '?']);
+    expect(doubts[0]).toContain(`'${id}'`);
+    expect(await run(runs, { accept: [id] })).toMatchObject({ ids: [], doubts: [], warnings: [] });
+  });
+
+  it.each<[string, Partial<Script>]>([
+    ['leftover: orders', { fault: [[500, order], first] }],
+    ['no-control', { second }],
+  ])('is %s if a control cannot be completed', async (name, runs) => {
+    const { doubtIds } = await run({ ...runs, always: withoutControl });
+    expect(doubtIds).toContain(`POST /orders: ${name}`);
+  });
+
+  it('is not given for a crash that leaves nothing, although its retry is refused', async () => {
+    const runs: Partial<Script> = {
+      fault: [[500], [401]],
+      afterFault: { crashed: ['api'] },
+      restarted: [401],
+    };
+    expect(await run(runs)).toMatchObject({ ids: [], doubts: [], warnings: [] });
   });
 });
 
-it('a race without any control is a doubt', async () => {
-  const { doubts } = await search({
-    first,
-    second,
-    always: ({ kind, order }) => (kind === 'serial' && order.length > 1 ? { writes: null } : {}),
-  });
-  expect(doubts.join()).toContain('no control');
+it('a lost row is only a doubt if a refused repetition writes such rows too', async () => {
+  const script: Script = { first: [...first, entry], second: [409, entry], fault: [first] };
+  expect(await search(script)).toMatchObject({ ids: [], doubtIds: ['POST /orders: lost: log'] });
+});
+
+it('two-winners is a failure for equal requests too', async () => {
+  const { ids } = await search({ first, race: [first, [200]] });
+  expect(ids).toEqual(['POST /orders: two-winners']);
 });
 
 describe('a failure is not reduced to a warning by', () => {
@@ -146,15 +205,15 @@ describe('a failure is not reduced to a warning by', () => {
 });
 
 describe('on real processes', () => {
-  const twoWinners: Script = { first, race: [first, [200]] };
+  const raceError: Script = { first, second, race: [first, [500]] };
   const losing: Script = { first, fault: [[200, order]] };
 
   it('a warning must recur from a clean start', async () => {
-    expect((await search(twoWinners, { confirm: twoWinners })).warnings).toHaveLength(1);
-    expect((await search(twoWinners, { confirm: { first } })).warnings).toEqual([]);
+    expect((await search(raceError, { confirm: raceError })).warnings).toHaveLength(1);
+    expect((await search(raceError, { confirm: { first } })).warnings).toEqual([]);
   });
 
-  it.each([losing, twoWinners])(
+  it.each([losing, raceError])(
     'a warning that all runs have confirms no other alarm',
     async (script) => {
       const { row } = await search(
@@ -179,13 +238,13 @@ describe('on real processes', () => {
       always: ({ kind }) => ({ limitations: kind === 'race' ? [{ kind: 'no-race' }] : [] }),
     };
     expect(await search(script, { confirm: script })).toMatchObject({
-      warnings: ['POST /orders: no-race'],
+      doubtIds: ['POST /orders: no-race'],
       row: { races: 0 },
     });
   });
 
   it.each<[string, (trial: Trial) => boolean, string]>([
-    ['a confirmation', ({ kind }) => kind === 'fault', 'no time was left to confirm it'],
+    ['a confirmation', ({ kind }) => kind === 'fault', 'No time was left to confirm it'],
     ['the longer wait', ({ settleMs }) => settleMs !== undefined, 'to try a longer wait'],
   ])('the deadline ends %s, which leaves a doubt', async (_, isLast, doubt) => {
     const deadline = new AbortController();
@@ -197,7 +256,10 @@ describe('on real processes', () => {
       { ...losing, deadline: deadline.signal },
       { confirm: { ...losing, always } },
     );
-    expect([ids, doubts]).toEqual([[], [expect.stringContaining(doubt)]]);
+    expect([ids, doubts]).toEqual([
+      [],
+      [doubt, 'out-of-time'].map((text) => expect.stringContaining(text)),
+    ]);
   });
 
   it('the deadline leaves an earlier failure standing', async () => {

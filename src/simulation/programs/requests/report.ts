@@ -57,38 +57,35 @@ export async function reportRequests(
   const { rows } = search;
   const { count: runs, evidence, excuses, situations } = simulated;
   const excused = await reporter.saveExcuses(excuses);
+  const doubts = await explainAll(search.doubts, '? ', { search, simulated });
   const warnings = await explainWarnings({ search, simulated });
   const summary = [
     ...formatSummary(search),
     ...formatCrashes(simulated, excused),
+    ...doubts.lines,
     ...warnings.lines,
   ];
+  // Make these non-enumerable, or test runners would print them below the message.
+  const hidden = {
+    evidence: { value: evidence },
+    runs: { value: runs },
+    requests: { value: rows },
+    doubts: { value: doubts.all },
+    warnings: { value: warnings.all },
+    notCompared: { value: search.notCompared },
+    accepted: { value: search.accepted },
+  };
   if (search.causes.length > 0)
-    throw await createError({ search, simulated }, summary, warnings.all, reporter);
-  if (search.doubts.length > 0)
-    throw provesNothing(
-      [`${search.doubts[0]}:`, ...summary].join('\n'),
-      'correct the service, or add the request to requests.except',
-    );
-  if (!search.hasTrials)
-    throw provesNothing(
-      ['nothing was tested:', ...summary].join('\n'),
-      search.left.runs + search.left.requests > 0
-        ? 'raise budgetMs'
-        : 'the path needs a request that succeeds, and changes rows that are compared',
-    );
-  const { faults, hasChosenFaults } = reporter.settings;
-  if (hasChosenFaults && faults.length > 0 && rows.every((row) => row.faults + row.left === 0))
-    throw provesNothing(
-      `none of the requested faults could be injected (${faults.join(', ')})`,
-      'requests uses reset, http-error, crash and deploy, and spares reliable programs from the last two',
-    );
-  const [unreached] = [...situations].find(([, times]) => times === 0) ?? [];
-  if (unreached !== undefined)
-    throw provesNothing(
-      `none of ${runs} runs reached "${unreached}"`,
-      'change the path so that this can happen',
-    );
+    throw await createError({ search, simulated }, summary, hidden, reporter);
+  const doubt = doubts.all.at(-1);
+  if (doubt !== undefined)
+    throw new DsysError({
+      code: 'not-as-expected',
+      message: [`${doubt.message}:`, ...summary].join('\n'),
+      hint: 'follow the advice for each finding that is marked with ?, or add its id to requests.accept',
+      details: Object.defineProperties({ verdict: 'unknown' }, hidden),
+    });
+  expectTested({ search, simulated }, summary);
   process.stderr.write(
     `${[`simulate found no failure in ${runs} runs:`, ...summary].join('\n')}\n`,
   );
@@ -109,6 +106,30 @@ export async function reportRequests(
   };
 }
 
+function expectTested({ search, simulated }: Searched, summary: readonly string[]): void {
+  const { rows } = search;
+  const { count: runs, situations, settings } = simulated;
+  if (!search.hasTrials)
+    throw provesNothing(
+      ['nothing was tested:', ...summary].join('\n'),
+      search.left.runs + search.left.requests > 0
+        ? 'raise budgetMs'
+        : 'the path needs a request that succeeds, and changes rows that are compared',
+    );
+  const { faults, hasChosenFaults } = settings;
+  if (hasChosenFaults && faults.length > 0 && rows.every((row) => row.faults + row.left === 0))
+    throw provesNothing(
+      `none of the requested faults could be injected (${faults.join(', ')})`,
+      'requests uses reset, http-error, crash and deploy, and spares reliable programs from the last two',
+    );
+  const [unreached] = [...situations].find(([, times]) => times === 0) ?? [];
+  if (unreached !== undefined)
+    throw provesNothing(
+      `none of ${runs} runs reached "${unreached}"`,
+      'change the path so that this can happen',
+    );
+}
+
 /** After an edit, the saved fault may miss. So a replay passes only if all trials of its request do. */
 export async function replayTrial(
   plan: FaultPlan & Pick<TrialPlan, 'experiment'>,
@@ -123,25 +144,35 @@ export async function replayTrial(
     const run = await explainCause(cause, simulated, 'recorded');
     return { ...run, story: [run.why, ...run.story] };
   }
+  const doubts = await explainAll(search.doubts, '? ', { search, simulated });
   const { lines } = await explainWarnings({ search, simulated });
   const run = {
     ...(await recordPlan(plan, settings)),
-    story: [...formatSummary(search), ...lines],
+    story: [...formatSummary(search), ...doubts.lines, ...lines],
   };
-  const why = `${plan.experiment.name} is no longer tested`;
-  const isTested = search.rows.some(({ races }) => races > 0);
+  const why = doubts.all[0]?.message ?? `${plan.experiment.name} is no longer tested`;
+  const isTested = doubts.all.length === 0 && search.rows.some(({ races }) => races > 0);
   return isTested ? run : { ...run, verdict: 'unknown', why, story: [why, ...run.story] };
 }
 
-/** With `failOnWarnings`, they are printed as failures instead. */
-async function explainWarnings({ search, simulated }: Searched) {
+/** With `failOnWarnings`, a warning gets no lines, because it is printed as a failure. */
+async function explainAll(
+  causes: readonly Cause[],
+  label: string,
+  { search, simulated }: Searched,
+) {
   const all: RequestWarning[] = [];
   const lines: string[] = [];
-  for (const cause of search.warnings) {
+  for (const cause of causes) {
     const run = await explainCause(cause, simulated, 'explained');
     all.push(describeCause(cause, run));
-    if (!search.causes.includes(cause)) lines.push('', ...formatCause('⚠ ', run));
+    if (!search.causes.includes(cause)) lines.push('', ...formatCause(label, run));
   }
+  return { all, lines };
+}
+
+async function explainWarnings(searched: Searched) {
+  const { all, lines } = await explainAll(searched.search.warnings, '⚠ ', searched);
   const last = `${count(all.length, 'warning')}; to fail on warnings, set requests.failOnWarnings.`;
   return { all, lines: lines.length === 0 ? [] : [...lines, '', last] };
 }
@@ -184,11 +215,11 @@ function formatCrashes(
 async function createError(
   { search, simulated }: Searched,
   summary: readonly string[],
-  warnings: readonly RequestWarning[],
+  hidden: PropertyDescriptorMap,
   reporter: Reporter,
 ): Promise<DsysError> {
   const { causes, rows } = search;
-  const { count: runs, evidence } = simulated;
+  const { count: runs } = simulated;
   const saved = [];
   for (const [at, cause] of causes.entries())
     saved.push(
@@ -202,17 +233,11 @@ async function createError(
     code: 'not-as-expected',
     message: [...heading, ...saved.flatMap(({ lines }) => [...lines, '']), ...tried].join('\n'),
     hint: 'add --ui to a replay to watch it, or --inspect to debug it',
-    // Make these non-enumerable, or test runners would print them below the message.
     details: Object.defineProperties(
       { seed, seeds: 1, verdict: 'invalid', replay, traceHash: hashOf(run) },
       {
+        ...hidden,
         story: { value: story },
-        evidence: { value: evidence },
-        runs: { value: runs },
-        requests: { value: rows },
-        warnings: { value: warnings },
-        notCompared: { value: search.notCompared },
-        accepted: { value: search.accepted },
         failures: { value: saved.map((each) => each.failure) },
       },
     ),

@@ -109,8 +109,10 @@ async function present(
   output: ReportingOutput,
   signal: AbortSignal,
 ): Promise<CommandResult> {
-  const { search, runs, failures } = result;
-  const warnings = search.causes.some(({ example }) => example.isWarning) ? [] : result.warnings;
+  const { search, runs, failures, doubts } = result;
+  const warnings = search.warnings.some((each) => search.causes.includes(each))
+    ? []
+    : result.warnings;
   const tally = warnings.length === 0 ? '' : `; ${count(warnings.length, 'warning')}`;
   const caveat = signal.aborted ? ' before the search was interrupted' : '';
   const why = failures.length > 0 ? count(failures.length, 'failure') + caveat : findDoubt(result);
@@ -119,6 +121,7 @@ async function present(
     ...failures.flatMap((each, at) =>
       formatFailure(failures.length > 1 ? `${at + 1}. ` : '', each),
     ),
+    ...doubts.flatMap((each) => formatFailure('? ', each)),
     ...warnings.flatMap((each) => formatFailure('⚠ ', each)),
     `Tried in ${count(runs, 'run')}:`,
     ...formatSummary(search),
@@ -133,6 +136,7 @@ async function present(
       runs,
       requests: search.rows,
       failures: failures.map(({ advice, events, ...failure }) => failure),
+      doubts: doubts.map(({ advice, events, ...doubt }) => doubt),
       warnings: result.warnings.map(({ advice, events, ...warning }) => warning),
       notCompared: search.notCompared,
       accepted: search.accepted,
@@ -157,10 +161,11 @@ function formatFailure(label: string, { message, story, advice }: LiveFailure): 
 }
 
 /** Returns what keeps a search without failures from passing, or null. */
-function findDoubt({ search: { hasTrials, doubts }, isOutOfTime }: LiveResult): string | null {
-  if (isOutOfTime) return '--duration has ended the search';
-  if (doubts[0] !== undefined) return doubts[0];
-  return hasTrials
+function findDoubt({ search, doubts }: LiveResult): string | null {
+  // If the time has run out, that may have caused the other doubts. It comes last in their list.
+  const doubt = doubts.at(-1);
+  if (doubt !== undefined) return doubt.message;
+  return search.hasTrials
     ? null
     : 'nothing was tested: the path needs a request that succeeds and changes rows';
 }
@@ -202,6 +207,7 @@ function presentRefusal({ message, hint }: DsysError): CommandResult {
       runs: 0,
       requests: [],
       failures: [],
+      doubts: [],
       warnings: [],
       notCompared: [],
       accepted: [],

@@ -31,7 +31,7 @@ async function checkRepetition(references: References, result: TrialResult): Pro
   const match = await references.compare(effectOf(result), once);
   const added = [...match.comparison.extra, ...match.comparison.repeated];
   if (second) return added.length === 0 ? [] : [{ note: 'sent twice, it takes effect twice' }];
-  const warning: Finding = { kind: 'refusal-writes', plan, match, isWarning: true };
+  const warning: Finding = { kind: 'refusal-writes', severity: 'warning', plan, match };
   // A request that the path expects to be refused may count its attempts, as a wrong password does.
   const hasWritten = first
     ? distanceOf(match) > 0

@@ -10,11 +10,13 @@ import { assert } from '../../../core/model/assert.ts';
 import { differencesIn } from '../../effects/reference.ts';
 import { formatOutcome, isServerFailure } from '../plans/survey.ts';
 import {
+  doubts,
   isFailure,
   isFinding,
   type Kind,
   type Match,
   type Serial,
+  toDoubt,
   type Verdict,
 } from '../report/findings.ts';
 import { replacesField } from '../runs/http-exchange.ts';
@@ -28,7 +30,7 @@ export async function checkFault(references: References, result: TrialResult): P
   assert(first !== undefined && attempts.length <= 2, 'one fault is followed by at most one retry');
   // A deploy is planned, so the service has had the chance to finish the request.
   if (retry && plan.faults[0]?.effect.kind === 'deploy')
-    return [{ kind: 'dropped', plan, detail: formatOutcome(first) }];
+    return [{ kind: 'dropped', severity: 'failure', plan, detail: formatOutcome(first) }];
   const check = (serials: readonly Serial[]) =>
     checkData(references, result, serials, (match) => classify(result, match));
   const controls = retry ? [once, twice] : [once];
@@ -39,11 +41,15 @@ export async function checkFault(references: References, result: TrialResult): P
       // A service may write something when it starts, such as a row for the new process.
       const others = await check([...controls, restarted]);
       if (!others.some(isFailure)) verdicts = others;
-    } else if (retry)
+    } else if (retry) {
       // If sessions are kept in memory, the retry gets 401 or a redirect. A real client would log in again.
-      verdicts = [
+      // That retry is a first request or a repetition, unless the crash has left a part of the effect.
+      const parts = await checkFailedAttempt(references, result);
+      return [
         { note: 'retries after a crash are not checked, because a restart alone makes it fail' },
+        ...parts.map((part) => toDoubt(part, doubts.retry)),
       ];
+    }
   }
   if (retry && !verdicts.some(isFinding))
     return [...verdicts, ...(await checkFailedAttempt(references, result))];
@@ -87,7 +93,15 @@ export async function checkRecovery(
   const mustSucceed =
     crashed.length === 0 && (!hasEffect(match.comparison) || (hadAllFaults && isRepeatable));
   if (last && isServerFailure(last) && mustSucceed)
-    return [{ kind: 'no-recovery', plan, detail: formatOutcome(last), isRetryRefused: true }];
+    return [
+      {
+        kind: 'no-recovery',
+        severity: 'failure',
+        plan,
+        detail: formatOutcome(last),
+        isRetryRefused: true,
+      },
+    ];
   if (distanceOf(match) === 0) return checkRestOfPath(references, result, match);
   const tables = differencesIn(match.comparison).map(({ table }) => table);
   references.exclusions.add(tables.map((name) => ({ name, reason: 'no-reference' })));

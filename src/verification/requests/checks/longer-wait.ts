@@ -5,6 +5,7 @@ import { ignoreFailure } from '../../../foundation/errors.ts';
 import { isWithin, type Write } from '../../effects/changes.ts';
 import { listDifferentPlaces } from '../../effects/side-by-side.ts';
 import { type Finding, type Kind, trialOf } from '../report/findings.ts';
+import { allowMail } from './extra-mail.ts';
 import { effectOf, type References } from './references.ts';
 
 const unfinished: readonly Kind[] = [
@@ -36,7 +37,8 @@ export async function tryLongerWait(
 ): Promise<Finding | null> {
   const { kind, plan, match, isRetryRefused } = finding;
   const trial = trialOf(finding);
-  if (trial === null || finding.isWarning || !unfinished.includes(kind)) return finding;
+  if (trial === null || finding.severity !== 'failure' || !unfinished.includes(kind))
+    return finding;
   const { options, settings } = references.survey;
   const settleMs = Math.max(long.settleMs, 2 * options.settleMs);
   // A retry that has succeeded stays where it is, because its token may not last.
@@ -51,6 +53,7 @@ export async function tryLongerWait(
   // The reference keeps its short wait, or rows that expire in both runs would seem to be repaired.
   const { comparison } = await references.compare(effectOf(result), match.serial, {
     relations: ['amount'],
+    mail: allowMail(result),
   });
   const remaining = listDifferentPlaces(comparison);
   const places = listDifferentPlaces(match.comparison);

@@ -1,7 +1,14 @@
 // Checks a race against the serial orders of its requests: first its data, and then its responses.
 
 import { formatStatus, isServerFailure } from '../plans/survey.ts';
-import { type Finding, isFinding, type Serial, type Verdict } from '../report/findings.ts';
+import {
+  doubts,
+  type Finding,
+  isFinding,
+  type Serial,
+  toDoubt,
+  type Verdict,
+} from '../report/findings.ts';
 import type { Attempt } from '../runs/observations.ts';
 import { trialTuning, variantTuning } from '../tuning.ts';
 import { effectOf, type References, type TrialResult } from './references.ts';
@@ -74,7 +81,7 @@ async function repeatsValue(
 
 /**
  * If two users book the last seat, the second write can hide the first, and only the responses show the bug.
- * For equal requests it is a warning: a voucher must work only once, but a deletion may succeed twice.
+ * Equal requests are no exception, because a voucher must work only once.
  */
 async function checkWinners(
   references: References,
@@ -92,7 +99,7 @@ async function checkWinners(
   const winners = listWinners(result);
   if (winners.length < 2) return [];
   const outcomes = new Set<string>();
-  let isWarning = new Set(winners).size < 2;
+  let lacksControl = false;
   // A long gap would let a reservation expire. The gap of the race itself lets a short lock expire.
   for (const gapMs of new Set([0, plan.faults[0]?.durationMs ?? 0]))
     for (const { order } of controls.toReversed()) {
@@ -100,12 +107,13 @@ async function checkWinners(
       const theirs = listWinners(control);
       const hasSameUsers = new Set(theirs).size >= new Set(winners).size;
       if (hasSameUsers && theirs.length >= winners.length) return [];
-      isWarning ||= hasSameUsers || control.writes === null;
+      lacksControl ||= control.writes === null;
       if (order.length === result.attempts.length)
         outcomes.add(formatStatuses(control, formatStatus));
     }
   const detail = `${formatStatuses(result, formatStatus)} instead of ${[...outcomes].join(', or ')}`;
-  return [{ kind: 'two-winners', plan, detail, isWarning }];
+  const finding: Finding = { kind: 'two-winners', severity: 'failure', plan, detail };
+  return [lacksControl ? toDoubt(finding, doubts.control) : finding];
 }
 
 async function checkStatuses(references: References, result: TrialResult): Promise<Verdict[]> {
@@ -119,6 +127,6 @@ async function checkStatuses(references: References, result: TrialResult): Promi
   }
   const detail = `${formatStatuses(result)} instead of ${[...outcomes].join(', or ')}`;
   return alwaysSucceeds && attempts.some(isServerFailure)
-    ? [{ kind: 'race-error', plan, detail, isWarning: true }]
+    ? [{ kind: 'race-error', severity: 'warning', plan, detail }]
     : [{ note: `a race gets ${detail}` }];
 }

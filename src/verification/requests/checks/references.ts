@@ -30,6 +30,7 @@ import type {
   TrialObservations,
 } from '../runs/observations.ts';
 import { distances, trialTuning, variantTuning } from '../tuning.ts';
+import { limitMail, type MailAllowance } from './extra-mail.ts';
 
 export interface TrialResult extends TrialObservations {
   readonly plan: TrialPlan;
@@ -48,6 +49,8 @@ export interface CompareOptions {
   /** If true, all variants show what to leave out. */
   readonly isThorough?: boolean;
   readonly relations?: readonly Relation['kind'][] | undefined;
+  /** Without it, any further mail is allowed. */
+  readonly mail?: MailAllowance;
 }
 
 export class References {
@@ -231,7 +234,7 @@ export class References {
   async compare(
     effect: readonly Change[],
     serial: Serial,
-    { isThorough = false, omitsBookkeeping = false, relations }: CompareOptions = {},
+    { isThorough = false, omitsBookkeeping = false, relations, mail }: CompareOptions = {},
   ): Promise<Match> {
     assert(this.#learned !== undefined, 'a comparison needs the changes of background work');
     const omitted = omitsBookkeeping ? await this.#findBookkeeping() : [];
@@ -242,7 +245,9 @@ export class References {
     const comparison = reference.compare(effect, relations);
     if (!omitsBookkeeping)
       this.exclusions.add(Array.from(reference.masks, ([name, reason]) => ({ name, reason })));
-    return { serial, comparison };
+    const { idle, options } = this.survey;
+    const servers = idle.mailServers.filter((server) => !options.atLeastOnce.includes(server));
+    return mail ? limitMail({ serial, comparison }, servers, mail) : { serial, comparison };
   }
 
   /** Returns the first control that has this effect, or else the closest. Null if none can be completed. */
@@ -316,7 +321,7 @@ export class References {
       spanMs: 2 * settleMs + variantTuning.clockSlackMs,
       noise: [...this.#background, ...omitted],
       ignore,
-      atLeastOnce,
+      atLeastOnce: [...atLeastOnce, ...this.survey.idle.mailServers],
     });
   }
 

@@ -3,10 +3,19 @@
 import { type Change, netChanges } from '../../effects/changes.ts';
 import { type Comparison, fingerprint, type MaskedChange } from '../../effects/reference.ts';
 import { listDifferentPlaces } from '../../effects/side-by-side.ts';
-import { formatOutcome } from '../plans/survey.ts';
-import type { Finding, Kind, Match, Serial, Verdict } from '../report/findings.ts';
-import type { Attempt } from '../runs/observations.ts';
+import { formatOutcome, isServerFailure } from '../plans/survey.ts';
+import {
+  doubts,
+  type Finding,
+  type Kind,
+  type Match,
+  type Serial,
+  toDoubt,
+  type Verdict,
+} from '../report/findings.ts';
+import type { Attempt, Limitation } from '../runs/observations.ts';
 import { experimentTuning } from '../tuning.ts';
+import { allowMail } from './extra-mail.ts';
 import {
   type CompareOptions,
   differsOnlyInValues,
@@ -16,29 +25,33 @@ import {
   type TrialResult,
 } from './references.ts';
 
-export const noControl = {
-  note: 'some runs have no control, because it fails when it is repeated or reordered',
-  isDoubt: true,
-};
-
 /** Finds what is wrong with a run whatever its data is. The failures come last, the gravest first. */
 export function checkRun(result: TrialResult): readonly Finding[] {
   const { plan, attempts, writes, failure, limitations = [] } = result;
-  if (attempts.some(({ status }) => status === 'timeout')) return [{ kind: 'hang', plan }];
-  if (writes === null) return [{ kind: 'error', plan, detail: String(failure) }];
+  const severity = 'failure';
+  if (attempts.some(({ status }) => status === 'timeout'))
+    return [{ kind: 'hang', severity, plan }];
+  if (writes === null) return [{ kind: 'error', severity, plan, detail: String(failure) }];
   const details = [
     ['open-transaction', result.openTransaction],
     ['reused-key', result.reusedKey],
   ] as const;
   return [
-    ...limitations.map((each) => ({ ...each, plan, isWarning: true })),
-    ...details.flatMap(([kind, detail]) => (detail === null ? [] : { kind, plan, detail })),
+    ...limitations.map((each) => ({ ...each, severity: severityOf(each), plan })),
+    ...details.flatMap(([kind, detail]) =>
+      detail === null ? [] : ({ kind, severity, plan, detail } as const),
+    ),
   ];
+}
+
+/** The user has allowed that server, and so knows that its state is not compared. */
+function severityOf({ kind }: Limitation): Finding['severity'] {
+  return kind === 'allowed-server' ? 'warning' : 'unknown';
 }
 
 /**
  * The final data must be that of one of the controls, and the rest of the path must pass. A difference is
- * only a warning if it is confined to bookkeeping, or if one of the controls could not be completed.
+ * not a failure if it is confined to bookkeeping, or if one of the controls could not be completed.
  */
 export async function checkData(
   references: References,
@@ -48,29 +61,37 @@ export async function checkData(
 ): Promise<Verdict[]> {
   const { plan, attempts, relations } = result;
   const effect = effectOf(result);
-  const closest = await references.match(effect, controls, { relations });
-  if (closest === null) return [noControl];
+  const options = { relations, mail: allowMail(result) };
+  const closest = await references.match(effect, controls, options);
+  if (closest === null) return [{ kind: 'no-control', severity: 'unknown', plan }];
   if (distanceOf(closest) === 0) return checkRestOfPath(references, result, closest);
-  const describe = (match: Match, isWarning: boolean): Finding => {
+  const describe = (match: Match): Finding => {
     const kind = classify(match);
     const last = attempts.at(-1) as Attempt;
     const isRetryRefused = attempts.length > 1 && !last.isSuccess;
     const evidence = kind === 'no-recovery' ? { detail: formatOutcome(last) } : { match };
-    return { kind, plan, ...evidence, isRetryRefused, isWarning };
+    return { kind, severity: 'failure', plan, ...evidence, isRetryRefused };
   };
   for (const control of controls)
-    if ((await references.run(control)).writes === null) return [describe(closest, true)];
+    if ((await references.run(control)).writes === null)
+      return [toDoubt(describe(closest), doubts.control)];
   const rest =
-    (await references.match(effect, controls, { relations, omitsBookkeeping: true })) ?? closest;
+    (await references.match(effect, controls, { ...options, omitsBookkeeping: true })) ?? closest;
   // With another control, the difference would include more than the bookkeeping.
-  const whole = (await references.match(effect, [rest.serial], { relations })) ?? closest;
+  const whole = (await references.match(effect, [rest.serial], options)) ?? closest;
+  // A log of all requests also has a row for an attempt that has failed. Anything else could be a loss.
+  const logsAttempt = whole.comparison.missing.length === 0 && attempts.some(isServerFailure);
+  const ofBookkeeping: Finding = logsAttempt
+    ? { ...describe(whole), severity: 'warning' }
+    : toDoubt(describe(whole), doubts.bookkeeping);
   if (distanceOf(rest) === 0) {
     // A service may well go on without a log entry, but none means to lose an update in a race.
     const losesUpdate = plan.experiment.kind === 'race' && differsOnlyInValues(whole.comparison);
-    return [describe(whole, !losesUpdate), ...(await checkRestOfPath(references, result, rest))];
+    const finding = losesUpdate ? describe(whole) : ofBookkeeping;
+    return [finding, ...(await checkRestOfPath(references, result, rest))];
   }
   const [ours, all] = [rest, whole].map(({ comparison }) => `${listDifferentPlaces(comparison)}`);
-  return [describe(rest, false), ...(ours === all ? [] : [describe(whole, true)])];
+  return [describe(rest), ...(ours === all ? [] : [ofBookkeeping])];
 }
 
 /** People often do not retry, so a failed attempt should leave all of the request's effect, or none. */
@@ -100,7 +121,12 @@ export async function checkFailedAttempt(
   };
   if (comparison.missing.length === 0 || !hasEffect(comparison)) return [];
   return [
-    { kind: 'partial', plan: result.plan, match: { serial: once, comparison }, isWarning: true },
+    {
+      kind: 'partial',
+      plan: result.plan,
+      match: { serial: once, comparison },
+      severity: 'warning',
+    },
   ];
 }
 
@@ -130,7 +156,7 @@ export async function checkRestOfPath(
   for (const control of [serial, ...(isSingle ? [sameSends] : listSerialOrders(order))])
     if (!passes(await references.run(control))) return [];
   const variant = await references.runVariant(isSingle ? references.once : serial);
-  return passes(variant) ? [{ kind: 'path', plan, detail: failure }] : [];
+  return passes(variant) ? [{ kind: 'path', severity: 'failure', plan, detail: failure }] : [];
 }
 
 export function formatStatuses(

@@ -55,10 +55,7 @@ export async function surveyPath(
   const hosts = [...settings.hosts, ...idle.mailServers];
   const parse = (option: 'ignore' | 'atLeastOnce') =>
     options[option].flatMap((name) => parsePlace(option, name, { ...idle, hosts }, wording));
-  const places = {
-    ignore: parse('ignore'),
-    atLeastOnce: [...parse('atLeastOnce'), ...idle.mailServers],
-  };
+  const places = { ignore: parse('ignore'), atLeastOnce: parse('atLeastOnce') };
   const requests = maskNames(survey.requests, baseline.requests);
   return { settings, runner, options: { ...options, ...places }, requests, idle };
 }
@@ -114,6 +111,7 @@ function describeFailure(run: PathRun, plan: Plan, wording: Wording): Finding {
   const hasRestarted = plan.experiment === 'survey' && run.hasRestarted;
   return {
     kind: hasRestarted ? 'no-restart' : 'broken-path',
+    severity: 'failure',
     plan,
     detail: String(run.failure),
   };

@@ -17,6 +17,7 @@ import {
   type Kind,
   kindNames,
   type Match,
+  searchKinds,
   trialOf,
 } from './findings.ts';
 
@@ -60,6 +61,7 @@ export function groupByCause(findings: readonly Finding[]): readonly Cause[] {
 }
 
 export function accepts(id: string, finding: Finding): boolean {
+  if (searchKinds.includes(finding.kind)) return id === identify([finding]);
   const [requests = '', kinds = '', ...places] = id.split(': ');
   const lists = (list: string, item?: string) => `, ${list}, `.includes(`, ${item}, `);
   return (
@@ -76,6 +78,7 @@ export function covers(one: Finding, other: Finding): boolean {
 }
 
 export function expectId(id: string, option: string): void {
+  if (searchKinds.some((kind) => kind === id.split(': ')[0])) return;
   const [, kinds] = /^[A-Z-]+ \/.*?: ([^:]+)(: .+)?$/.exec(id) ?? [];
   if (kinds === undefined)
     throw wrongArgument(
@@ -134,8 +137,8 @@ function haveOneCause(one: Group, other: Group): boolean {
   const isSame = (list: (group: Group) => readonly string[]) => `${list(one)}` === `${list(other)}`;
   const isShared = (list: (group: Group) => readonly string[]) =>
     list(one).some((item) => list(other).includes(item));
-  // A log that all requests write, or a server that all of them use, needs only one warning.
-  if (ours.isWarning || theirs.isWarning) {
+  // A log that all requests write, or a server that all of them use, is reported only once.
+  if (ours.severity !== 'failure' || theirs.severity !== 'failure') {
     const isSpecific = ours.match !== undefined || isLimitation(ours) || isShared(listRequests);
     return isSpecific && areOfOneFamily(ours, theirs) && isSame(listPlaces);
   }
@@ -177,9 +180,9 @@ function sortUnique(items: readonly string[]): readonly string[] {
   return [...new Set(items)].sort();
 }
 
-function areOfOneFamily({ kind, match, isWarning }: Finding, other: Finding): boolean {
-  if (!isWarning !== !other.isWarning) return false;
-  if (isWarning && match && other.match) return true;
+function areOfOneFamily({ kind, match, severity }: Finding, other: Finding): boolean {
+  if (severity !== other.severity) return false;
+  if (severity !== 'failure' && match && other.match) return true;
   return [[kind], ...families].some((each) => each.includes(kind) && each.includes(other.kind));
 }
 
@@ -198,7 +201,7 @@ function listChanges(kind: Kind, { comparison }: Match): readonly MaskedChange[]
 function tablesOf(finding: Finding): readonly string[] {
   const { kind, match, detail = '' } = finding;
   if (match !== undefined) return sortUnique(listChanges(kind, match).map(({ table }) => table));
-  if (kind === 'unusual-response' || isLimitation(finding))
+  if (kind === 'unusual-response' || kind === 'unfinished-work' || isLimitation(finding))
     return detail === '' ? [] : detail.split(', ');
   // An error can contain generated values and line numbers.
   const error = detail.replaceAll(/[\w-]*\d[\w-]*/g, '*').replaceAll(/\s+/g, ' ');

@@ -1,4 +1,4 @@
-// The kinds of failures and warnings that `requests` finds, with their sentences and remedies.
+// The kinds of failures, doubts and warnings that `requests` finds, with their sentences and remedies.
 
 import { inspect } from 'node:util';
 import type { Comparison } from '../../effects/reference.ts';
@@ -9,6 +9,7 @@ import type { Wording } from './wording.ts';
 
 const replaceServer =
   'use the recipe redis or mail, or a mock in dsys.yaml on {port}, and call it at {NAME1.address}';
+const repairControl = 'let the service respond, and keep running, in every order of the requests';
 const kinds = {
   race: {
     text: 'leaves data that no serial order explains',
@@ -150,6 +151,26 @@ const kinds = {
     text: 'is not checked after a fault, because its job is still in Redis',
     fix: 'let the worker retry failed jobs, and in this test, do so sooner than --settle',
   },
+  'no-control': {
+    text: 'has no control, because it fails when it is repeated or reordered',
+    fix: repairControl,
+  },
+  'no-fault': {
+    text: 'is not tested with a fault, because the statement that was to get it did not come again',
+    fix: 'turn off any cache or sampling that changes its statements from run to run',
+  },
+  'not-repeatable': {
+    text: 'is not tested',
+    fix: 'let it work again whenever the database is restored',
+  },
+  'unfinished-work': {
+    text: 'background work ends in only some runs without faults',
+    fix: 'raise --settle, or add the table to --ignore',
+  },
+  'out-of-time': {
+    text: 'the time has run out before the end of the search',
+    fix: 'give the search more time, or shorten the path',
+  },
   'broken-path': {
     text: 'the path fails without faults',
     fix: 'correct the path or the service, and reset the variables of the test in the option setup',
@@ -162,11 +183,35 @@ const kinds = {
 
 export type Kind = keyof typeof kinds;
 export const kindNames = Object.keys(kinds);
+/** These concern the whole search, so their ids name no request. */
+export const searchKinds: readonly Kind[] = ['unfinished-work', 'out-of-time'];
+
+/**
+ *   failure   the data, the outside effects or the number of successes differ from every control
+ *   unknown   a doubt: something was not really tested, or could hide a loss
+ *   warning   no correct service can avoid it, or it harms no data
+ */
+export type Severity = 'failure' | 'unknown' | 'warning';
+
+/** Why a finding that would be a failure or a warning is a doubt, and what would decide it. */
+export const doubts = {
+  control: `A control could not be completed, and might do the same; ${repairControl}`,
+  bookkeeping:
+    'A GET or a refused request changes such rows too; if they are only a log, accept or ignore them',
+  retry:
+    'No retry could be checked, because a restart alone makes it fail; keep sessions in a database',
+  wait: 'No time was left to try a longer wait',
+};
 
 const repeatedCall = [
   'The usual fix: send an Idempotency-Key that is the same in every attempt, such as an order id.',
   'If the host recognizes the repetition in another way, let it respond with Idempotent-Replayed: true.',
 ];
+const repeatedMail = {
+  race: 'The usual fix: claim the row with a conditional write, and mail only if that has changed it.',
+  fault:
+    'The usual fix: give each mail a job of its own, or record each as sent before the next step.',
+};
 const partialCall =
   'The usual fix: make the call or send the mail in a job, and commit that job together with its rows.';
 
@@ -176,14 +221,17 @@ export type Serial = Pick<Trial, 'order'> & Partial<Pick<Trial, 'gapMs' | 'resta
 export interface Match {
   readonly serial: Serial;
   readonly comparison: Comparison;
+  /** True if the only difference is further mail. */
+  readonly addsOnlyMail?: boolean;
 }
 
 export interface Finding {
   readonly kind: Kind;
   readonly plan: Plan;
   readonly detail?: string;
-  /** True for what is a bug in some services, and intended in others. */
-  readonly isWarning?: boolean;
+  readonly severity: Severity;
+  /** Why the severity is unknown, if the kind does not say so. Unlike `detail`, it is never in an id. */
+  readonly doubt?: string;
   /** The run without faults that comes closest, if the data differs. */
   readonly match?: Match;
   readonly isRetryRefused?: boolean;
@@ -193,20 +241,22 @@ export interface Finding {
     readonly isEnough: boolean;
     /** True if those runs have not needed the longer wait, so that they do not show what has helped. */
     readonly wasUnused?: boolean;
-    /** If true, the finding is only a doubt. */
-    readonly isDoubt?: boolean;
   };
 }
 
-/** A note is reported, but does not fail the test. With a doubt, the test does not pass either. */
-export type Verdict = Finding | { readonly note: string; readonly isDoubt?: boolean };
+/** A note is reported, but does not change the result. */
+export type Verdict = Finding | { readonly note: string };
 
 export function isFinding(verdict: Verdict): verdict is Finding {
   return 'kind' in verdict;
 }
 
-export function isFailure(verdict: Verdict): verdict is Finding {
-  return isFinding(verdict) && !verdict.isWarning;
+export function isFailure(verdict: Verdict): verdict is Finding & { severity: 'failure' } {
+  return isFinding(verdict) && verdict.severity === 'failure';
+}
+
+export function toDoubt(finding: Finding, doubt: string): Finding {
+  return { ...finding, severity: 'unknown', doubt };
 }
 
 /** True if it says how the request was tested, and not what the request has done. */
@@ -228,6 +278,10 @@ export function leavesData({ kind }: Finding): boolean {
 }
 
 export function formatFinding(finding: Finding, wording: Wording): string {
+  return [formatClaim(finding, wording), finding.doubt ?? []].flat().join('. ');
+}
+
+function formatClaim(finding: Finding, wording: Wording): string {
   const { kind, detail, wait } = finding;
   const { name, order = [], kind: how } = trialOf(finding) ?? {};
   if (wait?.isEnough && !wait.wasUnused)
@@ -249,12 +303,12 @@ export function formatRemedies(
   hosts: readonly string[],
   wording: Wording,
 ): readonly string[] {
-  const { kind, match, wait } = finding;
+  const { kind, severity, wait } = finding;
   const trial = trialOf(finding);
-  const fix = `The usual fix: ${kinds[kind].fix}.`;
   // If the run without faults has no data, accepting that would leave nothing to compare.
-  if (trial === null || (trial.kind === 'serial' && trial.order.length < 2 && !leavesData(finding)))
-    return [fix];
+  const isPlain = trial?.kind === 'serial' && trial.order.length < 2;
+  if (severity === 'failure' && (trial === null || (isPlain && !leavesData(finding))))
+    return [formatUsualFix(kind)];
   if (wait !== undefined) {
     // Its id would also accept work that is lost for good, so the report does not offer it.
     const rest = wait.isEnough ? '' : ', and see which differences remain';
@@ -266,6 +320,22 @@ export function formatRemedies(
     const raise = `If that is soon enough, set ${wording.settleOption} to ${time}${rest}.`;
     return [`A longer wait helps. ${raise}`];
   }
+  return [
+    ...formatFix(finding, hosts, wording),
+    `${formatCondition(finding)}, add its id to ${wording.accept}:`,
+    `  ${wording.formatAccept(id)}`,
+    ...(concernsJob(finding) ? [] : formatWiderRemedy(finding, wording)),
+  ];
+}
+
+function formatCondition({ kind, severity, match }: Finding): string {
+  if (kind === 'unusual-response') return 'If that value reports a failure';
+  return severity === 'unknown' && !match ? 'To pass without this check' : 'If it is harmless';
+}
+
+function formatFix(finding: Finding, hosts: readonly string[], wording: Wording): string[] {
+  const { kind, match } = finding;
+  const trial = trialOf(finding);
   const { equal = [], missing = [], extra = [] } = match?.comparison ?? {};
   const isCall = ({ table }: { readonly table: string }) => hosts.includes(table);
   // If a race has also doubled a row, a key for the call would fix only half of it.
@@ -276,14 +346,13 @@ export function formatRemedies(
     (kind !== 'race' || extra.every(isCall));
   const splitsCall =
     kind === 'partial' && (missing.some(isCall) || [...equal, ...extra].every(isCall));
-  return [
-    ...(repeatsCall
-      ? [...repeatedCall, wording.harmlessCallRemedy]
-      : [splitsCall ? partialCall : fix]),
-    `If it is harmless, add its id to ${wording.accept}:`,
-    `  ${wording.formatAccept(id)}`,
-    ...(concernsJob(finding) ? [] : formatWiderRemedy(finding, wording)),
-  ];
+  if (match?.addsOnlyMail) return [repeatedMail[trial?.kind === 'fault' ? 'fault' : 'race']];
+  if (repeatsCall) return [...repeatedCall, wording.harmlessCallRemedy];
+  return [splitsCall ? partialCall : formatUsualFix(kind)];
+}
+
+function formatUsualFix(kind: Kind): string {
+  return `The usual fix: ${kinds[kind].fix}.`;
 }
 
 function formatWiderRemedy({ kind, match }: Finding, wording: Wording): readonly string[] {

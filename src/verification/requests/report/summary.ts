@@ -19,7 +19,7 @@ export function formatSummary(search: RequestSearch): readonly string[] {
     const [row] = equal as [RequestResult];
     const times = equal.length > 1 ? ` (${equal.length} times)` : '';
     return [
-      `  ${markOf(row, search)} ${row.request.padEnd(width)}  ${formatTried(row, search)}${times}`,
+      `  ${markOf(row)} ${row.request.padEnd(width)}  ${formatTried(row, search)}${times}`,
       ...row.notes.flatMap((note) => wrap(`      ${note}`, '        ')),
     ];
   });
@@ -31,25 +31,32 @@ export function formatSummary(search: RequestSearch): readonly string[] {
   return [...table, ...accepted, 'Not compared:', ...uncompared, ...rest];
 }
 
-function markOf(
-  { failures, warnings, skipped, left, races, faults, notes }: RequestResult,
-  { doubts }: RequestSearch,
-): string {
+function markOf({
+  failures,
+  doubts,
+  warnings,
+  skipped,
+  left,
+  races,
+  faults,
+}: RequestResult): string {
   if (failures.length > 0) return '✖';
+  if (doubts.length > 0) return '?';
   if (warnings.length > 0) return '⚠';
-  if (notes.some((note) => doubts.includes(note))) return '?';
   return skipped === null && left === 0 && races + faults > 0 ? '✔' : '-';
 }
 
 function formatAccepted(
-  { accepted, causes, warnings, wording }: RequestSearch,
+  { accepted, causes, doubts, warnings, wording }: RequestSearch,
   isComplete: boolean,
 ): readonly string[] {
   const unused = isComplete
     ? `No longer found, so remove it from ${wording.accept}:`
     : `In ${wording.accept}, but not found before the search ended:`;
   // A new failure of a request can include the accepted one, which has then not gone away.
-  const failing = [...causes, ...warnings].flatMap(({ findings }) => findings.map(requestOf));
+  const failing = [...causes, ...doubts, ...warnings].flatMap(({ findings }) =>
+    findings.map(requestOf),
+  );
   const known = accepted.filter(
     (each) => each.count > 0 || !failing.some((name) => each.id.includes(name)),
   );

@@ -129,7 +129,7 @@ export const limitationKinds = [
   'waiting-job',
 ] as const;
 
-/** Something that keeps a request from being tested properly. Each is a warning. */
+/** Something that keeps a request from being tested properly. */
 export interface Limitation {
   readonly kind: (typeof limitationKinds)[number];
   /** An address or a table. It becomes part of an id, so it must be the same in every search. */
