@@ -66,7 +66,10 @@ export class Database {
     this.#log = new WriteLog(this.#server, this.#sessions, this.#activity);
   }
 
-  get log(): Pick<WriteLog, 'listTables' | 'listSecuredTables' | 'shiftCounters'> {
+  get log(): Pick<
+    WriteLog,
+    'listTables' | 'listViewsAndFunctions' | 'listSecuredTables' | 'shiftCounters'
+  > {
     return this.#log;
   }
 

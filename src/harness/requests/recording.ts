@@ -11,6 +11,7 @@ import { nodePaths } from '../../foundation/home/home.ts';
 import { wallMs } from '../../foundation/real-time.ts';
 import { timeOf } from '../../foundation/units.ts';
 import type { CommandLine } from '../../foundation/wire/server-facts.ts';
+import { listWords } from '../../verification/postgres/named-tables.ts';
 import type { Message } from '../../verification/protocols/message.ts';
 import type { RequestsSettings } from '../../verification/requests/options.ts';
 import type { Trial } from '../../verification/requests/plans/trial.ts';
@@ -61,6 +62,8 @@ interface Recorded {
   endedMs: number;
   /** The names of the queries of the service's tables that have come while it ran. */
   readonly reads: Set<string>;
+  /** The statements that have come since its batch was sent, until the next one. */
+  readonly statements: Set<string>;
 }
 
 /** The directory for the log of the path. No node can have this name. */
@@ -133,12 +136,13 @@ export class Recording {
     await this.#readLog();
     this.#state = await database.getState();
     this.#others = (await mocks.effects.take()).writes;
-    for (const { seen, sentMs, endedMs } of this.#all) {
+    for (const { seen, sentMs, endedMs, statements } of this.#all) {
       const onlyReads = this.#all.every(
         (each) => each.sentMs !== sentMs || each.seen.method === 'GET',
       );
       const untilMs = Math.min(endedMs + pathTuning.trailingMs, this.#findNextMs(sentMs));
       seen.writes = seen.method !== 'GET' || onlyReads ? this.#listEffects(sentMs, untilMs) : [];
+      seen.words = listWords(statements);
       seen.exclusions = this.#exclusions;
     }
   }
@@ -191,12 +195,13 @@ export class Recording {
   }
 
   #onMessage(message: Message): null {
-    const { role, name, isRead } = message;
+    const { role, name, isRead, sql } = message;
     const last = this.#all.at(-1);
+    if (role !== 'request' || sql === undefined || this.#service.traffic.isRoutine(message))
+      return null;
+    last?.statements.add(sql);
     // Drivers query the catalog for each new connection, and ORMs when they first use a table.
-    const isQuery = role === 'request' && isRead && /^SELECT (?!pg_)/.test(name);
-    if (isQuery && last?.seen.outcome === null && !this.#service.traffic.isRoutine(message))
-      last.reads.add(name);
+    if (isRead && /^SELECT (?!pg_)/.test(name) && last?.seen.outcome === null) last.reads.add(name);
     return null;
   }
 
@@ -280,6 +285,7 @@ export class Recording {
         '\0',
       );
     const sorted = batch.toSorted((a, b) => keyOf(a).localeCompare(keyOf(b)));
+    const statements = new Set<string>();
     return sorted.map((held) => {
       const { request } = held;
       const described = describeRequest(request, '');
@@ -291,6 +297,7 @@ export class Recording {
         sentMs,
         endedMs: sentMs,
         reads: new Set(),
+        statements,
       };
       this.#all.push(recorded);
       return [held, recorded];

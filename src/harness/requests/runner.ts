@@ -106,6 +106,13 @@ class LiveTargetRunner extends TargetRunner {
   }
 
   override async onPrepared(references: References, skipped: string | null): Promise<void> {
+    const { requests, arrangement } = references.target;
+    // A moved request may be refused by right, so only its usual place shows whether its session has ended.
+    for (const { id, name } of arrangement.moved === undefined ? [] : requests)
+      await references.runTrial({
+        experiment: { kind: 'serial', name, at: id, order: [id], gapMs: 0 },
+        faults: [],
+      });
     this.#firstTime = await findFirstTime(references);
     const { table } = this.#firstTime ?? {};
     if (skipped !== null && table) this.onFailure(`it no longer writes to ${table}`);

@@ -4,8 +4,7 @@
 import type { Write } from '../effects/changes.ts';
 import type { Message } from '../protocols/message.ts';
 import type { Limitation } from '../requests/runs/observations.ts';
-
-const token = /--.*|\/\*[\s\S]*?\*\/|'[^']*'|"([^"]*)"|([\p{L}_][\p{L}\d_$]*)/gu;
+import { isNamed, listWords } from './named-tables.ts';
 
 export class RowSecurity {
   readonly #ofSuperuser = new Set<string>();
@@ -25,13 +24,9 @@ export class RowSecurity {
   listLimitations(tables: readonly string[], writes: readonly Write[]): readonly Limitation[] {
     if (tables.length === 0 || this.#ofSuperuser.size === 0) return [];
     const written = new Set(this.#hasOtherRole ? [] : writes.map(({ table }) => table));
-    const names = new Set(
-      [...this.#ofSuperuser].flatMap((sql) =>
-        Array.from(sql.matchAll(token), ([, quoted, plain]) => quoted ?? plain?.toLowerCase()),
-      ),
-    );
+    const words = listWords(this.#ofSuperuser);
     return tables
-      .filter((table) => written.has(table) || names.has(table.split('.').at(-1)))
+      .filter((table) => written.has(table) || isNamed(table, words))
       .map((detail) => ({ kind: 'row-security', detail }));
   }
 }

@@ -164,6 +164,15 @@ export class WriteLog {
     ]);
   }
 
+  /** The names of those that the service or its extensions have defined. */
+  listViewsAndFunctions(): readonly string[] {
+    return [...this.#databases.values()]
+      .flatMap(({ catalog }) => [...catalog.objects.keys()])
+      .flatMap(
+        (object) => /^(?:view|function) ([^(]+)/.exec(object)?.[1]?.replaceAll('"', '') ?? [],
+      );
+  }
+
   /** The tables with row-level security. */
   listSecuredTables(): readonly string[] {
     const tables = [...this.#databases.values()].flatMap(({ catalog }) => [

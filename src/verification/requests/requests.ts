@@ -29,6 +29,7 @@ import { matchesPattern } from '../effects/words.ts';
 import { References, type TrialResult } from './checks/references.ts';
 import { checkRun } from './checks/shared.ts';
 import { listFaults, listRaces, type Rounds, selectCalls } from './plans/experiments.ts';
+import { Neighbors } from './plans/neighbors.ts';
 import { formatOutcome, type SearchSettings, type Survey, surveyPath } from './plans/survey.ts';
 import { Arranger, listTargets, type Target } from './plans/targets.ts';
 import type { Trial, TrialPlan } from './plans/trial.ts';
@@ -136,17 +137,18 @@ export class RequestSearch {
     const survey = await surveyPath(this.#runner, this.#settings);
     if ('kind' in survey) return void this.causes.push(...groupByCause([survey]));
     const isOver = () => saved !== undefined && this.#tests.some((test) => this.#hasFailed(test));
-    for await (const target of this.#findTargets(survey, saved?.experiment))
-      if (!isOver()) await this.#begin(survey, target, saved);
-    while (!isOver() && this.#tests.some(({ rounds }) => rounds.length > 0))
-      for (const test of this.#tests)
-        if (!isOver()) await this.#runTrials(test, test.rounds.shift() ?? []);
+    const testAll = async (targets: AsyncIterable<Target>) => {
+      for await (const target of targets) if (!isOver()) await this.#begin(survey, target, saved);
+      while (!isOver() && this.#tests.some(({ rounds }) => rounds.length > 0))
+        for (const test of this.#tests)
+          if (!isOver()) await this.#runTrials(test, test.rounds.shift() ?? []);
+    };
+    await testAll(this.#findTargets(survey, saved?.experiment));
+    await testAll(this.#findNeighbors(survey, saved?.experiment));
     for (const test of [...this.#tests]) await this.#runLastRound(test);
     for (const test of this.#tests)
       for (const verdict of checkMissedFaults(test)) this.#add(test, verdict);
     await this.conclude();
-    if (this.rows.some(({ races }) => races > 0))
-      this.#exclusions.add([{ name: 'different requests that both succeed', reason: 'in-turn' }]);
     // A replay tests only one request, so it cannot tell that the findings of others are gone.
     for (const [id, count] of this.#accepted) if (saved && count === 0) this.#accepted.delete(id);
     // These are compared as mails, which a run cannot know if none gets through.
@@ -204,6 +206,20 @@ export class RequestSearch {
     if (saved?.name.includes(' + ') === false) return;
     const arranged = new Arranger(survey).arrange(() => this.#hasTime());
     for await (const target of arranged) if (isWanted(target)) yield target;
+  }
+
+  async *#findNeighbors(survey: Survey, saved: Trial | undefined): AsyncGenerator<Target> {
+    if (saved !== undefined && (saved.moved === undefined || this.#tests.length > 0)) return;
+    const cannotRace = ({ runner, row, canRace }: Test) =>
+      (row.skipped !== null && row.skipped !== this.#outOfTime) || !canRace
+        ? runner.references.target.requests
+        : [];
+    const others = this.#tests
+      .filter(({ row }) => !row.request.includes(' + '))
+      .flatMap(cannotRace);
+    const neighbors = new Neighbors(survey, others, this.#exclusions);
+    for await (const target of neighbors.arrange(() => this.#hasTime()))
+      if (saved === undefined || hasNameOf(target, saved)) yield target;
   }
 
   /** Runs the most promising experiments of a target, so that a budget cuts only those that find less. */

@@ -23,8 +23,10 @@ export const pathTuning = {
 export const experimentTuning = {
   /** Four requests have 64 serial orders, if any of them may be left out. */
   raceSizeMax: 4,
-  /** The number of earlier successes before which a refused request is tried, until it succeeds. */
+  /** The number of earlier requests with which a request is tried, until one of them can race with it. */
   rivalsMax: 3,
+  /** As many pairs of neighbors race as the path has requests that write, or this many if that is more. */
+  neighborsMin: 6,
   /** A request of a race is held at least this long, so that the others end before it goes on. */
   raceHoldMsMin: 700,
   /** The longest hold, as a share of `timeMs`. */

@@ -269,7 +269,8 @@ function withOneWorker(server) {
   );
 }
 
-const routes = { ...races, ...refusals, ...faults };
+const neighbors = require('./neighbors.cjs')({ sql, transaction });
+const routes = { ...races, ...refusals, ...faults, ...neighbors };
 const server = http.createServer(async (request, response) => {
   const { pathname, searchParams } = new URL(request.url, 'http://api');
   const route = routes[pathname.slice(1)] ?? (async () => 404);

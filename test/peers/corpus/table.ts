@@ -1,6 +1,8 @@
 // The corpus of `requests`: small bugs, each with a corrected twin in service.cjs. The simulator and real
 // processes must both report each bug, and must pass each twin.
 
+import { neighbors } from './neighbors.ts';
+
 export interface Entry {
   readonly bug: string;
   /** The bug must have this id among its failures or warnings. */
@@ -19,6 +21,7 @@ export interface Entry {
 }
 
 export const table: readonly Entry[] = [
+  ...neighbors,
   { bug: 'a lost update', id: 'POST /withdraw: race: accounts.credits' },
   {
     bug: 'a lost update of a column that a GET also changes',

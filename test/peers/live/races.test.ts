@@ -3,6 +3,7 @@
 import { dirname } from 'node:path';
 import { describe, expect, it } from 'vitest';
 import { service } from '../corpus/corpus.ts';
+import { neighborTables } from '../corpus/neighbors.ts';
 import { posts, search } from './shop.ts';
 
 const setup = `psql -q -f ${dirname(service)}/schema.sql`;
@@ -10,6 +11,19 @@ const searchRoute = (route: string, env = {}) =>
   search(posts(route), { setup, command: ['node', service], env });
 
 describe.concurrent('a race', { timeout: 900_000 }, () => {
+  it('is found between neighbors after a restart has ended the session of one', async () => {
+    const session = `$(curl -fsS "$URL/open-session" | tr -d '"')`;
+    const { ids } = await search(posts('withdraw', 'top-up', `set-own-name?session=${session}`), {
+      setup: `${setup} -c "${neighborTables}"`,
+      command: ['node', service],
+    });
+    // The confirmation of the first failure restarts the service.
+    expect(ids).toEqual([
+      'POST /withdraw: race: accounts.credits',
+      'POST /set-own-name + POST /top-up: race: users.balance',
+    ]);
+  });
+
   it('is found within one statement', async () => {
     const { failures } = await searchRoute('invoices');
     expect(failures).toMatchObject([
@@ -25,7 +39,7 @@ describe.concurrent('a race', { timeout: 900_000 }, () => {
     const result = await searchRoute('lookup', { PGOPTIONS: `-c synchronous_commit=${setting}` });
     expect(result).toMatchObject({ verdict: 'valid', requests: [{ races }] });
     expect(result.excluded.filter((text: string) => text.includes('race'))).toEqual(
-      [/different requests that both succeed/, ...named].map((each) => expect.stringMatching(each)),
+      named.map((each) => expect.stringMatching(each)),
     );
   });
 

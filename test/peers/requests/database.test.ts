@@ -70,7 +70,6 @@ it('the effects that the log lacks are named', async () => {
       'the materialized view stock',
       'the positions of sequences',
       expect.stringContaining('work that begins'),
-      'different requests that both succeed',
     ],
   ]);
 });

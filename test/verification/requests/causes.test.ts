@@ -95,6 +95,13 @@ describe('an id', () => {
     expect(others.filter((text) => accepts(id, finding(text)))).toEqual([]);
   });
 
+  it('accepts what its request does beside a neighbor too, but not a race with it', () => {
+    const own = 'POST /a: open-transaction, race, two-winners';
+    const kinds = ['open-transaction', 'race', 'two-winners'];
+    const accepted = kinds.filter((kind) => accepts(own, finding(`POST /a + POST /b | ${kind}`)));
+    expect(accepted).toEqual(['open-transaction']);
+  });
+
   it('has an error without its generated values', () => {
     const crash = (detail: string) => finding('POST /a | error', detail);
     const [{ id } = { id: '' }] = groupByCause([crash('api: no order 5f3a, at db.js:17')]);

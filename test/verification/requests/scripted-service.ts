@@ -117,6 +117,7 @@ function toRequest(method: string, batch: number, writes: readonly Write[]): Pat
     batch,
     outcome: toOutcome(200),
     writes: at(0, writes),
+    words: [],
     exclusions: method === 'GET' ? [{ name: 'files', reason: 'elsewhere' }] : [],
   };
 }
@@ -170,7 +171,13 @@ function run(script: Script, { experiment, faults }: Plan): PathRun {
   const trial = typeof experiment === 'object' && script.isRepeatable !== false ? experiment : null;
   const others = trial?.kind === 'fault' && trial.times === 1 ? script.afterFault : {};
   const catalog = tables.map((table) => ({ table, columns: ['balance'] }));
-  const idle = { shapes: [], catalog, mailServers: ['mail'], outsidePlaces: [] };
+  const idle = {
+    shapes: [],
+    catalog,
+    viewsAndFunctions: [],
+    mailServers: ['mail'],
+    outsidePlaces: [],
+  };
   return {
     requests: [toRequest('POST', 0, writes), toRequest('GET', 1, script.read ?? [])],
     trial: trial && {

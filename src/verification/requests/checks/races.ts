@@ -36,12 +36,38 @@ export async function checkRace(references: References, result: TrialResult): Pr
       ? checkData(references, result, controls, () => 'overtaken')
       : checkFailedAttempt(references, result);
   const options = (await repeatsValue(references, result, controls)) && withDistinct;
-  const ofData = await checkData(references, { ...result, ...options }, controls, () => 'race');
+  const fitting = await selectBySuccesses(references, result, controls);
+  const ofData = await checkData(references, { ...result, ...options }, fitting, () => 'race');
   // An accepted difference must not hide two winners.
   const verdicts = [...ofData, ...(await checkWinners(references, result, controls, usual))];
   return verdicts.some(isFinding)
     ? verdicts
     : [...verdicts, ...(await checkStatuses(references, result))];
+}
+
+/**
+ * A cancellation may miss a payment that succeeds at that time, and refund nothing. The data is then that of
+ * the order in which the payment is refused. So a control counts only if the same requests succeed in it.
+ */
+async function selectBySuccesses(
+  references: References,
+  result: TrialResult,
+  controls: readonly Serial[],
+): Promise<readonly Serial[]> {
+  const listSuccesses = ({ plan, attempts }: TrialResult) =>
+    plan.experiment.order.filter((_, at) => attempts[at]?.isSuccess);
+  const fits = async (control: Serial) => {
+    const run = await references.run(control);
+    const theirs = listSuccesses(run);
+    return run.writes === null || listSuccesses(result).every((id) => theirs.includes(id));
+  };
+  // Four requests have many orders, so these run only if the closest does not fit.
+  const closest = await references.match(effectOf(result), controls);
+  if (closest === null || (await fits(closest.serial))) return controls;
+  const fitting: Serial[] = [];
+  for (const control of controls) if (await fits(control)) fitting.push(control);
+  // If none fits, the race has two winners.
+  return fitting.length > 0 ? fitting : controls;
 }
 
 /**

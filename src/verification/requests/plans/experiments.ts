@@ -2,8 +2,9 @@
 
 import { groupBy } from '../../../foundation/arrays.ts';
 import type { CallFault } from '../../faults/planned-fault.ts';
+import { isNamed, listWords } from '../../postgres/named-tables.ts';
 import type { References, TrialResult } from '../checks/references.ts';
-import type { Call, Place } from '../runs/observations.ts';
+import type { Call, PathRequest, Place } from '../runs/observations.ts';
 import { experimentTuning } from '../tuning.ts';
 import type { TrialPlan } from './trial.ts';
 
@@ -69,6 +70,7 @@ export async function listRaces(references: References): Promise<Rounds> {
     const outsideAt = writes.findIndex(({ kinds }) => kinds.includes('http-error'));
     const overtaken =
       hasWebhooks && requests.length === 1 && outsideAt >= 0 ? writes.slice(outsideAt + 1) : [];
+    const others = requests.filter((each) => each.id !== id);
     return {
       promising: [
         ...(requests.length === 1 ? listWritesAfterJob(calls) : []).map((call) =>
@@ -80,6 +82,7 @@ export async function listRaces(references: References): Promise<Rounds> {
       others: [
         ...writes.slice(1, -1).map((call) => hold(call, order, holdMs)),
         ...autocommits.slice(1, -1).map(holdCommit),
+        ...listLaterReads(calls, others).map((call) => hold(call, order, holdMs)),
         ...overtaken.map((call) => hold(call, [id], overtakeMs)),
       ],
     };
@@ -204,6 +207,19 @@ function listWritesAfterJob(calls: readonly Call[]): readonly Call[] {
   const at = writes.findIndex(mayEnqueue);
   if (at < 0 || calls.every(({ phase }) => phase === 'request')) return [];
   return firstAndLast(writes.slice(at).filter((call) => !mayEnqueue(call)));
+}
+
+/**
+ * A checkout may read the cart's total, and then its items, before it writes anything. Only a hold between
+ * the two reads lets another request change both.
+ */
+function listLaterReads(calls: readonly Call[], others: readonly PathRequest[]): readonly Call[] {
+  const tables = others.flatMap(({ writes }) => writes.map(({ table }) => table));
+  const reads = calls.filter(({ phase, isWrite, name, shape }) => {
+    const words = listWords([name, shape]);
+    return phase === 'request' && !isWrite && tables.some((table) => isNamed(table, words));
+  });
+  return firstAndLast(reads.slice(1));
 }
 
 function firstAndLast(calls: readonly Call[]): readonly Call[] {

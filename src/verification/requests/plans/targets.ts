@@ -3,6 +3,7 @@
 //   requests                                         how they come to run at once
 //   those that the path sends at once                as they are
 //   a refused one, and the success before it         one of them is moved to the time of the other
+//   neighbors (neighbors.ts)                         the same
 //   the webhooks that follow a request               the first is held until the others have arrived
 
 import { groupBy } from '../../../foundation/arrays.ts';
@@ -111,7 +112,7 @@ export class Arranger {
   }
 }
 
-function createTarget(requests: readonly PathRequest[], arrangement?: Arrangement): Target {
+export function createTarget(requests: readonly PathRequest[], arrangement?: Arrangement): Target {
   const names = requests.slice(0, experimentTuning.raceSizeMax).map(({ name }) => name);
   return {
     name: names.join(' + '),
@@ -174,7 +175,7 @@ function isGet({ method }: PathRequest): boolean {
   return method === 'GET';
 }
 
-function mayDisturb({ options }: Survey, request: PathRequest): boolean {
+export function mayDisturb({ options }: Survey, request: PathRequest): boolean {
   return request.id !== '' && !matchesAny(options.except, request);
 }
 

@@ -39,6 +39,7 @@ const families: readonly (readonly Kind[])[] = [
   ['race', 'two-winners'],
   ['lost-job', 'failed-job'],
 ];
+const raceKinds: readonly Kind[] = ['race', 'two-winners', 'race-error'];
 /** The same damage, but the client is not told. Who accepts that, accepts the milder kind too. */
 const unreported: Partial<Record<Kind, Kind>> = { 'half-done': 'lost', leftover: 'wrong' };
 
@@ -64,8 +65,10 @@ export function accepts(id: string, finding: Finding): boolean {
   if (searchKinds.includes(finding.kind)) return id === identify([finding]);
   const [requests = '', kinds = '', ...places] = id.split(': ');
   const lists = (list: string, item?: string) => `, ${list}, `.includes(`, ${item}, `);
+  // What a request does by itself, such as using another server, it also does in a race with its neighbor.
+  const members = raceKinds.includes(finding.kind) ? [] : requestOf(finding).split(' + ');
   return (
-    lists(requests, requestOf(finding)) &&
+    [requestOf(finding), ...members].some((name) => lists(requests, name)) &&
     (lists(kinds, finding.kind) || lists(kinds, unreported[finding.kind])) &&
     placesOf(finding).every((place) => lists(places.join(': '), place))
   );

@@ -42,6 +42,7 @@ export function describeRequest(request: Request, id: string): PathRequest {
     batch: -1,
     outcome: null,
     writes: [],
+    words: [],
     exclusions: [],
   };
 }

@@ -50,6 +50,8 @@ export interface PathRequest {
   outcome: Outcome | null;
   /** In a survey: what its batch has written. Except for a GET, only the first write of each kind. */
   writes: readonly TimedWrite[];
+  /** In a survey: the words in the SQL of its batch, which show the tables that it reads. */
+  words: readonly string[];
   /** In a survey: what else its batch has done. */
   exclusions: readonly Exclusion[];
 }
@@ -167,6 +169,7 @@ export interface IdleObservations {
   /** The shapes of the calls. */
   readonly shapes: readonly string[];
   readonly catalog: readonly CatalogTable[];
+  readonly viewsAndFunctions: readonly string[];
   readonly mailServers: readonly string[];
   /** The paths and columns of the outside hosts, as `requests.ignore` names them. */
   readonly outsidePlaces: readonly string[];

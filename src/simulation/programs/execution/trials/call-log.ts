@@ -16,6 +16,8 @@ export class CallLog extends CallList implements Chooser {
   readonly otherEffects = new Set<string>();
   /** The programs that have connected to PostgreSQL. */
   readonly databaseClients = new Set<string>();
+  /** The SQL that the programs have sent. */
+  readonly statements = new Set<string>();
   readonly rowSecurity = new RowSecurity();
   readonly #settings: ProgramSettings;
   /** The hold of a commit, until it begins. Its trigger names the statement, which is sent earlier. */
@@ -49,6 +51,7 @@ export class CallLog extends CallList implements Chooser {
     if (this.phase === null || site.kind !== 'send' || site.caller === 'test') return [];
     const { caller, message } = site;
     if (this.#settings.hosts.has(caller)) return [];
+    if (message.sql !== undefined) this.statements.add(message.sql);
     // The next attempt goes to another instance.
     const point = name.replaceAll(/[^ :]+(?=:|$)/g, (host) => programOf(host, this.#settings));
     const text = (message.sql ?? message.route ?? message.text).slice(0, limits.shapeLengthMax);

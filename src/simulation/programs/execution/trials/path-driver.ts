@@ -4,6 +4,7 @@
 import { groupBy } from '../../../../foundation/arrays.ts';
 import { timeOf } from '../../../../foundation/units.ts';
 import { netChanges, subjectOf } from '../../../../verification/effects/changes.ts';
+import { listWords } from '../../../../verification/postgres/named-tables.ts';
 import type { RequestHead } from '../../../../verification/protocols/http.ts';
 import type { Trial } from '../../../../verification/requests/plans/trial.ts';
 import {
@@ -262,9 +263,12 @@ export class PathDriver {
     const { writes, exclusions } = await readEffects(this.#context, String(batch[0]?.name));
     const kinds = groupBy(writes, (write) => netChanges([write]).map(subjectOf).join());
     const examples = Array.from(kinds.values(), ([first]) => first as TimedWrite);
+    const words = listWords(callLog.statements);
+    callLog.statements.clear();
     const onlyReads = batch.every(({ method }) => method === 'GET');
     for (const seen of batch) {
       seen.writes = seen.method !== 'GET' ? examples : onlyReads ? writes : [];
+      seen.words = words;
       seen.exclusions = exclusions;
     }
   }
@@ -288,6 +292,7 @@ export class PathDriver {
       mailServers: [...(run.outsideEffects?.mailServers ?? [])],
       outsidePlaces: [...(run.outsideEffects?.places ?? [])],
       catalog: writeLog.listTables(true),
+      viewsAndFunctions: writeLog.listViewsAndFunctions(),
     };
   }
 }
