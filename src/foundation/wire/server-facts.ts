@@ -25,7 +25,7 @@ export interface ServerFacts {
   readonly recipes?: readonly Recipe[] | undefined;
   /** True if the launcher follows the writes of all nodes, so that their power can be cut. */
   readonly hasPowerCuts?: boolean | undefined;
-  /** If set, the launcher lets the setup and the applications connect only to these, and to the cluster. */
+  /** If set, the launcher lets the setup and all nodes connect only to these, and to the cluster. */
   readonly allowed?: readonly string[] | undefined;
   /** The value of `{password}`. A new cluster gets a random one, unless it is empty to let everybody in. */
   readonly password?: string | undefined;

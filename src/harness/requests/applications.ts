@@ -73,7 +73,9 @@ export class Applications extends Programs {
 
   /** The addresses to which the setup or an application has tried to connect in vain. */
   async listRefusals(): Promise<readonly string[]> {
-    const logs = [setupName, ...this.nodes].map((node) => nodePaths(this.cluster.paths, node).log);
+    const logs = [setupName, ...this.cluster.nodes].map(
+      (node) => nodePaths(this.cluster.paths, node).log,
+    );
     const addresses = new Set<string>();
     for (const log of logs.filter((each) => existsSync(each)))
       for await (const line of createInterface({ input: createReadStream(log) })) {

@@ -1,4 +1,4 @@
-// Follows the connections that the applications open, as the launcher logs them. They show that a worker has
+// Follows the connections that the nodes open, as the launcher logs them. They show that a worker has
 // started, and that a request uses a server which dsys does not control.
 
 import { existsSync } from 'node:fs';
@@ -8,7 +8,6 @@ import { nodesByPid } from '../../cluster/processes/node-process.ts';
 import { readFrom } from '../../foundation/atomic-files.ts';
 import { matchesPattern } from '../../verification/effects/words.ts';
 import type { Limitation } from '../../verification/requests/runs/observations.ts';
-import { applicationNodes } from '../servers/application.ts';
 import { serversOf } from '../servers/endpoints.ts';
 import { connectionLog } from '../servers/launcher/launcher.ts';
 import { type AllowedServers, nameServices } from './servers.ts';
@@ -65,7 +64,7 @@ export class Connections {
   }
 
   #read(): void {
-    for (const node of applicationNodes(serversOf(this.#cluster))) {
+    for (const node of this.#cluster.nodes) {
       const lines = this.#readNewLines(connectionLog(this.#cluster, node));
       for (const [, outcome, inode = '', address = ''] of lines.matchAll(/^(\w+) (\d+) (.+)$/gm)) {
         const matches = (pattern: string) => matchesPattern(pattern, address);

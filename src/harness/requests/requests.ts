@@ -82,7 +82,14 @@ export async function searchLive<Report>(
   { name, basePort, limit, progress, warn, timeMs = liveTuning.responseMs }: SearchOptions,
   report: (result: LiveResult) => Promise<Report>,
 ): Promise<Report> {
-  const { command, allow, bails = false, durationMs = null, ...others } = path;
+  const {
+    command,
+    allow,
+    allowsRealCalls = false,
+    bails = false,
+    durationMs = null,
+    ...others
+  } = path;
   const { settleMs = liveTuning.settleMs } = others;
   const options = parseRequests({ ...others, settleMs }, ofCommand);
   const selected = await selectServers(given);
@@ -114,11 +121,8 @@ export async function searchLive<Report>(
       if (limit.signal.aborted && search.causes.length === 0)
         throw interruptionOf(search, runs.count);
       search.exclude(await listExclusions(service, allow, isConfined));
-      const all = [search.causes, search.doubts, search.warnings];
-      const [failures = [], doubts = [], warnings = []] = all.map((causes) =>
-        causes.map((cause) => explain(cause, runs.steps.get(cause.example.plan), service)),
-      );
-      return await report({ search, runs: runs.count, failures, doubts, warnings, cluster });
+      const findings = explainAll(search, runs, service);
+      return await report({ search, runs: runs.count, ...findings, cluster });
     } catch (error) {
       throw withKeptLogs(cluster, await withRefusals(error, service));
     } finally {
@@ -126,7 +130,7 @@ export async function searchLive<Report>(
     }
   };
   try {
-    const obstacle = await probeLauncher(scratch.path);
+    const obstacle = await probeLauncher(scratch.path, allowsRealCalls);
     checkVariables(selected, allow, obstacle === null).forEach(warn);
     if (obstacle !== null)
       warn(
@@ -152,6 +156,16 @@ async function runSearch(create: () => RequestSearch, signal: AbortSignal): Prom
     await search.conclude();
   }
   return search;
+}
+
+function explainAll(search: RequestSearch, { steps }: LiveRuns, service: LiveService) {
+  const list = (causes: RequestSearch['causes']) =>
+    causes.map((cause) => explain(cause, steps.get(cause.example.plan), service));
+  return {
+    failures: list(search.causes),
+    doubts: list(search.doubts),
+    warnings: list(search.warnings),
+  };
 }
 
 function interruptionOf({ warnings }: RequestSearch, runs: number): DsysError {

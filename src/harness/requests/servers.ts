@@ -7,7 +7,7 @@ import { join } from 'node:path';
 import { listens, parseUpstream } from '../../cluster/services/layout.ts';
 import { fill } from '../../cluster/services/placeholders.ts';
 import { DsysError, usageError } from '../../foundation/errors.ts';
-import type { ServerFacts, Service } from '../../foundation/wire/server-facts.ts';
+import type { ServerFacts, Service, Texts } from '../../foundation/wire/server-facts.ts';
 import { readRecipe } from '../servers/config-file.ts';
 import { buildLauncher } from '../servers/launcher/installation.ts';
 import { findOtherDatabases } from '../servers/other-databases.ts';
@@ -67,10 +67,19 @@ export async function selectServers(given: ServerFacts): Promise<ServerFacts> {
   return {
     ...given,
     services,
+    env: { ...given.env, ...bypassProxy(given.env) },
     recipes: [],
     adapter: undefined,
     directory: given.recipes ? given.directory : process.cwd(),
   };
+}
+
+/** With `http_proxy` in the shell, an application would send the calls for its mocks to that proxy. */
+function bypassProxy({ no_proxy, NO_PROXY }: Texts): Texts {
+  const given = no_proxy || NO_PROXY;
+  // An asterisk stands for all hosts only if it is the whole list.
+  const hosts = given === '*' ? given : [given || [], '127.0.0.1', 'localhost'].flat().join();
+  return { no_proxy: hosts, NO_PROXY: hosts };
 }
 
 /** Throws for a server whose state dsys can neither restore nor reset by a restart. */
@@ -132,14 +141,21 @@ export async function resolveAllowed(allowed: readonly string[]): Promise<Allowe
   return new Map(allowed.flatMap((text, at) => (all[at] ?? []).map((address) => [address, text])));
 }
 
-/** Returns why connections cannot be refused on this machine, or null if they can. */
-export async function probeLauncher(directory: string): Promise<string | null> {
+/** Returns null if connections can be refused on this machine. If not, the user must allow real calls. */
+export async function probeLauncher(
+  directory: string,
+  allowsRealCalls: boolean,
+): Promise<string | null> {
   try {
     await buildLauncher(join(directory, 'launcher'), { redirects: true }, 'refused connections');
     return null;
   } catch (error) {
-    if (error instanceof DsysError && error.code === 'unsupported') return error.message;
-    throw error;
+    if (!(error instanceof DsysError && error.code === 'unsupported')) throw error;
+    if (allowsRealCalls) return error.message;
+    throw refusal(
+      `the search would repeat the application's outside calls many times: ${error.message}`,
+      `${error.hint};\nif those calls may be real, pass --allow-real-calls`,
+    );
   }
 }
 

@@ -7,13 +7,23 @@ import { readCommand } from './command-line.ts';
 
 const listKeys = ['accept', 'ignore', 'atLeastOnce', 'except', 'idempotent', 'allow'] as const;
 /** A test checks that this list matches the JSON Schema. */
-export const pathKeys = ['command', ...listKeys, 'failOnWarnings', 'bail', 'settle', 'duration'];
+export const pathKeys = [
+  'command',
+  ...listKeys,
+  'allowRealCalls',
+  'failOnWarnings',
+  'bail',
+  'settle',
+  'duration',
+];
 
 type ListKey = (typeof listKeys)[number];
 type Lists = Readonly<Record<ListKey, readonly string[]>>;
 
 export interface PathConfig extends Lists {
   readonly command: CommandLine;
+  /** If true, the search starts even where dsys cannot refuse connections to other servers. */
+  readonly allowsRealCalls?: boolean;
   readonly failOnWarnings?: boolean;
   readonly bails?: boolean;
   readonly settleMs?: number | undefined;
@@ -28,6 +38,7 @@ export function readPathConfig(found: YamlValue): PathConfig {
   return {
     ...collectLists(readList),
     command: command === null ? [] : readCommand(command),
+    allowsRealCalls: readBoolean(found.maybe('allowRealCalls')) ?? false,
     failOnWarnings: readBoolean(found.maybe('failOnWarnings')) ?? false,
     bails: readBoolean(found.maybe('bail')) ?? false,
     settleMs: found.maybe('settle')?.parsed(parseDuration),

@@ -106,7 +106,7 @@ async function runStep(cluster: Cluster, step: Step, limit: WaitLimit): Promise<
   const record = await spawnServer(
     cluster.paths,
     node,
-    confine(cluster, step.node, launch),
+    confine(cluster, launch),
     async () => undefined,
   );
   const ask = () => !isMonitored(record) || null;

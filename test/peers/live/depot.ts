@@ -43,6 +43,7 @@ export async function searchDepot(path: string, stack: Stack = {}) {
     ...result,
     code,
     failures: listIds(result.failures),
+    doubts: listIds(result.doubts),
     warnings: listIds(result.warnings),
   };
 }

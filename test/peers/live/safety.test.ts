@@ -6,6 +6,7 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
 import { join } from 'node:path';
 import { describe, expect, it, vi } from 'vitest';
+import { searchDepot } from './depot.ts';
 import { office } from './office.ts';
 import { createPlace, listWords, posts, run, schema, search, shop, start } from './shop.ts';
 
@@ -26,13 +27,13 @@ async function listen(path?: string) {
 describe.concurrent('a server that dsys has not started', () => {
   it.each(['port', 'socket'])('is refused at a %s, and named', async (kind) => {
     const outside = await listen(kind === 'port' ? undefined : join(createPlace(), 'socket'));
-    const { excluded, warnings } = await search(posts('pay'), {
+    const { excluded, doubts, code } = await search(posts('pay'), {
       env: { OUTSIDE: outside.address },
     });
     const name = kind === 'port' ? `localhost:${outside.address}` : outside.address;
     expect(excluded).toContain(`connections that dsys has refused: ${name}`);
-    expect(warnings).toMatchObject([{ id: `POST /pay: refused-server: ${name}` }]);
-    expect(outside.connections).toBe(0);
+    expect(doubts).toMatchObject([{ id: `POST /pay: refused-server: ${name}` }]);
+    expect([code, outside.connections]).toEqual([2, 0]);
   });
 
   it('is reached with --allow', async () => {
@@ -47,10 +48,43 @@ describe.concurrent('a server that dsys has not started', () => {
     expect(outside.connections).toBeGreaterThan(0);
   });
 
-  it('is reached without a C compiler, after a warning', async () => {
+  it('keeps a search without a C compiler from starting', async () => {
     const outside = await listen();
     const env = { OUTSIDE: outside.address, CC: '/missing/cc' };
-    const { verdict, stderr } = await search(posts('pay'), { env });
+    const { code, stderr } = await run(posts('pay'), { env });
+    expect(stderr).toContain('--allow-real-calls');
+    expect([code, outside.connections]).toEqual([64, 0]);
+  });
+
+  it('is not reached through a mock', async () => {
+    const outside = await listen();
+    const forward = `http.createServer((_, response) => fetch('http://127.0.0.1:${outside.address}')
+      .catch(String).then(() => response.end())).listen(process.argv[1], '127.0.0.1')`;
+    const services = { payments: { command: ['node', '-e', forward, '{port}'] } };
+    const { doubts } = await searchDepot(posts('pay'), {
+      services,
+      recipes: [],
+      env: { FIXED: '1' },
+    });
+    expect(outside.connections).toBe(0);
+    expect(doubts).toEqual([`POST /pay: refused-server: localhost:${outside.address}`]);
+  });
+
+  it('does not get the calls for this machine if it is in http_proxy', async () => {
+    const outside = await listen();
+    const { stderr } = await run(posts('teams'), {
+      env: { http_proxy: `http://127.0.0.1:${outside.address}` },
+      setup: 'curl -sS "http://127.0.0.1:$PGPORT"',
+      flags: ['--allow', `127.0.0.1:${outside.address}`],
+    });
+    expect(stderr).toContain('the setup step');
+    expect(outside.connections).toBe(0);
+  });
+
+  it('is reached without a C compiler, with --allow-real-calls', async () => {
+    const outside = await listen();
+    const env = { OUTSIDE: outside.address, CC: '/missing/cc' };
+    const { verdict, stderr } = await search(posts('pay'), { env, flags: ['--allow-real-calls'] });
     expect(stderr).toContain("the application's outside calls are real");
     expect([verdict, outside.connections > 0]).toEqual(['valid', true]);
   });
@@ -88,7 +122,7 @@ describe.concurrent('a server that dsys has not started', () => {
     writeFileSync(join(place, '.env'), `${line}\n`);
     const { code, stderr } = await run(posts('teams'), {
       place,
-      flags,
+      flags: [...flags, '--allow-real-calls'],
       env: { CC: '/missing/cc' },
       setup: 'touch ran',
     });

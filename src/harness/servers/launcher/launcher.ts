@@ -17,7 +17,6 @@ import {
   redirectedRoutes,
   routesOf,
 } from '../../../cluster/processes/proxy-process.ts';
-import { serviceOf } from '../../../cluster/services/layout.ts';
 import { serversOf } from '../endpoints.ts';
 import { buildLauncher } from './installation.ts';
 import { followWrites } from './power-cuts.ts';
@@ -53,13 +52,13 @@ export function underLauncher(
     ...redirectionsOf(cluster, node).flatMap(({ from, to }) => ['-r', `${from}:${to}`]),
     ...(serversOf(cluster).hasPowerCuts ? followWrites(cluster, node) : []),
   ];
-  if (serversOf(cluster).allowed && serviceOf(cluster, node)?.isApplication) {
+  if (serversOf(cluster).allowed) {
     const log = connectionLog(cluster, node);
     appendFileSync(log, '', { mode: 0o600 });
     if (launch.user) chownSync(log, launch.user.uid, launch.user.gid);
     options.push('-c', log);
   }
-  return confine(cluster, node, launch, options);
+  return confine(cluster, launch, options);
 }
 
 /** Returns a command whose connections to the node's own ports go to the proxy instead. */
@@ -75,17 +74,15 @@ export function throughProxy(
   return [launcherOf(cluster), ...options, '--', ...command];
 }
 
-/** Keeps an application, or without `node` a step of the setup, from the servers that are not allowed. */
+/** Keeps a server, or a step of its setup, from the servers that are not allowed. */
 export function confine(
   cluster: Cluster,
-  node: string | undefined,
   launch: LaunchOptions,
   others: readonly string[] = [],
 ): LaunchOptions {
   const { allowed } = serversOf(cluster);
-  const isConfined = allowed && (node === undefined || serviceOf(cluster, node)?.isApplication);
-  const ports = isConfined ? routesOf(cluster).flatMap(({ port, target }) => [port, target]) : [];
-  const addresses = isConfined
+  const ports = allowed ? routesOf(cluster).flatMap(({ port, target }) => [port, target]) : [];
+  const addresses = allowed
     ? [...new Set(ports.map((port) => `localhost:${port}`)), ...allowed]
     : [];
   const options = [...others, ...addresses.flatMap((address) => ['-a', address])];

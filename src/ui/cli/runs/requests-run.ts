@@ -46,15 +46,16 @@ export const requestsFlags = {
   except: listFlag("'POST /PATH'", 'a request that is not disturbed'),
   idempotent: listFlag("'POST /PATH'", 'a request that must take effect only once'),
   allow: listFlag('HOST:PORT', 'a real server to which the application may connect'),
+  'allow-real-calls': Flags.boolean({
+    description: 'start even where dsys cannot refuse the calls to other servers',
+  }),
 };
 
 type Optional<Values> = { readonly [Name in keyof Values]: Values[Name] | undefined };
+type Switch = 'fail-on-warnings' | 'bail' | 'allow-real-calls';
 type RequestsFlags = Optional<
-  Record<
-    Exclude<keyof typeof requestsFlags, 'requests' | 'fail-on-warnings' | 'bail'>,
-    readonly string[]
-  > &
-    Record<'fail-on-warnings' | 'bail', boolean> &
+  Record<Exclude<keyof typeof requestsFlags, 'requests' | Switch>, readonly string[]> &
+    Record<Switch, boolean> &
     Record<'requests' | 'name', string> &
     Record<'settle' | 'duration' | 'timeout' | 'base-port', number>
 >;
@@ -73,6 +74,7 @@ export function mergePath(
   return {
     ...collectLists((key) => [...(file?.[key] ?? []), ...(given[key] ?? [])]),
     command,
+    allowsRealCalls: flags['allow-real-calls'] === true || file?.allowsRealCalls === true,
     failOnWarnings: flags['fail-on-warnings'] === true || file?.failOnWarnings === true,
     bails: flags.bail === true || file?.bails === true,
     settleMs: flags.settle ?? file?.settleMs,
