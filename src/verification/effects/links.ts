@@ -21,6 +21,8 @@ export interface Link {
   readonly target: string;
   /** How many different values of the column occur in the target. */
   readonly count: number;
+  /** How many of its cells have such a value. Two rows that refer to one account count twice. */
+  readonly cells: number;
 }
 
 const word = /[\w-]+/g;
@@ -40,12 +42,13 @@ export function countLinks(values: readonly GeneratedValue[]): ReadonlyMap<strin
   const links = new Map<string, Link>();
   for (const [place, ofPlace] of groupBy(sources, placeOf)) {
     const { table, column } = ofPlace[0] as GeneratedValue;
-    const distinct = new Set(ofPlace.map(({ value }) => trim(value)));
-    for (const target of [...distinct].flatMap((value) => [...(targets.get(value) ?? [])])) {
-      const key = `${place} ${target}`;
-      const count = (links.get(key)?.count ?? 0) + 1;
-      if (target !== place) links.set(key, { table, column, target, count });
-    }
+    for (const [value, { length }] of groupBy(ofPlace, (each) => trim(each.value)))
+      for (const target of targets.get(value) ?? []) {
+        const key = `${place} ${target}`;
+        const { count = 0, cells = 0 } = links.get(key) ?? {};
+        if (target !== place)
+          links.set(key, { table, column, target, count: count + 1, cells: cells + length });
+      }
   }
   return links;
 }

@@ -38,6 +38,8 @@ export interface ReferenceRuns {
   readonly tables: readonly [plain: readonly string[], ...variants: (readonly string[])[]];
   /** Columns that are generated even if they are equal in the variants, as `table.column`. */
   readonly generated: readonly string[];
+  /** The primary keys of the plain run's rows. Such a value is an id, even if it is made from the time. */
+  readonly ids: readonly string[];
   /** How much later than in the plain run something can happen in a variant. */
   readonly spanMs: number;
   /** Changes that happen although the request has no effect. */
@@ -96,6 +98,7 @@ export class Reference {
   readonly #volatile = new Map<string, WordMask>();
   readonly #times = new Set<string>();
   readonly #generated: ReadonlySet<string>;
+  readonly #ids: ReadonlySet<string>;
   readonly #spanMs: number;
   readonly #maskName: (table: string) => string;
   /** Values that are compared even in a volatile column. */
@@ -110,6 +113,7 @@ export class Reference {
     this.#atLeastOnce = runs.atLeastOnce;
     this.#ignored = new Set(runs.ignore);
     this.#generated = new Set(runs.generated);
+    this.#ids = new Set(runs.ids);
     this.#spanMs = runs.spanMs;
     this.#maskName = createNameMask(tables, tablesOfVariants);
     const effect = this.#rename(runs.effect);
@@ -132,9 +136,12 @@ export class Reference {
     const generated = this.#listGenerated(this.#expected);
     const ofVariants = variants.map((variant) => this.#listGenerated(this.#select(variant)));
     const links = ofVariants.map((each) => this.#countLinks(each));
-    this.#links = [...this.#countLinks(generated)].filter(([key, { count }]) =>
-      links.every((each) => each.get(key)?.count === count),
-    );
+    this.#links = [...this.#countLinks(generated)]
+      .filter(([key, { count }]) => links.every((each) => each.get(key)?.count === count))
+      .map(([key, link]) => {
+        const cells = Math.min(link.cells, ...links.map((each) => each.get(key)?.cells ?? 0));
+        return [key, { ...link, cells }];
+      });
     this.#relations = this.#learnRelations(generated, ofVariants);
     for (const place of runs.ignore) this.masks.set(place, 'ignored');
   }
@@ -184,7 +191,10 @@ export class Reference {
   /** Describes the first broken link as a row that differs. */
   #compareLinks(changes: readonly MaskedChange[]): (readonly [MaskedChange, MaskedChange])[] {
     const links = this.#countLinks(this.#listGenerated(changes));
-    const broken = this.#links.find(([key, { count }]) => (links.get(key)?.count ?? 0) < count);
+    const broken = this.#links.find(([key, usual]) => {
+      const { count = 0, cells = 0 } = links.get(key) ?? {};
+      return count < usual.count || cells < usual.cells;
+    });
     if (broken === undefined) return [];
     const [, { table, column, target }] = broken;
     const toChange = (value: string): MaskedChange => ({
@@ -323,7 +333,8 @@ export class Reference {
       else mask.learn(texts, others);
       const plain = { value: `${texts[at]}`, clock: one[0]?.clock };
       const variant = { value: `${others[at] ?? others[0]}`, clock: other[0]?.clock };
-      if (!isGenerated && followsClock(plain, variant, this.#spanMs)) this.#times.add(key);
+      const isId = isGenerated || this.#ids.has(plain.value);
+      if (!isId && followsClock(plain, variant, this.#spanMs)) this.#times.add(key);
       this.#name(example, name, this.#times.has(key) ? 'time' : 'volatile');
     }
   }

@@ -35,6 +35,7 @@ function createReference(runs: Pick<ReferenceRuns, 'effect'> & Partial<Reference
     variants: [runs.effect],
     tables: [['t']],
     generated: [],
+    ids: [],
     spanMs: 200_000,
     noise: [],
     ignore: [],

@@ -318,6 +318,7 @@ export class References {
       variants: variants.map((variant) => effectOf(variant)),
       tables: [tablesOf(plain), ...variants.map(tablesOf)],
       generated,
+      ids: (plain.writes ?? []).flatMap(listId),
       spanMs: 2 * settleMs + variantTuning.clockSlackMs,
       noise: [...this.#background, ...omitted],
       ignore,
@@ -434,6 +435,12 @@ export function distanceOf({ comparison }: Match): number {
     return left.kind === 'insert' ? distances.otherRow : distances.otherUpdate;
   });
   return weights.reduce((sum, weight) => sum + weight, 0);
+}
+
+/** A time may well be a part of a longer key, as in a table of measurements. */
+function listId({ keyColumns: [column = '', ...others], after }: Write): readonly string[] {
+  const id = after?.[column];
+  return id === undefined || others.length > 0 ? [] : [id];
 }
 
 /** The values of the response that are not generated. */
