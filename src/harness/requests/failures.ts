@@ -30,7 +30,7 @@ export function explain(
 ): LiveFailure {
   const { id, example, findings } = cause;
   const message = formatFinding(example, ofCommand);
-  const advice = formatAdviceOn(cause, hosts, ofCommand);
+  const advice = formatAdviceOn(cause, run?.steps ?? [], hosts, ofCommand);
   const summary = { id, request: requestOf(example), count: findings.length, message };
   if (trialOf(example) === null || run === undefined) {
     if (example.severity === 'unknown')

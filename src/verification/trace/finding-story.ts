@@ -5,10 +5,15 @@ import { groupBy } from '../../foundation/arrays.ts';
 import type { TimelineEvent } from '../../timeline/event.ts';
 import { differencesIn } from '../effects/reference.ts';
 import { formatSideBySide, tabulate } from '../effects/side-by-side.ts';
-import { findsNothing } from '../protocols/message.ts';
+import { findsNothing, type Message } from '../protocols/message.ts';
 import { withoutMiddle } from '../protocols/sql.ts';
 import { type Cause, requestOf } from '../requests/report/causes.ts';
-import { type Finding, formatFinding, formatRemedies } from '../requests/report/findings.ts';
+import {
+  type Finding,
+  formatFinding,
+  formatRemedies,
+  type Lock,
+} from '../requests/report/findings.ts';
 import { wrap } from '../requests/report/summary.ts';
 import type { Wording } from '../requests/report/wording.ts';
 import { preliminary } from '../requests/runs/call-list.ts';
@@ -18,6 +23,9 @@ import { roleOf, type Step } from './steps.ts';
 
 const stepsMax = 18;
 const lineLengthMax = 220;
+/** A worker that polls with SKIP LOCKED has no part in the race. */
+const rowLock = /\bFOR\s+(NO\s+KEY\s+)?UPDATE\b(?!.*\bSKIP\s+LOCKED\b)/is;
+const otherLock = /^\s*LOCK\s|\bpg_(try_)?advisory(_xact)?_lock\b/i;
 
 export function formatStory(
   finding: Finding,
@@ -52,9 +60,10 @@ export function indentAdvice(advice: readonly string[]): readonly string[] {
   return advice.flatMap((each) => (each.startsWith(' ') ? `  ${each}` : wrap(`  ${each}`, '  ')));
 }
 
-/** Returns the other findings with the cause, and the remedies. */
+/** Returns the other findings with the cause, and the remedies that fit the steps of its trial. */
 export function formatAdviceOn(
   { id, example, findings }: Cause,
+  steps: readonly Step[],
   hosts: readonly string[],
   wording: Wording,
 ): string[] {
@@ -65,8 +74,26 @@ export function formatAdviceOn(
   return [
     ...(requests.length > 0 ? [`The same happens to ${requests.join(', ')}.`] : []),
     ...kinds.map(([first]) => `Also, ${formatFinding(first, wording)}.`),
-    ...formatRemedies(example, id, hosts, wording),
+    ...formatRemedies(example, id, wording, { hosts, lock: findLock(example, steps) }),
   ];
+}
+
+function findLock(finding: Finding, steps: readonly Step[]): Lock | undefined {
+  const responses = steps.flatMap(({ event }) =>
+    event.kind === 'message' && event.message.role === 'response' ? [event.message] : [],
+  );
+  const locks = responses.filter(({ sql = '' }) => rowLock.test(sql) || otherLock.test(sql));
+  const tables = listTables(finding);
+  const isContended = ({ name }: Message) => !finding.match || tables.has(name.split(' ')[1]);
+  if (locks.some((each) => findsNothing(each) && isContended(each))) return 'empty';
+  return locks.length > 0 ? 'taken' : undefined;
+}
+
+/** The tables that differ, without their schemas, as the name of a statement has them. */
+function listTables({ match }: Finding): ReadonlySet<string | undefined> {
+  return new Set(
+    match && differencesIn(match.comparison).map(({ table }) => table.split('.').at(-1)),
+  );
 }
 
 function isRace({ kind }: Finding): boolean {
@@ -95,9 +122,7 @@ function selectSteps(
 /** The returned function must get the steps in their order. */
 function createRanking(finding: Finding, { attempts }: TrialObservations): (step: Step) => number {
   const { match } = finding;
-  const tables = new Set(
-    match && differencesIn(match.comparison).map(({ table }) => table.split('.').at(-1)),
-  );
+  const tables = listTables(finding);
   const seen = new Set<string>();
   return ({ t, who, event }) => {
     const isInRequest = attempts.some(({ sentMs, endedMs }) => t >= sentMs && t <= endedMs);

@@ -19,6 +19,7 @@ export interface Subject extends Pick<Entry, 'failureQuery'> {
 export interface Outcome {
   readonly verdict: string;
   readonly failures?: readonly { id: string }[];
+  readonly doubts?: readonly { id: string }[];
   readonly warnings?: readonly { id: string }[];
 }
 
@@ -27,19 +28,31 @@ export function testEntries(
   search: (subject: Subject) => Promise<Outcome>,
 ): void {
   const run = async (entry: Entry, FIXED: string) => {
-    const { verdict, failures, warnings } = await search(createSubject(entry, FIXED));
-    return { verdict, failures: listIds(failures), warnings: listIds(warnings) };
+    const { verdict, failures, doubts, warnings } = await search(createSubject(entry, FIXED));
+    return {
+      verdict,
+      failures: listIds(failures),
+      doubts: listIds(doubts),
+      warnings: listIds(warnings),
+    };
   };
   for (const entry of entries)
     describe(entry.bug, () => {
       it('is reported', async () => {
-        const { failures, warnings } = await run(entry, '');
-        expect([...failures, ...warnings]).toEqual(expect.arrayContaining([entry.id]));
+        const { id, among = 'failures' } = entry;
+        const outcome = await run(entry, '');
+        expect(outcome[among]).toContain(id);
+        if (among !== 'warnings') expect(outcome.verdict).not.toBe('valid');
       });
 
       it('has a twin that passes', async () => {
         const { twinWarnings: warnings = [] } = entry;
-        expect(await run(entry, '1')).toEqual({ verdict: 'valid', failures: [], warnings });
+        expect(await run(entry, '1')).toEqual({
+          verdict: 'valid',
+          failures: [],
+          doubts: [],
+          warnings,
+        });
       });
     });
 }

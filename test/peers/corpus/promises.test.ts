@@ -1,4 +1,4 @@
-// `dsys run --requests` keeps the promises of its reference: roles, limits, and warnings about what it cannot
+// `dsys run --requests` keeps the promises of its reference: roles, limits, and doubts about what it cannot
 // test properly.
 
 import { once } from 'node:events';
@@ -11,9 +11,8 @@ import { posts, search } from '../live/shop.ts';
 
 const timeout = 1_200_000;
 
-function listWarnings(result: object, kind: string): readonly string[] {
-  const { warnings } = result as { warnings: readonly { id: string }[] };
-  return warnings
+function listOfKind(findings: readonly { id: string }[], kind: string): readonly string[] {
+  return findings
     .map(({ id }) => id)
     .filter((id) => id.includes(kind))
     .sort();
@@ -46,26 +45,26 @@ describe.concurrent('a role', { timeout }, () => {
     expect(ids.join()).not.toContain('/hire');
   });
 
-  it('gets a warning if it skips row-level security, as in the simulator', async () => {
+  it('leaves a doubt if it skips row-level security, as in the simulator', async () => {
     const routes = ['clerkTickets', 'readTickets', 'link'];
     const simulated = await simulate(
       { out, postgres: { setup: schema }, programs: { api: { file } }, requests: true },
       async () => {
         for (const route of routes) await fetch(`http://api/${route}`, { method: 'POST' });
       },
-    );
+    ).catch((error) => error.details);
     for (const result of [simulated, await search(posts(...routes), office)])
-      expect(listWarnings(result, 'row-security')).toEqual([
+      expect(listOfKind(result.doubts, 'row-security')).toEqual([
         'POST /readTickets: row-security: tickets',
       ]);
   });
 });
 
 describe.concurrent('another server', { timeout }, () => {
-  it('gets a warning only for the request whose connection is refused', async () => {
+  it('leaves a doubt only for the request whose connection is refused', async () => {
     const env = { OUTSIDE: await listen() };
     const result = await search(posts('call', 'link'), { ...office, env });
-    expect(listWarnings(result, '-server')).toEqual([
+    expect(listOfKind(result.doubts, '-server')).toEqual([
       `POST /call: refused-server: localhost:${env.OUTSIDE}`,
     ]);
   });
@@ -73,10 +72,8 @@ describe.concurrent('another server', { timeout }, () => {
   it('gets a warning if it is allowed, unless it is never contacted', async () => {
     const env = { OUTSIDE: await listen(), POOLED: await listen(true), UNUSED: await listen() };
     const flags = Object.values(env).flatMap((port) => ['--allow', `127.0.0.1:${port}`]);
-    const ids = listWarnings(
-      await search(posts('call'), { ...office, env, flags }),
-      'allowed-server',
-    );
+    const { warnings } = await search(posts('call'), { ...office, env, flags });
+    const ids = listOfKind(warnings, 'allowed-server');
     expect(Object.values(env).map((port) => ids.join().includes(port))).toEqual([
       true,
       true,
@@ -93,16 +90,22 @@ describe.concurrent(`a request to the application's own port`, { timeout }, () =
     expect(requests[1]).toMatchObject({ request: 'POST /tickets', skipped: null });
   });
 
-  it('gets a warning if the path fails under the launcher', async () => {
+  it('leaves a doubt if the path fails under the launcher', async () => {
     const isUnderLauncher = 'grep -q launcher /proc/$PPID/comm';
     const result = await search(`! ${isUnderLauncher} && ${path}`, office);
-    expect(listWarnings(result, 'bypass')).toEqual(['POST /link: bypass']);
+    expect(listOfKind(result.doubts, 'bypass')).toEqual(['POST /link: bypass']);
   });
 
   it('is not mistaken for background work', async () => {
     const env = { CC: '/missing/cc', WORKER: 'memory', START_MS: '0' };
-    const flags = ['--accept', 'POST /jobs: no-effect: notes', '--settle', '500ms'];
+    const flags = [
+      '--accept',
+      'POST /jobs: no-effect: notes',
+      '--settle',
+      '500ms',
+      '--allow-real-calls',
+    ];
     const result = await search(posts('link', 'jobs'), { ...office, env, flags });
-    expect(listWarnings(result, 'bypass')).toEqual([]);
+    expect(listOfKind(result.doubts, 'bypass')).toEqual([]);
   });
 });

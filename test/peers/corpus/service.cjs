@@ -6,7 +6,7 @@ const http = require('node:http');
 const net = require('node:net');
 const { Pool } = require('pg');
 
-const { DATABASE_URL, FIXED, ONE_WORKER, POLL_MS, PORT = 80, ROLE } = process.env;
+const { DATABASE_URL, FIXED, ONE_WORKER, POLL_MS, PORT = 80, ROLE, TIMED_IDS } = process.env;
 const ignore = () => undefined;
 const pool = new Pool({
   connectionString: DATABASE_URL,
@@ -66,6 +66,7 @@ const changeAccount = (column, change) =>
 const withdraw = () => changeAccount('credits', (credits) => credits - 10);
 const halfHourAfter = (time) => new Date(Math.max(time, Date.now()) + 30 * 60_000);
 const randomId = () => String(10n ** 18n + (randomBytes(8).readBigUInt64BE() % 10n ** 18n));
+const timedId = () => `${Date.now()}${randomId().slice(-6)}`;
 const accountMutex = createMutex();
 const knownTeams = new Set();
 
@@ -103,6 +104,19 @@ const races = {
     const insert = `INSERT INTO teams (name) VALUES ('acme') ${FIXED ? 'ON CONFLICT DO NOTHING' : ''}`;
     return (await find()) ?? (await sql(`${insert} RETURNING id`)) ?? find();
   },
+  enroll: () =>
+    transaction(async (query) => {
+      const find = () => query(`SELECT id FROM teams WHERE name = 'acme'`);
+      const { id = TIMED_IDS ? timedId() : randomId() } = (await find()) ?? {};
+      await query(`INSERT INTO teams VALUES ($1, 'acme') ON CONFLICT DO NOTHING`, id);
+      await query('INSERT INTO members (team) VALUES ($1)', FIXED ? (await find()).id : id);
+    }),
+  book: () =>
+    transaction(async (query) => {
+      if (FIXED) await query('SELECT FROM accounts FOR UPDATE');
+      if (await query('SELECT id FROM slots FOR UPDATE')) return 409;
+      await query('INSERT INTO slots DEFAULT VALUES');
+    }),
   async token() {
     const code = await sql(FIXED ? 'DELETE FROM vouchers RETURNING id' : 'SELECT id FROM vouchers');
     if (code === undefined) return 400;
@@ -176,6 +190,11 @@ const faults = {
       await query('INSERT INTO payments (amount) VALUES (20)');
     }),
   save: () => swallowUnlessFixed(sql(`UPDATE accounts SET title = 'owner'`)),
+  visit: () =>
+    atomicIfFixed(async (query) => {
+      await query(`UPDATE accounts SET title = 'guest'`);
+      await swallowUnlessFixed(query('INSERT INTO jobs DEFAULT VALUES'));
+    }),
   async settings(_, response) {
     const status = await faults.save().then(
       () => 'saved',

@@ -61,7 +61,7 @@ describe(`adding requests to a path never hides a finding (seed ${seed})`, () =>
       // The service ignores the method, so this GET makes the same writes as the request with the bug.
       const copy = String(pathOf(entry).flat().at(-1)).replace(/^\w+/, 'GET');
       const path = [before, ...pathOf(entry), copy, after];
-      const { failures, warnings } = await search(createSubject({ ...entry, path }, ''));
+      const { failures, doubts, warnings } = await search(createSubject({ ...entry, path }, ''));
       // An id leaves out the rows that a GET writes too, so its tables and the kind of a fault may change.
       const summarize = (id: string) => {
         const [requests = '', kinds = ''] = id.split(': ');
@@ -69,7 +69,7 @@ describe(`adding requests to a path never hides a finding (seed ${seed})`, () =>
           .split(', ')
           .map((request) => ({ request, isRace: /race|winners/.test(kinds) }));
       };
-      const found = [failures, warnings].flatMap(listIds).flatMap(summarize);
+      const found = [failures, doubts, warnings].flatMap(listIds).flatMap(summarize);
       expect(found).toEqual(expect.arrayContaining(summarize(entry.id)));
     },
   );

@@ -11,6 +11,7 @@ describe.concurrent('the usual stack', { timeout: 900_000 }, () => {
   it.each<[string, string, Stack]>([
     ['event', 'no-effect: items', {}],
     ['remind', 'lost: mail', { recipes: ['mail'], flags: ['--settle', '2s'] }],
+    ['announce', 'race: mail', { recipes: ['mail'] }],
     ['notify', 'lost: payments', { services: { payments } }],
     ['lost', 'lost-job: items.is_done', { services: { slow, worker: slow } }],
     [
@@ -33,18 +34,17 @@ describe.concurrent('the usual stack', { timeout: 900_000 }, () => {
       { services: { payments }, env: { STATUS: '404' } },
     ],
     ['secure', 'unreadable-server: payments', { services: { payments } }],
-  ])('POST /%s gets the warning %s', async (route, id, stack) => {
-    const { verdict, warnings } = await searchDepot(posts(route), stack);
-    expect([verdict, warnings]).toEqual([
-      'valid',
+  ])('POST /%s is undecided because of %s', async (route, id, stack) => {
+    const { verdict, doubts } = await searchDepot(posts(route), stack);
+    expect([verdict, doubts]).toEqual([
+      'unknown',
       expect.arrayContaining([`POST /${route}: ${id}`]),
     ]);
   });
 
-  it('warns of a sorted set and a channel to which no worker listens', async () => {
-    const stack = { services: { worker }, flags: ['--bail', '--fail-on-warnings'] };
-    const { warnings } = await searchDepot(posts('misdirected'), stack);
-    expect(warnings).toEqual([
+  it('has doubts about a sorted set and a channel to which no worker listens', async () => {
+    const { doubts } = await searchDepot(posts('misdirected'), { services: { worker } });
+    expect(doubts).toEqual([
       'POST /misdirected: unread-list: sorted',
       'POST /misdirected: unread-list: channel',
     ]);
@@ -69,14 +69,22 @@ describe.concurrent('the usual stack', { timeout: 900_000 }, () => {
   });
 
   it('does not take a heartbeat for the effect of a job, and names its commands', async () => {
-    const { warnings, notCompared } = await searchDepot(posts('lost'), {
+    const { doubts, notCompared } = await searchDepot(posts('lost'), {
       services: { worker },
       schema: 'CREATE TABLE beats (id serial PRIMARY KEY)',
       env: { FIXED, WRONG_NAME: 'none', HEARTBEAT: '1' },
-      flags: ['--timeout', '20s', '--bail', '--fail-on-warnings'],
+      flags: ['--timeout', '20s'],
     });
-    expect.soft(warnings).toContain('POST /lost: empty-job');
+    expect.soft(doubts).toContain('POST /lost: empty-job');
     expect(notCompared).toContainEqual(expect.objectContaining({ name: 'LPOP' }));
+  });
+
+  it('passes if only the winner of a race sends the mail', async () => {
+    const { verdict, why } = await searchDepot(posts('announce'), {
+      recipes: ['mail'],
+      env: { FIXED },
+    });
+    expect(verdict, why).toBe('valid');
   });
 
   it('passes after the fixes', async () => {
@@ -147,14 +155,14 @@ describe.concurrent('the usual stack', { timeout: 900_000 }, () => {
     expect([verdict, failures], why).toEqual([expected.length > 0 ? 'invalid' : 'valid', expected]);
   });
 
-  it('warns of a worker that never connects, if there is no Redis', async () => {
+  it('has a doubt about a worker that never connects, if there is no Redis', async () => {
     const services = { worker: { ...worker, command: 'sleep 600' }, payments };
-    const { warnings } = await searchDepot(posts('notify'), {
+    const { doubts } = await searchDepot(posts('notify'), {
       services,
       recipes: [],
       env: { FIXED },
     });
-    expect(warnings).toContain('POST /notify: no-worker: worker1');
+    expect(doubts).toContain('POST /notify: no-worker: worker1');
   });
 
   it('ends with an error if a worker never connects', async () => {

@@ -5,8 +5,9 @@ import { neighbors } from './neighbors.ts';
 
 export interface Entry {
   readonly bug: string;
-  /** The bug must have this id among its failures or warnings. */
+  /** The bug must have this id, by default among its failures. */
   readonly id: string;
+  readonly among?: 'doubts' | 'warnings';
   /** The requests of an inner list are sent at once. The default is the request that the id names. */
   readonly path?: readonly (string | readonly string[])[];
   /** The ids of all warnings that the twin gets. */
@@ -31,6 +32,7 @@ export const table: readonly Entry[] = [
   {
     bug: 'a lost update behind a server with one worker',
     id: 'POST /withdraw: no-race',
+    among: 'doubts',
     env: { ONE_WORKER: '1' },
     whyOnlyLive: 'the number of workers is a setting of a real server',
   },
@@ -41,7 +43,7 @@ export const table: readonly Entry[] = [
   { bug: 'a voucher that one user redeems twice', id: 'POST /redeem: two-winners' },
   {
     bug: 'a voucher that two users redeem',
-    id: 'POST /redeem + POST /redeem: two-winners',
+    id: 'POST /redeem, POST /redeem + POST /redeem: two-winners',
     path: ['POST /redeem?user=ann', 'POST /redeem?user=bob'],
   },
   { bug: 'a single-use code that gives two tokens', id: 'POST /token: two-winners' },
@@ -53,7 +55,11 @@ export const table: readonly Entry[] = [
   },
   { bug: 'a lost id in a comma-separated text', id: 'POST /photos: race: accounts.photos' },
   { bug: 'a race within one statement', id: 'POST /invoices: race: invoices.number' },
-  { bug: 'a get-or-create that fails in a race', id: 'POST /ensure: race-error' },
+  {
+    bug: 'a get-or-create that fails in a race',
+    id: 'POST /ensure: race-error',
+    among: 'warnings',
+  },
   {
     bug: 'two failed logins that count as one',
     id: 'POST /login, POST /login + POST /login: race: accounts.failures',
@@ -69,10 +75,15 @@ export const table: readonly Entry[] = [
     id: 'PATCH /profile + PATCH /profile: race: accounts.photos, accounts.title',
     path: [['PATCH /profile?title=owner', 'PATCH /profile?photos=none']],
   },
-  { bug: 'a payment that is stored before a refusal', id: 'POST /buy: refusal-writes: payments' },
+  {
+    bug: 'a payment that is stored before a refusal',
+    id: 'POST /buy: refusal-writes: payments',
+    among: 'warnings',
+  },
   {
     bug: 'a refused sign-up that leaves a team without members',
     id: 'POST /signup: partial, refusal-writes: teams',
+    among: 'warnings',
   },
   { bug: 'a refusal that leaves its transaction open', id: 'POST /claim: open-transaction' },
   {
@@ -86,6 +97,7 @@ export const table: readonly Entry[] = [
   {
     bug: 'a failed attempt that leaves no permissions',
     id: 'PUT /permissions: partial: permissions',
+    among: 'warnings',
   },
   { bug: 'a swallowed error of the only write', id: 'POST /save: no-effect: accounts' },
   {
@@ -107,8 +119,28 @@ export const table: readonly Entry[] = [
   { bug: 'a cache that is filled before the commit', id: 'POST /join: half-done: teams' },
   { bug: 'a broken link between random ids of 19 digits', id: 'POST /link: wrong: teams.id' },
   {
+    bug: 'a get-or-create whose loser refers to its own random id of 19 digits',
+    id: 'POST /enroll: race: members.team',
+  },
+  {
+    bug: 'the same with ids that begin with the time',
+    id: 'POST /enroll: race: members.team',
+    env: { TIMED_IDS: '1' },
+  },
+  {
+    bug: 'a check that locks the rows which it does not find',
+    id: 'POST /book: race, two-winners: slots',
+  },
+  {
+    bug: 'a lost row of a table that a GET fills too',
+    id: 'POST /visit: lost: jobs',
+    among: 'doubts',
+    path: ['GET /orders', 'POST /visit'],
+  },
+  {
     bug: 'a retry that forgets its tenant, which a superuser does not notice',
     id: 'POST /rename: row-security: accounts',
+    among: 'doubts',
     env: { ROLE: 'web' },
     setup: `CREATE ROLE web; GRANT ALL ON accounts TO web;
       ALTER TABLE accounts ENABLE ROW LEVEL SECURITY;

@@ -79,6 +79,12 @@ const routes = {
     transaction(async (sql) => {
       if (await add(sql, 'invite')) await sendMail(`Open http://${headers.host}/join.`);
     }),
+  announce: () =>
+    transaction(async (sql) => {
+      const [known] = await sql(`SELECT FROM items WHERE name = 'announce'`);
+      const isFirst = await add(sql, 'announce');
+      if (FIXED ? isFirst : !known) await sendMail('We have opened.');
+    }),
   join: async () => ((await finish('invite')).length > 0 ? 200 : 404),
   async remind() {
     await transaction((sql) => add(sql, 'remind'));

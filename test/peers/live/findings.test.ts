@@ -89,7 +89,9 @@ describe.concurrent('a bug', { timeout: 900_000 }, () => {
 
   it('is found in a race with a refused request', async () => {
     const path = `${posts('seats?user=ann')} && curl -sS -X POST "$URL/seats?user=bob"`;
-    expect((await search(path)).ids).toEqual(['POST /seats + POST /seats: two-winners']);
+    expect((await search(path)).ids).toEqual([
+      'POST /seats, POST /seats + POST /seats: two-winners',
+    ]);
   });
 
   it('is reported with its steps, its page and the flag that accepts it', async () => {
@@ -131,8 +133,8 @@ describe.concurrent('a correct service', () => {
   });
 
   it('is UNKNOWN if only a value of its response reports a failure', async () => {
-    const { verdict, why } = await search(posts('flag'), { env });
-    expect(why).toContain("--accept 'POST /flag: unusual-response: ok'");
+    const { verdict, doubts } = await search(posts('flag'), { env });
+    expect(doubts).toMatchObject([{ id: 'POST /flag: unusual-response: ok' }]);
     expect(verdict).toBe('unknown');
   });
 
@@ -143,13 +145,13 @@ describe.concurrent('a correct service', () => {
   });
 
   it.each([
-    ['form', 'are not checked'],
-    ['csrf', 'is refused like a repetition'],
-  ])('passes with sessions in memory and the route %s', async (route, text) => {
+    ['form', 'are not checked', ['--accept', 'POST /form: partial: teams']],
+    ['csrf', 'is refused like a repetition', []],
+  ])('passes with sessions in memory and the route %s', async (route, text, flags) => {
     const session = `$(curl -fsS "$URL/login" | cut -d '"' -f 4)`;
     const { verdict, notes, requests } = await search(
       `curl -fsS -X POST "$URL/${route}?session=${session}"`,
-      { env },
+      { env, flags },
     );
     expect([...notes, ...requests.at(-1).warnings].join()).toContain(text);
     expect(verdict).toBe('valid');

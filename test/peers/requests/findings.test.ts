@@ -226,17 +226,17 @@ describe('requests passes', () => {
     expect((await check({ lend: ({ sql }) => takeCopy(sql) }, options)).failures).toEqual([]);
   });
 
-  it('a counter that a GET changes too', async () => {
+  it('a counter that a GET changes too, once its doubts are accepted', async () => {
     const books: Route = ({ sql }) => sql('UPDATE books SET views = views + 1').catch(() => 200);
     const routes: Record<string, Route> = {
       books,
       lend: async (context) => [await books(context), await takeCopy(context.sql)],
     };
-    const { failures, text } = await check(routes, {}, () =>
-      post().then(() => fetch('http://api/books')),
-    );
-    expect(failures).toEqual([]);
-    expect(text).toContain("'POST /lend: leftover, lost: books.views'");
+    const run = (accept: string[]) =>
+      check(routes, { requests: { accept } }, () => post().then(() => fetch('http://api/books')));
+    const accept = ['POST /lend: leftover, lost: books.views', 'GET /books: no-effect: books'];
+    expect(await run([])).toMatchObject({ verdict: 'unknown', doubts: accept });
+    expect((await run(accept)).failures).toEqual([]);
   });
 
   it('a log of attempts that has refusals too', async () => {

@@ -1,6 +1,8 @@
 // A lending library whose routes each test supplies, and what the tests of the option `requests` share.
 
+import { once } from 'node:events';
 import http from 'node:http';
+import net from 'node:net';
 import pg from 'pg';
 import { onTestFinished, vi } from 'vitest';
 import {
@@ -88,6 +90,24 @@ export async function lendOnce(sql: Sql): Promise<unknown> {
   return loan ? takeCopy(sql).then(() => loan) : 409;
 }
 
+export const smtp = () =>
+  net
+    .createServer((socket) => {
+      socket.on('error', () => undefined).write('220 hello\r\n');
+      socket.on('data', (line) =>
+        socket.write(String(line) === 'DATA\r\n' ? '354 go\r\n' : '250 ok\r\n'),
+      );
+    })
+    .listen(25);
+
+export const sendMail = async (text = '') => {
+  const mail = `Subject: Lent\r\nContent-Transfer-Encoding: quoted-printable\r\n\r\n${text}\r\n.`;
+  const socket = net.connect(25, 'smtp');
+  for (const line of ['RCPT TO:<ann@example.test>', 'DATA', mail, 'QUIT'])
+    await once(socket, 'data').then(() => socket.write(`${line}\r\n`));
+  socket.destroy();
+};
+
 export const post = (path = '/lend', init: RequestInit = {}) =>
   fetch(`http://api${path}`, { method: 'POST', ...init });
 
@@ -107,6 +127,7 @@ export async function check(
       notCompared,
       failures: [],
       ids: [],
+      doubts: [],
       text: stderr.mock.calls.join(''),
     }),
     ({ details = {}, code, message }) => ({
@@ -115,6 +136,7 @@ export async function check(
       notCompared: details.notCompared,
       failures: details.failures?.map((each: Error) => each.message) ?? [message],
       ids: details.failures?.map(({ id }: { id: string }) => id),
+      doubts: details.doubts?.map(({ id }: { id: string }) => id),
       text: message,
     }),
   );

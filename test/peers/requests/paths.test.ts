@@ -192,7 +192,12 @@ describe('a path may use', () => {
           ? sql('UPDATE books SET views = 1').then(() => takeCopy(sql))
           : 401,
     };
-    const { failures, text } = await check(routes, {}, () => post('/login').then(() => post()));
+    const run = (accept: string[]) =>
+      check(routes, { requests: { accept } }, () => post('/login').then(() => post()));
+    // The crash leaves a part of the effect, and no retry shows whether that is completed.
+    const accept = ['POST /lend: partial: books.views'];
+    expect(await run([])).toMatchObject({ verdict: 'unknown', doubts: accept });
+    const { failures, text } = await run(accept);
     expect(failures).toEqual([]);
     expect(text).toContain('retries after a crash are not checked');
   });
@@ -299,9 +304,10 @@ describe('the option', () => {
   });
 
   it('budgetMs says what is left', async () => {
-    const { verdict, text } = await check({ lend }, { budgetMs: 1 });
-    expect([verdict, text]).toEqual([
+    const { verdict, doubts, text } = await check({ lend }, { budgetMs: 1 });
+    expect([verdict, doubts, text]).toEqual([
       'unknown',
+      ['out-of-time'],
       expect.stringContaining('1 untested request left'),
     ]);
   });

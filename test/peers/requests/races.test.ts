@@ -33,7 +33,7 @@ describe('two winners', () => {
 
   it('fail, and the report shows the users', async () => {
     const { ids, text } = await check({ lend: reserve(false) }, racesOnly, both);
-    expect(ids).toEqual(['POST /lend + POST /lend: two-winners']);
+    expect(ids).toEqual(['POST /lend, POST /lend + POST /lend: two-winners']);
     expect(text).toMatch(/200 and 200 instead of 200 and 409.*POST \/lend \{user: 1\} → 200/s);
     expect(text).toContain('POST /lend {user: 2} → 200');
   });
@@ -45,15 +45,14 @@ describe('two winners', () => {
     expect(requests).toMatchObject(Array(3).fill({ skipped: null }));
   });
 
-  it('are a warning if the requests differ only in their trace ids', async () => {
-    const send = () => post('/lend', { headers: { user: '1', 'x-request-id': randomUUID() } });
-    const { failures, requests } = await check({ lend: reserve(false) }, racesOnly, () =>
-      Promise.all([send(), send()]),
-    );
-    expect(failures).toEqual([]);
-    expect(requests.at(-1).warnings).toEqual([
-      expect.stringContaining('200 and 200 instead of 200 and 409'),
-    ]);
+  it('count as equal requests if they differ only in their trace ids', async () => {
+    const run = (createId: () => string) => {
+      const send = () => post('/lend', { headers: { user: '1', 'x-request-id': createId() } });
+      return check({ lend: reserve(false) }, racesOnly, () => Promise.all([send(), send()]));
+    };
+    const { failures, requests } = await run(randomUUID);
+    expect(failures).toEqual([expect.stringContaining('200 and 200 instead of 200 and 409')]);
+    expect(requests).toEqual((await run(() => 'same')).requests);
   });
 
   it('fail in a form that is refused by a redirect', async () => {
@@ -82,7 +81,7 @@ describe('two winners', () => {
       );
     };
     expect((await check({ lend: hold }, racesOnly, both)).ids).toEqual([
-      'POST /lend + POST /lend: two-winners',
+      'POST /lend, POST /lend + POST /lend: two-winners',
     ]);
   });
 });
@@ -144,7 +143,7 @@ describe('a refused request', () => {
       for (const [user, book] of [1, 2, 1].entries())
         await post('/lend', { body: JSON.stringify({ book, user: user + 1 }) });
     });
-    expect(ids).toEqual(['POST /lend + POST /lend: two-winners']);
+    expect(ids).toEqual(['POST /lend, POST /lend + POST /lend: two-winners']);
   });
 
   it('races with another user, although its own user has sent it before', async () => {

@@ -3,11 +3,20 @@
 import { randomUUID } from 'node:crypto';
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
-import net from 'node:net';
 import { describe, expect, it } from 'vitest';
 import type { OutsideCall } from '../../../src/simulation/programs/simulate.ts';
 import { fileWith } from '../postgres/simulated.ts';
-import { check, lendOnce, logEvent, poll, post, type Route, takeCopy } from './library.ts';
+import {
+  check,
+  lendOnce,
+  logEvent,
+  poll,
+  post,
+  type Route,
+  sendMail,
+  smtp,
+  takeCopy,
+} from './library.ts';
 
 describe('a payment', () => {
   const hosts = { 'pay.test': () => Response.json({ id: randomUUID() }) };
@@ -162,23 +171,6 @@ describe('a webhook', () => {
 });
 
 describe('a mail', () => {
-  const smtp = () =>
-    net
-      .createServer((socket) => {
-        socket.on('error', () => undefined).write('220 hello\r\n');
-        socket.on('data', (line) =>
-          socket.write(String(line) === 'DATA\r\n' ? '354 go\r\n' : '250 ok\r\n'),
-        );
-      })
-      .listen(25);
-  const sendMail = async (text = '') => {
-    const mail = `Subject: Lent\r\nContent-Transfer-Encoding: quoted-printable\r\n\r\n${text}\r\n.`;
-    const socket = net.connect(25, 'smtp');
-    for (const line of ['RCPT TO:<ann@example.test>', 'DATA', mail, 'QUIT'])
-      await once(socket, 'data').then(() => socket.write(`${line}\r\n`));
-    socket.destroy();
-  };
-
   it('fails if its job is lost after the commit', async () => {
     const lend: Route = async ({ transaction }) =>
       (await transaction(lendOnce)) === 409 ? 409 : sendMail();

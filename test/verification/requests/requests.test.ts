@@ -211,7 +211,9 @@ describe('the remedies', () => {
     const run = (again: Step) =>
       search({ first: [200, order, charge], race: [[200, order, charge], again] });
     expect((await run([409, charge])).remedies[0]).toContain('Idempotency-Key');
-    expect((await run([200, order, charge])).remedies[0]).toContain('unique constraint');
+    expect((await run([200, order, charge])).remedies[0]).toContain(
+      'a unique or an exclusion constraint',
+    );
   });
 
   const replaced = (n: string) => ({ ...insert('orders', { n }), before: { n: '0' } });

@@ -48,6 +48,7 @@ export interface Script {
   readonly always?: (trial: Trial) => Partial<TrialObservations>;
   /** Aborted by the test, as by --duration. */
   readonly deadline?: AbortSignal;
+  readonly budgetMs?: number;
   /** The request after a restart. */
   readonly restarted?: Step;
   /** The attempts after a reset, if the trial has a longer `settleMs`. */
@@ -214,7 +215,7 @@ export async function search(script: Script, clean?: { confirm: Script; restart?
     hosts: ['pay.test', 'shop.test'],
     instancesMax: 1,
     workers: 1,
-    budgetMs: null,
+    budgetMs: script.budgetMs ?? null,
     timeMs: 300_000,
     ...(script.deadline && { deadline: script.deadline }),
   };
@@ -231,7 +232,7 @@ export async function search(script: Script, clean?: { confirm: Script; restart?
     kinds: result.causes.map(({ example }) => example.kind),
     ids: result.causes.map(({ id }) => id),
     remedies: result.causes.flatMap(({ example, id }) =>
-      formatRemedies(example, id, settings.hosts, result.wording),
+      formatRemedies(example, id, result.wording, settings),
     ),
     warnings: result.warnings.map(({ id }) => id),
     trials,
@@ -239,7 +240,7 @@ export async function search(script: Script, clean?: { confirm: Script; restart?
     doubts: result.doubts.map(({ example, id }) =>
       [
         formatFinding(example, result.wording),
-        ...formatRemedies(example, id, settings.hosts, result.wording),
+        ...formatRemedies(example, id, result.wording, settings),
       ].join(' '),
     ),
     row: result.rows[0],

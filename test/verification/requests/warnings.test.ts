@@ -1,6 +1,6 @@
 // The warnings and doubts of the option `requests`, and what must be a failure instead, from scripted observations.
 
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Trial } from '../../../src/verification/requests/plans/trial.ts';
 import { limitationKinds } from '../../../src/verification/requests/runs/observations.ts';
 import { insert, late, type Script, type Step, search, update } from './scripted-service.ts';
@@ -105,18 +105,6 @@ describe('a doubt', () => {
     ],
     ['lost: log', { first: [...first, entry], read: [entry], fault: [first] }],
     ['lost: accounts.balance', { read: [debit(90)], fault: [[200, order]] }],
-    [
-      'race: log',
-      {
-        first: [200, entry],
-        second: [200],
-        read: [entry],
-        race: [
-          [200, entry],
-          [200, entry],
-        ],
-      },
-    ],
     ...limitationKinds
       .filter((kind) => kind !== 'allowed-server')
       .map((kind): [string, Partial<Script>] => [
@@ -137,6 +125,21 @@ describe('a doubt', () => {
   ])('is %s if a control cannot be completed', async (name, runs) => {
     const { doubtIds } = await run({ ...runs, always: withoutControl });
     expect(doubtIds).toContain(`POST /orders: ${name}`);
+  });
+
+  it('is out-of-time if budgetMs ends the search', async () => {
+    const clock = vi.spyOn(performance, 'now');
+    onTestFinished(() => clock.mockRestore());
+    const always: Script['always'] = ({ kind }) => {
+      if (kind === 'fault') clock.mockReturnValue(1000);
+      return {};
+    };
+    const runCut = (accept: string[]) => {
+      clock.mockReturnValue(0);
+      return run({ always, budgetMs: 1000 }, { accept });
+    };
+    expect((await runCut([])).doubtIds).toEqual(['out-of-time']);
+    expect((await runCut(['out-of-time'])).doubtIds).toEqual([]);
   });
 
   it('is not given for a crash that leaves nothing, although its retry is refused', async () => {
@@ -166,6 +169,19 @@ describe('a failure is not reduced to a warning by', () => {
       'a GET that updates the same cell',
       'race: accounts.balance',
       { read: [debit(90)], second, race: lostUpdate },
+    ],
+    [
+      'a GET that fills the same table',
+      'race: log',
+      {
+        first: [200, entry],
+        second: [200],
+        read: [entry],
+        race: [
+          [200, entry],
+          [200, entry],
+        ],
+      },
     ],
     [
       'work that a later request starts',

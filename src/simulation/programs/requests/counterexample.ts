@@ -46,7 +46,8 @@ export async function explainCause(
   )) as RunRecord;
   const observed = record.path.trial;
   const why = formatFinding(finding, ofLibrary);
-  const advice = formatAdviceOn(cause, [...settings.hosts.keys()], ofLibrary);
+  const ofTrial = record.steps.filter(({ t }) => t >= (observed?.beganMs ?? 0));
+  const advice = formatAdviceOn(cause, ofTrial, [...settings.hosts.keys()], ofLibrary);
   if (observed === null)
     return { ...checkRun(record, settings, { detail }), plan, why, location: null, advice };
   const { location } = observed;

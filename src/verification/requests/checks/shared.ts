@@ -85,9 +85,12 @@ export async function checkData(
     ? { ...describe(whole), severity: 'warning' }
     : toDoubt(describe(whole), doubts.bookkeeping);
   if (distanceOf(rest) === 0) {
-    // A service may well go on without a log entry, but none means to lose an update in a race.
-    const losesUpdate = plan.experiment.kind === 'race' && differsOnlyInValues(whole.comparison);
-    const finding = losesUpdate ? describe(whole) : ofBookkeeping;
+    // A service may well go on without a log entry after a fault. But none means to lose an update in a
+    // race, or to write other rows although all its requests succeed.
+    const isRace =
+      plan.experiment.kind === 'race' &&
+      (differsOnlyInValues(whole.comparison) || attempts.every(({ isSuccess }) => isSuccess));
+    const finding = isRace ? describe(whole) : ofBookkeeping;
     return [finding, ...(await checkRestOfPath(references, result, rest))];
   }
   const [ours, all] = [rest, whole].map(({ comparison }) => `${listDifferentPlaces(comparison)}`);

@@ -13,7 +13,7 @@ const repairControl = 'let the service respond, and keep running, in every order
 const kinds = {
   race: {
     text: 'leaves data that no serial order explains',
-    fix: 'add a unique constraint, or read with FOR UPDATE in the transaction that writes',
+    fix: 'read with FOR UPDATE in the transaction that writes, or add a unique constraint',
   },
   'two-winners': {
     text: 'has more successes than any serial order',
@@ -25,7 +25,7 @@ const kinds = {
   },
   'early-job': {
     text: 'has a different effect if its job runs before the request has ended',
-    fix: 'enqueue the job after the last commit',
+    fix: 'enqueue the job after the last commit, and let a periodic task enqueue the unfinished ones',
   },
   'lost-job': {
     text: 'never enqueues its job after a fault',
@@ -93,7 +93,7 @@ const kinds = {
   },
   'race-error': {
     text: 'fails, although every serial order succeeds',
-    fix: 'insert with ON CONFLICT, take locks in one order, or repeat a transaction that loses a conflict',
+    fix: 'insert with ON CONFLICT and use the row that won, take locks in one order, or repeat the loser',
   },
   partial: {
     text: 'fails, and leaves part of its effect until it is retried',
@@ -212,8 +212,28 @@ const repeatedMail = {
   fault:
     'The usual fix: give each mail a job of its own, or record each as sent before the next step.',
 };
-const partialCall =
-  'The usual fix: make the call or send the mail in a job, and commit that job together with its rows.';
+const partialCall = [
+  'The usual fix: make the call or send the mail in a job, and commit that job together with its rows.',
+  'The job may run twice, so its call needs an Idempotency-Key.',
+];
+const missingRow =
+  'The usual fix: lock a parent row before the check, or add a unique or an exclusion constraint.';
+const lockRemedies = {
+  empty: ['Its FOR UPDATE finds no rows, and so locks nothing.', missingRow],
+  taken: [
+    'It already takes a lock, but that does not cover this race.',
+    'The usual fix: let each of the requests take one and the same lock before it reads, until it commits.',
+  ],
+};
+
+/** What a race has done about locks: it has asked for the lock of rows that do not exist, or has one. */
+export type Lock = keyof typeof lockRemedies;
+
+interface AdviceContext {
+  /** The tables that stand for outside hosts. */
+  readonly hosts: readonly string[];
+  readonly lock?: Lock | undefined;
+}
 
 /** A control: requests that are sent one after the other, without faults. */
 export type Serial = Pick<Trial, 'order'> & Partial<Pick<Trial, 'gapMs' | 'restarts' | 'variant'>>;
@@ -300,8 +320,8 @@ function formatClaim(finding: Finding, wording: Wording): string {
 export function formatRemedies(
   finding: Finding,
   id: string,
-  hosts: readonly string[],
   wording: Wording,
+  context: AdviceContext,
 ): readonly string[] {
   const { kind, severity, wait } = finding;
   const trial = trialOf(finding);
@@ -321,7 +341,7 @@ export function formatRemedies(
     return [`A longer wait helps. ${raise}`];
   }
   return [
-    ...formatFix(finding, hosts, wording),
+    ...formatFix(finding, wording, context),
     `${formatCondition(finding)}, add its id to ${wording.accept}:`,
     `  ${wording.formatAccept(id)}`,
     ...(concernsJob(finding) ? [] : formatWiderRemedy(finding, wording)),
@@ -333,7 +353,7 @@ function formatCondition({ kind, severity, match }: Finding): string {
   return severity === 'unknown' && !match ? 'To pass without this check' : 'If it is harmless';
 }
 
-function formatFix(finding: Finding, hosts: readonly string[], wording: Wording): string[] {
+function formatFix(finding: Finding, wording: Wording, { hosts, lock }: AdviceContext): string[] {
   const { kind, match } = finding;
   const trial = trialOf(finding);
   const { equal = [], missing = [], extra = [] } = match?.comparison ?? {};
@@ -348,7 +368,12 @@ function formatFix(finding: Finding, hosts: readonly string[], wording: Wording)
     kind === 'partial' && (missing.some(isCall) || [...equal, ...extra].every(isCall));
   if (match?.addsOnlyMail) return [repeatedMail[trial?.kind === 'fault' ? 'fault' : 'race']];
   if (repeatsCall) return [...repeatedCall, wording.harmlessCallRemedy];
-  return [splitsCall ? partialCall : formatUsualFix(kind)];
+  if (splitsCall) return partialCall;
+  if (lock && (kind === 'race' || kind === 'two-winners')) return lockRemedies[lock];
+  // Both requests have found that a row is missing, and FOR UPDATE would not lock that row.
+  const doublesRow =
+    kind === 'race' && missing.length === 0 && extra.every((each) => each.kind === 'insert');
+  return [doublesRow ? missingRow : formatUsualFix(kind)];
 }
 
 function formatUsualFix(kind: Kind): string {
