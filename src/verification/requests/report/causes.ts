@@ -56,7 +56,7 @@ export function groupByCause(findings: readonly Finding[]): readonly Cause[] {
     .sort((a, b) => positionOf(a) - positionOf(b))
     .map((groups) => {
       const all = groups.flat();
-      const [example] = all.toSorted((a, b) => rankOf(a) - rankOf(b)) as Group;
+      const [example] = all.toSorted(compareExamples) as Group;
       return { id: identify(all), example, findings: all };
     });
 }
@@ -187,6 +187,13 @@ function areOfOneFamily({ kind, match, severity }: Finding, other: Finding): boo
   if (severity !== other.severity) return false;
   if (severity !== 'failure' && match && other.match) return true;
   return [[kind], ...families].some((each) => each.includes(kind) && each.includes(other.kind));
+}
+
+/** Two equal requests that both succeed may look harmless, so two different ones are the better example. */
+function compareExamples(one: Finding, other: Finding): number {
+  const isOfRivals = (finding: Finding) =>
+    Number(finding.kind === 'two-winners' && requestOf(finding).includes(' + '));
+  return rankOf(one) - rankOf(other) || isOfRivals(other) - isOfRivals(one);
 }
 
 /** The worse kind of a family comes first. */
