@@ -8,7 +8,8 @@
 //   4. higher term     an old leader gets responses, but no requests        it must step down
 //
 // A published role may be read late, so a phase may let too much through. That causes no false positive,
-// because a violation rests only on the messages that were really delivered.
+// because a violation rests only on the messages that were really delivered. It causes no false pass in
+// phase 4 either, where a round counts only if nothing but a response can have deposed the leader.
 
 import type { WaitProgress } from '../../cluster/wait-until.ts';
 import { formatDuration } from '../../foundation/units.ts';
@@ -30,9 +31,14 @@ interface NodeState extends Publication {
 const electionsPerPhase = 12;
 /** A split vote keeps the rival out of the leader's term, so one round is not enough. */
 const rivalRounds = 4;
-/** A single round proves little, because a request that was already under way can depose the leader too. */
+/** A leader may step down by itself before it gets a response. The check then tries the next one. */
 const stepDownRounds = 6;
 const pollMs = 20;
+
+const noRival =
+  'not tried: a candidate in a term that already has a leader; none appeared, as with a pre-vote';
+const noStepDown =
+  'not tried: a response with a higher term at a leader; each leader stepped down by itself before that';
 
 export class ElectionCheck {
   failure: BrokenInvariant | null = null;
@@ -46,6 +52,17 @@ export class ElectionCheck {
   readonly #delivered = new Set<string>();
   /** The winner of each term. */
   readonly #winners = new Map<number, NodeState>();
+  /** For each node, the highest term in the messages that it has got. */
+  readonly #highestTerms = new Map<string, number>();
+  /** Which node has had a role other than `follower` in which term. */
+  readonly #campaigns = new Set<string>();
+  /** Decides which messages arrive. Null: all of them. */
+  #filter: ProgramSystem['interceptor'] = (envelope, forward) =>
+    this.#spoilElections(envelope, forward);
+  /** Some programs respond without `in_reply_to`. */
+  #hasReplyIds = false;
+  #hasRival = false;
+  #hasStepDown = false;
   #phase: 'too few votes' | 'late votes' | 'rival' | 'higher term' = 'too few votes';
   #elections = 0;
 
@@ -54,7 +71,13 @@ export class ElectionCheck {
     this.#system = system;
     this.#settleMs = settleMs;
     this.#majority = Math.floor(system.nodes.length / 2) + 1;
-    system.interceptor = (envelope, forward) => this.#spoilElections(envelope, forward);
+    system.interceptor = (envelope, forward) => this.#intercept(envelope, forward);
+  }
+
+  /** The rules that could not be tried, because a correct program may avoid their situation. */
+  get warnings(): readonly string[] {
+    if (this.failure !== null || this.doubt !== null) return [];
+    return [...(this.#hasRival ? [] : [noRival]), ...(this.#hasStepDown ? [] : [noStepDown])];
   }
 
   async run(progress: WaitProgress): Promise<void> {
@@ -63,10 +86,11 @@ export class ElectionCheck {
     this.#phase = 'late votes';
     await this.#awaitElections();
     this.#phase = 'rival';
-    this.#system.interceptor = null;
+    this.#filter = null;
     for (let round = 0; round < rivalRounds; round++) if (!(await this.#arrangeRival())) break;
     this.#phase = 'higher term';
     for (let round = 0; round < stepDownRounds; round++) await this.#checkStepDown();
+    this.#system.interceptor = null;
   }
 
   observe({ t, node }: Publication, { role, term }: JsonMap): void {
@@ -74,6 +98,7 @@ export class ElectionCheck {
     if (typeof term !== 'number' || (before?.term === term && before.role === role)) return;
     const state = { t, node, role, term, senders: new Set<string>(), held: [] };
     this.#states.set(node, state);
+    if (role !== 'follower') this.#campaigns.add(`${node} ${term}`);
     if (role === 'leader' && this.#phase !== 'higher term') {
       if (this.#phase !== 'rival') this.#checkVotes(state);
       else if (before?.role !== 'leader') this.#checkOnlyWinner(state);
@@ -103,6 +128,17 @@ export class ElectionCheck {
     this.#winners.set(term, first);
     if (first.node !== node)
       this.#fail([first, leader], `${first.node} and ${node} were both the leader of term ${term}`);
+  }
+
+  #intercept(envelope: Envelope, forward: Forward): void {
+    const { dest, body } = envelope.message;
+    const record: Forward = (isDelivered) => {
+      if (isDelivered && typeof body.term === 'number')
+        this.#highestTerms.set(dest, Math.max(body.term, this.#highestTerms.get(dest) ?? 0));
+      forward(isDelivered);
+    };
+    if (this.#filter === null) record(true);
+    else this.#filter(envelope, record);
   }
 
   #spoilElections({ from, message: { dest, body } }: Envelope, forward: Forward): void {
@@ -155,7 +191,7 @@ export class ElectionCheck {
     const rival = nodes.find((node) => node !== leader?.node);
     if (leader === undefined || rival === undefined) return false;
     let hasAsked = false;
-    this.#system.interceptor = ({ from, message: { dest, body } }, forward) => {
+    this.#filter = ({ from, message: { dest, body } }, forward) => {
       hasAsked ||= from === rival && dest !== leader.node;
       if (from === leader.node && body.term === leader.term) forward(dest === rival);
       else forward(dest !== rival || (hasAsked && this.#states.get(from)?.role !== 'leader'));
@@ -164,7 +200,10 @@ export class ElectionCheck {
       const { role, term } = this.#states.get(rival) ?? leader;
       return term > leader.term + (role === 'candidate' ? 1 : 0);
     });
-    this.#system.interceptor = null;
+    this.#filter = null;
+    const term = leader.term + 1;
+    const winner = this.#winners.get(term)?.node ?? rival;
+    this.#hasRival ||= winner !== rival && this.#campaigns.has(`${rival} ${term}`);
     return hasEnded;
   }
 
@@ -173,31 +212,44 @@ export class ElectionCheck {
    * down by itself while it is cut off is correct too.
    */
   async #checkStepDown(): Promise<void> {
-    await this.#expect('no node published the role "leader"', () => this.#leader !== undefined);
-    const leader = this.#leader;
+    // A leader that has already got a higher term may be about to step down, whatever it does with responses.
+    const isUnchallenged = ({ node, term }: NodeState) =>
+      term >= (this.#highestTerms.get(node) ?? 0);
+    const leaderIfAny = () =>
+      this.#leader && isUnchallenged(this.#leader) ? this.#leader : undefined;
+    await this.#expect('no node published the role "leader"', () => leaderIfAny() !== undefined);
+    const leader = leaderIfAny();
     if (leader === undefined || this.#isOver) return;
     const { node, term } = leader;
-    let response: string | null = null;
-    let hasReplyIds = false;
-    this.#system.interceptor = ({ from, message: { dest, body } }, forward) => {
-      const isReplaced = this.#leader !== leader;
-      const isHigher = dest === node && typeof body.term === 'number' && body.term > term;
-      const isReply = isHigher && 'in_reply_to' in body;
-      hasReplyIds ||= isReply;
-      // Some programs respond without `in_reply_to`. For them, rely on followers sending no requests.
-      const isOfFollower = isHigher && this.#states.get(from)?.role === 'follower';
-      const isResponse = isReplaced && (hasReplyIds ? isReply : isOfFollower);
-      if (isResponse) response ??= `a response with term ${body.term} from ${from}`;
-      forward(dest === node ? isResponse : from !== node || isReplaced);
-    };
     const hasSteppedDown = () => this.#states.get(node) !== leader;
+    let response: string | null = null;
+    this.#filter = (envelope, forward) => {
+      const { from, message } = envelope;
+      const isReplaced = this.#leader !== leader;
+      const isHigher = typeof message.body.term === 'number' && message.body.term > term;
+      const isResponse =
+        message.dest === node && isReplaced && isHigher && this.#isResponse(envelope);
+      if (isResponse && !hasSteppedDown())
+        response ??= `a response with term ${message.body.term} from ${from}`;
+      forward(message.dest === node ? isResponse : from !== node || isReplaced);
+    };
     const missing = `no node responded to the old leader ${node} with a higher term`;
     await this.#expect(missing, () => response !== null || hasSteppedDown());
     if (!(await this.#waitFor(hasSteppedDown))) {
       const when = `${formatDuration(this.#settleMs)} after it got ${response}`;
       this.#fail([leader], `${node} was still the leader of term ${term}, ${when}`);
     }
-    this.#system.interceptor = null;
+    this.#hasStepDown ||= response !== null;
+    this.#filter = null;
+  }
+
+  /** Without `in_reply_to`, it relies on this: a node that only follows in a term sends no requests in it. */
+  #isResponse({ from, message: { body } }: Envelope): boolean {
+    this.#hasReplyIds ||= 'in_reply_to' in body;
+    if (this.#hasReplyIds) return 'in_reply_to' in body;
+    return (
+      this.#states.get(from)?.term === body.term && !this.#campaigns.has(`${from} ${body.term}`)
+    );
   }
 
   /** The leader with the highest term. */
